@@ -42,7 +42,7 @@ DATA ?=
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys
+	compilers rocksdb static-checks screenshots bench-keys bench-meeting
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -213,6 +213,12 @@ bench-keys: $(if $(filter dev,$(PROFILE)),build,release) ## A first lookup with 
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_keys
 
+bench-meeting: $(if $(filter dev,$(PROFILE)),build,release) ## Time until followers show the presenter's slice, at 100 ms round trip
+	@tests/bootstrap.sh network
+	@tests/bootstrap.sh browser
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_meeting
+
 bench-wan: $(if $(filter dev,$(PROFILE)),build,release) ## Transfers at 10 and 200 Mbit/s with 40 ms round trip, compared with Orthanc (ARGS="--only slow --megabytes 30")
 	@tests/bootstrap.sh network
 	@tests/bootstrap.sh browser
@@ -226,7 +232,7 @@ bench-console: $(if $(filter dev,$(PROFILE)),build,release) ## A doctor's and a 
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_console
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_reading $(ARGS)
 
-bench: bench-keys bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench: bench-keys bench-meeting bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -172,7 +172,7 @@ impl ExchangeServices {
             queue: Default::default(),
             tally_interval_ms: Default::default(),
             signer: Default::default(),
-rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
+            rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             messages: messages.clone(),

@@ -58,6 +58,8 @@ pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -
     steps.title("The images are fetched in the resident's name; the resident writes a preliminary report");
     let resident = experts[RESIDENT].sign_in(federation).await?;
     write(&resident, &id).await?;
+    steps.title("Hospital C calls a live meeting: the resident presents, and a surgeon at Hospital B follows");
+    super::meeting::hold(federation, &resident, &id, &study).await?;
     steps.title("A resident may not sign, so an associate chief audits the report and signs it");
     let senior = experts[SENIOR].sign_in(federation).await?;
     open(&senior, &id).await?;

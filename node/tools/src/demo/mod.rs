@@ -14,6 +14,7 @@ mod county;
 pub(crate) mod federation;
 mod film;
 mod his;
+mod meeting;
 mod recognition;
 pub(crate) mod scans;
 mod sign_ins;

@@ -124,8 +124,8 @@ impl Consultations {
             "note" | "supplement" | "request-material" | "return" | "reopen" | "correct" => ENTRIES_MAX,
             _ => 4 * ENTRIES_MAX,
         };
-let used = case.entries().filter(|it| !case.state.is_about_meeting(it)).count();
-if used >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
+        let used = case.entries().filter(|it| !case.state.is_about_meeting(it)).count();
+        if used >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
     }
 
     /// Takes one step in the caller's name, durably.
@@ -142,8 +142,9 @@ if used >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
                 return Ok(case.shown_to(caller));
             }
             self.require(caller, &case, step)?;
-            let expert = case.assignment_to(caller).filter(|it| !it.offer.is_invitation() || !case.is_requested_by(caller));
-let expert = expert.map(|it| Ok(it.offer.expert.clone()));
+            let expert =
+                case.assignment_to(caller).filter(|it| !it.offer.is_invitation() || !case.is_requested_by(caller));
+            let expert = expert.map(|it| Ok(it.offer.expert.clone()));
             let (by, mut change) =
                 (expert.unwrap_or_else(|| self.person(caller, case.state.owner()))?, Change::of(&case));
             if let Some(event) = make(&case, &mut change)? {

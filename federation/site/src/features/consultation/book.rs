@@ -249,7 +249,9 @@ impl CaseBook {
         let Some(case) = self.get(id)?.filter(is_assigned) else { return Ok(None) };
         let (lost, own) =
             (authenticity::lost_steps(&self.store, &validity.ledger, &case)?, case.state.assignment_of(&site, user));
-        if own.is_some_and(|own| super::meetings::was_restored(&self.store, own) || lost.iter().any(|step| authenticity::ends(step, own))) {
+        if own.is_some_and(|own| {
+            super::meetings::was_restored(&self.store, own) || lost.iter().any(|step| authenticity::ends(step, own))
+        }) {
             return Ok(None);
         }
         let study = case.state.studies.iter().find(|it| it.reference() == Some(&request.study));

@@ -26,7 +26,8 @@ const NEWS_MS: u64 = 7 * DAY_MS;
 /// Routing stops here. The case is then still escalated, and can be cancelled.
 const ENTRIES_MAX: usize = 1_000;
 const LOST: &str = "a study of this case was lost in a restore; send its images to this node again";
-pub(super) const IN_DOUBT: &str = "the patient's identity is under review; resolve that, or have a clinician confirm the patient";
+pub(super) const IN_DOUBT: &str =
+    "the patient's identity is under review; resolve that, or have a clinician confirm the patient";
 
 pub(super) fn assertion(person: &Person, role: Role) -> Result<UserAssertion> {
     let title = person.title.and_then(|title: Title| <&str>::from(title).parse().ok());

@@ -129,7 +129,9 @@ impl Consultations {
         if !self.partners(site)?.contains(state.owner()) {
             return Ok(Some(Obstacle::NoContract));
         }
-if offer.is_invitation() { return self.guest_obstacle(&offer.expert); }
+        if offer.is_invitation() {
+            return self.guest_obstacle(&offer.expert);
+        }
         if offer.expert.is_pool() {
             return Ok(None);
         }
@@ -182,8 +184,8 @@ if offer.is_invitation() { return self.guest_obstacle(&offer.expert); }
             | Event::Declined { assignment, .. }
             | Event::MaterialRequested { assignment, .. } => state.assignment(*assignment),
             Event::Reported(report) => state.assignment(report.assignment).filter(|it| !it.offer.is_invitation()),
-Event::Meeting(MeetingEvent::Planned(_) | MeetingEvent::Ended) => None,
-Event::Meeting(_) => state.assignment_of(from, &by.user),
+            Event::Meeting(MeetingEvent::Planned(_) | MeetingEvent::Ended) => None,
+            Event::Meeting(_) => state.assignment_of(from, &by.user),
             Event::Reopened { .. } => state
                 .reports
                 .iter()

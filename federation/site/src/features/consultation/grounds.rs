@@ -222,8 +222,8 @@ impl Consultations {
             };
             events.extend(is_gone.then(|| withdrawal(state, prior)));
         }
-let restored = state.assignments.iter().filter(|it| super::meetings::was_restored(&self.store, it));
-events.extend(restored.map(|it| Event::Ended(it.id, Ending::AccessEnded)));
+        let restored = state.assignments.iter().filter(|it| super::meetings::was_restored(&self.store, it));
+        events.extend(restored.map(|it| Event::Ended(it.id, Ending::AccessEnded)));
         // Last, because an expert gets no entry after this one.
         if is_in_doubt && state.identity != Identity::Confirmed {
             events.extend(readers_elsewhere(state).map(|it| Event::Ended(it.id, Ending::AccessEnded)));
@@ -314,8 +314,8 @@ events.extend(restored.map(|it| Event::Ended(it.id, Ending::AccessEnded)));
         let (was_paused, evidence) = (self.is_paused(&case)?, self.evidence(&case, false).await?);
         let mut ended = Vec::new();
         for it in readers_elsewhere(&case.state) {
-let role = if it.is_invited() { Role::Physician } else { Role::Radiologist };
-let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(&it.offer.expert, role)?)?;
+            let role = if it.is_invited() { Role::Physician } else { Role::Radiologist };
+            let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(&it.offer.expert, role)?)?;
             ended.extend(refusal.filter(|it| it.is_lasting).map(|_| Event::Ended(it.id, Ending::AccessEnded)));
         }
         if ended.is_empty() || was_paused || self.is_paused(&case)? {

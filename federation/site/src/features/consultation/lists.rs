@@ -146,7 +146,7 @@ impl Consultations {
             .filter(|it| it.told.is_none() && (is_requester || it.by.is(&caller.site, &caller.user)));
         let critical = untold.map(|it| if now >= it.due { Alert::CriticalEscalated } else { Alert::Critical });
         let derived = [
-(case.may_join(caller), Alert::Meeting),
+            (case.may_join(caller), Alert::Meeting),
             (state.is_open && state.identity != super::Identity::Undoubted, Alert::IdentityInDoubt),
             (is_requester && state.is_open && now >= state.due, Alert::Overdue),
             (own.is_some_and(|it| it.is_open() && now >= it.offer.due), Alert::Overdue),

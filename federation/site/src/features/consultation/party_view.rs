@@ -41,7 +41,7 @@ impl<'a, F: Fn(&Person) -> bool> PartyView<'a, F> {
         let has_finding = self.state.critical.iter().any(|it| (self.is_party)(&it.by));
         let event = match &entry.event {
             _ if position < self.whole || entry.by.as_ref().is_some_and(&self.is_party) => entry.event.clone(),
-_ if self.state.is_about_meeting(entry) => return Entry { by: None, event: Event::Withheld, ..*entry },
+            _ if self.state.is_about_meeting(entry) => return Entry { by: None, event: Event::Withheld, ..*entry },
             _ if self.holds_report && (Remark::of(entry).is_some() || entry.is_dispute()) => entry.event.clone(),
             _ if self.holds_report && entry.is_signature() => entry.event.clone(),
             _ if has_finding && matches!(Remark::of(entry), Some(Remark::Moved | Remark::Resolved)) => {

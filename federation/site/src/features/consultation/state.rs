@@ -176,7 +176,7 @@ impl Assignment {
     }
 
     fn effect(&self, step: CaseStep) -> Option<Effect> {
-(!self.offer.is_invitation()).then(|| (step, Some(self.offer.expert.clone())))
+        (!self.offer.is_invitation()).then(|| (step, Some(self.offer.expert.clone())))
     }
 }
 
@@ -199,7 +199,7 @@ impl CaseState {
             assignments: Vec::new(),
             reports: Vec::new(),
             critical: Vec::new(),
-meeting: Meeting::default(),
+            meeting: Meeting::default(),
             vacancies: BTreeMap::new(),
             is_open: true,
             is_overdue: false,
@@ -299,7 +299,7 @@ meeting: Meeting::default(),
     }
 
     fn close(&mut self) {
-(self.is_open, self.meeting.is_open) = (false, false);
+        (self.is_open, self.meeting.is_open) = (false, false);
         self.vacancies.clear();
         self.assignments.iter_mut().for_each(|it| it.end(AssignmentState::Closed, self.entries));
     }
@@ -349,7 +349,10 @@ meeting: Meeting::default(),
                 (self.round == 0).then(|| (CaseStep::Overdue, self.lead()))
             }
             Event::Reported(report) => self.apply_report(entry, report),
-Event::Meeting(event) => { self.apply_to_meeting(entry, event); None }
+            Event::Meeting(event) => {
+                self.apply_to_meeting(entry, event);
+                None
+            }
             Event::Received(version) => {
                 self.received = self.received.max(*version);
                 Some((CaseStep::Received, None))

@@ -128,7 +128,9 @@ impl Peers for TestPeers {
         Box::pin(async move { Ok(self.network.reach_holder(node)?.answer(self.node, request).await) })
     }
 
-fn signal(&self, node: NodeId, bytes: Vec<u8>) { lock(&self.network.signals).push((self.node, node, bytes)); }
+    fn signal(&self, node: NodeId, bytes: Vec<u8>) {
+        lock(&self.network.signals).push((self.node, node, bytes));
+    }
 
     fn report_fault(&self, node: NodeId, what: &dyn Display) {
         panic!("the honest node {} was accused: {what}", node.short());

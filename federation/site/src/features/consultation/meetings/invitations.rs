@@ -63,7 +63,9 @@ pub(super) fn invitation(state: &CaseState, expert: Person) -> Event {
         available: 0,
     };
     let (seat, duty, due, excluded) = (GUEST_SEAT, Duty::Advise, state.due, Vec::new());
-    Event::Assigned(Offer { seat, duty, signs: false, expert, answer_by: due, due, fee_fen: 0, merits, excluded }.into())
+    Event::Assigned(
+        Offer { seat, duty, signs: false, expert, answer_by: due, due, fee_fen: 0, merits, excluded }.into(),
+    )
 }
 
 fn is_doctor(caller: &Caller) -> bool {
@@ -79,7 +81,9 @@ impl CaseState {
     pub fn meeting_members(&self) -> impl Iterator<Item = &Assignment> {
         self.assignments.iter().filter(|it| {
             let newest = self.assignment_of(&it.offer.expert.site, &it.offer.expert.user);
-            newest.is_some_and(|newest| newest.id == it.id) && !it.is_pool() && (it.has_access || it.offer.is_invitation())
+            newest.is_some_and(|newest| newest.id == it.id)
+                && !it.is_pool()
+                && (it.has_access || it.offer.is_invitation())
         })
     }
 }

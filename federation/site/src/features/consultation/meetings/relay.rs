@@ -133,14 +133,19 @@ impl Consultations {
 
     /// Keeps the caller present, and returns the scene. If it is still that of `after`, waits briefly for another.
     pub async fn watch_meeting(&self, caller: &Caller, id: &str, after: Option<u32>) -> Result<Live> {
-        let (case, who, now) = (self.joined(caller, id)?, expert_key(&caller.site, &caller.user), self.runtime.monotonic());
+        let (case, who, now) =
+            (self.joined(caller, id)?, expert_key(&caller.site, &caller.user), self.runtime.monotonic());
         let is_due = self.rooms.with(case.id(), now, |room| {
             let is_due = after.is_none() || room.heard.get(&who).is_none_or(|(_, at)| now.since(*at) >= HEARTBEAT_MS);
             room.heard.extend(is_due.then(|| (who.clone(), (self.ledger.node(), now))));
             is_due
         });
         if is_due {
-            self.steer_meeting(caller, id, Command::Heartbeat { has_images: self.is_here(caller, case.state.study())? })?;
+            self.steer_meeting(
+                caller,
+                id,
+                Command::Heartbeat { has_images: self.is_here(caller, case.state.study())? },
+            )?;
         }
         let changed = self.rooms.with(case.id(), now, |it| (after == Some(it.revision)).then(|| it.changed.listen()));
         if let Some(changed) = changed {
@@ -206,7 +211,8 @@ impl Consultations {
             scene.keep(|it| room.heard.contains_key(it) && is_admitted(it));
             scene.apply(who, is_host, command);
             scene.view.take_if(|it| !is_of(case, it));
-            let nodes = BTreeSet::from_iter(scene.present.iter().filter_map(|it| room.heard.get(&it.who)).map(|it| it.0));
+            let nodes =
+                BTreeSet::from_iter(scene.present.iter().filter_map(|it| room.heard.get(&it.who)).map(|it| it.0));
             let bytes = Signal::FromOwner(case.id(), scene.clone()).to_bytes();
             let is_new = room.confirm(scene, now);
             for node in nodes.into_iter().filter(|it| *it != self.ledger.node() && (is_new || *it == from)) {

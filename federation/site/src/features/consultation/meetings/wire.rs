@@ -42,7 +42,9 @@ pub struct View {
 
 #[derive(Clone, Serialize, Deserialize)]
 pub enum Command {
-    Heartbeat { has_images: bool },
+    Heartbeat {
+        has_images: bool,
+    },
     Leave,
     /// Presents if nobody does, and otherwise asks to.
     Ask,

@@ -1,0 +1,155 @@
+// A meeting in three browsers: `console_meeting.mjs SETUP`. The reader's pages are English, and the others Chinese.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { screenshot } from './chromium.mjs';
+import { button, choose, confirmed, field, go, see, startDriver, submit } from './console_driver.mjs';
+import { nextImage } from './reading_driver.mjs';
+
+const { accounts, id, walk, shots } = JSON.parse(readFileSync(process.argv[2], 'utf8'));
+const driver = await startDriver(shots, []);
+const SHOWN = 'iframe[data-reading=shown]';
+const MINUTE = '建议胸腔镜手术。';
+const LINK = 'https://meet.example/room';
+const ROUNDS = 40;
+
+const viewer = page => page.locator(SHOWN).contentFrame();
+const frame = async page => (await page.locator(SHOWN).elementHandle()).contentFrame();
+const member = (page, name) => page.getByRole('group', { name, exact: true });
+
+/** Runs in the viewer. Returns the slice, the window, and the place and size of the field in mm, or whether they are `wanted`. */
+function viewOf(wanted) {
+  const viewport = window.cornerstone.getEnabledElements()[0]?.viewport;
+  if (!viewport?.getCornerstoneImage()) return false;
+  const [x, y, { lower, upper }] = [viewport.element.clientWidth / 2, viewport.element.clientHeight / 2, viewport.getProperties().voiRange];
+  const slice = viewport.getImageIds().indexOf(viewport.getCornerstoneImage().imageId);
+  const view = [slice, lower, upper, ...viewport.canvasToWorld([x, y]), ...viewport.canvasToWorld([x + Math.min(x, y), y])];
+  return wanted ? view.every((it, at) => Math.abs(it - wanted[at]) < 0.9) : view;
+}
+
+const view = async page => (await frame(page)).evaluate(viewOf);
+const turnTo = async (page, slice) => (await frame(page)).evaluate(async imageIndex => {
+  const [{ viewport }, began] = [window.cornerstone.getEnabledElements()[0], Date.now()];
+  await viewport.setImageIdIndex(imageIndex);
+  return began;
+}, slice);
+
+async function follows(presenter, ...followers) {
+  const wanted = await view(presenter);
+  for (const page of followers) await (await frame(page)).waitForFunction(viewOf, wanted);
+}
+
+async function drag(page, [dx, dy], button = 'left') {
+  const { x, y, width, height } = await viewer(page).locator('[data-cy=viewport-pane]').boundingBox();
+  await page.mouse.move(x + width / 2, y + height / 2);
+  await page.mouse.down({ button });
+  await page.mouse.move(x + width / 2 + dx, y + height / 2 + dy, { steps: 2 });
+  await page.mouse.up({ button });
+}
+
+/** The doctor invites the surgeon, all join, and the reader presents. */
+async function gather() {
+  const pages = await Promise.all(accounts.map(it => driver.signIn(it, it.name === 'reader' ? 'en-US' : 'zh-CN')));
+  const [doctor, reader, surgeon] = pages;
+  const open = page => page.evaluate(id => (window.location.hash = `#/consultation/${id}`), id);
+  await surgeon.setViewportSize({ width: 1150, height: 700 });
+  await open(doctor);
+  await button(doctor, '发起会议').click();
+  await field(doctor, '音视频会议链接').fill(LINK);
+  await submit(doctor, '确认');
+  await button(doctor, '邀请医师').click();
+  await choose(doctor, '所在医院', 'city');
+  await field(doctor, '医师用户名').fill('surgeon');
+  await submit(doctor, '确认');
+  for (const page of [reader, surgeon]) {
+    await go(page, /Worklist|阅片任务/);
+    await see(page, /^(Meeting|会议邀请)$/);
+    await open(page);
+  }
+  for (const page of pages) await button(page, /^(Join the meeting|加入会议)$/).click();
+  await button(reader, 'Present').click();
+  for (const page of pages) {
+    await nextImage(page);
+    await button(viewer(page), /^(Keep as key image|设为关键图像)$/).waitFor();
+  }
+  return pages;
+}
+
+async function meeting() {
+  const [doctor, reader, surgeon] = await gather();
+  assert.equal(await surgeon.getByRole('link', { name: '打开音视频' }).getAttribute('href'), LINK);
+  const first = await view(reader);
+  await turnTo(reader, 2);
+  await button(viewer(reader), 'Lung').click();
+  await drag(reader, [0, 30], 'right');
+  await drag(reader, [40, 20], 'middle');
+  const changed = await view(reader);
+  assert([0, 1, 3, 6].every(at => Math.abs(first[at] - changed[at]) >= 1), `${first} became ${changed}`);
+  await follows(reader, doctor, surgeon);
+  await viewer(surgeon).locator('#tessera-pointer').waitFor();
+
+  // What is drawn without a connection is saved once it is back.
+  await viewer(reader).locator('[data-cy=MeasurementTools-split-button-primary]').click();
+  await reader.route('**/meeting', route => route.abort());
+  await Promise.all([reader.waitForEvent('requestfailed', it => it.method() === 'POST'), drag(reader, [60, 0])]);
+  await reader.unroute('**/meeting');
+  await button(viewer(reader), 'Keep as key image').click();
+  for (const page of [doctor, surgeon]) await viewer(page).locator('.svg-layer').getByText(/\d mm/).first().waitFor();
+  await screenshot(surgeon, shots, 'meeting');
+
+  await button(surgeon, '自行浏览').click();
+  await turnTo(reader, 3);
+  await follows(reader, doctor);
+  assert.equal((await view(surgeon))[0], 2);
+  await button(surgeon, '跟随主讲').click();
+  await follows(reader, surgeon);
+
+  await button(surgeon, '申请主讲').click();
+  await see(reader, 'Asks to present');
+  await button(member(reader, 'surgeon'), 'Make presenter').click();
+  await see(surgeon, '您正在主讲');
+  await turnTo(surgeon, 1);
+  await follows(surgeon, doctor, reader);
+  await field(surgeon, '会议纪要').fill(MINUTE);
+  await button(surgeon, '记入纪要').click();
+  await see(doctor, MINUTE);
+
+  await confirmed(doctor, button(member(doctor, 'surgeon'), '移出会议'));
+  await surgeon.locator(SHOWN).waitFor({ state: 'detached' });
+  const answer = await surgeon.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/meeting/live`)).json(), id);
+  assert.equal(answer.code, 'consultation.not_allowed');
+
+  await confirmed(doctor, button(doctor, '结束会议'));
+  for (const text of ['Draft saved', 'Key image 1']) await see(reader, text);
+  assert.equal(await field(reader, 'Impression').inputValue(), MINUTE);
+  assert.match(await field(reader, 'Advice').inputValue(), /测试外科医师/);
+}
+
+/** Runs in the viewer. Notes when each slice was first drawn after another. */
+function recordDrawing() {
+  const { viewport } = window.cornerstone.getEnabledElements()[0];
+  viewport.element.addEventListener(window.cornerstone.Enums.Events.IMAGE_RENDERED, () => {
+    const slice = viewport.getImageIds().indexOf(viewport.getCornerstoneImage().imageId);
+    if (window.drawn?.slice !== slice) window.drawn = { slice, at: Date.now() };
+  });
+}
+
+/** The time from the presenter's turn to a slice until each follower has drawn it. The first pass loads the slices. */
+async function delay() {
+  const [doctor, reader, surgeon] = await gather();
+  const followers = [{ name: "at the case's owner", page: doctor, times: [] }, { name: 'at a third node', page: surgeon, times: [] }];
+  for (const { page } of followers) await (await frame(page)).evaluate(recordDrawing);
+  for (let round = 1; round <= ROUNDS + 4; round++) {
+    const began = await turnTo(reader, round % 4);
+    for (const { page, times } of followers) {
+      const drawn = await (await frame(page)).waitForFunction(slice => window.drawn?.slice === slice && window.drawn.at, round % 4, { polling: 250 });
+      if (round > 4) times.push((await drawn.jsonValue()) - began);
+    }
+  }
+  for (const { name, times } of followers) {
+    times.sort((a, b) => a - b);
+    console.log(`a follower ${name}: median ${times[ROUNDS / 2]} ms, 95th percentile ${times[ROUNDS * 0.95 - 1]} ms (target: 200 ms)`);
+  }
+}
+
+await driver.run([{ meeting, delay }[walk]]);
