@@ -22,7 +22,7 @@ export const MEETING_TEXT = {
   meetingReview: ["Show the meeting's marks", '查看会议标注'],
   meetingEndReview: ["Hide the meeting's marks", '收起会议标注'],
   meetingConnecting: ['Connecting to the requesting hospital. Your images are not following.', '正在连接申请医院，画面暂未同步。'],
-  meetingBehind: ["This is not the presenter's view. The images may still be loading, or the layout needs a graphics card.", '当前画面与主讲人不一致：影像可能仍在加载，或该布局需要显卡。'],
+  meetingBehind: ["This is not the presenter's view. The images may be loading or outside this case, or the layout needs a graphics card.", '当前画面与主讲人不一致：影像可能仍在加载、不属于本次会诊，或该布局需要显卡。'],
   meetingYouPresent: ['You are presenting.', '您正在主讲。'],
   meetingPresent: ['Present', '开始主讲'],
   meetingAsk: ['Ask to present', '申请主讲'],

@@ -68,10 +68,20 @@ function tesseraLines(ohif, annotation) {
   return lines.filter(line => line.flat().every(it => Math.abs(it) <= COORDINATE_MAX));
 }
 
+/** In a meeting, another client's malformed drawing must not hide the others. @param {string} drawing */
+function tesseraParseDrawing(drawing) {
+  try {
+    return JSON.parse(drawing.replaceAll('{origin}', window.location.origin));
+  } catch {
+    return undefined;
+  }
+}
+
 /** Draws a saved measurement, if its series is loaded. @param {any} ohif @param {any} mark */
 function tesseraRestore(ohif, { id, image, drawing }) {
   if (!ohif.services.displaySetService.getDisplaySetsForSeries(image.series_uid)?.length) return undefined;
-  const { metadata, data } = JSON.parse(drawing.replaceAll('{origin}', window.location.origin));
+  const { metadata, data } = tesseraParseDrawing(drawing) ?? {};
+  if (!metadata || !data?.handles) return undefined;
   const corners = Object.fromEntries(['topLeft', 'topRight', 'bottomLeft', 'bottomRight'].map(it => [it, [0, 0, 0]]));
   Object.assign(data.handles, { activeHandleIndex: null, textBox: { hasMoved: false, worldPosition: [0, 0, 0], worldBoundingBox: corners } });
   const annotation = { annotationUID: id, invalidated: true, metadata, data: { ...data, cachedStats: {} } };

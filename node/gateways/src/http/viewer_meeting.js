@@ -103,7 +103,8 @@ function tesseraMeeting() {
     const protocol = ohif.services.hangingProtocolService.getState().protocolId;
     const opened = new URLSearchParams(window.location.search).get('StudyInstanceUIDs')?.split(',') ?? [];
     const studies = new Set([...opened, ...panes.filter((_, at) => shown[at]).map(it => it.series.StudyInstanceUID)]);
-    live.show({ studies: [...studies], state: text({ protocol, numRows, numCols, panes: shown, pointer }) });
+    const isPartial = panes.some((it, at) => it.series && !shown[at]);
+    live.show({ studies: [...studies], state: text({ protocol, numRows, numCols, panes: shown, pointer, isPartial }) });
   }
 
   /** Returns whether the panes are the presenter's. @param {any} view @param {any[]} panes */
@@ -143,6 +144,7 @@ function tesseraMeeting() {
       if (live.isPresenting) present(live, panes);
       isMatched = !!view && (await follow(view, panes));
       hasPointer = isMatched && !!view.pointer && point(panes[view.pointer.pane].viewport, view.pointer.point);
+      isMatched &&= !view.isPartial;
     } catch (error) {
       // A pane can be replaced at any moment. The console says so if the view stays unmatched.
       console.debug(error);

@@ -18,7 +18,7 @@ pub async fn hold(federation: &Federation, reader: &Session, id: &str, study: &s
     let (path, live) = (format!("/consultations/{id}/meeting"), format!("/consultations/{id}/meeting/live"));
     let plan =
         MeetingAction::Plan { time: rfc3339(now_ms()), agenda: "是否需要手术".into(), link: String::new() };
-    let invitation = MeetingAction::Invite { site: federation.members[B].site.to_string(), user: "surgeon".into() };
+    let invitation = MeetingAction::Invite { site: federation.members[B].name.into(), user: "surgeon".into() };
     for action in [plan, invitation] {
         host.post::<Meeting>(&path, &action).await?;
     }

@@ -45,7 +45,8 @@ impl CaseWriter {
     ) {
         let position = record.log.iter().take_while(|it| it.id != entry.id).count();
         let earlier = record.log.iter().take(position).filter_map(|it| state.assignment(it.id));
-        let earlier = Vec::from_iter(earlier.filter(|it| !it.is_pool()));
+        let mut earlier = Vec::from_iter(earlier.filter(|it| !it.is_pool()));
+        earlier.sort_by_key(|it| !it.offer.is_invitation());
         let sites = BTreeSet::from_iter(earlier.iter().map(|it| &it.offer.expert.site));
         for site in sites.into_iter().filter(|site| self.config.are_siblings(site, state.owner())) {
             let view = PartyView::of(state, |person: &Person| person.site == *site);

@@ -271,7 +271,9 @@ impl CaseWriter {
         let earlier = record.log.iter().take_while(|it| it.id != entry.id).filter_map(|it| state.assignment(it.id));
         let earlier =
             earlier.filter(|it| !it.is_pool() && !self.config.are_siblings(&it.offer.expert.site, state.owner()));
-        let earlier = Vec::from_iter(earlier.filter(|it| self.config.is_own(&it.offer.expert.site)));
+        let mut earlier = Vec::from_iter(earlier.filter(|it| self.config.is_own(&it.offer.expert.site)));
+        // The last one is told, and a reader matters more than a guest.
+        earlier.sort_by_key(|it| !it.offer.is_invitation());
         let reader = earlier.iter().find(|it| it.is_open()).map(|it| &it.offer.expert);
         let holder = requester.or(earlier.last().map(|it| &it.offer.expert));
         let holder =

@@ -77,7 +77,7 @@ impl CaseState {
         self.assignment_of(site, user).filter(|it| it.has_access && !it.is_pool())
     }
 
-    /// Each reader with access and each invited person, once.
+    /// Each reader with access, and each person who is or was invited.
     pub fn meeting_members(&self) -> impl Iterator<Item = &Assignment> {
         self.assignments.iter().filter(|it| {
             let newest = self.assignment_of(&it.offer.expert.site, &it.offer.expert.user);

@@ -12,7 +12,7 @@ import { formatMinute } from '../../../format';
 import { type TextKey, useText } from '../../../i18n';
 import { type Show, useIsViewable } from '../images';
 import { usePersonName } from '../summary';
-import { isSame } from './live';
+import { isSame, type Who } from './live';
 import type { Meeting, MeetingRecord } from './state';
 
 const CHARS_MAX = 2000;
@@ -55,10 +55,10 @@ export function PlanMeeting({ of, meeting: { record, act } }: { of: Case; meetin
   );
 }
 
-function Invite({ meeting: { act, own } }: Props) {
+function Invite({ meeting: { act } }: Props) {
   const [{ t }, { sites }] = [useText(), useSites()];
   const [isAsking, setAsking] = useState(false);
-  const send = (guest: typeof own) => act({ action: 'invite', ...guest }).then(() => setAsking(false));
+  const send = (guest: Who) => act({ action: 'invite', ...guest }).then(() => setAsking(false));
   return (
     <>
       <Button size="small" onClick={() => setAsking(true)}>{t('meetingInvite')}</Button>
