@@ -155,6 +155,8 @@ function tesseraMeeting() {
   }
 
   setInterval(tick, TICK_MS);
+  // A new slice is sent before the presenter's browser draws it, which may take longer than the way to the followers.
+  window.addEventListener('CORNERSTONE_STACK_NEW_IMAGE', () => queueMicrotask(tick), true);
   window.addEventListener('pointermove', event => (mouse = event), true);
   document.documentElement.addEventListener('pointerleave', () => (mouse = undefined));
   for (const name of ['pointerdown', 'wheel', 'keydown']) {
