@@ -14,6 +14,7 @@ mod county;
 pub(crate) mod federation;
 mod film;
 mod his;
+mod meeting;
 mod recognition;
 mod referral;
 pub(crate) mod scans;

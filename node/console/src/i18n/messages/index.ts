@@ -10,6 +10,7 @@ import { HL7 } from './hl7';
 import { IDENTITY } from './identity';
 import { IMPORTS } from './imports';
 import { REFERRALS } from './referrals';
+import { MEETINGS } from './meetings';
 import { REQUESTS } from './requests';
 import { SETUP } from './setup';
 import { WORDS } from './words';
@@ -25,6 +26,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...IDENTITY,
   ...IMPORTS,
   ...REFERRALS,
+  ...MEETINGS,
   ...REQUESTS,
   ...SETUP,
   ...WORDS,
