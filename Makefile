@@ -42,7 +42,7 @@ DATA ?=
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys
+	compilers rocksdb static-checks screenshots bench-keys bench-algorithms
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -208,6 +208,11 @@ bench-gateway: release ## C-STORE, C-MOVE, queries and DICOMweb, compared with O
 	@tests/bootstrap.sh bench-gateway
 	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
 
+bench-algorithms: $(if $(filter dev,$(PROFILE)),build,release) ## The time from a complete study until an algorithm has it
+	@tests/bootstrap.sh test
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_algorithms
+
 bench-keys: $(if $(filter dev,$(PROFILE)),build,release) ## A first lookup with whole and with shared index keys, at 40 ms round trip
 	@tests/bootstrap.sh network
 	$(CARGO_FRESH) build --locked --workspace --all-targets
@@ -226,7 +231,7 @@ bench-console: $(if $(filter dev,$(PROFILE)),build,release) ## A doctor's and a 
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_console
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_reading $(ARGS)
 
-bench: bench-keys bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench: bench-keys bench-algorithms bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

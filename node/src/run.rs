@@ -200,6 +200,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
     supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
+    tessera_services::algorithms::start(&node.site, &node.access);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);

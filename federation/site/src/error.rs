@@ -16,6 +16,7 @@ use tessera_storage::engine::EngineError;
 use crate::catalogue::CatalogueError;
 use crate::catalogue::quarantine::JustificationError;
 use crate::features::accounts::AccountError;
+use crate::features::algorithms::AlgorithmError;
 use crate::features::assessment::AssessmentError;
 use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
@@ -68,6 +69,8 @@ pub enum SiteError {
     Contract(#[from] ContractError),
     #[error(transparent)]
     Account(#[from] AccountError),
+    #[error(transparent)]
+    Algorithm(#[from] AlgorithmError),
     #[error(transparent)]
     Document(#[from] DocumentError),
     #[error(transparent)]
@@ -170,6 +173,7 @@ impl SiteError {
             Self::Film(error) => error.into(),
             Self::Contract(error) => error.into(),
             Self::Account(error) => error.into(),
+            Self::Algorithm(error) => error.into(),
             Self::Document(error) => error.into(),
             Self::Policy(error) => error.into(),
             Self::Sensitivity(error) => error.into(),
@@ -201,6 +205,7 @@ impl SiteError {
             FilmError::VARIANTS,
             ContractError::VARIANTS,
             AccountError::VARIANTS,
+            AlgorithmError::VARIANTS,
             DocumentError::VARIANTS,
             PolicyError::VARIANTS,
             SensitivityError::VARIANTS,

@@ -3,6 +3,7 @@
 //! [`operation`] explains how one is defined. Users script against the field names, so these are never changed.
 
 pub mod access;
+pub mod algorithms;
 pub mod archive;
 pub mod audit;
 pub mod client;

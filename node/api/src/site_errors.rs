@@ -3,6 +3,7 @@
 use tessera_consensus::replica::ReplicaError;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::features::accounts::AccountError;
+use tessera_site::features::algorithms::AlgorithmError;
 use tessera_site::features::assessment::AssessmentError;
 use tessera_site::features::break_glass::BreakGlassError;
 use tessera_site::features::consent::ConsentError;
@@ -34,6 +35,7 @@ impl From<SiteError> for Error {
             // The cause may name files.
             (SiteError::Storage(_), Kind::Internal) => error.for_clients("the node's storage failed; see its log"),
             (SiteError::Film(FilmError::Invalid { field, message }), _) => Self::invalid(field, message),
+            (SiteError::Algorithm(AlgorithmError::Invalid(field)), _) => error.with_field(field),
             (SiteError::Film(FilmError::UnknownId), _) => Self { code: "portal.not_found", ..error },
             (SiteError::Film(FilmError::Forbidden), _) => Self { code: "auth.forbidden", ..error },
             _ => error,
@@ -58,6 +60,8 @@ fn kind_of(error: &SiteError) -> Kind {
     use SiteError as E;
     match error {
         E::Account(error) => kind_of_account(error),
+        E::Algorithm(AlgorithmError::Changed | AlgorithmError::DeviceInUse) => Kind::Conflict,
+        E::Algorithm(AlgorithmError::NotFound) => Kind::NotFound,
         E::Keys(KeyError::BudgetExhausted { .. }) => Kind::TooMany,
         E::Document(DocumentError::Outdated { .. } | DocumentError::NotActive)
         | E::BreakGlass(BreakGlassError::AlreadyReviewed(..))

@@ -45,6 +45,8 @@ pub enum Origin {
     Import,
     /// A user or program, over STOW-RS.
     Upload { site: SiteId },
+    /// An algorithm's token, over STOW-RS.
+    Algorithm { site: SiteId, user: String },
 }
 
 /// Why an object was not taken. Nothing was kept.
@@ -256,6 +258,7 @@ impl Archive {
         let (mut receipt, is_listed) = (self.receipt_here(transfer_syntax), self.is_listed(&origin));
         match origin {
             Origin::Import => {}
+            Origin::Algorithm { site, user } => (receipt.site, receipt.calling_ae) = (site.as_str().to_owned(), user),
             Origin::Upload { site } => receipt.site = site.as_str().to_owned(),
             Origin::Association { calling_ae, called_ae, address }
             | Origin::Retrieval { calling_ae, called_ae, address } => {
@@ -284,7 +287,7 @@ impl Archive {
     /// Whether what comes from there is indexed.
     pub(super) fn is_listed(&self, origin: &Origin) -> bool {
         match origin {
-            Origin::Import | Origin::Upload { .. } | Origin::Retrieval { .. } => true,
+            Origin::Import | Origin::Upload { .. } | Origin::Algorithm { .. } | Origin::Retrieval { .. } => true,
             Origin::Association { calling_ae, address, .. } => self.admits(calling_ae, *address),
         }
     }

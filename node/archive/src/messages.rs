@@ -26,6 +26,9 @@ pub fn quarantine_sentence(quarantine: Quarantine) -> &'static str {
         Quarantine::OutsideStudy => {
             "it belongs to another hospital's study, and repeats an object or names another patient ID"
         }
+        Quarantine::ResultWithoutJob => "an algorithm sent it, but has no open job for its study",
+        Quarantine::ResultOfAnotherPatient => "an algorithm sent it, but it names another patient than its study",
+        Quarantine::ResultRepeatsUid => "an algorithm's result and a different object have this SOP Instance UID",
         Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
     }
 }

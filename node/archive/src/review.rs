@@ -195,6 +195,7 @@ fn shown_as(id: &ItemId, why: Reason, record: &ObjectRecord) -> QuarantineShown 
         received: rfc3339(receipt.received_ms),
         sender: match receipt.calling_ae.as_str() {
             "" => "an import".into(),
+            token if receipt.address.is_empty() => token.into(),
             title => format!("{title} at {}", receipt.address),
         },
         sop_instance: d.sop_instance.clone(),

@@ -222,7 +222,18 @@ impl Archive {
 
     /// Returns when the object is durable.
     pub async fn store_upload(self: Arc<Self>, site: SiteId, received: Received) -> Result<Filed, UploadError> {
-        let origin = Origin::Upload { site };
+        self.store_upload_by(site, String::new(), received).await
+    }
+
+    /// The same for a user, who may be an algorithm's token.
+    pub async fn store_upload_by(
+        self: Arc<Self>,
+        site: SiteId,
+        user: String,
+        received: Received,
+    ) -> Result<Filed, UploadError> {
+        let is_result = catalogue::algorithms::is_token(self.catalogue.view(), &site, &user)?;
+        let origin = if is_result { Origin::Algorithm { site, user } } else { Origin::Upload { site } };
         match received {
             Received::Small(syntax, data_set) => Ok(self.take(origin, syntax, None, data_set).await?),
             Received::Large(syntax, writer) => {

@@ -17,6 +17,8 @@ import { Members } from './pages/admin/members';
 import { Quarantine } from './pages/admin/quarantine';
 import { Tokens } from './pages/admin/tokens';
 import { Users } from './pages/admin/users';
+import { Algorithms } from './pages/algorithms/page';
+import { AlgorithmResults } from './pages/algorithms/results';
 import { Audit } from './pages/audit';
 import { Retention } from './pages/retention';
 import { Reviews, UnreviewedCount } from './pages/break_glass/reviews';
@@ -85,6 +87,7 @@ const PAGES: Page[] = [
   { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true },
   { id: 'image-upload', permission: 'upload', View: Upload, showsPatients: true, needsHospital: true },
   { id: 'transfers', permission: 'images', View: Transfers, showsPatients: true, needsHospital: true },
+  { id: 'algorithm-results', permission: 'readings', View: AlgorithmResults, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
   { id: 'setup', permission: 'administration', View: Setup },
   { id: 'storage', permission: 'administration', View: Storage },
@@ -99,6 +102,7 @@ const PAGES: Page[] = [
   { id: 'tokens', permission: 'security', View: Tokens },
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true },
   { id: 'hl7', permission: 'administration', View: Hl7Feed, showsPatients: true, needsHospital: true },
+  { id: 'algorithms', permission: 'controls', View: Algorithms, needsHospital: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },

@@ -1,5 +1,6 @@
 //! The node's services, which connect the site's workflows to the archive and to devices, and the [`Node`] that owns them.
 
+pub mod algorithms;
 pub mod audit_export;
 pub mod devices;
 pub mod dimse;

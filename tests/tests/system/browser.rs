@@ -5,6 +5,7 @@
 //! `TESSERA_SHOTS=FOLDER` keeps the pictures: somebody should look at them when a page changes.
 
 mod access;
+mod algorithms;
 mod cloud_film;
 mod consultation;
 mod corrections;

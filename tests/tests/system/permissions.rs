@@ -70,7 +70,7 @@ const API: [(&str, &str); 32] = [
     ),
     (
         "administrator",
-        "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, \
+        "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          POST /setup/sms, \
@@ -95,7 +95,7 @@ const API: [(&str, &str); 32] = [
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \
-         GET /security/controls, GET /bulk-exports, POST /bulk-exports/{id}/decision, \
+         GET /algorithms, GET /security/controls, GET /bulk-exports, POST /bulk-exports/{id}/decision, \
          GET /legal-holds, POST /legal-holds, POST /legal-holds/{id}/release, GET /deletion-plans, POST /deletion-plans, \
          GET /deletion-plans/{id}/items, POST /deletion-plans/{id}/approval, POST /deletion-plans/{id}/cancellation",
     ),
@@ -114,9 +114,12 @@ const API: [(&str, &str); 32] = [
     ),
     (
         "technologist radiologist quality-reviewer",
-        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check",
+        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check, GET /quality/algorithm-results",
     ),
-    ("radiologist quality-reviewer", "POST /quality/studies/{study}/grade, POST /laboratory/studies/{study}/review"),
+    (
+        "radiologist quality-reviewer",
+        "POST /quality/studies/{study}/grade, POST /laboratory/studies/{study}/review, POST /quality/algorithm-results",
+    ),
     (
         "quality-reviewer",
         "POST /peer-review/draws, GET /peer-review/assignments, DELETE /peer-review/assignments/{id}, \
@@ -129,7 +132,10 @@ const API: [(&str, &str); 32] = [
          GET /recognition/statistics, GET /recognition/statistics/recognition.csv, \
          GET /recognition/statistics/quality.csv, GET /consultations/statistics, GET /consultations/settlement",
     ),
-    ("physician radiologist", "POST /own-readings, GET /report-templates, POST /report-templates"),
+    (
+        "physician radiologist",
+        "POST /own-readings, GET /algorithm-results, POST /algorithm-results, GET /report-templates, POST /report-templates",
+    ),
     (
         "physician radiologist technologist nurse token",
         "POST /consultations, GET /consultations, GET /consultations/changes, GET /consultations/{id}, \

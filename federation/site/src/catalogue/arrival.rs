@@ -2,6 +2,7 @@
 
 use tessera_storage::engine::{Batch, View};
 
+use super::algorithms::{self, Intake};
 use super::annotations::{self, Relation};
 use super::keys::{
     CATALOGUE, hash_index_key, key, object_key, quarantine_key, read, receiving_key, store, superseded_key, variant_key,
@@ -43,6 +44,11 @@ pub fn classify_by_content(view: &dyn View, arriving: &ObjectRecord) -> Result<D
     let uids = [&description.study, &description.series, &description.sop_instance, &description.sop_class];
     if uids.iter().any(|uid| tessera_policy::Uid::parse(uid).is_err()) {
         return Ok(Disposition::Quarantined(Quarantine::InvalidUid));
+    }
+    match algorithms::intake(view, arriving)? {
+        Intake::Unrelated => {}
+        Intake::Answers(_) => return Ok(Disposition::New),
+        Intake::Settled(disposition) => return Ok(disposition),
     }
     let study = study(view, &description.study)?;
     if may_annotate(view, study.as_ref(), arriving)?
@@ -141,7 +147,10 @@ pub fn record(
                 }
             }
         }
-        Disposition::New => record_new(view, arriving, at_ms, totals, batch)?,
+        Disposition::New => match algorithms::intake(view, arriving)? {
+            Intake::Answers(job) => algorithms::keep(view, *job, arriving, batch)?,
+            _ => record_new(view, arriving, at_ms, totals, batch)?,
+        },
     }
     Ok(())
 }
@@ -169,7 +178,7 @@ pub fn quarantine_bytes(object_bytes: u64) -> u64 {
     object_bytes.saturating_add(QUARANTINE_RECORD_BYTES)
 }
 
-fn record_new(
+pub(super) fn record_new(
     view: &dyn View,
     arriving: &ObjectRecord,
     at_ms: u64,
@@ -197,6 +206,7 @@ fn record_new(
     totals.objects += 1;
     totals.bytes += arriving.size;
     let mut study = known.unwrap_or_else(|| new_study(arriving));
+    algorithms::note_image(view, &study, d, batch)?;
     if study.is_declared() {
         series.objects += u32::from(new_series);
         super::declared::add_object(view, &mut study, arriving, batch)?;
@@ -239,6 +249,7 @@ pub fn supersede(
     let mut study = study(view, &current.description.study)?.ok_or(CatalogueError::Damaged)?;
     study.bytes = study.bytes.saturating_sub(current.size) + variant.size;
     totals.bytes = totals.bytes.saturating_sub(current.size) + variant.size;
+    algorithms::note_image(view, &study, &variant.description, batch)?;
     mark_receiving(&mut study, variant, at_ms, batch);
     cache::unmark(batch, &current.description);
     // The variant may itself have been superseded earlier and then resent.

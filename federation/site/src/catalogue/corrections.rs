@@ -97,6 +97,7 @@ impl Catalogue {
         let (before, mut batch) = (study.clone(), Batch::new());
         supersede_all(self.view(), &mut study, originals, copies, &mut batch)?;
         summary::rebuild(&mut study, patient_of(first), copies, &mut batch);
+        super::algorithms::note_correction(self.view(), &study.description.study, &mut batch)?;
         reopen(&mut study, &mut batch);
         summary::mark_corrected(&mut batch, &first.study);
         holds::add_correction(&mut batch, &first.study);

@@ -27,6 +27,7 @@ pub(super) struct Events {
     /// The UIDs of the studies whose disclosures have not been checked since they changed.
     pub touched: Mutex<BTreeSet<String>>,
     pub any_touched: Event,
+    pub algorithms: Event,
 }
 
 impl Events {
@@ -65,7 +66,7 @@ impl View for NotifyingEngine {
 impl Engine for NotifyingEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
         let (mut opened, mut closed, mut holds, mut changed) = (false, false, false, false);
-        let mut touched = Vec::new();
+        let (mut touched, mut algorithms) = (Vec::new(), false);
         for operation in batch.operations() {
             match operation {
                 Operation::Put { table: CATALOGUE, key: [b'w', ..], .. } => opened = true,
@@ -77,6 +78,7 @@ impl Engine for NotifyingEngine {
                     touched.push(String::from_utf8_lossy(study).into_owned());
                 }
                 Operation::Delete { table: CATALOGUE, key: [b'A', ..] } => changed = true,
+                Operation::Put { table: CATALOGUE, key: [b'Z', b'A', ..], .. } => algorithms = true,
                 _ => {}
             }
         }
@@ -84,9 +86,13 @@ impl Engine for NotifyingEngine {
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
         touched.into_iter().for_each(|study| events.touch(study));
-        for (happened, event) in
-            [(opened, &events.opened), (closed, &events.closed), (holds, &events.holds), (changed, &events.changed)]
-        {
+        for (happened, event) in [
+            (opened, &events.opened),
+            (closed, &events.closed),
+            (holds, &events.holds),
+            (changed, &events.changed),
+            (algorithms, &events.algorithms),
+        ] {
             if happened {
                 event.notify(usize::MAX);
             }

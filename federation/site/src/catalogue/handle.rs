@@ -97,6 +97,11 @@ impl Catalogue {
         self.events.holds.listen()
     }
 
+    /// Completes when a record of the algorithms is next written.
+    pub(crate) fn on_algorithm_work(&self) -> EventListener {
+        self.events.algorithms.listen()
+    }
+
     /// Grows whenever a study or a hold changes.
     pub(crate) fn study_changes(&self) -> u64 {
         self.events.study_changes.load(Ordering::SeqCst)

@@ -20,6 +20,7 @@
 //! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |
 //! | `M`, `N` | Studies that were fetched, and objects saved into them: [`super::annotations`] |
 //! | `Z` | Emptied studies: [`super::removal`]; senders that are algorithms; studies that may be annotations |
+//! | `ZA` | Algorithms, their jobs and results: [`super::algorithms`] |
 //! | `H` | The harvests' settings and progress, what each PACS last said of a study, and [`super::cache`] |
 //! | `I` | The node's search index |
 //! | `n`, `u` | Totals, quarantined bytes from unlisted senders |

@@ -6,11 +6,12 @@
 //!
 //! Invariants (DESIGN section 8, *Resends*):
 //! - Receiving an object never overwrites or deletes another.
-//! - A received object is exactly one of current, variant, quarantined, superseded, retired and an annotation, or it
-//!   was discarded by a decision that stays on record.
+//! - A received object is exactly one of current, variant, quarantined, superseded, retired, an annotation and an
+//!   algorithm's result, or it was discarded by a decision that stays on record.
 //! - Only an operator moves a study to another patient. An object that names another patient under a known Study
 //!   Instance UID is quarantined.
 
+pub mod algorithms;
 pub mod annotations;
 mod arrival;
 pub mod cache;

@@ -204,6 +204,11 @@ pub enum Quarantine {
     InvalidUid,
     /// The study is another site's, and this node passed it on as a marked copy.
     OutsideStudy,
+    /// An algorithm sent it, but was not given the study, or its job takes no more results.
+    ResultWithoutJob,
+    ResultOfAnotherPatient,
+    /// It and another object have one SOP Instance UID, and one of them is an algorithm's.
+    ResultRepeatsUid,
 }
 
 /// Returns the normalised patient that a data set names.

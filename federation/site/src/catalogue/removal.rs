@@ -79,6 +79,7 @@ pub fn delete(view: &dyn View, study: StudyRecord, batch: &mut Batch) -> Result<
         batch.delete(CATALOGUE, name);
         free(batch, &object);
     }
+    super::algorithms::delete(view, &study.description.study, batch)?;
     delete_below(view, b'X', &study.description.study, batch)?;
     empty(view, study, totals, batch)?.iter().for_each(|it| free(batch, it));
     Ok(())

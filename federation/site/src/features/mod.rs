@@ -2,6 +2,7 @@
 
 pub mod accounts;
 pub mod activity;
+pub mod algorithms;
 pub mod assessment;
 pub mod audit;
 pub mod break_glass;

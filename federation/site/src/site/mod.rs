@@ -26,6 +26,7 @@ pub use wiring::{Base, ConsentServices, IdentityServices, LookupServices, Regist
 use crate::catalogue::Catalogue;
 use crate::clock::{Clock, SharedClock};
 use crate::features::activity::Activity;
+use crate::features::algorithms::Algorithms;
 use crate::features::assessment::Assessor;
 use crate::features::committee::Committee;
 use crate::features::consultation::Consultations;
@@ -260,6 +261,11 @@ impl Site {
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
+    }
+
+    /// The node runs this service with its own port.
+    pub fn algorithms(&self) -> Arc<Algorithms> {
+        Algorithms::new(&self.exchange.consultations, &self.base.ports.images)
     }
 
     /// Answers a request from the node that the transport has authenticated.

@@ -2,6 +2,7 @@
 
 mod account_import;
 mod accounts;
+mod algorithms;
 mod assessments;
 mod audit;
 mod authorship;

@@ -12,6 +12,7 @@
 //! - Each access is audited first, and so is each refusal.
 //! - Concurrent requests for a study cause one fetch.
 
+mod algorithms;
 mod error;
 mod federated;
 mod fetch;
@@ -60,6 +61,8 @@ pub struct Access {
     claimed_user: String,
     /// Whether the request's token is still valid, if it has one.
     credential: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    /// See [`Self::with_results`].
+    algorithm_job: Option<(u32, Vec<catalogue::algorithms::Task>)>,
 }
 
 /// What a requester states about a request. The holder decides a fetch on these values. Empty text means not stated.
@@ -94,6 +97,7 @@ impl Access {
             headers: Arc::default(),
             caller: None,
             credential: None,
+            algorithm_job: None,
             claimed_user: String::new(),
         })
     }
@@ -127,6 +131,7 @@ impl Access {
             headers,
             caller: Some(caller.clone()),
             credential: None,
+            algorithm_job: None,
             claimed_user: String::new(),
         })
     }

@@ -117,12 +117,16 @@ impl Access {
             let description = &object.description;
             description.study == proof.study_uid && series.is_none_or(|series| description.series == series)
         };
-        let objects = match (proof.copy(), instance) {
+        let mut objects = match (proof.copy(), instance) {
             (None, None) => catalogue::objects_of(view, &proof.study_uid, series)?,
             (None, Some(instance)) => catalogue::object(view, instance)?.into_iter().filter(is_within).collect(),
             (Some(_), None) if proof.preview.is_some() => return Err(AccessError::Incomplete),
             (Some(copy), _) => self.copy_objects(&proof.study_uid, &copy.id, series, instance)?,
         };
+        if proof.copy().is_none() {
+            let is_named = |it: &ObjectRecord| instance.is_none_or(|sop| it.description.sop_instance == sop);
+            objects.extend(self.results(&proof.study_uid)?.into_iter().filter(is_within).filter(is_named));
+        }
         self.archive.check_available(&objects).map_err(AccessError::Unavailable)?;
         if objects.is_empty() { Err(AccessError::ObjectNotFound) } else { Ok(objects) }
     }

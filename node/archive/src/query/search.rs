@@ -54,7 +54,7 @@ impl Hit {
 
 fn all_series(access: &Access, study: &StudyRecord, copy: Option<&CopyId>) -> Result<Vec<SeriesRecord>, QueryError> {
     match copy {
-        None => Ok(catalogue::series_of(access.view(), &study.description.study)?),
+        None => Ok(access.own_series(&study.description.study)?),
         Some(copy) => Ok(access.copy_series(&study.description.study, copy)?),
     }
 }
@@ -256,6 +256,9 @@ pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<V
             found?.into_iter().flatten().filter(|object| object.description.study == *study).collect()
         }
     };
+    if hit.copy.is_none() {
+        all.extend(search.access.results(study)?);
+    }
     all.retain(|object| {
         query.matches(&object.description, Level::Series) && query.matches(&object.description, Level::Instance)
     });

@@ -97,6 +97,7 @@ export const CONSULTATION_TERMS = {
   },
   caseAlert: {
     undelivered: ['Undelivered', '未送达'],
+    suspected: ['Algorithm suspects a critical finding', '算法提示疑似危急值'],
     'critical-undelivered': ['Critical finding undelivered: telephone', '危急值未送达，请电话通知'],
     'identity-in-doubt': ['Patient in doubt', '患者身份待核实'],
     'report-withdrawn': ['Report withdrawn', '报告已撤回'],

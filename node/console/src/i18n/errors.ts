@@ -1,6 +1,7 @@
 // Sentences for the API's error codes. `area.*` covers the rest of an area.
 import type { Entry } from '.';
 import { ACCESS_ERRORS } from './access_errors';
+import { AI_ERRORS } from './algorithms';
 import { CONSULTATION_ERRORS } from './consultation_errors';
 import { CROSSWALK_ERRORS } from './crosswalk';
 import { DEVICE_ERRORS } from './devices';
@@ -195,6 +196,7 @@ export const ERRORS = {
   ],
   'storage.disk_full': ["The server's disk is full. Tell an administrator.", '服务器磁盘已满，请联系管理员。'],
   'storage.*': ["The server's storage failed. Tell an administrator.", '服务器存储出现故障，请联系管理员。'],
+  ...AI_ERRORS,
   ...ACCESS_ERRORS,
   ...RECOGNITION_ERRORS,
   ...CONSULTATION_ERRORS,

@@ -1,6 +1,7 @@
 // Names for the server's codes, by group.
 import type { Entry } from '.';
 import { CLOSED_TERMS } from './closed';
+import { AI_TERMS } from './algorithms';
 import { CONSULTATION_TERMS } from './consultation_terms';
 import { DEVICE_TERMS } from './devices';
 import { POLICY_TERMS } from './policy_terms';
@@ -31,6 +32,7 @@ export const TERMS = {
   ...RESULT_TERMS,
   ...RETENTION_TERMS,
   ...SECURITY_TERMS,
+  ...AI_TERMS,
   ...LAB_TERMS,
   ...RECEPTION_TERMS,
   ...FILM_TERMS,
@@ -208,6 +210,7 @@ export const TERMS = {
     recognition_decided: ['Recognition decision', '互认处理'],
     alert_acknowledged: ['Alert acknowledged', '确认互认提醒'],
     mapping_changed: ['Mapping changed', '修改项目对照'],
+    algorithm_decided: ['Algorithm result reviewed', '审核算法结果'],
     study_graded: ['Study graded', '图像质量评级'],
     report_attached: ['Report attached', '添加报告'],
     report_read: ['Report read', '查阅报告'],

@@ -1,6 +1,7 @@
 // The pages' labels and sentences.
 import type { Entry } from '.';
 import { ACCESS_TEXT } from './access_text';
+import { AI_TEXT } from './algorithms';
 import { CONSULTATION_TEXT } from './consultation_text';
 import { DEVICE_TEXT } from './devices';
 import { EDITOR_TEXT } from './editor';
@@ -338,6 +339,7 @@ export const TEXT = {
   ...MERGE_TEXT,
   ...RESULT_TEXT,
   ...OUTCOME_TEXT,
+  ...AI_TEXT,
   ...LAB_TEXT,
   ...RETENTION_TEXT,
   ...SECURITY_TEXT,

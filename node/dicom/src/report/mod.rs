@@ -1,5 +1,6 @@
 //! Reads and writes reports: structured reports (PS3.3 A.35) and encapsulated PDF (PS3.3 A.45.1).
 
+mod codes;
 mod picture;
 mod reader;
 mod signed;
@@ -10,6 +11,7 @@ mod tree;
 pub mod typeset;
 mod writer;
 
+pub use codes::coded_values;
 pub use picture::{PictureError, Pictures};
 pub use reader::read;
 pub use signed::{Signed, write_signed, write_signed_pdf};

@@ -18,6 +18,7 @@ pub fn operations() -> Vec<Operation<Context>> {
     let features: Vec<Vec<Operation<Context>>> = vec![
         <Operations as api::access::EncounterApi>::operations(),
         <Operations as api::access::BreakGlassApi>::operations(),
+        <Context as api::algorithms::AlgorithmApi>::operations(),
         <Operations as api::archive::ArchiveApi>::operations(),
         <Context as api::archive::QuarantineApi>::operations(),
         <Operations as api::archive::RegistrationApi>::operations(),

@@ -1,5 +1,6 @@
 //! The components of a running node.
 
+mod algorithms;
 mod audit;
 mod context;
 mod devices;

@@ -9,6 +9,7 @@
 
 pub(crate) mod account;
 pub(crate) mod agreements;
+mod algorithm;
 mod consultation;
 mod county;
 pub(crate) mod federation;

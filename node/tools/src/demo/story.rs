@@ -68,6 +68,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     steps.title("The regulator sees volumes, but no patients");
     regulator(federation, &patient).await?;
     super::recognition::tell(federation, root, &mut steps).await?;
+    super::algorithm::tell(federation, root, &mut steps).await?;
     super::consultation::tell(federation, root, &mut steps).await
 }
 

@@ -85,6 +85,7 @@ pub enum Action {
     OrderChanged,
     ExportApproval,
     WarningAcknowledged,
+    AlgorithmDecided,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

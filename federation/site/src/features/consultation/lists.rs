@@ -53,6 +53,8 @@ pub enum Alert {
     Undelivered,
     /// The expert must telephone.
     CriticalUndelivered,
+    /// An algorithm suspects a critical finding. Only the holder's rows show it.
+    Suspected,
 }
 
 pub struct CasePage {
@@ -166,6 +168,9 @@ impl Consultations {
         {
             alerts.insert(Alert::Critical);
         }
+        if caller.may_see(state.study().holder.as_str()) && self.is_suspected(case) {
+            alerts.insert(Alert::Suspected);
+        }
         alerts
     }
 
@@ -189,7 +194,7 @@ impl Consultations {
         });
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
-            (!is_critical, !it.state.is_open, it.state.request.urgency, it.state.request.service, it.state.due)
+            (!is_critical, !it.state.is_open, self.priority(it), it.state.request.service, it.state.due)
         });
         cases
     }

@@ -52,6 +52,7 @@ mod superseded;
 mod taking;
 mod tally;
 mod templates;
+mod triage;
 mod undelivered;
 pub mod wire;
 mod writer;

@@ -56,7 +56,7 @@ impl Consultations {
         if cases.is_empty() {
             cases = self.reserved_by_colleagues(caller, self.book.active())?;
         }
-        cases.sort_by_cached_key(|it| (it.state.request.urgency, !it.awaits_audit(), it.state.due));
+        cases.sort_by_cached_key(|it| (self.priority(it), !it.awaits_audit(), it.state.due));
         Ok(cases)
     }
 
@@ -208,7 +208,7 @@ impl Consultations {
         cases.extend(self.pooled(caller)?.into_iter().filter(|it| filter.matches(it) && answers(it)));
         cases.retain(|it| Some(it.id()) != after);
         cases.sort_by_cached_key(|it| {
-            (it.state.request.urgency, it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
+            (self.priority(it), it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
         });
         Ok(cases)
     }

@@ -217,3 +217,30 @@ fn a_report_signed_after_a_restore_skips_the_numbers_of_lost_replaced_ones() {
         }
     }
 }
+
+#[test]
+fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
+    use crate::catalogue::algorithms::{Algorithm, Task};
+    use crate::features::algorithms::Decision;
+    use crate::features::consultation::List;
+    use crate::tests::algorithms::{algorithm, answer, result, start};
+
+    let (world, later) = (county(), examined("1.2.72", 1, "胸部CT平扫"));
+    let ((first, doctor, expert), service) = (assigned(&world), &world[A].exchange.consultations);
+    start(&world, vec![Algorithm { site: site_id("township"), ..algorithm("AI") }]);
+    world[A].store_at("township", later.clone(), 1);
+    world.register(A);
+    let second = ok(service.request(&doctor, new_case(&later.study, Service::Hosted))).id();
+    world.settle_cases();
+    let top = || service.pressing(&expert, List::Worklist).remove(0);
+    assert_eq!(top().id().to_string(), first);
+    answer(&world, "AI", result(later.clone(), 1, "BLEED"));
+    assert_eq!(top().id(), second);
+    for (caller, sees) in [(&doctor, true), (&expert, false)] {
+        let runs = ok(world[A].algorithms().runs(caller, Task::Diagnosis, Some(later.study.clone())));
+        assert_eq!([service.row_alerts(caller, &top()).contains(&Alert::Suspected), !runs.is_empty()], [sees; 2]);
+    }
+    let rejection = Decision { study: later.study, job: 1, results: 1, is_accepted: false };
+    ok(world[A].algorithms().decide(&doctor, Task::Diagnosis, rejection));
+    assert_eq!(top().id().to_string(), first);
+}

@@ -1,6 +1,7 @@
 // Every message of the server by its code: the English as the server writes it, and the Chinese. See ../decode.ts.
 import type { Entry } from '..';
 import { ACCESS } from './access';
+import { ALGORITHMS } from './algorithms';
 import { ARCHIVE } from './archive';
 import { AUDIT } from './audit';
 import { CLINICAL } from './clinical';
@@ -15,6 +16,7 @@ import { WORDS } from './words';
 
 export const MESSAGES: Record<string, Entry> = {
   ...ACCESS,
+  ...ALGORITHMS,
   ...ARCHIVE,
   ...AUDIT,
   ...CLINICAL,

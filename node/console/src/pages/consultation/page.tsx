@@ -9,6 +9,7 @@ import { formatDate } from '../../format';
 import { useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
+import { AlgorithmCard } from '../algorithms/results';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
@@ -69,6 +70,7 @@ function CaseView({ of }: { of: Case }) {
           <Reports of={of} />
         </div>
         <div className="stack">
+          {of.outgoing && <AlgorithmCard task="diagnosis" study={of.studies[0]!.study_uid} />}
           <Material of={of} show={show} />
           <Discussion of={of} show={show} />
           {!!of.assignments.length && <Card size="small" title={t('assignedExperts')}><Assignments of={of} /></Card>}

@@ -13,6 +13,7 @@ import { Person } from '../../components/people';
 import { formatDate, formatMinute, formatName, formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
+import { AlgorithmCard } from '../algorithms/results';
 import { MappingDialog } from '../catalogue/mapping_dialog';
 import { openViewer } from '../patients/viewer';
 import { AttachDialog } from '../reports/attaching';
@@ -73,6 +74,7 @@ export function StudyDialog({ first, onClose }: { first: Study; onClose: () => v
         </div>
         <Findings study={study} />
         <Doses doses={study.doses ?? []} />
+        <AlgorithmCard task="quality" study={study.study_uid} />
         <StudyResults study={study.study_uid} />
         <Grades grades={study.grades} />
       </div>

@@ -1,6 +1,7 @@
 //! Admits requests. Every route declares a [`Permission`], and its handler gets the node's data only through the
 //! [`Visitor`] that the check leaves in the request. A route without a check therefore has nothing to show.
 
+mod algorithms;
 mod credentials;
 mod error;
 mod launch;
@@ -106,7 +107,8 @@ async fn admit(
     let is_step = permission == Permission::OwnAccount
         && matches!(request.uri().path().split('/').nth(1), Some("session" | "account"));
     let admitted = gate.authenticate(permission, is_step, request.method(), request.headers());
-    if matches!(admitted, Err(AuthError::Forbidden)) {
+    let oversteps = matches!(&admitted, Ok(Some((it, _))) if algorithms::oversteps(&gate, it, permission, &request));
+    if oversteps || matches!(admitted, Err(AuthError::Forbidden)) {
         gate.record_forbidden_request(request).await;
         return Err(AuthError::Forbidden);
     }
@@ -130,6 +132,9 @@ async fn admit(
         let headers = request.headers().clone();
         let access = service.access.while_valid(move || authenticator.launched(&launch.id, &headers).is_some());
         service = Arc::new(Service { access, ..gate.service().clone() });
+    }
+    if let Some((job, tasks)) = identity.as_ref().and_then(|it| algorithms::viewed_job(it, &request)) {
+        service = Arc::new(Service { access: service.access.with_results(job, tasks), ..gate.service().clone() });
     }
     let is_change = caller.is_some() && !request.method().is_safe();
     request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });

@@ -140,10 +140,10 @@ async fn receive(service: &Shared, upload: &Arc<Upload>, parts: &mut Parts) -> R
         parts.forward(sender).await?;
     }
     let (reference, received) = receiving.await.map_err(|error| HttpError::Internal(error.to_string()))?;
-    let (archive, site) = (service.archive.clone(), upload.site.clone());
+    let (archive, site, user) = (service.archive.clone(), upload.site.clone(), service.access.user(String::new()));
     Ok(tokio::spawn(async move {
         let _memory = memory;
-        Outcome { reference, result: async { archive.store_upload(site, received?).await }.await }
+        Outcome { reference, result: async { archive.store_upload_by(site, user, received?).await }.await }
     }))
 }
 

@@ -1,0 +1,273 @@
+//! Algorithms, their jobs and their results. A result is in none of its study's indexes, so no manifest, search or
+//! export has it until it is accepted and filed.
+//!
+//! Catalogue keys, after `ZA`: `l` the algorithms, `f<algorithm>` figures, `j<study>\0<number>` a job,
+//! `r<study>\0<sop>` a result, `a<study>` a study with new images, `w<study>` one with results to read or file.
+//! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided.
+
+mod records;
+
+use tessera_consensus::SiteId;
+use tessera_storage::engine::{Batch, View};
+
+pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
+
+use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
+use super::summary::{demographics, is_same_patient};
+use super::{CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, StudyRecord};
+
+type Result<T> = std::result::Result<T, CatalogueError>;
+
+pub(crate) const STUDY_JOBS_MAX: usize = 256;
+const JOB_RESULTS_MAX: u32 = 2048;
+
+fn key(kind: u8, first: &str, rest: &[u8]) -> Vec<u8> {
+    [&[b'Z', b'A', kind][..], first.as_bytes(), &[0], rest].concat()
+}
+
+/// A durable set of studies that await the worker.
+#[derive(Clone, Copy)]
+pub(crate) struct Backlog(u8);
+
+impl Backlog {
+    pub const IMAGES: Self = Self(b'a');
+    pub const RESULTS: Self = Self(b'w');
+
+    pub fn insert(self, batch: &mut Batch, study: &str) {
+        store(batch, key(self.0, study, &[]), &study);
+    }
+
+    pub fn remove(self, batch: &mut Batch, study: &str) {
+        batch.delete(CATALOGUE, key(self.0, study, &[]));
+    }
+
+    pub fn studies(self, view: &dyn View) -> Result<Vec<String>> {
+        read_all(view, &[b'Z', b'A', self.0], RECEIVING_MAX)
+    }
+}
+
+pub fn all(view: &dyn View) -> Result<Vec<Algorithm>> {
+    Ok(read(view, &key(b'l', "", &[]))?.unwrap_or_default())
+}
+
+pub(crate) fn put_all(batch: &mut Batch, all: &[Algorithm]) {
+    store(batch, key(b'l', "", &[]), &all);
+}
+
+/// Whether a site's user is an algorithm's token.
+pub fn is_token(view: &dyn View, site: &SiteId, user: &str) -> Result<bool> {
+    Ok(all(view)?.iter().any(|it| it.has_token(site.as_str(), user)))
+}
+
+pub(crate) fn figures(view: &dyn View, algorithm: &str) -> Result<Figures> {
+    Ok(read(view, &key(b'f', algorithm, &[]))?.unwrap_or_default())
+}
+
+pub(crate) fn job(view: &dyn View, study: &str, number: u32) -> Result<Option<Job>> {
+    read(view, &key(b'j', study, &number.to_be_bytes()))
+}
+
+/// Oldest first.
+pub(crate) fn jobs(view: &dyn View, study: &str) -> Result<Vec<Job>> {
+    read_all(view, &key(b'j', study, &[]), STUDY_JOBS_MAX)
+}
+
+fn index_keys(job: &Job) -> Vec<Vec<u8>> {
+    let at = |ms: u64| [&ms.to_be_bytes()[..], job.study.as_bytes(), &job.number.to_be_bytes()].concat();
+    let mut keys = Vec::new();
+    if job.is_open() {
+        keys.push(key(b'd', "", &at(job.due_ms)));
+        keys.extend(job.sent_ms.is_none().then(|| key(b'q', &job.algorithm, &at(job.created_ms))));
+    }
+    if job.results > 0 && !job.is_shadow && job.verdict.is_none() && (job.task == Task::Diagnosis || job.is_flagged) {
+        let rest = [vec![job.task as u8, u8::from(job.is_flagged)], at(job.created_ms)].concat();
+        keys.push(key(b'u', job.site.as_str(), &rest));
+    }
+    keys
+}
+
+/// Stores a job with its indexes and figures. The caller holds the writer lock, and puts one job in a batch.
+pub(crate) fn put_job(view: &dyn View, batch: &mut Batch, new: &Job) -> Result<()> {
+    let (mut figures, names) = (figures(view, &new.algorithm)?, index_keys(new));
+    match job(view, &new.study, new.number)? {
+        None => figures.jobs += 1,
+        Some(old) => {
+            figures.add(&old, new);
+            for name in index_keys(&old).into_iter().filter(|it| !names.contains(it)) {
+                batch.delete(CATALOGUE, name);
+            }
+        }
+    }
+    names.into_iter().for_each(|name| store(batch, name, &(&new.study, new.number)));
+    store(batch, key(b'f', &new.algorithm, &[]), &figures);
+    store(batch, key(b'j', &new.study, &new.number.to_be_bytes()), new);
+    Ok(())
+}
+
+/// The last jobs of an index, in descending order.
+fn last_jobs(view: &dyn View, prefix: &[u8], limit: usize) -> Result<Vec<Job>> {
+    let (end, mut found) = ([prefix, &[u8::MAX]].concat(), Vec::new());
+    for (_, value) in view.scan_back(CATALOGUE, prefix, Some(&end), limit)? {
+        let (study, number): (String, u32) = load(&value)?;
+        found.extend(job(view, &study, number)?);
+    }
+    Ok(found)
+}
+
+/// Newest first, so that a backlog does not hold up the patient who is being examined.
+pub(crate) fn unsent(view: &dyn View, algorithm: &str, limit: usize) -> Result<Vec<Job>> {
+    last_jobs(view, &key(b'q', algorithm, &[]), limit)
+}
+
+/// Flagged ones first, and then the newest.
+pub(crate) fn undecided(view: &dyn View, site: &SiteId, task: Task) -> Result<Vec<Job>> {
+    last_jobs(view, &key(b'u', site.as_str(), &[task as u8]), PAGE)
+}
+
+/// The open job with the earliest deadline.
+pub(crate) fn first_due(view: &dyn View) -> Result<Option<Job>> {
+    let first = read_all::<(String, u32)>(view, &key(b'd', "", &[]), 1)?.pop();
+    first.map_or(Ok(None), |(study, number)| job(view, &study, number))
+}
+
+fn output_key(it: &Description) -> Vec<u8> {
+    key(b'r', &it.study, it.sop_instance.as_bytes())
+}
+
+pub(crate) fn output(view: &dyn View, object: &Description) -> Result<Option<Output>> {
+    read(view, &output_key(object))
+}
+
+pub(crate) fn outputs(view: &dyn View, study: &str) -> Result<Vec<Output>> {
+    read_all(view, &key(b'r', study, &[]), STUDY_JOBS_MAX * JOB_RESULTS_MAX as usize)
+}
+
+pub(crate) fn put_output(batch: &mut Batch, output: &Output) {
+    store(batch, output_key(&output.object.description), output);
+}
+
+/// The jobs that a study's own staff may see.
+pub(crate) fn visible_jobs(view: &dyn View, uid: &str) -> Result<Vec<Job>> {
+    let mut jobs = jobs(view, uid)?;
+    let study = if jobs.is_empty() { None } else { super::study(view, uid)? };
+    jobs.retain(|it| !it.is_shadow && study.as_ref().is_some_and(|study| it.fits(study)));
+    Ok(jobs)
+}
+
+/// The results of a visible job with one of these tasks that are not in the study itself.
+pub fn beside(view: &dyn View, study: &str, number: u32, tasks: &[Task]) -> Result<Vec<ObjectRecord>> {
+    if !visible_jobs(view, study)?.iter().any(|it| it.number == number && tasks.contains(&it.task)) {
+        return Ok(Vec::new());
+    }
+    Ok(outputs(view, study)?.into_iter().filter(|it| it.job == number && !it.is_filed).map(|it| it.object).collect())
+}
+
+/// Whether a site's study has a suspected critical finding that no doctor has rejected.
+pub(crate) fn is_suspected(view: &dyn View, site: &SiteId, study: &str) -> Result<bool> {
+    let stands = |it: &Job| it.is_flagged && (it.verdict.is_none() || it.is_accepted());
+    Ok(visible_jobs(view, study)?.iter().any(|it| it.site == *site && it.task == Task::Diagnosis && stands(it)))
+}
+
+/// Queues a study whose image has arrived or was replaced, unless it comes from a PACS's archive.
+pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Description, batch: &mut Batch) -> Result<()> {
+    let is_running = |it: &Algorithm| it.mode != Mode::Stopped && it.site.as_str() == study.site;
+    if all(view)?.iter().any(|it| is_running(it) && it.rule.modality == image.modality)
+        && !study.is_declared()
+        && !super::cache::was_requested(view, &image.study)?
+        && is_input(view, image)?
+    {
+        Backlog::IMAGES.insert(batch, &image.study);
+    }
+    Ok(())
+}
+
+/// Has the algorithms run again on a study whose patient is corrected.
+pub(super) fn note_correction(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
+    if job(view, study, 1)?.is_some() {
+        Backlog::IMAGES.insert(batch, study);
+    }
+    Ok(())
+}
+
+/// Neither results nor documents are input, so one algorithm never triggers another.
+pub(crate) fn is_input(view: &dyn View, object: &Description) -> Result<bool> {
+    Ok(!super::annotations::is_derived(object) && output(view, object)?.is_none())
+}
+
+/// What an arriving object is to the algorithms.
+pub(super) enum Intake {
+    Unrelated,
+    Answers(Box<Job>),
+    Settled(Disposition),
+}
+
+pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake> {
+    let (it, receipt) = (&arriving.description, &arriving.receipt);
+    let quarantine = |why| Ok(Intake::Settled(Disposition::Quarantined(why)));
+    let repeat = |known: &ObjectRecord| match known.hash == arriving.hash {
+        true => Ok(Intake::Settled(Disposition::Known)),
+        false => quarantine(Quarantine::ResultRepeatsUid),
+    };
+    // Whoever sends it: a PACS may forward a result that it got from the algorithm too.
+    if let Some(known) = output(view, it)? {
+        let is_in_study = known.is_filed && super::object(view, &it.sop_instance)?.is_some();
+        return if is_in_study { Ok(Intake::Unrelated) } else { repeat(&known.object) };
+    }
+    let mut senders = all(view)?;
+    senders.retain(|it| it.device == receipt.calling_ae || it.has_token(&receipt.site, &receipt.calling_ae));
+    if senders.is_empty() {
+        return Ok(Intake::Unrelated);
+    }
+    if let Some(known) = super::object(view, &it.sop_instance)? {
+        return repeat(&known);
+    }
+    let was_sent = |job: &Job| job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm);
+    let job = jobs(view, &it.study)?.into_iter().rfind(was_sent);
+    let job = job.filter(|it| it.verdict.is_none() && it.results < JOB_RESULTS_MAX);
+    let Some((job, study)) = job.zip(super::study(view, &it.study)?) else {
+        return quarantine(Quarantine::ResultWithoutJob);
+    };
+    let agrees = demographics(&study.description).conflicts(&demographics(it)).is_empty();
+    match agrees && job.fits(&study) && is_same_patient(view, &study, it)? {
+        true => Ok(Intake::Answers(Box::new(job))),
+        false => quarantine(Quarantine::ResultOfAnotherPatient),
+    }
+}
+
+/// Keeps a result beside its study.
+pub(super) fn keep(view: &dyn View, mut job: Job, object: &ObjectRecord, batch: &mut Batch) -> Result<()> {
+    job.results += 1;
+    job.answered_ms = job.answered_ms.or(Some(object.receipt.received_ms));
+    // This key protects the bytes from deletion.
+    store(batch, superseded_key(object), object);
+    put_output(batch, &Output { job: job.number, object: object.clone(), content: None, is_filed: false });
+    Backlog::RESULTS.insert(batch, &job.study);
+    put_job(view, batch, &job)
+}
+
+/// Adds an accepted result to its study, unless its UID has been taken or the study is full.
+pub(crate) fn file(view: &dyn View, output: Output, at_ms: u64, batch: &mut Batch) -> Result<()> {
+    let (it, mut totals) = (&output.object.description, super::totals(view)?);
+    let has_room = super::study(view, &it.study)?.is_some_and(|it| (it.objects as usize) < super::STUDY_OBJECTS_MAX);
+    if has_room && super::object(view, &it.sop_instance)?.is_none() {
+        super::arrival::record_new(view, &output.object, at_ms, &mut totals, batch)?;
+        super::put_totals(batch, &totals);
+        put_output(batch, &Output { is_filed: true, ..output });
+    }
+    Ok(())
+}
+
+/// Deletes a study's jobs, and frees their results.
+pub(super) fn delete(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
+    for job in jobs(view, study)? {
+        for name in index_keys(&job).into_iter().chain([key(b'j', study, &job.number.to_be_bytes())]) {
+            batch.delete(CATALOGUE, name);
+        }
+    }
+    for Output { object, .. } in outputs(view, study)? {
+        batch.delete(CATALOGUE, output_key(&object.description));
+        batch.delete(CATALOGUE, superseded_key(&object));
+        super::removal::free(batch, &object);
+    }
+    Ok(())
+}

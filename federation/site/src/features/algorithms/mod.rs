@@ -1,0 +1,197 @@
+//! The port for algorithms: sends them matching studies, and keeps their results until a person decides on them.
+//!
+//! Nothing else waits for an algorithm. The records are in the [catalogue](crate::catalogue::algorithms).
+
+mod delivery;
+mod planning;
+mod review;
+
+use std::sync::Arc;
+
+use futures::future::{self, BoxFuture};
+use tessera_consensus::wire::encode;
+use tessera_storage::engine::Batch;
+
+pub use review::{Decision, Run};
+
+use crate::catalogue::algorithms::{self as records, Algorithm, Content, Figures, Job, Mode};
+use crate::catalogue::{Catalogue, ObjectRecord};
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::consultation::Consultations;
+use crate::ports::{ImageError, Images, Runtime};
+use crate::{Caller, Result};
+
+/// A node's algorithms are one record of the catalogue.
+const LIST_BYTES_MAX: usize = 60_000;
+const TEXT_CHARS_MAX: usize = 64;
+const WORDS_MAX: usize = 32;
+
+#[derive(Clone, Debug, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
+#[strum(prefix = "algorithm.", serialize_all = "snake_case")]
+pub enum AlgorithmError {
+    #[error("the results have changed or were decided on meanwhile; look at them again")]
+    Changed,
+    #[error("another running version has this device or token; stop it, or give this one its own")]
+    DeviceInUse,
+    #[error("the algorithm's {0} is missing, too long or invalid")]
+    Invalid(&'static str),
+    #[error("no such algorithm or result exists at this site")]
+    NotFound,
+    #[error("this node holds as many algorithms as it can; remove old versions")]
+    TooMany,
+}
+
+#[derive(Debug)]
+pub enum DeliveryError {
+    /// Another attempt may succeed.
+    Interrupted(String),
+    Refused(String),
+}
+
+/// What the service needs from the node.
+pub trait Port: Send + Sync + 'static {
+    /// Sends images of one study, if the rules let `device` see it.
+    fn deliver<'a>(
+        &'a self,
+        algorithm: &'a Algorithm,
+        device: &'a Caller,
+        study: &'a str,
+        images: Vec<ObjectRecord>,
+    ) -> BoxFuture<'a, std::result::Result<(), DeliveryError>>;
+
+    /// A result's content and coded values. It may block.
+    fn read(&self, result: &ObjectRecord) -> std::result::Result<(Content, Vec<String>), ImageError>;
+}
+
+pub struct Algorithms {
+    catalogue: Arc<Catalogue>,
+    consultations: Arc<Consultations>,
+    audit: Arc<Audit>,
+    images: Arc<dyn Images>,
+    runtime: Arc<dyn Runtime>,
+}
+
+fn validate(it: &Algorithm) -> Result<()> {
+    let is_short = |text: &str| text.chars().count() <= TEXT_CHARS_MAX && !text.contains(char::is_control);
+    let is_text = |text: &str| is_short(text) && !text.trim().is_empty();
+    let are_words = |words: &[String]| words.len() <= WORDS_MAX && words.iter().all(|it| is_text(it));
+    let is_path = it.stow_path.starts_with('/')
+        && it.stow_path.chars().all(|it| it.is_ascii_alphanumeric() || "/-_.~".contains(it));
+    let checks = [
+        ("name", is_text(&it.name)),
+        ("version", is_text(&it.version)),
+        ("registration", is_short(&it.registration)),
+        ("device", is_text(&it.device)),
+        ("stow_path", it.stow_path.is_empty() || (is_path && is_short(&it.stow_path))),
+        ("modality", is_text(&it.rule.modality)),
+        ("study_words", are_words(&it.rule.study_words)),
+        ("series_words", are_words(&it.rule.series_words)),
+        ("thickness_max_mm", it.rule.thickness_max_um != Some(0)),
+        ("deadline_s", (1..=86_400).contains(&it.deadline_s)),
+        ("alert_codes", are_words(&it.alert_codes)),
+    ];
+    match checks.into_iter().find(|(_, is_valid)| !is_valid) {
+        Some((field, _)) => Err(AlgorithmError::Invalid(field).into()),
+        None => Ok(()),
+    }
+}
+
+/// Only its sender tells which version a result is from.
+fn collide(one: &Algorithm, other: &Algorithm) -> bool {
+    let share_token = !one.token.is_empty() && one.token == other.token && one.site == other.site;
+    one.mode != Mode::Stopped && other.mode != Mode::Stopped && (one.device == other.device || share_token)
+}
+
+impl Algorithms {
+    pub(crate) fn new(consultations: &Arc<Consultations>, images: &Arc<dyn Images>) -> Arc<Self> {
+        Arc::new(Self {
+            catalogue: consultations.catalogue.clone(),
+            consultations: consultations.clone(),
+            audit: consultations.audit.clone(),
+            images: images.clone(),
+            runtime: consultations.runtime.clone(),
+        })
+    }
+
+    pub async fn run(self: Arc<Self>, port: Arc<dyn Port>) -> Result<()> {
+        future::try_join(self.run_planning(&port), self.run_deliveries(&*port)).await.map(drop)
+    }
+
+    pub fn list(&self, caller: &Caller) -> Result<Vec<(Algorithm, Figures)>> {
+        let (view, mut listed) = (self.catalogue.view(), Vec::new());
+        for it in records::all(view)?.into_iter().filter(|it| caller.may_see(it.site.as_str())) {
+            let figures = records::figures(view, &it.id())?;
+            listed.push((it, figures));
+        }
+        Ok(listed)
+    }
+
+    /// Registers a version, or changes its settings. It gets the studies that receive images from now on.
+    pub async fn save(&self, caller: &Caller, new: Algorithm) -> Result<()> {
+        validate(&new)?;
+        if !caller.may_see(new.site.as_str()) {
+            return Err(AlgorithmError::NotFound.into());
+        }
+        self.change_list(|all| {
+            all.retain(|it| it.id() != new.id());
+            if all.iter().any(|it| collide(it, &new)) {
+                return Err(AlgorithmError::DeviceInUse.into());
+            }
+            all.push(new.clone());
+            all.sort_by_key(Algorithm::label);
+            Ok(())
+        })?;
+        let (label, device) = (new.label(), &new.device);
+        let detail = match new.mode {
+            Mode::Visible => format!("algorithm {label} runs on {device}"),
+            Mode::Shadow => format!("algorithm {label} runs unseen on {device}"),
+            Mode::Stopped => format!("algorithm {label} was stopped"),
+        };
+        self.record(&caller.acting_for(&new.site), detail).await
+    }
+
+    /// Its results stay. Its device becomes an ordinary one again.
+    pub async fn remove(&self, caller: &Caller, id: &str) -> Result<()> {
+        let old = self.change_list(|all| {
+            let at = all.iter().position(|it| it.id() == id && caller.may_see(it.site.as_str()));
+            Ok(all.remove(at.ok_or(AlgorithmError::NotFound)?))
+        })?;
+        self.record(&caller.acting_for(&old.site), format!("algorithm {} was removed", old.label())).await
+    }
+
+    fn change_list<T>(&self, change: impl FnOnce(&mut Vec<Algorithm>) -> Result<T>) -> Result<T> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        let mut all = records::all(self.catalogue.view())?;
+        let outcome = change(&mut all)?;
+        if encode(&all).len() > LIST_BYTES_MAX {
+            return Err(AlgorithmError::TooMany.into());
+        }
+        records::put_all(&mut batch, &all);
+        self.catalogue.submit(batch)?;
+        Ok(outcome)
+    }
+
+    async fn record(&self, caller: &Caller, detail: String) -> Result<()> {
+        self.audit.record_change(caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
+        self.audit.store.sync().await
+    }
+
+    fn running(&self) -> Result<Vec<Algorithm>> {
+        Ok(records::all(self.catalogue.view())?.into_iter().filter(|it| it.mode != Mode::Stopped).collect())
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.runtime.clocks().wall.0
+    }
+
+    /// Changes a job as it is now, unless its study was deleted.
+    fn update(&self, job: &Job, change: impl FnOnce(&mut Job, &mut Batch)) -> Result<()> {
+        let (_writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
+        if let Some(mut job) = records::job(view, &job.study, job.number)? {
+            change(&mut job, &mut batch);
+            records::put_job(view, &mut batch, &job)?;
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,231 @@
+//! Jobs for algorithms, and what becomes of their results.
+
+use std::sync::{Arc, Mutex};
+
+use futures::FutureExt;
+use futures::future::{self, AbortHandle, BoxFuture};
+use tessera_storage::engine::Batch;
+
+use super::harness::{A, World, error_code, image, object, ok, ready, site_id};
+use crate::catalogue::algorithms::{self as records, Algorithm, Content, Failure, Figures, Mode, Rule, Task};
+use crate::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
+use crate::features::algorithms::{Decision, DeliveryError, Port, Run};
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision};
+use crate::ports::ImageError;
+use crate::{Caller, lock};
+
+const STUDY: &str = "1.2.70";
+
+/// The devices and image counts of the deliveries. A device behaves as its title says.
+#[derive(Default)]
+pub(super) struct Deliveries(Mutex<Vec<(String, usize)>>);
+
+impl Port for Deliveries {
+    fn deliver<'a>(
+        &'a self,
+        algorithm: &'a Algorithm,
+        _: &'a Caller,
+        _: &'a str,
+        images: Vec<ObjectRecord>,
+    ) -> BoxFuture<'a, Result<(), DeliveryError>> {
+        lock(&self.0).push((algorithm.device.clone(), images.len()));
+        match algorithm.device.as_str() {
+            "HANGS" => future::pending().boxed(),
+            "DOWN" => future::err(DeliveryError::Interrupted(String::new())).boxed(),
+            "REFUSES" => future::err(DeliveryError::Refused(String::new())).boxed(),
+            _ => future::ok(()).boxed(),
+        }
+    }
+
+    /// A result's series description is its one code.
+    fn read(&self, result: &ObjectRecord) -> Result<(Content, Vec<String>), ImageError> {
+        let code = result.description.series_description.clone();
+        Ok((Content { text: code.clone(), resembles_report: code == "REPORT" }, vec![code]))
+    }
+}
+
+impl Deliveries {
+    fn to(&self, device: &str) -> Vec<usize> {
+        lock(&self.0).iter().filter(|it| it.0 == device).map(|it| it.1).collect()
+    }
+}
+
+pub(super) fn algorithm(device: &str) -> Algorithm {
+    Algorithm {
+        site: site_id("hospital-a"),
+        name: device.into(),
+        version: "1".into(),
+        registration: String::new(),
+        task: Task::Diagnosis,
+        mode: Mode::Visible,
+        device: device.into(),
+        stow_path: String::new(),
+        token: String::new(),
+        rule: Rule { modality: "CT".into(), ..Rule::default() },
+        deadline_s: 60,
+        alert_codes: vec!["BLEED".into()],
+    }
+}
+
+/// Registers algorithms at node A, and starts its worker.
+pub(super) fn start(world: &World, all: Vec<Algorithm>) -> (Arc<Deliveries>, AbortHandle) {
+    let (service, port) = (world[A].algorithms(), Arc::<Deliveries>::default());
+    all.into_iter().for_each(|it| ok(service.save(&world[A].caller(), it)));
+    let (worker, handle) = future::abortable(service.run(port.clone()).map(|it| it.expect("a working disk")));
+    world[A].base.ports.runtime.spawn(worker.map(drop).boxed());
+    (port, handle)
+}
+
+fn scan(world: &World, numbers: &[u32]) {
+    numbers.iter().for_each(|it| world[A].store_quiet(image(STUDY, *it)));
+    world.executor.advance(1000);
+}
+
+pub(super) fn result(of: Description, number: u32, code: &str) -> Description {
+    let (sop_class, uid) = ("1.2.840.10008.5.1.4.1.1.66.4".into(), format!("{}.9.{number}", of.study));
+    Description { sop_class, series: uid.clone(), sop_instance: uid, series_description: code.into(), ..of }
+}
+
+pub(super) fn answer(world: &World, device: &str, description: Description) -> Disposition {
+    let mut object = object("hospital-a", description, world.now().0);
+    object.receipt.calling_ae = device.into();
+    let (disposition, _) = world[A].base.catalogue.record_object(&object, world.now().0).unwrap();
+    world.executor.advance(1000);
+    disposition
+}
+
+fn decide(world: &World, task: Task, results: u32, is_accepted: bool) -> Option<&'static str> {
+    let decision = Decision { study: STUDY.into(), job: 1, results, is_accepted };
+    let code = error_code(ready(world[A].algorithms().decide(&world[A].caller(), task, decision)));
+    world.executor.advance(1000);
+    code
+}
+
+fn undecided(world: &World, task: Task) -> Vec<Run> {
+    ok(world[A].algorithms().runs(&world[A].caller(), task, None))
+}
+
+fn figures(world: &World, device: &str) -> Figures {
+    records::figures(world[A].base.catalogue.view(), &algorithm(device).id()).unwrap()
+}
+
+/// How many objects are in the study, and how many of its first job are beside it.
+fn counts(world: &World) -> (usize, usize) {
+    let view = world[A].base.catalogue.view();
+    let beside = records::beside(view, STUDY, 1, &[Task::Diagnosis, Task::Quality]).unwrap();
+    (catalogue::objects_of(view, STUDY, None).unwrap().len(), beside.len())
+}
+
+#[test]
+fn a_matching_study_is_sent_once_and_again_only_with_new_images() {
+    let (mut world, ct) = (World::new(), algorithm("AI").rule);
+    let picky = [
+        ("MR", Rule { modality: "MR".into(), ..ct.clone() }),
+        ("HEAD", Rule { study_words: vec!["头".into()], ..ct.clone() }),
+        ("BONE", Rule { series_words: vec!["bone".into()], ..ct.clone() }),
+        ("THIN", Rule { thickness_max_um: Some(1), ..ct.clone() }),
+        ("LONG", Rule { images_min: 4, ..ct.clone() }),
+        ("AI", ct),
+    ];
+    let (sent, worker) = start(&world, picky.map(|(device, rule)| Algorithm { rule, ..algorithm(device) }).into());
+    scan(&world, &[1, 2]);
+    assert_eq!(*lock(&sent.0), [("AI".to_owned(), 2)]);
+    worker.abort();
+    world.restart(A);
+    let (sent, _) = start(&world, Vec::new());
+    assert_eq!(answer(&world, "AI", result(image(STUDY, 1), 1, "")), Disposition::New);
+    world[A].store_at("hospital-a", image(STUDY, 3), world.now().0);
+    world.executor.advance(world[A].base.config.quiet_period_ms - 1);
+    assert!(sent.to("AI").is_empty());
+    world.executor.advance(1000);
+    assert_eq!(sent.to("AI"), [3]);
+}
+
+#[test]
+fn only_an_accepted_diagnostic_result_joins_its_study() {
+    for (task, code, is_accepted, expected) in [
+        (Task::Diagnosis, "", true, (2, 0)),
+        (Task::Diagnosis, "", false, (1, 1)),
+        (Task::Diagnosis, "REPORT", true, (1, 1)),
+        (Task::Quality, "BLEED", true, (1, 1)),
+    ] {
+        let world = World::new();
+        let (sent, _) = start(&world, vec![Algorithm { task, ..algorithm("AI") }]);
+        scan(&world, &[1]);
+        // A picture in the class of the input must not become input.
+        let picture = Description { sop_class: image(STUDY, 1).sop_class, ..result(image(STUDY, 1), 1, code) };
+        let arrivals = ["AI", "AI", "PACS"].map(|it| answer(&world, it, picture.clone()));
+        assert_eq!(arrivals, [Disposition::New, Disposition::Known, Disposition::Known]);
+        assert_eq!((counts(&world), undecided(&world, task).len()), ((1, 1), 1));
+        let decisions = [0, 1, 1].map(|seen| decide(&world, task, seen, is_accepted));
+        assert_eq!(decisions, [Some("algorithm.changed"), None, Some("algorithm.changed")]);
+        let late = answer(&world, "AI", result(image(STUDY, 1), 2, ""));
+        assert_eq!(late, Disposition::Quarantined(Quarantine::ResultWithoutJob));
+        world.executor.advance(world[A].base.config.quiet_period_ms);
+        assert_eq!((counts(&world), undecided(&world, task).len(), sent.to("AI")), (expected, 0, vec![1]));
+        assert_eq!(figures(&world, "AI").accepted, u64::from(is_accepted));
+    }
+}
+
+#[test]
+fn stray_results_are_quarantined_and_unseen_ones_only_counted() {
+    let world = World::new();
+    start(&world, vec![Algorithm { mode: Mode::Shadow, ..algorithm("AI") }]);
+    scan(&world, &[1]);
+    for (of, expected) in [
+        (image("1.2.71", 1), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
+        (
+            Description { patient_id: "2".into(), ..image(STUDY, 1) },
+            Disposition::Quarantined(Quarantine::ResultOfAnotherPatient),
+        ),
+        (image(STUDY, 1), Disposition::New),
+    ] {
+        assert_eq!(answer(&world, "AI", result(of, 1, "BLEED")), expected);
+    }
+    let view = world[A].base.catalogue.view();
+    assert!(!catalogue::holds::is_paused(view, STUDY).unwrap());
+    assert!(!records::is_suspected(view, &site_id("hospital-a"), STUDY).unwrap());
+    assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len()), ((1, 0), 0));
+    assert_eq!(decide(&world, Task::Diagnosis, 1, true), Some("algorithm.not_found"));
+    assert_eq!(figures(&world, "AI").flagged, 1);
+    let next = Algorithm { version: "2".into(), ..algorithm("AI") };
+    assert_eq!(
+        error_code(ready(world[A].algorithms().save(&world[A].caller(), next))),
+        Some("algorithm.device_in_use")
+    );
+}
+
+#[test]
+fn failures_are_counted_and_hold_up_no_other_algorithm() {
+    let (world, devices) = (World::new(), ["DOWN", "HANGS", "REFUSES", "SILENT"]);
+    let (sent, _) = start(&world, devices.map(algorithm).into());
+    scan(&world, &[1]);
+    assert_eq!(sent.to("SILENT"), [1]);
+    world.executor.advance(120_000);
+    let expected = [Failure::Undelivered, Failure::Undelivered, Failure::Refused, Failure::Unanswered];
+    assert_eq!(devices.map(|it| figures(&world, it).last_failure), expected.map(Some));
+    assert_eq!(devices.map(|it| sent.to(it).len()), [6, 1, 1, 1]);
+    assert_eq!(answer(&world, "SILENT", result(image(STUDY, 1), 1, "")), Disposition::New);
+}
+
+#[test]
+fn results_do_not_follow_a_move_and_go_with_their_study() {
+    let world = World::with_assessed_study();
+    let (sent, _) = start(&world, vec![algorithm("AI")]);
+    scan(&world, &[1]);
+    answer(&world, "AI", result(image(STUDY, 1), 1, ""));
+    let attributes = Attributes { name: Some("Phantom^Two".into()), ..Attributes::default() };
+    let action = IdentityAction::Move { study: STUDY.into(), patient_id: "2".into(), issuer: None, attributes };
+    let decision = IdentityDecision { action, reason: "wrong worklist entry".into() };
+    ok(world[A].identity.review.decide_keeping(&world[A].caller(), decision, None, Arc::new(drop)));
+    assert_eq!(decide(&world, Task::Diagnosis, 1, true), Some("algorithm.not_found"));
+    assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len(), sent.to("AI")), ((1, 0), 0, vec![1, 1]));
+
+    let (view, mut batch) = (world[A].base.catalogue.view(), Batch::new());
+    let kept = records::outputs(view, STUDY).unwrap().remove(0).object;
+    let is_kept = || catalogue::is_own(view, &kept.description.sop_instance, &kept.hash).unwrap();
+    assert!(is_kept());
+    catalogue::removal::delete(view, catalogue::study(view, STUDY).unwrap().unwrap(), &mut batch).unwrap();
+    world[A].base.catalogue.submit(batch).unwrap();
+    assert!(!is_kept() && records::jobs(view, STUDY).unwrap().is_empty());
+}

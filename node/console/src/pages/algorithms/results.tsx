@@ -1,0 +1,110 @@
+// Algorithms' results, for a doctor to accept or reject; and quality findings, for the technologist.
+import { useMutation, useQuery } from '@tanstack/react-query';
+import { Button, Card, Popconfirm } from 'antd';
+import { useAbilities } from '../../abilities';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Failure, Loaded } from '../../components/feedback';
+import { Person } from '../../components/people';
+import { DataTable, PAGINATION } from '../../components/table';
+import { formatMinute, formatName } from '../../format';
+import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
+
+type Job = Schema['AlgorithmJob'];
+type Task = Schema['AlgorithmTask'];
+
+const POLL_MS = 3000;
+const FINDINGS_A_PAGE = 3;
+const TASKS = {
+  diagnosis: { path: '/algorithm-results', reads: 'readings', decides: 'readings', title: 'algorithm-results', flag: 'aiSuspected', ask: 'aiAskAccept' },
+  quality: { path: '/quality/algorithm-results', reads: 'quality', decides: 'grading', title: 'aiFindings', flag: 'aiDefect', ask: 'aiAskConfirm' },
+} as const;
+
+function useJobs(task: Task, study?: string) {
+  const [{ may }, { isLocked }] = [useAbilities(), useSession()];
+  return useQuery({
+    queryKey: ['algorithm-jobs', task, study],
+    queryFn: () => call(api.GET(TASKS[task].path, { params: { query: { study } }, ...BACKGROUND })),
+    refetchInterval: POLL_MS,
+    enabled: may(TASKS[task].reads) && !isLocked,
+  });
+}
+
+/** It opens in its own window: the console's viewer would remember the results, and show them later without a label. */
+const addressOf = (job: Job, series: string) =>
+  `/viewer?${new URLSearchParams({ StudyInstanceUIDs: job.study_uid, initialSeriesInstanceUID: series, algorithmJob: String(job.job), algorithm: job.algorithm })}`;
+
+function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => unknown }) {
+  const { t, term } = useText();
+  const { may } = useAbilities();
+  const { path, decides, flag, ask } = TASKS[task];
+  const decide = useMutation({
+    mutationFn: (accept: boolean) => call(api.POST(path, { body: { study_uid: job.study_uid, job: job.job, results: job.results.length, accept } })),
+    onSettled: () => refresh(),
+  });
+  const series = [...new Map(job.results.map(it => [it.series_uid, it.description || it.modality]))];
+  return (
+    <div className="stack tight algorithm">
+      <div className="row">
+        <strong>{t('aiBy', { name: job.algorithm })}</strong>
+        <span className={`tag ${job.state === 'accepted' ? 'good' : 'plain'}`}>{term('aiState', job.state)}</span>
+        {job.flagged && job.state !== 'rejected' && <span className="tag alarm">{t(flag)}</span>}
+        {job.decided_by && <Person login={job.decided_by} />}
+        <span className="muted">{formatMinute(job.created)}</span>
+      </div>
+      {job.failure && <p className="muted">{term('aiFailure', job.failure)}</p>}
+      {job.results.map((it, index) => it.text && <p key={index} className="written">{it.text}</p>)}
+      {task === 'diagnosis' && job.results.some(it => it.resembles_report) && <p className="muted small">{t('aiStaysHere')}</p>}
+      <div className="row">
+        {series.map(([uid, name]) => <Button key={uid} size="small" href={addressOf(job, uid)} target="_blank">{t('aiView', { name })}</Button>)}
+        {job.state === 'undecided' && may(decides) && [true, false].map(accept => (
+          // A result that arrives closes the question.
+          <Popconfirm key={`${accept}-${job.results.length}`} title={t(accept ? ask : 'aiAskReject')} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
+            <Button size="small" danger={!accept} disabled={decide.isPending}>{t(accept ? 'aiAccept' : 'aiReject')}</Button>
+          </Popconfirm>
+        ))}
+      </div>
+      <Failure error={decide.error} />
+    </div>
+  );
+}
+
+function Undecided({ jobs, task, refresh }: { jobs: Job[]; task: Task; refresh: () => unknown }) {
+  return (
+    <DataTable
+      rows={jobs}
+      keyOf={row => `${row.study_uid}-${row.job}`}
+      pagination={task === 'quality' ? { ...PAGINATION, pageSize: FINDINGS_A_PAGE } : PAGINATION}
+      columns={[
+        ['patient', row => <div className="slim">{formatName(row.patient_name)}<p className="muted">{row.patient_id}</p></div>],
+        ['study', row => <div className="narrow">{row.description}</div>],
+        ['algorithm-results', row => <Outcome job={row} task={task} refresh={refresh} />],
+      ]}
+    />
+  );
+}
+
+export function AlgorithmResults() {
+  const { t } = useText();
+  const query = useJobs('diagnosis');
+  return (
+    <>
+      <p className="muted">{t('aiResultsHelp')}</p>
+      <Loaded query={query}>{jobs => <Undecided jobs={jobs} task="diagnosis" refresh={query.refetch} />}</Loaded>
+    </>
+  );
+}
+
+/** The jobs of one study, or else the undecided ones. Without any it shows nothing. */
+export function AlgorithmCard({ task, study }: { task: Task; study?: string }) {
+  const { t } = useText();
+  const { data, refetch } = useJobs(task, study);
+  if (!data?.length) return null;
+  return (
+    <Card size="small" title={t(TASKS[task].title)}>
+      {study
+        ? <div className="stack">{data.map(job => <Outcome key={job.job} job={job} task={task} refresh={refetch} />)}</div>
+        : <Undecided jobs={data} task={task} refresh={refetch} />}
+    </Card>
+  );
+}

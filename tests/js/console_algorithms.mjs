@@ -1,0 +1,62 @@
+// A doctor views and accepts a segmentation, and an administrator reads the figures and stops the algorithm:
+// `node console_algorithms.mjs URL DOCTOR_PASSWORD ADMIN_PASSWORD SCREENSHOT_DIR`.
+//
+// tests/tests/system/browser/algorithms.rs prepares the node. Only the front of the phantom's right lung has air.
+
+import assert from 'node:assert/strict';
+import { screenshot } from './chromium.mjs';
+import { button, confirmed, dialog, go, row, see, startDriver, submit } from './console_driver.mjs';
+
+const [url, doctor, admin, shots] = process.argv.slice(2);
+const driver = await startDriver(shots, []);
+
+/** Runs in the viewer. Compares the coloured points on the screen with the CT values beneath them. */
+function overlay() {
+  const { cornerstoneViewportService, viewportGridService } = window.services ?? {};
+  const viewport = cornerstoneViewportService?.getCornerstoneViewport(viewportGridService.getActiveViewportId());
+  const image = viewport?.getImageData();
+  if (!image || !viewport.canvas.width) return false;
+  const { width, height } = viewport.canvas;
+  const screen = new OffscreenCanvas(width, height).getContext('2d');
+  screen.drawImage(viewport.canvas, 0, 0);
+  const [{ data }, values] = [screen.getImageData(0, 0, width, height), image.scalarData];
+  const found = { coloured: 0, onAir: 0, onLeft: 0 };
+  for (let y = 0; y < height; y += 4) {
+    for (let x = 0; x < width; x += 4) {
+      const colour = data.subarray(4 * (y * width + x), 4 * (y * width + x) + 3);
+      if (Math.max(...colour) - Math.min(...colour) < 20) continue;
+      const [column, line] = image.imageData.worldToIndex(viewport.canvasToWorld([x, y])).map(Math.round);
+      found.coloured++;
+      found.onAir += values[line * image.dimensions[0] + column] < -400;
+      found.onLeft += x < width / 2;
+    }
+  }
+  return found.coloured > 100 && found;
+}
+
+async function review() {
+  const page = await driver.signIn({ url, name: 'doctor', password: doctor }, 'zh-CN');
+  await go(page, '算法结果');
+  for (const text of ['疑似危急值', '气胸', '未经医生确认']) await see(page, text);
+  await driver.captureBoth(page, 'algorithm-results');
+  const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: '查看 AI lungs' }).click()]);
+  await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();
+  const found = await (await viewer.waitForFunction(overlay, null, { polling: 500 })).jsonValue();
+  await screenshot(viewer, shots, 'algorithm-overlay');
+  assert.ok(Math.min(found.onAir, found.onLeft) > 0.9 * found.coloured, JSON.stringify(found));
+  await viewer.close();
+  await confirmed(page, button(page, '采纳'));
+  await row(page, 'Lungs').waitFor({ state: 'detached' });
+}
+
+async function figures() {
+  const page = await driver.signIn({ url, name: 'admin', password: admin }, 'en-US');
+  await go(page, 'Algorithms');
+  await see(page, '100% (1/1)');
+  await button(page, 'Edit').click();
+  await dialog(page).getByText('Stopped').click();
+  await submit(page, 'Save');
+  await row(page, 'Stopped').waitFor();
+}
+
+await driver.run([review, figures]);
