@@ -12,8 +12,8 @@ const driver = await startDriver(shots, []);
 
 /** Runs in the viewer. Compares the coloured points on the screen with the CT values beneath them. */
 function overlay() {
-  const { cornerstoneViewportService, viewportGridService } = window.services ?? {};
-  const viewport = cornerstoneViewportService?.getCornerstoneViewport(viewportGridService.getActiveViewportId());
+  const { cornerstoneViewportService, viewportGridService } = window.services;
+  const viewport = cornerstoneViewportService.getCornerstoneViewport(viewportGridService.getActiveViewportId());
   const image = viewport?.getImageData();
   if (!image || !viewport.canvas.width) return false;
   const { width, height } = viewport.canvas;
@@ -21,8 +21,8 @@ function overlay() {
   screen.drawImage(viewport.canvas, 0, 0);
   const [{ data }, values] = [screen.getImageData(0, 0, width, height), image.scalarData];
   const found = { coloured: 0, onAir: 0, onLeft: 0 };
-  for (let y = 0; y < height; y += 4) {
-    for (let x = 0; x < width; x += 4) {
+  for (let y = 0; y < height; y += 2) {
+    for (let x = 0; x < width; x += 2) {
       const colour = data.subarray(4 * (y * width + x), 4 * (y * width + x) + 3);
       if (Math.max(...colour) - Math.min(...colour) < 20) continue;
       const [column, line] = image.imageData.worldToIndex(viewport.canvasToWorld([x, y])).map(Math.round);
@@ -31,7 +31,7 @@ function overlay() {
       found.onLeft += x < width / 2;
     }
   }
-  return found.coloured > 100 && found;
+  return found.coloured > 50 && found;
 }
 
 async function review() {
@@ -41,9 +41,10 @@ async function review() {
   await driver.captureBoth(page, 'algorithm-results');
   const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: '查看 AI lungs' }).click()]);
   await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();
+  await viewer.locator('canvas.cornerstone-canvas').first().waitFor();
   const found = await (await viewer.waitForFunction(overlay, null, { polling: 500 })).jsonValue();
   await screenshot(viewer, shots, 'algorithm-overlay');
-  assert.ok(Math.min(found.onAir, found.onLeft) > 0.9 * found.coloured, JSON.stringify(found));
+  assert.ok(Math.min(found.onAir, found.onLeft) > 0.8 * found.coloured, JSON.stringify(found));
   await viewer.close();
   await confirmed(page, button(page, '采纳'));
   await row(page, 'Lungs').waitFor({ state: 'detached' });

@@ -12,7 +12,7 @@ operations! {
     pub trait AlgorithmApi {
         /// List the registered versions with their figures.
         #[socket("/algorithms/list")]
-        #[http(Get "/algorithms", Controls)]
+        #[http(Get "/algorithms", Policies)]
         async fn list_algorithms() -> Vec<AlgorithmVersion>;
 
         /// Register a version, or change the one with this name and version.

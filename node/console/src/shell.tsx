@@ -102,7 +102,7 @@ const PAGES: Page[] = [
   { id: 'tokens', permission: 'security', View: Tokens },
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true },
   { id: 'hl7', permission: 'administration', View: Hl7Feed, showsPatients: true, needsHospital: true },
-  { id: 'algorithms', permission: 'controls', View: Algorithms, needsHospital: true },
+  { id: 'algorithms', permission: 'policies', View: Algorithms, needsHospital: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },

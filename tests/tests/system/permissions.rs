@@ -33,7 +33,10 @@ const API: [(&str, &str); 32] = [
         "registrar privacy-officer administrator",
         "POST /studies/search, POST /studies/classification, POST /studies/explanation, POST /studies/labels",
     ),
-    ("privacy-officer administrator regulator", "GET /policies, POST /policies/text, POST /policies/form"),
+    (
+        "privacy-officer administrator regulator",
+        "GET /algorithms, GET /policies, POST /policies/text, POST /policies/form",
+    ),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
     ("token", "POST /launches, POST /launches/checks"),
     (PUBLIC, "POST /session/launch, POST /alarm"),
@@ -95,7 +98,7 @@ const API: [(&str, &str); 32] = [
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \
-         GET /algorithms, GET /security/controls, GET /bulk-exports, POST /bulk-exports/{id}/decision, \
+         GET /security/controls, GET /bulk-exports, POST /bulk-exports/{id}/decision, \
          GET /legal-holds, POST /legal-holds, POST /legal-holds/{id}/release, GET /deletion-plans, POST /deletion-plans, \
          GET /deletion-plans/{id}/items, POST /deletion-plans/{id}/approval, POST /deletion-plans/{id}/cancellation",
     ),

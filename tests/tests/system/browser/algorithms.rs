@@ -48,7 +48,7 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
     let token = register(&node, &Client::anonymous(&node).signed_in("admin", &passwords[1]), &port);
 
     wait_until("the example listens", WORK_DEADLINE, || {
-        dcmtk("echoscu", &["127.0.0.1", &port]).stderr.is_empty().then_some(())
+        dcmtk("echoscu", &["127.0.0.1", &port]).code.filter(|it| *it == 0)
     });
     killed.signal("STOP");
     // An import is too quick for the study to fall quiet halfway.
@@ -78,7 +78,7 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
 
     let path = format!("/dicom-web/studies/{}/instances", study.study);
     let instances = |client: &Client| client.get(&path).json().as_array().map_or(0, Vec::len);
-    let page = format!("Referer: {}", node.url("/viewer?algorithmJob=1"));
+    let page = format!("Referer: {}{}", node.url("/viewer?algorithmJob=1&StudyInstanceUIDs="), study.study);
     let nurse = Client::new_user(&node, "nurse", &["--role", "nurse"]).with_header(&page);
     assert_eq!([instances(&doctor), instances(&nurse)], [8, 8]);
     assert_eq!(node.status().expect("a status")["objects"], 8);

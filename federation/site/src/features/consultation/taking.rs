@@ -232,7 +232,7 @@ impl Consultations {
         cases.retain(|it| !audits || it.awaits_audit() || it.held_by(caller).is_some());
         cases.truncate(ATTEMPTS_MAX);
         for case in cases {
-            let (id, may_wait) = (case.id(), case.state.request.urgency == Urgency::Routine);
+            let (id, may_wait) = (case.id(), self.priority(&case).0 == Urgency::Routine);
             let outcome = match is_ahead {
                 true if reads_pool && may_wait => self.reserve(caller, &id).await,
                 true => return Ok(Some(case)),
