@@ -33,7 +33,10 @@ const API: [(&str, &str); 32] = [
         "registrar privacy-officer administrator",
         "POST /studies/search, POST /studies/classification, POST /studies/explanation, POST /studies/labels",
     ),
-    ("privacy-officer administrator regulator", "GET /policies, POST /policies/text, POST /policies/form"),
+    (
+        "privacy-officer administrator regulator",
+        "GET /algorithms, GET /policies, POST /policies/text, POST /policies/form",
+    ),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
     ("token", "POST /launches, POST /launches/checks"),
     (PUBLIC, "POST /session/launch, POST /alarm"),
@@ -70,7 +73,7 @@ const API: [(&str, &str); 32] = [
     ),
     (
         "administrator",
-        "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, \
+        "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          POST /setup/sms, \
@@ -116,9 +119,12 @@ const API: [(&str, &str); 32] = [
     ),
     (
         "technologist radiologist quality-reviewer",
-        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check",
+        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check, GET /quality/algorithm-results",
     ),
-    ("radiologist quality-reviewer", "POST /quality/studies/{study}/grade, POST /laboratory/studies/{study}/review"),
+    (
+        "radiologist quality-reviewer",
+        "POST /quality/studies/{study}/grade, POST /laboratory/studies/{study}/review, POST /quality/algorithm-results",
+    ),
     (
         "quality-reviewer",
         "POST /peer-review/draws, GET /peer-review/assignments, DELETE /peer-review/assignments/{id}, \
@@ -131,7 +137,10 @@ const API: [(&str, &str); 32] = [
          GET /recognition/statistics, GET /recognition/statistics/recognition.csv, \
          GET /recognition/statistics/quality.csv, GET /consultations/statistics, GET /consultations/settlement",
     ),
-    ("physician radiologist", "POST /own-readings, GET /report-templates, POST /report-templates"),
+    (
+        "physician radiologist",
+        "POST /own-readings, GET /algorithm-results, POST /algorithm-results, GET /report-templates, POST /report-templates",
+    ),
     (
         "physician radiologist technologist nurse token",
         "POST /consultations, GET /consultations, GET /consultations/changes, GET /consultations/{id}, \

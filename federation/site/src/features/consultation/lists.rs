@@ -55,6 +55,8 @@ pub enum Alert {
     CriticalUndelivered,
     /// The caller can join a meeting.
     Meeting,
+    /// An algorithm suspects a critical finding. Only the holder's rows show it.
+    Suspected,
 }
 
 pub struct CasePage {
@@ -169,6 +171,9 @@ impl Consultations {
         {
             alerts.insert(Alert::Critical);
         }
+        if caller.may_see(state.study().holder.as_str()) && self.is_suspected(case) {
+            alerts.insert(Alert::Suspected);
+        }
         alerts
     }
 
@@ -192,7 +197,7 @@ impl Consultations {
         });
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
-            (!is_critical, !it.state.is_open, it.state.request.urgency, it.state.request.service, it.state.due)
+            (!is_critical, !it.state.is_open, self.priority(it), it.state.request.service, it.state.due)
         });
         cases
     }

@@ -56,7 +56,7 @@ impl Consultations {
         if cases.is_empty() {
             cases = self.reserved_by_colleagues(caller, self.book.active())?;
         }
-        cases.sort_by_cached_key(|it| (it.state.request.urgency, !it.awaits_audit(), it.state.due));
+        cases.sort_by_cached_key(|it| (self.priority(it), !it.awaits_audit(), it.state.due));
         Ok(cases)
     }
 
@@ -208,7 +208,7 @@ impl Consultations {
         cases.extend(self.pooled(caller)?.into_iter().filter(|it| filter.matches(it) && answers(it)));
         cases.retain(|it| Some(it.id()) != after);
         cases.sort_by_cached_key(|it| {
-            (it.state.request.urgency, it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
+            (self.priority(it), it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
         });
         Ok(cases)
     }
@@ -232,7 +232,7 @@ impl Consultations {
         cases.retain(|it| !audits || it.awaits_audit() || it.held_by(caller).is_some());
         cases.truncate(ATTEMPTS_MAX);
         for case in cases {
-            let (id, may_wait) = (case.id(), case.state.request.urgency == Urgency::Routine);
+            let (id, may_wait) = (case.id(), self.priority(&case).0 == Urgency::Routine);
             let outcome = match is_ahead {
                 true if reads_pool && may_wait => self.reserve(caller, &id).await,
                 true => return Ok(Some(case)),

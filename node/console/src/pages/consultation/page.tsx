@@ -10,6 +10,7 @@ import { useText } from '../../i18n';
 import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
 import { ReferFromCase } from '../referrals/request';
+import { AlgorithmCard } from '../algorithms/results';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
@@ -81,6 +82,7 @@ function CaseView({ of }: { of: Case }) {
           <ReferFromCase of={of} />
         </div>
         <div className="stack">
+          {of.outgoing && <AlgorithmCard task="diagnosis" study={of.studies[0]!.study_uid} />}
           <Material of={of} show={show} />
           {!meeting.record && <PlanMeeting of={of} meeting={meeting} />}
           <Discussion of={of} show={show} />
