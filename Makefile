@@ -42,7 +42,7 @@ DATA ?=
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys
+	compilers rocksdb static-checks screenshots bench-keys bench-film
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -226,7 +226,12 @@ bench-console: $(if $(filter dev,$(PROFILE)),build,release) ## A doctor's and a 
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_console
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_reading $(ARGS)
 
-bench: bench-keys bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench-film: $(if $(filter dev,$(PROFILE)),build,release) ## A patient's waits for a cloud film at 2 Mbit/s with 100 ms round trip
+	@tests/bootstrap.sh browser
+	$(CARGO_FRESH) build --locked --workspace --example bench_film
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_film
+
+bench: bench-keys bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -188,6 +188,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     }
     if let Some(gateway) = SmsGateway::new(&node.config, node.home.root())? {
         member.site.exchange.consultations.writer.sms.enable();
+        node.films.start_texts(gateway.clone());
         supervisor.spawn("sms", &node.operations, move |it| operations::send_sms(it, gateway.clone()));
     }
     if let Some(server) = tessera_services::signer::SignatureServer::new(&node.config, node.home.root())? {

@@ -30,6 +30,8 @@ SHARED = {
     "BitsStored": 16,
     "HighBit": 15,
     "PixelRepresentation": 1,
+    "PixelSpacing": [2, 2],
+    "ImageOrientationPatient": [1, 0, 0, 0, 1, 0],
     "RescaleIntercept": 0,
     "RescaleSlope": 1,
     "WindowCenter": 40,
@@ -51,7 +53,7 @@ def main() -> None:
     for series, (modality, sop_class, description, count) in enumerate(SERIES, 1):
         own = {"Modality": modality, "SOPClassUID": sop_class, "SeriesDescription": description, "SeriesNumber": series}
         for number in range(1, count + 1):
-            dataset = build(SHARED | own | {"InstanceNumber": number})
+            dataset = build(SHARED | own | {"InstanceNumber": number, "ImagePositionPatient": [0, 0, 5 * number]})
             dataset.PixelData = struct.pack(f"<{SIDE * SIDE}h", *(value(x, y, number) for y in axis for x in axis))
             dataset.save_as(Path(sys.argv[1]) / f"{series}-{number}.dcm", enforce_file_format=True)
 

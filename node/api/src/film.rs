@@ -79,6 +79,8 @@ pub struct PortalStatus {
     pub public_url: Option<String>,
     /// The longest that a film is valid.
     pub film_days: u32,
+    /// A gateway for text messages is configured.
+    pub sends_texts: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -124,6 +126,7 @@ pub struct NewConsentCredential {
 pub enum LinkKind {
     Film,
     Consent,
+    Archive,
 }
 
 /// `closed`: the study has gone to another patient, is withdrawn, erased or under review, or has become more sensitive.
@@ -182,7 +185,7 @@ pub struct IssuedLink {
     /// The URL as a QR code, in an SVG document.
     pub qr_svg: String,
     pub hospital: String,
-    /// This and the following are empty for a consent credential.
+    /// This and the following are empty for a consent credential. An archive credential has the name.
     pub patient_name: String,
     pub study_date: String,
     pub description: String,

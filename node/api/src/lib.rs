@@ -29,6 +29,7 @@ pub mod off_site;
 pub mod operation;
 pub mod paging;
 pub mod partners;
+pub mod patient_archive;
 pub mod patient_details;
 pub mod patient_request;
 pub mod patients;

@@ -104,7 +104,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::Identity(IdentityError::RowNotFound | IdentityError::NotMerged | IdentityError::StudyNotFound(..))
         | E::PeerReview(PeerReviewError::NotFound)
         | E::Retention(RetentionError::NotFound(..))
-        | E::Film(FilmError::NotFound | FilmError::StudyNotFound | FilmError::UnknownId)
+        | E::Film(FilmError::NotFound | FilmError::StudyNotFound | FilmError::UnknownId | FilmError::NoRequest)
         | E::Recognition(RecognitionError::EvidenceNotFound | RecognitionError::PromptNotFound)
         | E::Sensitivity(SensitivityError::RuleNotFound(..) | SensitivityError::StudyNotFound(..)) => Kind::NotFound,
         E::Consultation(ConsultationError::AttachmentTooLarge) => Kind::TooLarge,

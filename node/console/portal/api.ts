@@ -46,6 +46,21 @@ export interface Study {
   /** Changes when a report or an image is taken out of the study. */
   edition: number;
   download_bytes: number;
+  videos: { series: string; uid: string; description: string }[];
+  full_viewer: boolean;
+  /** A code can be sent to an expert's telephone. */
+  sends_codes: boolean;
+}
+
+/** What a frame's object states about it. */
+export interface Legend {
+  /** The patient's directions at the left, top, right and bottom. */
+  edges?: string[] | null;
+  laterality?: string | null;
+  width_mm?: number | null;
+  /** Absent for colour. */
+  window?: [centre: number, width: number] | null;
+  frame_ms?: number | null;
 }
 
 /** `code` is the portal's, or `offline`. */
@@ -106,4 +121,7 @@ export async function call<T = void>(method: 'GET' | 'POST' | 'DELETE', path: st
   return response.status === 204 ? (undefined as T) : response.json().catch(cutOff);
 }
 
-export const fetchBlob = async (path: string): Promise<Blob> => (await request('GET', path)).blob().catch(cutOff);
+export async function fetchFrame(path: string): Promise<{ blob: Blob; legend: Legend }> {
+  const response = await request('GET', path);
+  return { blob: await response.blob().catch(cutOff), legend: JSON.parse(response.headers.get('Tessera-Legend') ?? '{}') };
+}

@@ -64,12 +64,13 @@ export interface Screen {
   /** Fills the display, without scrolling. */
   isFixed?: boolean;
   leave?: () => unknown;
+  back?: () => unknown;
   tabs?: HTMLElement;
 }
 
 /** Replaces the page. `draw` runs again when the language changes. */
 export function show(draw: () => Screen): void {
-  const { title, content, isFixed, leave, tabs } = draw();
+  const { title, content, isFixed, leave, back, tabs } = draw();
   const switcher = button(t('otherLanguage'), () => {
     switchLanguage();
     show(draw);
@@ -77,7 +78,7 @@ export function show(draw: () => Screen): void {
   document.documentElement.lang = language();
   document.title = t(title);
   document.body.className = isFixed ? 'fixed' : '';
-  const header = el('header', '', el('h1', '', t(title)), switcher, leave && button(t('leave'), leave));
+  const header = el('header', '', el('h1', '', t(title)), switcher, leave && button(t('leave'), leave), back && button(t('back'), back));
   fill(document.body, header, el('main', '', ...content), tabs);
   window.scrollTo(0, 0);
 }

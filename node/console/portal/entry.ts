@@ -13,13 +13,15 @@ function parseCode(typed: string): string {
   return code;
 }
 
+const codeInput = (): HTMLInputElement => el('input', { id: 'code', class: 'code', inputmode: 'numeric', autocomplete: 'off', maxlength: '32' });
+
 export function showMessage(title: TextKey, message: () => string): void {
   show(() => ({ title, content: [card(warning(message()))] }));
 }
 
 /** `reason` says why the code is needed again. */
-export function askCode(title: 'film' | 'consent', open: (code: string) => Promise<void>, reason?: unknown): void {
-  const input = el('input', { id: 'code', class: 'code', inputmode: 'numeric', autocomplete: 'off', maxlength: '32' });
+export function askCode(title: 'film' | 'consent' | 'archive', open: (code: string) => Promise<void>, reason?: unknown): void {
+  const input = codeInput();
   let failure = reason;
   show(() => {
     const submit = el('button', 'primary', t('enter'));
@@ -38,7 +40,7 @@ export function askCode(title: 'film' | 'consent', open: (code: string) => Promi
       }
       submit.disabled = false;
     });
-    const help = title === 'film' ? [el('h2', '', t('filmEntry')), el('p', '', t('filmEntryHelp'))] : [el('p', '', t('consentEntryHelp'))];
+    const help = title !== 'consent' ? [el('h2', '', t('filmEntry')), el('p', '', t('filmEntryHelp'))] : [el('p', '', t('consentEntryHelp'))];
     return { title, content: [card(...help, form), muted(t('lostCode'))] };
   });
 }
@@ -46,10 +48,20 @@ export function askCode(title: 'film' | 'consent', open: (code: string) => Promi
 export const showExpertClosed = (): void => showMessage('film', () => t('expertClosed'));
 
 /** Opening uses the link up, so it takes a tap, which a chat program's link preview does not make. */
-export function inviteExpert(open: () => Promise<void>): void {
-  const attempt = (): Promise<void> => open().catch((error: unknown) => (codeOf(error) === 'not_found' ? showExpertClosed() : Promise.reject(error)));
+export function inviteExpert(open: (code?: string) => Promise<void>, needsCode = false): void {
+  const input = codeInput();
+  async function attempt(): Promise<void> {
+    try {
+      await open(needsCode ? parseCode(input.value) : undefined);
+    } catch (error) {
+      if (codeOf(error) === 'not_found') showExpertClosed();
+      else if (codeOf(error) === 'code_required') inviteExpert(open, true);
+      else throw error instanceof Problem && error.code === 'wrong_code' ? new Problem('wrong_sms_code', error.attemptsLeft) : error;
+    }
+  }
   show(() => {
-    const help = [el('p', '', t('expertEntryHelp')), IS_WECHAT && el('p', 'note', t('expertWeChat'))];
-    return { title: 'film', content: [card(el('h2', '', t('expertEntry')), ...help, actionButton(t('openStudy'), attempt))] };
+    const help = [el('p', '', t(needsCode ? 'smsCodeHelp' : 'expertEntryHelp')), IS_WECHAT && el('p', 'note', t('expertWeChat'))];
+    const fields = needsCode ? [el('label', { for: 'code' }, t('smsCode')), input] : [];
+    return { title: 'film', content: [card(el('h2', '', t('expertEntry')), ...help, ...fields, actionButton(t('openStudy'), attempt))] };
   });
 }

@@ -1,12 +1,22 @@
 // An opened examination: its tabs, summary, reports and download.
 import { call, type Report, type Session, type Study } from './api';
-import { actionButton, button, card, type Child, el, IS_WECHAT, loaded, muted, show } from './dom';
-import { formatAge, formatBytes, formatDate, formatName, formatTime, joined } from './format';
+import { actionButton, button, card, type Child, el, IS_WECHAT, loaded, muted, show, warning } from './dom';
+import { formatAge, formatBytes, formatDate, formatExamination, formatName, formatTime, joined } from './format';
 import { accessLog, ExpertLinks } from './sharing';
 import { t, term, type TextKey } from './text';
 import { imageCount, Viewer } from './viewer';
 
-type Tab = 'report' | 'images' | 'share' | 'accesses';
+type Tab = 'report' | 'images' | 'videos' | 'share' | 'accesses';
+
+/** How a study is reached: by a film, or from the archive. */
+interface Setting {
+  path: string;
+  leave?: () => void;
+  back?: () => void;
+  isRevised?: boolean;
+  /** They follow the reports. */
+  cards?: () => Child[];
+}
 
 let shownEdition: number | undefined;
 
@@ -19,25 +29,27 @@ export function showFilm(session: Session, leave: () => void, isRevised = false)
   const load = (): Promise<Study> => call('GET', path);
   const draw = (study: Study): Child[] => {
     shownEdition = study.edition;
-    showTabs(session, study, leave, isRevised);
+    showStudy(session, study, { path, leave, isRevised });
     return [];
   };
   show(() => ({ title: 'film', leave, content: [loaded(load, draw)] }));
 }
 
-function showTabs(session: Session, study: Study, leave: () => void, isRevised: boolean): void {
-  const path = `studies/${session.study}`;
+export function showStudy(session: Session, study: Study, { path, leave, back, isRevised, cards }: Setting): void {
   const isExpert = session.role === 'expert';
-  const [viewer, links] = [new Viewer(path, study, session.sharing_id), new ExpertLinks(path)];
+  const [viewer, links] = [new Viewer(path, study, session.sharing_id), new ExpertLinks(path, study.sends_codes)];
   const tabs: Tab[] = isExpert ? ['report', 'images'] : ['report', 'images', 'share', 'accesses'];
+  if (study.videos.length) tabs.splice(2, 0, 'videos');
   const contents: Record<Tab, () => Child[]> = {
     report: () => [
       isRevised && el('p', 'warning', t('revised')),
       isExpert && el('p', 'note', t('expertNote', { time: formatTime(session.expires) })),
-      summary(study, isExpert, () => open('images')),
+      summary(study, !isExpert && !back, () => open('images')),
+      study.full_viewer && fullViewer(session.study),
       study.incomplete && el('p', 'warning', t('lacksImages')),
       study.report_withdrawn && el('p', 'warning', t('reportWithdrawn')),
       ...(study.reports.length ? reports(study.reports, path, isExpert) : [card(muted(t('noReport')))]),
+      ...(cards?.() ?? []),
       card(
         el('h2', '', t('originals')),
         muted(t('originalsHelp')),
@@ -45,6 +57,7 @@ function showTabs(session: Session, study: Study, leave: () => void, isRevised: 
       ),
     ],
     images: () => viewer.draw(),
+    videos: () => study.videos.map(it => video(it, path, joined([study.hospital, t('sharedMark', { id: session.sharing_id })]))),
     share: () => [links.draw()],
     accesses: () => [accessLog(path)],
   };
@@ -52,6 +65,7 @@ function showTabs(session: Session, study: Study, leave: () => void, isRevised: 
     show(() => ({
       title: 'film',
       leave,
+      back,
       content: contents[tab](),
       isFixed: tab === 'images' && !!study.series.length,
       tabs: el('nav', '', ...tabs.map(it => button(t(it), () => open(it), { 'aria-current': String(it === tab) }))),
@@ -60,13 +74,25 @@ function showTabs(session: Session, study: Study, leave: () => void, isRevised: 
   open('report');
 }
 
-function summary(study: Study, isExpert: boolean, openImages: () => void): HTMLElement {
+function fullViewer(study: string): HTMLElement {
+  const open = (): void => location.assign(`viewer/viewer?StudyInstanceUIDs=${study}`);
+  return card(button(t('fullViewer'), open), muted(t('fullViewerHelp')));
+}
+
+function video({ series, uid, description }: Study['videos'][number], path: string, mark: string): HTMLElement {
+  const src = `api/${path}/series/${series}/instances/${uid}/bulkdata/7FE00010?accept=video/mp4`;
+  const player = el('video', { src, controls: '', playsinline: '', preload: 'none', controlslist: 'nodownload' });
+  player.addEventListener('error', () => player.replaceWith(warning(t('unplayable'))));
+  return card(el('h2', '', description || t('videos')), player, muted(mark));
+}
+
+function summary(study: Study, showsExpiry: boolean, openImages: () => void): HTMLElement {
   const facts: [TextKey, string][] = [
     ['hospital', study.hospital],
-    ['examination', joined([study.modalities.filter(it => it !== 'SR' && it !== 'DOC').join('/'), study.description])],
+    ['examination', formatExamination(study)],
     ['date', formatDate(study.study_date)],
     ['accession', study.accession],
-    ['validUntil', isExpert ? '' : formatTime(study.film_expires)],
+    ['validUntil', showsExpiry ? formatTime(study.film_expires) : ''],
   ];
   const rows = facts.filter(([, value]) => value).flatMap(([key, value]) => [el('dt', 'muted', t(key)), el('dd', '', value)]);
   const count = study.series.reduce((sum, series) => sum + imageCount(series), 0);
@@ -92,14 +118,14 @@ function report({ uid, title, author, time, format, text }: Report, path: string
     el('h2', '', title || t('report')),
     muted(joined([formatName(author), time])),
     text && el('p', 'written', text),
-    format === 'pdf' ? download(t('savePdf'), `${path}/reports/${uid}`, isExpert) : !text && muted(t('unreadableReport')),
+    format === 'pdf' || text ? download(t('savePdf'), `${path}/reports/${uid}`, isExpert) : muted(t('unreadableReport')),
   );
 }
 
 function download(label: string, path: string, isExpert: boolean): HTMLElement {
   async function save(): Promise<void> {
     // The browser would hide the reason for a refused download.
-    await call('GET', 'session');
+    await call('GET', path.startsWith('archive/') ? 'archive/session' : 'session');
     el('a', { href: `api/${path}`, download: '' }).click();
   }
   const hint = IS_WECHAT && el('p', 'note', t(isExpert ? 'expertWeChatDownload' : 'weChatDownload'));

@@ -15,6 +15,9 @@ export function formatTime(time: string): string {
 
 export const formatDate = (date: string): string => date.replace(/^(\d{4})(\d\d)(\d\d)$/, '$1-$2-$3');
 
+export const formatExamination = ({ modalities, description }: { modalities: string[]; description: string }): string =>
+  joined([modalities.filter(it => it !== 'SR' && it !== 'DOC').join('/'), description]);
+
 /** The Chinese form of a DICOM person name, if it has one. */
 export function formatName(name: string): string {
   const [alphabetic = '', ideographic = ''] = name.split('=');

@@ -1,18 +1,18 @@
 // Loads rendered frames: the one to show first, then its neighbours.
-import { fetchBlob } from './api';
+import { fetchFrame, type Legend } from './api';
 
-const CACHED_MAX = 100;
-const IN_FLIGHT_MAX = 4;
+const CACHED_MAX = 300;
+const IN_FLIGHT_MAX = 5;
 /** Leaves room for the frame that the reader turns to. */
-const PRELOADS_MAX = 2;
+const PRELOADS_MAX = 3;
 
-export type Frame = { url: string } | { error: unknown };
+export type Frame = { url: string; legend: Legend } | { error: unknown };
 
 /** By path, least recently wanted first. */
 const cache = new Map<string, Frame>();
 let inFlight = new Set<string>();
-let wanted: string[] = [];
-let arrived: (frame: Frame) => void;
+/** By viewer, of which a comparison has two. */
+const wishes = new Map<object, { paths: string[]; onFrame: (frame: Frame) => void }>();
 
 function evict(path: string): void {
   const frame = cache.get(path);
@@ -22,29 +22,35 @@ function evict(path: string): void {
 
 async function load(path: string): Promise<void> {
   const requests = inFlight.add(path);
-  const result = await fetchBlob(path).then(blob => ({ blob }), (error: unknown) => ({ error }));
+  const result = await fetchFrame(path).catch((error: unknown) => ({ error }));
   // The session has ended meanwhile.
   if (requests !== inFlight) return;
   inFlight.delete(path);
-  const frame = 'blob' in result ? { url: URL.createObjectURL(result.blob) } : result;
+  const frame = 'blob' in result ? { url: URL.createObjectURL(result.blob), legend: result.legend } : result;
   cache.set(path, frame);
   [...cache.keys()].slice(0, -CACHED_MAX).forEach(evict);
-  if (path === wanted[0]) arrived(frame);
+  for (const { paths, onFrame } of [...wishes.values()]) {
+    if (path === paths[0]) onFrame(frame);
+  }
   startLoads();
 }
 
 function startLoads(): void {
-  const [first = '', ...neighbours] = wanted;
-  const frame = cache.get(first);
-  const [paths, limit] = !frame ? [[first], IN_FLIGHT_MAX] : ['url' in frame ? neighbours : [], PRELOADS_MAX];
-  for (const path of paths) {
-    if (inFlight.size < limit && !cache.has(path) && !inFlight.has(path)) void load(path);
+  for (const [viewer, { paths: [first = '', ...neighbours] }] of wishes) {
+    const frame = cache.get(first);
+    const [paths, limit] = !frame ? [[first], IN_FLIGHT_MAX] : ['url' in frame ? neighbours : [], PRELOADS_MAX];
+    if (paths.every(path => cache.has(path))) wishes.delete(viewer);
+    for (const path of paths) {
+      if (inFlight.size < limit && !cache.has(path) && !inFlight.has(path)) void load(path);
+    }
   }
 }
 
-/** Replaces the earlier request, and retries failures. `onFrame` gets the first of `paths`, at once if it is cached. */
-export function requestFrames(paths: string[], onFrame: (frame: Frame) => void): void {
-  [wanted, arrived] = [paths, onFrame];
+export const isLoaded = (path: string): boolean => 'url' in (cache.get(path) ?? {});
+
+/** Replaces the viewer's earlier request, and retries failures. `onFrame` gets the first of `paths`, at once if it is cached. */
+export function requestFrames(viewer: object, paths: string[], onFrame: (frame: Frame) => void): void {
+  wishes.set(viewer, { paths, onFrame });
   for (const path of paths) {
     const frame = cache.get(path);
     cache.delete(path);
@@ -57,5 +63,6 @@ export function requestFrames(paths: string[], onFrame: (frame: Frame) => void):
 
 export function discardFrames(): void {
   [...cache.keys()].forEach(evict);
-  [inFlight, wanted] = [new Set(), []];
+  inFlight = new Set();
+  wishes.clear();
 }

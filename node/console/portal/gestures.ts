@@ -12,6 +12,8 @@ export interface Point {
 export interface Gestures {
   /** One finger pans a zoomed image, and otherwise scrolls. */
   isZoomed: () => boolean;
+  /** Is offered one finger's movement first, and returns whether it has used it. */
+  drag: (x: number, y: number) => boolean;
   scroll: (images: number) => void;
   /** Scales the image, and moves its point under `from` to `to`. */
   move: (factor: number, from: Point, to: Point) => void;
@@ -20,7 +22,7 @@ export interface Gestures {
 const middle = (one: Point, other: Point): Point => ({ x: (one.x + other.x) / 2, y: (one.y + other.y) / 2 });
 const distance = (one: Point, other: Point): number => Math.max(Math.hypot(one.x - other.x, one.y - other.y), 1);
 
-export function watchGestures(stage: HTMLElement, { isZoomed, scroll, move }: Gestures): void {
+export function watchGestures(stage: HTMLElement, { isZoomed, drag, scroll, move }: Gestures): void {
   const pointers = new Map<number, Point>();
   let swiped = 0;
   /** The finger that is lifted last after a pinch must not scroll. */
@@ -50,6 +52,7 @@ export function watchGestures(stage: HTMLElement, { isZoomed, scroll, move }: Ge
     pointers.set(event.pointerId, to);
     const other = [...pointers.values()].find(point => point !== to);
     if (other) move(distance(to, other) / distance(from, other), middle(from, other), middle(to, other));
+    else if (!hasPinched && drag(to.x - from.x, to.y - from.y)) return;
     else if (isZoomed()) move(1, from, to);
     else if (!hasPinched) swipe(to.x - from.x, to.y - from.y);
   });

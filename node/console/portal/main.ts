@@ -2,6 +2,7 @@
 //
 // The token stays in the fragment. It reaches no proxy log there, and WeChat's "Open in Browser" passes it on.
 import { call, msUntil, onSessionEnd, Problem, type Session } from './api';
+import { Archive, type ArchiveSession } from './archive';
 import { type ConsentSession, showConsents } from './consent';
 import { askCode, inviteExpert, showExpertClosed, showMessage } from './entry';
 import { isOutdated, showFilm } from './film';
@@ -9,18 +10,21 @@ import { discardFrames } from './frames';
 import './portal.css';
 import { explain, t } from './text';
 
+type AnySession = Session | ConsentSession | ArchiveSession;
+
 const STORAGE_KEY = 'tessera.opened';
 const EXPIRY_CHECK_MS = 1000;
 const WATCH_MS = 3000;
 
-const [, kind, token = ''] = /^#([fec])=([\w.-]+)/.exec(location.hash) ?? [];
-const sessionPath = kind === 'c' ? 'consent-session' : 'session';
-let current: Session | ConsentSession | undefined;
+const [, kind, token = ''] = /^#([feca])=([\w.-]+)/.exec(location.hash) ?? [];
+const sessionPath = kind === 'c' ? 'consent-session' : kind === 'a' ? 'archive/session' : 'session';
+let current: AnySession | undefined;
+let archive: Archive | undefined;
 let isWatching = false;
 
 /** A family may open several links on one phone. The cookie is the last one's, so a tab resumes only its own session. */
-const identityOf = (session: Session | ConsentSession): string =>
-  JSON.stringify([token, 'study' in session ? [session.sharing_id] : [session.patient, session.expires]]);
+const identityOf = (session: AnySession): string =>
+  JSON.stringify([token, 'study' in session ? [session.sharing_id] : 'archive' in session ? [session.archive] : [session.patient, session.expires]]);
 
 /** Without storage, a reload asks for the code again. */
 function withStorage<T>(use: (storage: Storage) => T): T | undefined {
@@ -31,16 +35,20 @@ function withStorage<T>(use: (storage: Storage) => T): T | undefined {
   }
 }
 
-function begin(session: Session | ConsentSession): void {
+function begin(session: AnySession): void {
   current = session;
   withStorage(storage => storage.setItem(STORAGE_KEY, identityOf(session)));
   onSessionEnd('study' in session ? () => void watchFilm(true) : expire);
   if ('study' in session) showFilm(session, signOut);
-  else showConsents(session, signOut);
+  else if ('patient' in session) showConsents(session, signOut);
+  else {
+    archive = new Archive(session, signOut);
+    archive.showList();
+  }
 }
 
 function end(reason?: Problem): void {
-  current = undefined;
+  [current, archive] = [undefined, undefined];
   withStorage(storage => storage.removeItem(STORAGE_KEY));
   onSessionEnd(undefined);
   discardFrames();
@@ -67,6 +75,14 @@ async function watchFilm(wasRefused = false): Promise<void> {
   }
 }
 
+async function watchArchive(): Promise<void> {
+  const watched = archive;
+  if (!watched || isWatching || document.hidden) return;
+  isWatching = true;
+  await watched.watch(() => watched === archive).catch(() => undefined);
+  isWatching = false;
+}
+
 /** The page is cleared even if the node cannot be told. */
 function signOut(): void {
   end();
@@ -75,13 +91,15 @@ function signOut(): void {
 
 function enter(reason?: Problem): void {
   const open = async (path: string, body: object): Promise<void> => begin(await call('POST', path, body));
-  if (kind === 'e') inviteExpert(() => open('expert-session', { token }));
-  else askCode(kind === 'c' ? 'consent' : 'film', code => open(sessionPath, { token, code }), reason);
+  if (kind === 'e') inviteExpert(code => open('expert-session', { token, code }));
+  else askCode(kind === 'c' ? 'consent' : kind === 'a' ? 'archive' : 'film', code => open(sessionPath, { token, code }), reason);
 }
 
-const readSession = (): Promise<Session | ConsentSession | undefined> => call<Session | ConsentSession>('GET', sessionPath).catch(() => undefined);
+const readSession = (): Promise<AnySession | undefined> => call<AnySession>('GET', sessionPath).catch(() => undefined);
 
 async function start(): Promise<void> {
+  // The full viewer leaves for this address.
+  if (location.hash === '#ended') return showMessage('film', () => t('viewerEnded'));
   if (!kind) return showMessage('film', () => t('noLink'));
   const opened = withStorage(storage => storage.getItem(STORAGE_KEY));
   const session = opened ? await readSession() : undefined;
@@ -96,5 +114,5 @@ document.addEventListener('visibilitychange', async () => {
   if (session && current && identityOf(session) !== identityOf(current)) expire();
 });
 setInterval(() => current && msUntil(current.expires) <= 0 && expire(), EXPIRY_CHECK_MS);
-setInterval(() => void watchFilm(), WATCH_MS);
+setInterval(() => void (archive ? watchArchive() : watchFilm()), WATCH_MS);
 void start();

@@ -28,20 +28,22 @@ export class ExpertLinks {
   /** The node tells a link's address only once. */
   private readonly created = new Map<string, NewLink>();
   private readonly list = el('div', '');
+  private readonly phone = el('input', { id: 'phone', type: 'tel', autocomplete: 'off', maxlength: '24' });
   private readonly path: string;
 
-  constructor(studyPath: string) {
+  constructor(studyPath: string, private readonly sendsCodes: boolean) {
     this.path = `${studyPath}/expert-links`;
   }
 
   draw(): HTMLElement {
     const create = actionButton(t('createLink'), async () => {
-      const link = await call<NewLink>('POST', this.path, {});
+      const link = await call<NewLink>('POST', this.path, { phone: this.phone.value });
       this.created.set(link.id, link);
       this.refresh();
     });
     this.refresh();
-    return el('div', 'stack', card(el('h2', '', t('shareTitle')), muted(t('shareHelp')), create), this.list);
+    const fields = this.sendsCodes ? [el('label', { for: 'phone' }, t('expertPhone')), this.phone, muted(t('expertPhoneHelp'))] : [];
+    return el('div', 'stack', card(el('h2', '', t('shareTitle')), muted(t('shareHelp')), ...fields, create), this.list);
   }
 
   private refresh(): void {

@@ -1,9 +1,10 @@
-// The image viewer: series, position, zoom and window presets. The node renders the frames.
-import type { Series, Study } from './api';
+// The image viewer: series, position, zoom, window and playback. The node renders the frames.
+import type { Legend, Series, Study } from './api';
 import { button, card, type Child, el, fill, muted, warning } from './dom';
-import { formatName, joined } from './format';
-import { type Frame, requestFrames } from './frames';
+import { formatDate, formatName, joined } from './format';
+import { type Frame, isLoaded, requestFrames } from './frames';
 import { type Point, watchGestures } from './gestures';
+import { markers, scaleBar } from './legend';
 import { explain, t, type TextKey } from './text';
 
 const ZOOM_MAX = 8;
@@ -11,7 +12,13 @@ const ZOOM_STEP = 1.5;
 /** The longer side of a frame, and of a large one when it is zoomed. */
 const [SIZE, SIZE_ZOOMED] = [1024, 2048];
 /** Preloaded in this order, counted in the direction of scrolling. */
-const NEIGHBOURS = [1, -1, 2, 3, -2, 4];
+const NEIGHBOURS = [1, 2, -1, 3, 4, 5, 6, -2];
+/** While the reader scrolls, larger frames come as drafts of this size. The sharp one follows after a rest. */
+const [SIZE_DRAFT, REST_MS] = [384, 250];
+/** For images that state no frame time, and the least that is used. */
+const [FRAME_MS, FRAME_MS_MIN] = [100, 25];
+/** A drag of this length doubles the window's width, or moves its centre by one width. */
+const WINDOW_DRAG_PX = 200;
 const CENTRE: Point = { x: 0, y: 0 };
 
 interface Preset {
@@ -41,6 +48,10 @@ export const imageCount = (series: Series): number => series.instances.reduce((s
 
 const clamp = (value: number, low: number, high: number): number => Math.min(Math.max(value, low), high);
 
+const icon = (sign: string, name: TextKey, action: () => void): HTMLElement => button(sign, action, { class: 'icon', 'aria-label': t(name) });
+
+window.addEventListener('resize', () => document.querySelectorAll('.stage').forEach(it => it.dispatchEvent(new Event('refit'))));
+
 /** Keeps its place while another tab or language is shown. */
 export class Viewer {
   private series = 0;
@@ -49,6 +60,21 @@ export class Viewer {
   private preset = ORIGINAL;
   private zoom = 1;
   private offset = CENTRE;
+  private legend: Legend = {};
+  /** The centre and width that the reader has dragged to. */
+  private dragged?: [number, number];
+  private isWindowing = false;
+  private isPlaying = false;
+  private isLoading = false;
+  /** The window has changed while a frame was loading. */
+  private isStale = false;
+  /** For the next frame of a clip, or for the sharp one. */
+  private timer = 0;
+  /** The other half of a comparison, and whether it scrolls along. */
+  private partner?: Viewer;
+  private isLinked = true;
+  private readonly overlay = el('div', 'overlay');
+  private readonly tools = el('div', 'choices');
   private readonly image = el('img', { draggable: 'false' });
   /** Names the image that is shown, which lags behind the slider on a slow link. */
   private readonly position = el('span', 'position');
@@ -59,33 +85,48 @@ export class Viewer {
 
   constructor(private readonly path: string, private readonly study: Study, private readonly sharingId: string) {
     this.slider.addEventListener('input', () => this.goTo(Number(this.slider.value) - 1));
+    this.image.addEventListener('load', () => this.drawLegend());
+    // The scale must follow a turn of the phone.
+    this.stage.addEventListener('refit', () => this.drawLegend());
     watchGestures(this.stage, {
       isZoomed: () => this.zoom > 1,
+      drag: (x, y) => this.dragWindow(x, y),
       scroll: images => this.goTo(this.index + images),
       move: (factor, from, to) => this.move(factor, from, to),
     });
   }
 
   draw(): Child[] {
-    const { series, patient_name, hospital } = this.study;
-    if (!series.length) return [card(muted(t('noImages')))];
+    if (!this.study.series.length) return [card(muted(t('noImages')))];
+    const [previous, next] = [icon('‹', 'previous', () => this.goTo(this.index - 1)), icon('›', 'next', () => this.goTo(this.index + 1))];
+    const controls = [el('div', 'scroller', previous, this.slider, next), this.presets, this.tools, muted(t('viewerHelp'))];
+    return [this.prepare(), this.stage, el('div', 'controls', ...controls)];
+  }
+
+  /** A comparison. Scrolling apart lets the reader bring both to the same level. */
+  drawAbove(lower: Viewer): HTMLElement {
+    if (!lower.study.series.length) return card(muted(t('noImages')));
+    [this.partner, lower.partner] = [lower, this];
+    const pane = (it: Viewer): HTMLElement => el('div', 'pane', it.stage, el('div', 'scroller', it.prepare(), it.slider));
+    return el('div', 'comparison', pane(this), pane(lower), el('div', 'controls', this.presets));
+  }
+
+  /** Fills the stage, and returns the choice of series. */
+  private prepare(): HTMLElement {
+    const { series, patient_name, hospital, study_date } = this.study;
     const nameOf = (it: Series): string => joined([it.number, it.modality, it.description]);
     const options = series.map(it => el('option', '', t('seriesChoice', { name: nameOf(it), count: imageCount(it) })));
     const choice = el('select', { 'aria-label': t('series') }, ...options);
     choice.selectedIndex = this.series;
     choice.addEventListener('change', () => this.chooseSeries(choice.selectedIndex));
-    const icon = (sign: string, name: TextKey, action: () => void): HTMLElement => button(sign, action, { class: 'icon', 'aria-label': t(name) });
-    const zoomBy = (factor: number) => (): void => this.move(factor, CENTRE, CENTRE);
-    const label = el('span', 'label', joined([formatName(patient_name), hospital]));
+    const label = el('span', 'label', joined([formatDate(study_date), formatName(patient_name), hospital]));
     const mark = el('span', 'mark', t('sharedMark', { id: this.sharingId }));
-    fill(this.stage, this.image, label, mark, this.position, this.status);
+    fill(this.stage, this.image, this.overlay, label, mark, this.position, this.status);
     this.slider.setAttribute('aria-label', t('image'));
-    this.drawPresets();
+    this.isPlaying = false;
+    this.drawControls();
     this.load();
-    const [previous, next] = [icon('‹', 'previous', () => this.goTo(this.index - 1)), icon('›', 'next', () => this.goTo(this.index + 1))];
-    const zoom = [icon('−', 'zoomOut', zoomBy(1 / ZOOM_STEP)), button(t('fit'), zoomBy(0)), icon('+', 'zoomIn', zoomBy(ZOOM_STEP))];
-    const controls = [el('div', 'scroller', previous, this.slider, next), this.presets, el('div', 'choices', ...zoom), muted(t('viewerHelp'))];
-    return [choice, this.stage, el('div', 'controls', ...controls)];
+    return choice;
   }
 
   private get current(): Series {
@@ -93,28 +134,68 @@ export class Viewer {
   }
 
   private chooseSeries(series: number): void {
-    [this.series, this.index, this.direction, this.preset] = [series, 0, 1, ORIGINAL];
+    [this.series, this.index, this.direction, this.isPlaying] = [series, 0, 1, false];
     this.clear();
     this.move(0, CENTRE, CENTRE);
-    this.drawPresets();
+    this.choosePreset(this.partner?.current.modality === this.current.modality ? this.partner.preset : ORIGINAL);
+  }
+
+  private choosePreset(preset: Preset): void {
+    [this.preset, this.dragged] = [preset, undefined];
+    this.drawControls();
     this.load();
   }
 
-  private drawPresets(): void {
-    const choose = (preset: Preset) => (): void => {
-      this.preset = preset;
-      this.drawPresets();
-      this.load();
-    };
-    const presets = this.current.modality === 'CT' ? CT_PRESETS : OTHER_PRESETS;
-    fill(this.presets, ...presets.map(it => button(t(it.name), choose(it), { 'aria-pressed': String(it === this.preset) })));
+  private drawControls(): void {
+    const { partner, current } = this;
+    const toggle = (name: TextKey, isOn: boolean, change: () => unknown): HTMLElement =>
+      button(t(name), () => {
+        change();
+        this.drawControls();
+      }, { 'aria-pressed': String(isOn) });
+    const choose = (preset: Preset) => (): void => [this, partner].forEach(it => it?.current.modality === current.modality && it.choosePreset(preset));
+    const presets = (current.modality === 'CT' ? CT_PRESETS : OTHER_PRESETS).map(it => toggle(it.name, it === this.preset && !this.dragged, choose(it)));
+    fill(this.presets, ...presets, partner && toggle('linked', this.isLinked, () => (this.isLinked = partner.isLinked = !this.isLinked)));
+    const zoomBy = (factor: number) => (): void => this.move(factor, CENTRE, CENTRE);
+    const zoom = [icon('−', 'zoomOut', zoomBy(1 / ZOOM_STEP)), button(t('fit'), zoomBy(0)), icon('+', 'zoomIn', zoomBy(ZOOM_STEP))];
+    const windowing = toggle('windowing', this.isWindowing, () => (this.isWindowing = !this.isWindowing));
+    fill(this.tools, ...zoom, windowing, imageCount(current) > 1 && toggle(this.isPlaying ? 'pause' : 'play', this.isPlaying, () => this.togglePlay()));
   }
 
-  private goTo(wanted: number): void {
-    const index = clamp(wanted, 0, imageCount(this.current) - 1);
-    if (index === this.index) return;
-    [this.direction, this.index] = [Math.sign(index - this.index), index];
+  private togglePlay(): void {
+    [this.isPlaying, this.direction] = [!this.isPlaying, 1];
     this.load();
+  }
+
+  /** A clip repeats by itself, and single images play as their series. */
+  private playNext(): void {
+    const { frames, number } = this.locate(this.index)!;
+    this.index = frames > 1 && number === frames ? this.index + 1 - frames : (this.index + 1) % imageCount(this.current);
+    this.load(true);
+  }
+
+  /** Colour has no window, so its brightness and contrast are changed as if it had one. */
+  private get window(): number[] {
+    return this.dragged ?? this.preset.window?.split(',').map(Number) ?? this.legend.window ?? [128, 256];
+  }
+
+  private dragWindow(x: number, y: number): boolean {
+    if (!this.isWindowing || !this.image.src) return false;
+    const [[centre = 0, width = 1], isFirst] = [this.window, !this.dragged];
+    const rounded = (value: number): number => (width > 50 ? Math.round(value) : Number(value.toPrecision(5)));
+    this.dragged = [rounded(centre + (width * y) / WINDOW_DRAG_PX), clamp(rounded(width * 2 ** (x / WINDOW_DRAG_PX)), 1e-3, 1e9)];
+    if (isFirst) this.drawControls();
+    if (this.isLoading) this.isStale = true;
+    else this.load(true, []);
+    return true;
+  }
+
+  private goTo(wanted: number, isLed = false): void {
+    const steps = clamp(wanted, 0, imageCount(this.current) - 1) - this.index;
+    if (!steps) return;
+    [this.direction, this.index] = [Math.sign(steps), this.index + steps];
+    this.load(true);
+    if (this.isLinked && !isLed) this.partner?.goTo(this.partner.index + steps, true);
   }
 
   private move(factor: number, from: Point, to: Point): void {
@@ -124,45 +205,82 @@ export class Viewer {
     this.offset = { x: shift('x', this.stage.clientWidth), y: shift('y', this.stage.clientHeight) };
     this.zoom = zoom;
     this.image.style.transform = `translate(${this.offset.x}px, ${this.offset.y}px) scale(${zoom})`;
+    this.drawLegend();
     if (before > 1 !== zoom > 1) this.load();
   }
 
-  private framePath(index: number): string | undefined {
-    if (index < 0) return undefined;
-    for (const { uid, frames, rows, columns } of this.current.instances) {
-      if (index < frames) {
-        const size = this.zoom > 1 && Math.max(rows, columns) > SIZE ? SIZE_ZOOMED : SIZE;
-        return `${this.path}/instances/${uid}/frames/${index + 1}?size=${size}${this.preset.window ? `&window=${this.preset.window}` : ''}`;
-      }
-      index -= frames;
+  /** The instance that has an image of the series, and the frame's number in it. */
+  private locate(index: number): (Series['instances'][number] & { number: number }) | undefined {
+    for (const instance of index < 0 ? [] : this.current.instances) {
+      if (index < instance.frames) return { ...instance, number: index + 1 };
+      index -= instance.frames;
     }
     return undefined;
   }
 
-  private load(): void {
+  /** Empty beyond the series. */
+  private framePath(index: number, mayBeDraft: boolean): string {
+    const frame = this.locate(index);
+    if (!frame) return '';
+    const side = Math.max(frame.rows, frame.columns);
+    const window = (this.legend.window && this.dragged?.join()) || this.preset.window;
+    const path = `${this.path}/instances/${frame.uid}/frames/${frame.number}?${window ? `window=${window}&` : ''}size=`;
+    const sharp = path + (this.zoom > 1 && side > SIZE ? SIZE_ZOOMED : SIZE);
+    return mayBeDraft && side > SIZE_DRAFT && !isLoaded(sharp) ? `${path}${SIZE_DRAFT}&draft=true` : sharp;
+  }
+
+  private load(mayBeDraft = false, neighbours = NEIGHBOURS): void {
+    clearTimeout(this.timer);
+    [this.isLoading, this.isStale] = [true, false];
     this.slider.max = String(imageCount(this.current));
     this.slider.value = String(this.index + 1);
     this.stage.setAttribute('aria-busy', 'true');
     fill(this.status, el('p', { class: 'waiting', role: 'status' }, t('loading')));
-    const paths = [0, ...NEIGHBOURS].map(step => this.framePath(this.index + step * this.direction));
-    requestFrames(paths.filter((path): path is string => !!path), frame => this.display(frame));
+    const [first, began] = [this.framePath(this.index, mayBeDraft), Date.now()];
+    const others = neighbours.map(step => this.framePath(this.index + step * this.direction, true)).filter(Boolean);
+    requestFrames(this, [first, ...others], frame => {
+      this.display(frame);
+      if ('url' in frame) this.proceed(first.endsWith('draft=true'), Date.now() - began);
+    });
+  }
+
+  private proceed(isDraft: boolean, waitedMs: number): void {
+    const after = (ms: number, action: () => void): void => {
+      this.timer = window.setTimeout(() => this.stage.isConnected && action(), ms);
+    };
+    if (this.isStale) this.load(true, []);
+    else if (this.isPlaying) after(Math.max(this.legend.frame_ms ?? FRAME_MS, FRAME_MS_MIN) - waitedMs, () => this.playNext());
+    else if (isDraft) after(REST_MS, () => this.load());
   }
 
   private display(frame: Frame): void {
+    this.isLoading = false;
     this.stage.setAttribute('aria-busy', 'false');
     if ('error' in frame) {
       this.clear();
       return fill(this.status, warning(explain(frame.error)), button(t('retry'), () => this.load()));
     }
     fill(this.status);
+    this.legend = frame.legend;
     this.position.textContent = `${this.index + 1} / ${imageCount(this.current)}`;
     this.image.alt = `${t('image')} ${this.position.textContent}`;
-    this.image.style.filter = this.preset.filter ?? '';
+    const colour = this.dragged && (this.legend.window ? '' : `brightness(${128 / Math.max(this.dragged[0], 16)}) contrast(${256 / this.dragged[1]})`);
+    this.image.style.filter = colour ?? this.preset.filter ?? '';
     this.image.src = frame.url;
+  }
+
+  private drawLegend(): void {
+    const { legend, stage, image } = this;
+    if (!image.src || !image.naturalHeight) return;
+    const widthPx = this.zoom * Math.min(stage.clientWidth, (stage.clientHeight * image.naturalWidth) / image.naturalHeight);
+    const [centre = 0, width = 0] = this.window.map(it => Number(it.toPrecision(4)));
+    const values = legend.window && !image.style.filter && el('b', 'window', t('windowValues', { centre, width }));
+    fill(this.overlay, ...markers(legend), scaleBar(legend, widthPx, this.current.modality), values);
   }
 
   private clear(): void {
     this.image.removeAttribute('src');
     fill(this.position);
+    fill(this.overlay);
   }
 }

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use tessera_api::film::{ExpertLink, ExpertState, IssuedLink, LinkKind, LinkState, PortalLink, PortalStatus};
@@ -11,14 +12,49 @@ use tessera_base::config::PortalConfig;
 use tessera_base::time::rfc3339;
 use tessera_base::warnings::Recurring;
 use tessera_dicom::charset::display_name;
-use tessera_site::features::film::{self, ExpertStatus, FilmError, Issued, LinkStatus, Settings, Token};
+use tessera_site::features::film::{
+    self, ExpertStatus, FilmError, Issued, LinkStatus, Settings, Text, TextGateway, Token,
+};
+use tessera_site::ports::Runtime;
 use tessera_site::{Site, SiteError};
+
+use crate::sms::SmsGateway;
+
+const READY_TEXT: &str = "您在{site}的检查报告已出，请扫描影像档案凭证上的二维码查看。";
+const CORRECTED_TEXT: &str = "您在{site}的检查报告已更正或撤回，请扫描影像档案凭证上的二维码，以最新内容为准。";
+const CODE_TEXT: &str = "{site}的患者邀请您查看影像，验证码{code}，请勿转告他人。";
+
+struct Texts {
+    gateway: SmsGateway,
+    config: PortalConfig,
+    failure: Arc<Recurring>,
+    runtime: Arc<dyn Runtime>,
+}
+
+impl TextGateway for Texts {
+    fn send<'a>(&'a self, phone: &'a str, hospital: &'a str, text: Text) -> BoxFuture<'a, bool> {
+        let (template, default, code) = match text {
+            Text::ReportReady => (&self.config.sms_ready_text, READY_TEXT, String::new()),
+            Text::ReportCorrected => (&self.config.sms_corrected_text, CORRECTED_TEXT, String::new()),
+            Text::ExpertCode(code) => (&self.config.sms_code_text, CODE_TEXT, code),
+        };
+        let text = template.as_deref().unwrap_or(default).replace("{code}", &code).replace("{site}", hospital);
+        Box::pin(async move {
+            let Err(error) = self.gateway.send_text(phone, &text).await else { return true };
+            tracing::warn!("failed to send a text message of the portal: {error:#}");
+            let warning = "a text message to a patient or an invited expert failed; check the SMS gateway";
+            self.failure.set(warning.to_owned(), self.runtime.monotonic().0);
+            false
+        })
+    }
+}
 
 pub struct Desk {
     config: Option<PortalConfig>,
     site: Arc<Site>,
     pub service: film::Desk,
     overload: Recurring,
+    text_failure: Arc<Recurring>,
 }
 
 impl Desk {
@@ -28,8 +64,22 @@ impl Desk {
             consent_days: it.consent_days,
             expert_link_seconds: it.expert_link_seconds,
             expert_session_minutes: it.expert_session_minutes,
+            guardian_until_age: it.guardian_until_age,
         });
-        Self { config, service: site.film_desk(settings), site, overload: Recurring::default() }
+        Self {
+            config,
+            service: site.film_desk(settings),
+            site,
+            overload: Recurring::default(),
+            text_failure: Arc::default(),
+        }
+    }
+
+    /// Does nothing while the portal is off.
+    pub fn start_texts(&self, gateway: SmsGateway) {
+        let Some(config) = self.config.clone() else { return };
+        let (failure, runtime) = (self.text_failure.clone(), self.site.base.ports.runtime.clone());
+        self.service.start_texts(&self.site.supervisor, Arc::new(Texts { gateway, config, failure, runtime }));
     }
 
     pub fn status(&self) -> PortalStatus {
@@ -38,6 +88,7 @@ impl Desk {
             enabled: config.is_some(),
             public_url: config.and_then(|it| it.url().ok()).map(String::from),
             film_days: config.map_or(0, |it| it.film_days),
+            sends_texts: self.service.sends_texts(),
         }
     }
 
@@ -47,13 +98,19 @@ impl Desk {
     }
 
     pub fn warning(&self) -> Option<String> {
-        self.overload.get(self.site.base.ports.runtime.monotonic().0)
+        let now_ms = self.site.base.ports.runtime.monotonic().0;
+        self.overload.get(now_ms).or_else(|| self.text_failure.get(now_ms))
     }
 
     pub(crate) fn slip(&self, Issued { status, token, code, hospital, study }: Issued) -> Result<IssuedLink> {
         let portal =
             self.config.as_ref().ok_or(SiteError::from(FilmError::Disabled))?.url().map_err(Error::internal)?;
-        let (url, qr_svg) = publish(&portal, if study.is_some() { 'f' } else { 'c' }, &token)?;
+        let kind = match status.link.kind() {
+            film::LinkKind::Film => 'f',
+            film::LinkKind::Consent => 'c',
+            film::LinkKind::Archive => 'a',
+        };
+        let (url, qr_svg) = publish(&portal, kind, &token)?;
         let (link, study) = (link(status), study.unwrap_or_default());
         let (patient_name, study_date) = (display_name(&study.patient_name), study.study_date);
         let (description, accession) = (study.study_description, study.accession);
@@ -81,7 +138,11 @@ pub fn publish(portal: &impl Display, kind: char, token: &Token) -> Result<(Stri
 
 pub fn link(LinkStatus { link, state, experts }: LinkStatus) -> PortalLink {
     PortalLink {
-        kind: if link.kind() == film::LinkKind::Film { LinkKind::Film } else { LinkKind::Consent },
+        kind: match link.kind() {
+            film::LinkKind::Film => LinkKind::Film,
+            film::LinkKind::Consent => LinkKind::Consent,
+            film::LinkKind::Archive => LinkKind::Archive,
+        },
         id: link.id,
         site: link.site.to_string(),
         study: link.subject.study().map(str::to_owned),

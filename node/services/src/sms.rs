@@ -51,6 +51,10 @@ impl SmsGateway {
         let phone = mobile_number(phone).or_else(|| mobile_number(self.config.sms_duty_phone.as_deref()?));
         let phone = phone.context("the case has no mobile number; set [consultation] sms_duty_phone")?;
         let text = self.config.sms_text.as_deref().unwrap_or(TEXT).replace("{site}", site).replace("{reader}", reader);
+        self.request_with(&phone, &text)
+    }
+
+    fn request_with(&self, phone: &str, text: &str) -> anyhow::Result<Request<String>> {
         let template = self.config.sms_body.as_deref().unwrap_or(BODY).trim();
         let secret = self.secret.trim_start_matches('\u{feff}').trim();
         let is_json = template.starts_with(['{', '[']);
@@ -61,14 +65,23 @@ impl SmsGateway {
             request = request.header(header::AUTHORIZATION, format!("Bearer {secret}"));
         }
         // The text goes in last, so that a hospital's name cannot ask for the secret.
-        let body = template.replace("{phone}", &phone).replace("{secret}", &escape(secret));
-        Ok(request.body(body.replace("{text}", &escape(&text)))?)
+        let body = template.replace("{phone}", phone).replace("{secret}", &escape(secret));
+        Ok(request.body(body.replace("{text}", &escape(text)))?)
     }
 
     /// Makes one attempt to tell `phone` that `reader` has a critical finding for `site`. Errors repeat neither the URL
     /// nor the answer, which may hold the secret.
     pub async fn send(&self, phone: &str, site: &str, reader: &str) -> anyhow::Result<()> {
-        let exchange = self.client.exchange(self.request(phone, site, reader)?, ANSWER_BYTES_MAX, TIMEOUT);
+        self.deliver(self.request(phone, site, reader)?).await
+    }
+
+    /// The same for any text. `phone` has only digits, and the duty telephone never stands in for it.
+    pub async fn send_text(&self, phone: &str, text: &str) -> anyhow::Result<()> {
+        self.deliver(self.request_with(phone, text)?).await
+    }
+
+    async fn deliver(&self, request: Request<String>) -> anyhow::Result<()> {
+        let exchange = self.client.exchange(request, ANSWER_BYTES_MAX, TIMEOUT);
         let response = tokio::time::timeout(TIMEOUT, exchange).await.context("the gateway does not answer")??;
         ensure!(response.status().is_success(), "HTTP {}", response.status());
         let compact = |text: &str| text.replace(char::is_whitespace, "");

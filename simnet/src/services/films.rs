@@ -22,8 +22,13 @@ use crate::runtime::NodeRuntime;
 
 /// Desks work in the seeds that this divides, which keeps the others fast.
 const SEED_DIVISOR: u64 = 4;
-pub(super) const SETTINGS: Settings =
-    Settings { film_days: 1, consent_days: 1, expert_link_seconds: 5, expert_session_minutes: 1 };
+pub(super) const SETTINGS: Settings = Settings {
+    film_days: 1,
+    consent_days: 1,
+    expert_link_seconds: 5,
+    expert_session_minutes: 1,
+    guardian_until_age: 18,
+};
 const PAUSE_MS: std::ops::Range<u64> = 200..1_500;
 /// The newest films of a hospital, which people still try.
 const FILMS_MAX: usize = 3;

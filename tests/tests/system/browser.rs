@@ -13,6 +13,7 @@ mod devices;
 mod hl7;
 mod level_3;
 mod oidc;
+mod patient_archive;
 mod reading_room;
 mod recognition;
 mod storage;

@@ -89,7 +89,8 @@ const API: [(&str, &str); 32] = [
     (
         "registrar",
         "POST /consent-credentials, POST /consent-credentials/search, POST /consent-credentials/{id}/revoke, \
-         POST /consent-credentials/{id}/unlock",
+         POST /consent-credentials/{id}/unlock, POST /archive-credentials, POST /archive-credentials/search, \
+         POST /archive-credentials/{id}/revoke, POST /archive-credentials/{id}/unlock",
     ),
     ("regulator administrator", "GET /statistics"),
     (
@@ -133,6 +134,7 @@ const API: [(&str, &str); 32] = [
     (
         "physician radiologist technologist nurse token",
         "POST /consultations, GET /consultations, GET /consultations/changes, GET /consultations/{id}, \
+         GET /reading-requests, POST /reading-requests/answer, \
          POST /consultations/{id}/actions, POST /consultations/material, POST /consultations/search, \
          GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, \
          GET /consultations/{id}/attachments/{attachment}, GET /consultations/{id}/reports/{version}/page, \

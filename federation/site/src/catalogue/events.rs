@@ -27,10 +27,15 @@ pub(super) struct Events {
     /// The UIDs of the studies whose disclosures have not been checked since they changed.
     pub touched: Mutex<BTreeSet<String>>,
     pub any_touched: Event,
+    /// The same for the patients' text messages, once their worker has asked.
+    pub unannounced: Mutex<Option<BTreeSet<String>>>,
 }
 
 impl Events {
     pub fn touch(&self, study: String) {
+        if let Some(all) = lock(&self.unannounced).as_mut().filter(|it| it.len() < TOUCHED_MAX) {
+            all.insert(study.clone());
+        }
         let mut touched = lock(&self.touched);
         if touched.len() < TOUCHED_MAX {
             touched.insert(study);

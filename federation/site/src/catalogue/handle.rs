@@ -102,6 +102,11 @@ impl Catalogue {
         self.events.study_changes.load(Ordering::SeqCst)
     }
 
+    /// The studies that have changed since the last call.
+    pub(crate) fn take_unannounced(&self) -> BTreeSet<String> {
+        crate::lock(&self.events.unannounced).replace(BTreeSet::new()).unwrap_or_default()
+    }
+
     /// Has a study's disclosures checked, although its record has not changed.
     pub(crate) fn touch(&self, study: &str) {
         self.events.touch(study.to_owned());

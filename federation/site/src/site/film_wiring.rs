@@ -19,6 +19,8 @@ impl Site {
             store: self.base.store.clone(),
             clock: self.base.clock.clone(),
             runtime: self.base.ports.runtime.clone(),
+            images: self.base.ports.images.clone(),
+            texts: Default::default(),
             changing: Default::default(),
         });
         if let Err(error) = links.note_first_start() {
@@ -28,7 +30,14 @@ impl Site {
             tracing::warn!(%error, "failed to record what older films and credentials rest on; will retry at the next start");
         }
         let (sensitivity, input) = (self.access.sensitivity.clone(), self.identity.input.clone());
-        Desk { settings, links, sensitivity, input, replacing: Default::default() }
+        Desk {
+            settings,
+            links,
+            sensitivity,
+            input,
+            cases: self.base.consultations.clone(),
+            replacing: Default::default(),
+        }
     }
 
     /// The portal for a desk's links. It fails if the desk has no settings.
@@ -39,6 +48,7 @@ impl Site {
             ledger: self.base.ledger.clone(),
             codes: self.consent.codes.clone(),
             consents: self.consent.consents.clone(),
+            history: self.history.clone(),
             throttle,
             sessions: Default::default(),
         })

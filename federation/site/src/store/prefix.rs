@@ -256,6 +256,12 @@ pub enum Prefix {
     PortalLinks = 146,
     /// A study or a patient: the IDs of its cloud films or consent credentials.
     PortalSubjects = 147,
+    /// An archive credential: its patient's checked identifiers, telephone number and announced reports.
+    ArchiveHolders = 106,
+    /// Study UID: its patient's newest request for an expert's reading.
+    ReadingRequests = 107,
+    /// A cloud film or an archive credential: the studies and codes of its recent expert links.
+    Invitations = 112,
     /// Retired and surviving patient ID: the journal of their merge.
     Merges = 155,
     /// The same, with its undo.
@@ -510,6 +516,9 @@ impl Prefix {
             | Self::Separations
             | Self::RepeatedDenials
             | Self::PortalSubjects
+            | Self::ArchiveHolders
+            | Self::ReadingRequests
+            | Self::Invitations
             | Self::Grounds
             | Self::Doubts
             | Self::RecallNotices

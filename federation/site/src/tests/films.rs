@@ -15,8 +15,13 @@ use crate::features::sensitivity::Class;
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
-const SETTINGS: Settings =
-    Settings { film_days: 2, consent_days: 9, expert_link_seconds: 60, expert_session_minutes: 5 };
+const SETTINGS: Settings = Settings {
+    film_days: 2,
+    consent_days: 9,
+    expert_link_seconds: 60,
+    expert_session_minutes: 5,
+    guardian_until_age: 18,
+};
 const FROM: &str = "192.0.2.1";
 
 pub(super) fn services(world: &World) -> (Desk, Portal) {

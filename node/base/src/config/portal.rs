@@ -38,6 +38,20 @@ pub struct PortalConfig {
     /// Minutes for which an expert can then see the study (1 to 1440).
     #[serde(default = "default_expert_session_minutes")]
     pub expert_session_minutes: u32,
+    /// The age at which a child's archive credential, which a guardian holds, ends (1 to 18).
+    #[serde(default = "default_guardian_until_age")]
+    pub guardian_until_age: u32,
+    /// Replaces the text message that a report is ready. `{site}` is the hospital's name. The gateway is the one under
+    /// `[consultation]`.
+    pub sms_ready_text: Option<String>,
+    /// Replaces the text message that a report is corrected or withdrawn.
+    pub sms_corrected_text: Option<String>,
+    /// Replaces the text message to an invited expert. It must contain `{code}`.
+    pub sms_code_text: Option<String>,
+}
+
+const fn default_guardian_until_age() -> u32 {
+    18
 }
 
 const fn default_film_days() -> u32 {
@@ -86,10 +100,14 @@ impl PortalConfig {
             ("portal.consent_days", self.consent_days, 3_660),
             ("portal.expert_link_seconds", self.expert_link_seconds, 300),
             ("portal.expert_session_minutes", self.expert_session_minutes, 1_440),
+            ("portal.guardian_until_age", self.guardian_until_age, 18),
         ] {
             if !(1..=most).contains(&value) {
                 return Err(ConfigError::Invalid { key, why: format!("must be between 1 and {most}") });
             }
+        }
+        if self.sms_code_text.as_ref().is_some_and(|text| !text.contains("{code}")) {
+            return Err(ConfigError::Invalid { key: "portal.sms_code_text", why: "must contain {code}".into() });
         }
         if self.tls_certificate.is_some() != self.tls_key.is_some() {
             let why = "HTTPS needs both tls_certificate and tls_key".into();

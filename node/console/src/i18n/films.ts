@@ -47,6 +47,20 @@ export const FILM_TEXT = {
     'Keep this sheet apart from your cloud films, and give it to nobody: whoever holds it can consent in your name.',
     '请与云胶片单分开保管，切勿交给他人：持此凭证即可以您的名义授权。',
   ],
+  patientArchive: ['Patient archive', '影像档案'],
+  patientArchiveHelp: [
+    "This credential opens all of the patient's examinations here, future ones too, except sensitive ones. A child's ends at the age that the hospital has set. A new one replaces the earlier ones.",
+    '患者凭此凭证可查看在本院的历次及今后的检查，敏感检查除外。儿童的凭证到本院规定的年龄即失效。发放新凭证后，原凭证即失效。',
+  ],
+  issuePatientArchive: ['Issue an archive credential', '发放档案凭证'],
+  patientArchiveUse: ["See and compare your examinations, save reports, or ask for an expert's reading.", '查看、对比历次检查，保存报告，或申请专家阅片。'],
+  patientArchiveKeep: ['Give this sheet to nobody: whoever holds it can see all your examinations here.', '切勿交给他人或拍照转发：持此凭证即可查看您在本院的历次检查。'],
+  reportPhone: ['Mobile number for notices', '接收通知的手机号'],
+  reportPhoneHelp: ['Optional. A text message says when a report is ready or corrected, and names no finding.', '选填。报告发出或更正时短信通知，短信不含检查结果。'],
+  patientRequests: ["Patients' requests for a reading", '患者的阅片申请'],
+  confirmPatientRequest: ['Confirm and request', '受理并发起会诊'],
+  declinePatientRequest: ['Decline the request', '不予受理'],
+  reasonForPatient: ['Reason, which the patient reads', '理由（患者可见）'],
 } satisfies Record<string, Entry>;
 
 export const FILM_TERMS = {
@@ -70,6 +84,9 @@ export const FILM_ERRORS = {
   'portal.disabled': ['The patient portal is off. Ask an administrator.', '患者门户未启用，请联系管理员。'],
   'portal.sensitive': ['This study is sensitive. A registrar can issue it, with a reason.', '该检查属于敏感检查，须由登记员填写理由后发放。'],
   'portal.not_found': ['This film or credential no longer exists. Search for the patient again.', '该云胶片或凭证已不存在，请重新查找患者。'],
+  'portal.no_request': ['This request is already answered, or is no longer valid.', '该申请已处理或已失效。'],
+  'portal.code_required': ['Enter the code from the text message.', '请输入短信验证码。'],
+  'portal.text_failed': ['The text message could not be sent.', '短信发送失败。'],
   'portal.too_many': ['Too many are in force. Revoke one first.', '有效的数量已达上限，请先撤销不再使用的。'],
   'portal.study_not_found': ['This hospital does not hold the study.', '本院没有该检查。'],
   'portal.study_unavailable': ['The study cannot be shared now. Check whether it is withdrawn or has an identity issue.', '该检查暂不能对外提供，请确认是否已撤回或存在身份问题。'],

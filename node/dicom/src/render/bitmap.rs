@@ -23,6 +23,18 @@ struct Samples<'a> {
 }
 
 impl Bitmap {
+    /// The centre and width of a grey frame's own window, or else of its values.
+    pub fn default_window(image: &Image, frame: &Frame, display: &Display, number: usize) -> Option<[f64; 2]> {
+        let samples = Samples::of(image, &frame.bytes).filter(|_| frame.photometric.starts_with("MONO"))?;
+        if let Some(Window { level, .. }) = display.window(number) {
+            return Some([level.center, level.width]);
+        }
+        let (rescale, table) = (display.rescale(number), display.lut(Table::Modality, number, image.is_signed));
+        let modality = |value: f64| table.as_ref().map_or_else(|| rescale.apply(value), |table| table.get(value));
+        let (low, high) = range(samples.all().map(modality));
+        (low < high).then_some([low / 2.0 + high / 2.0, high - low])
+    }
+
     pub fn of(
         image: &Image,
         frame: &Frame,

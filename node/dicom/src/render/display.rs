@@ -7,9 +7,9 @@ use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
 use dicom_pixeldata::{Rescale, VoiLutFunction, WindowLevel};
 
-use super::Window;
 use super::overlay::Overlays;
 use super::shutter::Shutter;
+use super::{Window, legend};
 use crate::elements;
 use crate::frames::FRAMES_MAX;
 use crate::json_values::swap_words;
@@ -23,6 +23,9 @@ const TABLE_BYTES_MAX: usize = 256 << 10;
 /// The tables and shutters that are kept of one object, and what each value costs besides its bytes.
 const HELD_BYTES_MAX: usize = 32 << 20;
 const OVERHEAD_BYTES: usize = 128;
+/// The values that are kept for legends, and the length of one.
+const STATED_MAX: usize = 50_000;
+const STATED_BYTES_MAX: usize = 256;
 const NUMBERS: [Tag; 8] = [
     tags::RESCALE_SLOPE,
     tags::RESCALE_INTERCEPT,
@@ -67,6 +70,8 @@ pub struct Display {
     /// The numbers and the window's function in each scope.
     scopes: Vec<(Numbers, VoiLutFunction)>,
     shutters: BTreeMap<Scope, Shutter>,
+    /// The values of [`legend::TAGS`].
+    stated: BTreeMap<(Scope, Tag), String>,
     held_bytes: usize,
     /// The descriptor and the data of each table, in little endian order. Of several VOI tables the first counts.
     tables: BTreeMap<(Scope, Table), [Vec<u8>; 2]>,
@@ -96,6 +101,7 @@ impl Display {
         let mut display = Self {
             scopes: vec![(NO_NUMBERS, VoiLutFunction::Linear); SHARED + 1],
             shutters: BTreeMap::new(),
+            stated: BTreeMap::new(),
             held_bytes: 0,
             tables: BTreeMap::new(),
             padding: [None; 2],
@@ -180,6 +186,9 @@ impl Display {
     fn set_value(&mut self, scope: Scope, element: &Element, value: &[u8]) {
         let Some((numbers, function)) = self.scopes.get_mut(scope) else { return };
         let texts = String::from_utf8_lossy(value);
+        if legend::TAGS.contains(&element.tag) && value.len() <= STATED_BYTES_MAX && self.stated.len() < STATED_MAX {
+            self.stated.insert((scope, element.tag), texts.trim_matches(['\0', ' ']).to_owned());
+        }
         let mut texts = texts.split('\\').map(|text| text.trim_matches(['\0', ' ']));
         let text = texts.next().unwrap_or_default();
         if let Some(index) = NUMBERS.iter().position(|tag| *tag == element.tag) {
@@ -207,6 +216,13 @@ impl Display {
     fn number(&self, frame: usize, index: usize) -> Option<f64> {
         let stated = scopes_of(frame).filter_map(|scope| self.scopes.get(scope));
         stated.map(|(numbers, _)| f64::from(numbers[index])).find(|number| number.is_finite())
+    }
+
+    pub fn stated(&self, frame: usize, tag: Tag) -> Option<&str> {
+        scopes_of(frame)
+            .filter_map(|scope| self.stated.get(&(scope, tag)))
+            .map(String::as_str)
+            .find(|it| !it.is_empty())
     }
 
     pub fn shutter(&self, frame: usize) -> Option<&Shutter> {
@@ -274,6 +290,7 @@ impl Display {
 fn is_wanted(tag: Tag) -> bool {
     tag.group() == 0x0028
         || NUMBERS.contains(&tag)
+        || legend::TAGS.contains(&tag)
         || Shutter::has_tag(tag)
         || matches!(tag, tags::SOP_CLASS_UID | tags::PRESENTATION_LUT_SHAPE)
 }

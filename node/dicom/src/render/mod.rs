@@ -4,6 +4,7 @@
 
 mod bitmap;
 mod display;
+mod legend;
 mod overlay;
 mod scaling;
 mod shutter;
@@ -14,6 +15,7 @@ use dicom_pixeldata::{VoiLutFunction, WindowLevel};
 
 use self::bitmap::Bitmap;
 use self::display::Display;
+pub use self::legend::Legend;
 pub use self::scaling::Viewport;
 use crate::frames::FrameTable;
 use crate::identifiers::Uid;
@@ -56,6 +58,7 @@ pub struct Options {
 /// An encoded image. It counts against the memory budget until it is dropped.
 pub struct Rendered {
     bytes: Vec<u8>,
+    pub legend: Legend,
     _lease: Lease,
 }
 
@@ -102,6 +105,12 @@ impl Renderer {
         let plan = viewport.and_then(|viewport| viewport.plan(width, height, aspect));
         let scaled = plan.as_ref().map_or(0, scaling::Plan::pixels);
         let frame = image.frame_with_room(table, source, number, 2 * channels * image.pixels().max(scaled))?;
+        let legend = Legend::of(
+            &self.display,
+            number,
+            image.columns,
+            Bitmap::default_window(image, &frame, &self.display, number),
+        );
         let mut bitmap = Bitmap::of(image, &frame, &self.display, number, options.window)?;
         if let Some(shutter) = self.display.shutter(number) {
             shutter.apply(&mut bitmap, aspect);
@@ -112,7 +121,7 @@ impl Renderer {
             bitmap = plan.apply(&bitmap);
         }
         let failed = |error| PixelError::Unsupported(format!("the image into this format ({error})"));
-        Ok(Rendered { bytes: encode(&bitmap, options.format).map_err(failed)?, _lease: frame.lease })
+        Ok(Rendered { bytes: encode(&bitmap, options.format).map_err(failed)?, legend, _lease: frame.lease })
     }
 }
 

@@ -18,6 +18,7 @@ mod https_only;
 mod negotiation;
 pub mod origin;
 pub mod problem;
+mod public;
 mod server;
 mod stream;
 #[cfg(test)]
@@ -37,10 +38,12 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use self::auth::Gate;
 
-pub use dicomweb::{FrameTables, Object, write_checked_zip, write_stored_zip};
+pub use dicomweb::{FrameTables, Object, bulk_data_route, viewer_routes, write_checked_zip, write_stored_zip};
 pub use error::HttpError;
+pub use public::{Confinement, PublicImages};
 pub use server::{ClientAddress, Limits, serve};
 pub use stream::{Sink, StreamError, Streams};
+pub use viewer::Viewer;
 
 /// What the handlers share.
 #[derive(Clone)]
@@ -51,6 +54,8 @@ struct Service {
     frame_tables: Arc<dicomweb::FrameTables>,
     metadata: Arc<dicomweb::MetadataCache>,
     uploads: Arc<dicomweb::UploadMemory>,
+    /// Set on the patient portal.
+    confinement: Option<Arc<Confinement>>,
 }
 
 type Shared = Arc<Service>;
@@ -64,6 +69,7 @@ impl Service {
             frame_tables: Arc::default(),
             metadata: Arc::default(),
             uploads: Arc::default(),
+            confinement: None,
         }
     }
 
@@ -79,7 +85,11 @@ impl Service {
         write: impl FnOnce(&Self, &StudyAccess, &mut Sink) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<Body, error::HttpError> {
         let (service, access, checked) = (self.clone(), self.access.clone(), proof.clone());
-        let judge = move || access.recheck_audited(&checked).map_err(StreamError::Closed);
+        let confinement = self.confinement.clone();
+        let judge = move || -> Result<(), StreamError> {
+            confinement.as_ref().map_or(Ok(()), |it| (it.judge)())?;
+            access.recheck_audited(&checked).map_err(StreamError::Closed)
+        };
         self.streams.body(turn, judge, move |sink| write(&service, &proof, sink)).await
     }
 }
@@ -87,7 +97,7 @@ impl Service {
 /// The whole web side of a node. `viewer` is the directory of the prebuilt OHIF viewer.
 pub fn router(gate: &Gate, api: Router, viewer: Option<PathBuf>) -> Router {
     let config = gate.service().archive.config();
-    let viewer = viewer::Viewer::open(viewer.as_deref(), &config.default_site().legal_name);
+    let viewer = Viewer::open(viewer.as_deref(), &config.default_site().legal_name);
     let own = console::routes(gate).nest("/dicom-web", dicomweb::routes(gate)).merge(api).merge(app::routes());
     let all = own
         .merge(viewer.routes())

@@ -50,6 +50,21 @@ const SCRIPTS: &str = concat!(
     include_str!("viewer_marks.js"),
     include_str!("viewer_standby.js")
 );
+const PORTAL_SCRIPTS: &str = concat!(
+    "window.tesseraIsPortal = true;\n",
+    include_str!("viewer_areas.js"),
+    include_str!("viewer_config.js"),
+    include_str!("viewer_chinese.js"),
+    include_str!("viewer_film.js")
+);
+/// By a file's ending, what precedes the addresses that OHIF's build has fixed to the root.
+const ROOTED: [(&str, &str); 5] = [
+    (".html", "src=\""),
+    (".html", "href=\""),
+    (".html", "PUBLIC_URL = '"),
+    (".js", "__webpack_require__.p = \""),
+    (".css", "url("),
+];
 const MISSING: &str = include_str!("viewer_missing.html");
 
 /// The files by the path under which they are asked for.
@@ -58,11 +73,22 @@ pub struct Viewer {
     /// Filled when a file is first requested.
     compressed: BTreeMap<String, OnceCell<Bytes>>,
     configuration: String,
+    /// The path under which it is served, without the last slash.
+    base: String,
 }
 
 impl Viewer {
     /// Lists the viewer's files; a folder that is not there or has no `index.html` is a viewer that is not installed.
     pub fn open(folder: Option<&Path>, title: &str) -> Arc<Self> {
+        Self::with(folder, configuration(title), String::new())
+    }
+
+    /// For invited experts, under the portal's path.
+    pub fn for_portal(folder: Option<&Path>, path: &str) -> Arc<Self> {
+        Self::with(folder, PORTAL_SCRIPTS.to_owned(), format!("{path}viewer"))
+    }
+
+    fn with(folder: Option<&Path>, configuration: String, base: String) -> Arc<Self> {
         let mut files = BTreeMap::new();
         if let Some(folder) = folder {
             list(folder, "", 0, &mut files);
@@ -71,11 +97,23 @@ impl Viewer {
                 files.clear();
             }
         }
-        Arc::new(Self { compressed: compressible(&files), files, configuration: configuration(title) })
+        Arc::new(Self { compressed: compressible(&files), files, configuration, base })
     }
 
     pub fn routes(self: Arc<Self>) -> axum::Router {
         axum::Router::new().fallback(file).with_state(self)
+    }
+
+    pub fn is_installed(&self) -> bool {
+        !self.files.is_empty()
+    }
+
+    pub async fn respond(&self, path: &str, accepts_gzip: bool) -> Response {
+        let mut response = self.answer(path, accepts_gzip).await;
+        for (name, value) in ISOLATION {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        response
     }
 
     async fn answer(&self, path: &str, accepts_gzip: bool) -> Response {
@@ -96,8 +134,10 @@ impl Viewer {
         let Some((name, file)) = found else { return (StatusCode::NOT_FOUND, "no such file\n").into_response() };
         let compressed = self.compressed.get(name).filter(|_| accepts_gzip);
         let content = match compressed {
-            Some(cell) => cell.get_or_try_init(|| read_compressed(file)).await.cloned(),
-            None => read(file).await.map(Bytes::from),
+            Some(cell) => {
+                cell.get_or_try_init(|| read_compressed(file, name.clone(), self.base.clone())).await.cloned()
+            }
+            None => read(file).await.map(|bytes| Bytes::from(rebased(bytes, name, &self.base))),
         };
         match content {
             Ok(bytes) => {
@@ -123,11 +163,7 @@ async fn file(State(viewer): State<Arc<Viewer>>, method: Method, uri: Uri, heade
     if wants_data {
         return (StatusCode::NOT_FOUND, "DICOMweb is under /dicom-web\n").into_response();
     }
-    let mut response = viewer.answer(uri.path(), compression::accepts_gzip(&headers)).await;
-    for (name, value) in ISOLATION {
-        response.headers_mut().insert(name, HeaderValue::from_static(value));
-    }
-    response
+    viewer.respond(uri.path(), compression::accepts_gzip(&headers)).await
 }
 
 /// Lists files, not following links.
@@ -152,9 +188,17 @@ async fn read(file: &Path) -> std::io::Result<Vec<u8>> {
     tokio::fs::read(file).await
 }
 
-async fn read_compressed(file: &Path) -> std::io::Result<Bytes> {
+fn rebased(mut bytes: Vec<u8>, name: &str, base: &str) -> Vec<u8> {
+    for (_, before) in ROOTED.into_iter().filter(|(ending, _)| !base.is_empty() && name.ends_with(*ending)) {
+        let text = String::from_utf8_lossy(&bytes).replace(&format!("{before}/"), &format!("{before}{base}/"));
+        bytes = text.into_bytes();
+    }
+    bytes
+}
+
+async fn read_compressed(file: &Path, name: String, base: String) -> std::io::Result<Bytes> {
     let bytes = read(file).await?;
-    tokio::task::spawn_blocking(move || compression::gzip(&bytes)).await?.map(Bytes::from)
+    tokio::task::spawn_blocking(move || compression::gzip(&rebased(bytes, &name, &base))).await?.map(Bytes::from)
 }
 
 /// An empty cell for each file that is worth compressing.

@@ -109,7 +109,7 @@ function tesseraWatermark() {
   update();
   setInterval(update, 30_000);
 }
-tesseraWatermark();
+if (!Reflect.has(window, 'tesseraIsPortal')) tesseraWatermark();
 
 window.config = {
   name: 'tessera',

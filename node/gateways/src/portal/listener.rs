@@ -20,8 +20,8 @@ use tokio_rustls::TlsAcceptor;
 use super::rates::client_address;
 use super::routes::{self, Client};
 use super::workload::Workload;
-use super::{Portal, PortalError, page};
-use crate::http::{ClientAddress, Limits, serve};
+use super::{Portal, PortalError, archive, page, viewer};
+use crate::http::{ClientAddress, Limits, PublicImages, Viewer, serve};
 
 /// One address, and so a proxy, can use half of them.
 const CONNECTIONS_MAX: usize = 512;
@@ -31,7 +31,7 @@ const HEADERS: [(&str, &str); 8] = [
     (
         "content-security-policy",
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob: data:; connect-src 'self'; \
-         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+         media-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
     ),
     ("cache-control", "no-store"),
     ("referrer-policy", "no-referrer"),
@@ -58,13 +58,17 @@ pub async fn start(node: &Node) -> anyhow::Result<()> {
     let limits = workload.clone();
     let service = node.site.portal(&node.films.service, Arc::new(move |link| limits.admit_costly(link).is_ok()))?;
     let (ledger, access) = (node.site.base.ledger.clone(), node.access.clone());
-    let routes = router(Arc::new(Portal { config, url, service, ledger, access, workload }));
+    let images = PublicImages::new(access.clone(), Workload::image_streams());
+    let folder = node.config.http.viewer.clone().or_else(crate::web_files::viewer);
+    let viewer = Viewer::for_portal(folder.as_deref(), url.path());
+    let routes = router(Arc::new(Portal { config, url, service, ledger, access, images, viewer, workload }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));
     Ok(())
 }
 
 fn router(portal: Arc<Portal>) -> Router {
-    let routes = routes::router().with_state(portal.clone()).merge(page::routes());
+    let routes = routes::router(&portal).merge(archive::router(&portal)).merge(viewer::router(&portal));
+    let routes = routes.with_state(portal.clone()).merge(page::routes());
     let routes = match portal.url.path() {
         "/" => routes,
         prefix => {
@@ -83,7 +87,8 @@ async fn guard(
 ) -> Response {
     let client = client_address(peer, request.headers(), &portal.config.trusted_proxies);
     request.extensions_mut().insert(Client(client));
-    let mut response = match portal.workload.admit(client) {
+    let is_paced = request.uri().path().split('/').any(|part| matches!(part, "series" | "viewer"));
+    let mut response = match portal.workload.admit(client, is_paced).await {
         Err(error) => error.into_response(),
         Ok(()) if request.method().is_safe() => next.run(request).await,
         // A client that disconnects must not stop a change before its audit record.
@@ -104,6 +109,8 @@ impl IntoResponse for PortalError {
             Self::Film(FilmError::Forbidden) => (StatusCode::FORBIDDEN, "forbidden"),
             Self::Film(FilmError::NotFound | FilmError::Suspended) => (StatusCode::NOT_FOUND, "not_found"),
             Self::Film(FilmError::TooMany) => (StatusCode::CONFLICT, "too_many"),
+            Self::Film(FilmError::CodeRequired) => (StatusCode::FORBIDDEN, "code_required"),
+            Self::Film(FilmError::TextFailed) => (StatusCode::BAD_GATEWAY, "text_failed"),
             Self::Unrenderable => (StatusCode::UNPROCESSABLE_ENTITY, "unrenderable"),
             Self::Film(FilmError::Locked) => (StatusCode::LOCKED, "locked"),
             Self::Busy | Self::Film(FilmError::Busy) => (StatusCode::TOO_MANY_REQUESTS, "busy"),
@@ -116,6 +123,8 @@ impl IntoResponse for PortalError {
             body["attempts_left"] = attempts_left.into();
         } else if let Self::Film(FilmError::Suspended) = self {
             body["reason"] = "suspended".into();
+        } else if let Self::Film(FilmError::Invalid { field: "phone", .. }) = self {
+            body["reason"] = "phone_format".into();
         } else if code == "unavailable" {
             tracing::warn!(cause = %self, "a portal request failed");
             body["message"] = "the hospital's system cannot answer now; retry later, or ask its desk".into();

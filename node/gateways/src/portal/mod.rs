@@ -3,7 +3,9 @@
 //! - [`shown`] converts answers
 //! - [`listener`] and [`routes`] translate HTTP, and [`workload`] bounds it
 //! - [`study`] renders images, reports and downloads
+//! - [`archive`] has the patient's archive, and [`viewer`] the expert's full viewer
 
+mod archive;
 mod error;
 mod listener;
 mod page;
@@ -11,6 +13,7 @@ mod rates;
 mod routes;
 mod shown;
 mod study;
+mod viewer;
 mod workload;
 
 use std::sync::Arc;
@@ -23,6 +26,7 @@ use tessera_site::ledger::Ledger;
 
 pub use self::error::PortalError;
 pub use self::listener::{acceptor, start};
+use crate::http::{PublicImages, Viewer};
 
 type Result<T> = std::result::Result<T, PortalError>;
 
@@ -32,5 +36,7 @@ struct Portal {
     service: film::Portal,
     ledger: Arc<Ledger>,
     access: Arc<Access>,
+    images: PublicImages,
+    viewer: Arc<Viewer>,
     workload: Arc<workload::Workload>,
 }

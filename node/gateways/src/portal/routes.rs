@@ -24,32 +24,41 @@ use super::{Portal, PortalError, Result, shown};
 const SIZES: RangeInclusive<u32> = 64..=2048;
 const DEFAULT_SIZE: u32 = 1024;
 
-type Shared = State<Arc<Portal>>;
+pub type Shared = State<Arc<Portal>>;
 /// Other sites' forms cannot send JSON.
-type Body<T> = std::result::Result<Json<T>, JsonRejection>;
+pub type Body<T> = std::result::Result<Json<T>, JsonRejection>;
 
 /// The client's address, behind any trusted proxies.
 #[derive(Clone, Copy)]
 pub struct Client(pub IpAddr);
 
-pub fn router() -> Router<Arc<Portal>> {
-    Router::new()
+/// Marks the routes whose session is an archive's.
+#[derive(Clone, Copy)]
+pub struct InArchive;
+
+pub fn study_routes(portal: &Arc<Portal>, root: &str) -> Router<Arc<Portal>> {
+    let path = |rest: &str| format!("{root}/studies/{{study}}{rest}");
+    super::viewer::videos(portal, root)
+        .route(&path(""), get(summary))
+        .route(&path("/instances/{item}/frames/{number}"), get(frame))
+        .route(&path("/reports/{item}"), get(report))
+        .route(&path("/download"), get(download))
+        .route(&path("/accesses"), get(accesses))
+        .route(&path("/expert-links"), post(create_expert_link).get(expert_links))
+        .route(&path("/expert-links/{item}"), delete(revoke_expert_link))
+}
+
+pub fn router(portal: &Arc<Portal>) -> Router<Arc<Portal>> {
+    study_routes(portal, "/api")
         .route("/api/session", post(open_film).get(film_session).delete(close_film))
         .route("/api/session/state", get(film_state))
         .route("/api/expert-session", post(open_expert_link))
-        .route("/api/studies/{study}", get(summary))
-        .route("/api/studies/{study}/instances/{item}/frames/{number}", get(frame))
-        .route("/api/studies/{study}/reports/{item}", get(report))
-        .route("/api/studies/{study}/download", get(download))
-        .route("/api/studies/{study}/accesses", get(accesses))
-        .route("/api/studies/{study}/expert-links", post(create_expert_link).get(expert_links))
-        .route("/api/studies/{study}/expert-links/{item}", delete(revoke_expert_link))
         .route("/api/consent-session", post(open_credential).get(consent_session).delete(close_credential))
         .route("/api/consents", post(grant).get(grants))
         .route("/api/consents/{id}", delete(withdraw))
 }
 
-fn parsed<T>(body: Body<T>) -> Result<T> {
+pub fn parsed<T>(body: Body<T>) -> Result<T> {
     body.map(|Json(body)| body).map_err(|_| FilmError::invalid("body", "send this route's fields as JSON").into())
 }
 
@@ -57,18 +66,19 @@ const fn cookie_name(kind: LinkKind) -> &'static str {
     match kind {
         LinkKind::Film => "tessera_film",
         LinkKind::Consent => "tessera_consent",
+        LinkKind::Archive => "tessera_archive",
     }
 }
 
 /// Empty if the request has none.
-fn cookie(headers: &HeaderMap, kind: LinkKind) -> &str {
+pub fn cookie(headers: &HeaderMap, kind: LinkKind) -> &str {
     let pairs = headers.get_all(header::COOKIE).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     let mut pairs = pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='));
     pairs.find(|(name, _)| *name == cookie_name(kind)).map_or("", |(_, value)| value)
 }
 
 /// An empty value deletes the cookie.
-fn with_cookie(portal: &Portal, kind: LinkKind, value: &str, response: impl IntoResponse) -> Response {
+pub fn with_cookie(portal: &Portal, kind: LinkKind, value: &str, response: impl IntoResponse) -> Response {
     let secure = if portal.url.scheme() == "https" { "; Secure" } else { "" };
     let (name, path, age) = (cookie_name(kind), portal.url.path(), if value.is_empty() { "; Max-Age=0" } else { "" });
     let cookie = format!("{name}={value}; Path={path}; HttpOnly; SameSite=Strict{secure}{age}");
@@ -76,7 +86,7 @@ fn with_cookie(portal: &Portal, kind: LinkKind, value: &str, response: impl Into
 }
 
 #[derive(Deserialize)]
-struct StudyPath {
+pub struct StudyPath {
     study: String,
     #[serde(default)]
     item: String,
@@ -85,14 +95,16 @@ struct StudyPath {
 }
 
 /// A session of the study that the path names.
-struct Viewer(Visit, StudyPath);
+pub struct Viewer(pub Visit, pub StudyPath);
 
 impl FromRequestParts<Arc<Portal>> for Viewer {
     type Rejection = PortalError;
 
     async fn from_request_parts(parts: &mut Parts, portal: &Arc<Portal>) -> Result<Self> {
-        let visit = portal.service.resume(LinkKind::Film, cookie(&parts.headers, LinkKind::Film))?;
+        let kind = if parts.extensions.get::<InArchive>().is_some() { LinkKind::Archive } else { LinkKind::Film };
+        let visit = portal.service.resume(kind, cookie(&parts.headers, kind))?;
         let Path(path) = Path::<StudyPath>::from_request_parts(parts, portal).await.map_err(|_| FilmError::NotFound)?;
+        let visit = if kind == LinkKind::Archive { portal.service.within(visit, &path.study)? } else { visit };
         visit.require_study(&path.study)?;
         Ok(Self(visit, path))
     }
@@ -110,16 +122,16 @@ impl FromRequestParts<Arc<Portal>> for Consenter {
 }
 
 #[derive(Deserialize)]
-struct Secrets {
-    token: Token,
+pub struct Secrets {
+    pub token: Token,
     #[serde(default)]
-    code: String,
+    pub code: String,
 }
 
 async fn open_film(State(portal): Shared, Extension(from): Extension<Client>, body: Body<Secrets>) -> Result<Response> {
     let Secrets { token, code } = parsed(body)?;
     let (visit, cookie) = portal.service.sign_in(LinkKind::Film, &token, &code, &from.0.to_string()).await?;
-    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&visit))))
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&portal.service, &visit))))
 }
 
 async fn open_expert_link(
@@ -128,22 +140,22 @@ async fn open_expert_link(
     headers: HeaderMap,
     body: Body<Secrets>,
 ) -> Result<Response> {
-    let token = parsed(body)?.token;
+    let Secrets { token, code } = parsed(body)?;
     let (visit, cookie) =
-        portal.service.open_expert_link(&token, cookie(&headers, LinkKind::Film), &from.0.to_string()).await?;
-    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&visit))))
+        portal.service.open_invitation(&token, &code, cookie(&headers, LinkKind::Film), &from.0.to_string()).await?;
+    Ok(with_cookie(&portal, LinkKind::Film, &cookie, Json(shown::film_session(&portal.service, &visit))))
 }
 
 async fn film_session(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
     let visit = portal.service.resume(LinkKind::Film, cookie(&headers, LinkKind::Film))?;
-    Ok(Json(shown::film_session(&visit)).into_response())
+    Ok(Json(shown::film_session(&portal.service, &visit)).into_response())
 }
 
 async fn film_state(State(portal): Shared, headers: HeaderMap) -> Result<Response> {
     Ok(Json(portal.service.watch(cookie(&headers, LinkKind::Film))?).into_response())
 }
 
-fn close(portal: &Portal, headers: &HeaderMap, kind: LinkKind) -> Response {
+pub fn close(portal: &Portal, headers: &HeaderMap, kind: LinkKind) -> Response {
     portal.service.sign_out(cookie(headers, kind));
     with_cookie(portal, kind, "", StatusCode::NO_CONTENT)
 }
@@ -153,6 +165,7 @@ async fn close_film(State(portal): Shared, headers: HeaderMap) -> Response {
 }
 
 async fn summary(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    portal.service.confirm_archived(&visit).await?;
     Ok(Json(portal.summary(&visit).await?).into_response())
 }
 
@@ -160,6 +173,8 @@ async fn summary(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Resp
 struct FrameQuery {
     window: Option<String>,
     size: Option<u32>,
+    #[serde(default)]
+    draft: bool,
 }
 
 async fn frame(
@@ -168,12 +183,14 @@ async fn frame(
     query: std::result::Result<Query<FrameQuery>, QueryRejection>,
 ) -> Result<Response> {
     let invalid = || FilmError::invalid("query", "expected window=CENTER,WIDTH and a size from 64 to 2048");
-    let Query(FrameQuery { window, size }) = query.map_err(|_| invalid())?;
+    let Query(FrameQuery { window, size, draft }) = query.map_err(|_| invalid())?;
     let window = window.map(|text| Window::parse(&text).ok_or_else(invalid)).transpose()?;
     let size_max = Some(size.unwrap_or(DEFAULT_SIZE)).filter(|size| SIZES.contains(size)).ok_or_else(invalid)?;
-    let image =
-        portal.frame(&visit, FrameRequest { instance: path.item, number: path.number, window, size_max }).await?;
-    Ok(([(header::CONTENT_TYPE, "image/jpeg")], image).into_response())
+    let (image, legend) = portal
+        .frame(&visit, FrameRequest { instance: path.item, number: path.number, window, size_max, is_draft: draft })
+        .await?;
+    let legend = serde_json::to_string(&legend).map_err(PortalError::internal)?;
+    Ok(([("content-type", "image/jpeg"), ("tessera-legend", legend.as_str())], image).into_response())
 }
 
 fn attachment(media_type: &str, name: &str, body: axum::body::Body) -> Response {
@@ -196,13 +213,18 @@ async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Res
     Ok(Json(json!({"entries": entries, "truncated": truncated})).into_response())
 }
 
+#[derive(Deserialize)]
+struct Invitation {
+    phone: Option<String>,
+}
+
 async fn create_expert_link(
     State(portal): Shared,
     Viewer(visit, _): Viewer,
-    body: Body<serde::de::IgnoredAny>,
+    body: Body<Invitation>,
 ) -> Result<Response> {
-    parsed(body)?;
-    let (link, token) = portal.service.create_expert_link(&visit).await?;
+    let Invitation { phone } = parsed(body)?;
+    let (link, token) = portal.service.invite_expert(&visit, phone.as_deref()).await?;
     let (url, qr_svg) = publish(&portal.url, 'e', &token).map_err(PortalError::internal)?;
     Ok(Json(json!({"id": link.id, "url": url, "qr_svg": qr_svg, "expires": rfc3339(link.expires_ms)})).into_response())
 }

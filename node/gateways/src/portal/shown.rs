@@ -10,10 +10,11 @@ use tessera_site::ledger::Ledger;
 
 use super::Result;
 
-pub fn film_session(visit: &Visit) -> Value {
+pub fn film_session(portal: &film::Portal, visit: &Visit) -> Value {
     let role = if visit.is_expert() { "expert" } else { "patient" };
     let (study, expires) = (visit.link.subject.study(), rfc3339(visit.expires_ms()));
-    json!({"role": role, "study": study, "sharing_id": visit.sharing_id(), "expires": expires})
+    let (id, hospital) = (visit.sharing_id(), portal.hospital(visit));
+    json!({"role": role, "study": study, "sharing_id": id, "hospital": hospital, "expires": expires})
 }
 
 /// The patient's identifier is masked.

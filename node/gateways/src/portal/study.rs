@@ -6,20 +6,23 @@ use std::sync::Arc;
 use axum::body::Body;
 use serde::Serialize;
 use tessera_archive::Archive;
-use tessera_archive::access::RequestContext;
+use tessera_archive::access::{Access, RequestContext, StudyAccess};
 use tessera_archive::reports::StoredReport;
 use tessera_base::time::rfc3339;
 use tessera_dicom::charset::display_name;
 use tessera_dicom::correction::{Correction, age_at};
-use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
+use tessera_dicom::render::{Format, Legend, Options, Renderer, Viewport, Window};
 use tessera_dicom::report::{self, Content};
+use tessera_services::reporting::transcript;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
 
-use super::{Portal, Result};
+use super::{Portal, PortalError, Result};
 use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
 
 const JPEG_QUALITY: u8 = 85;
+/// Of the frames that pass while the reader scrolls.
+const DRAFT_QUALITY: u8 = 60;
 
 #[derive(Serialize)]
 pub struct Summary {
@@ -38,14 +41,24 @@ pub struct Summary {
     incomplete: bool,
     edition: usize,
     download_bytes: u64,
+    videos: Vec<Video>,
+    full_viewer: bool,
+    sends_codes: bool,
 }
 
 #[derive(Serialize)]
-struct Series {
+struct Video {
+    series: String,
     uid: String,
-    number: String,
-    modality: String,
     description: String,
+}
+
+#[derive(Serialize)]
+pub struct Series {
+    pub uid: String,
+    pub number: String,
+    pub modality: String,
+    pub description: String,
     instances: Vec<Instance>,
 }
 
@@ -74,9 +87,16 @@ pub struct FrameRequest {
     pub window: Option<Window>,
     /// Of the longer side, in pixels.
     pub size_max: u32,
+    pub is_draft: bool,
 }
 
-fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
+fn videos_of(objects: &[ObjectRecord]) -> Vec<Video> {
+    let is_video = |record: &&ObjectRecord| Object::new((*record).clone()).is_ok_and(|it| it.syntax.is_video());
+    let videos = objects.iter().filter(is_video).map(|record| record.description.clone());
+    videos.map(|it| Video { series: it.series, uid: it.sop_instance, description: it.series_description }).collect()
+}
+
+pub fn series_of(objects: &[ObjectRecord]) -> Vec<Series> {
     let is_image = |record: &&ObjectRecord| Object::new((*record).clone()).is_ok_and(|it| it.is_still_image());
     let mut images: Vec<_> = objects.iter().filter(is_image).map(|record| &record.description).collect();
     let number = |text: &str| text.parse().unwrap_or(i64::MAX);
@@ -106,14 +126,8 @@ fn report_shown((uid, document): StoredReport) -> Option<Report> {
 }
 
 impl Portal {
-    /// Audits the access, and runs `work` on the study's objects, or on one of them. The result is dropped if the
-    /// session has ended meanwhile.
-    async fn read<T: Send + 'static>(
-        self: &Arc<Self>,
-        visit: &Visit,
-        instance: Option<String>,
-        work: impl FnOnce(&Self, &Archive, Vec<ObjectRecord>) -> Result<T> + Send + 'static,
-    ) -> Result<T> {
+    /// Audits the access, and has the study's images retrieved if they are elsewhere.
+    pub async fn open(&self, visit: &Visit) -> Result<(Arc<Access>, StudyAccess)> {
         let study = self.service.study(visit)?;
         let uid = study.description.study.clone();
         if self.access.archive().reserve_images(&study)? {
@@ -126,6 +140,18 @@ impl Portal {
         if proof.copy().is_some() {
             return Err(FilmError::NotFound.into());
         }
+        Ok((access, proof))
+    }
+
+    /// Audits the access, and runs `work` on the study's objects, or on one of them. The result is dropped if the
+    /// session has ended meanwhile.
+    pub async fn read<T: Send + 'static>(
+        self: &Arc<Self>,
+        visit: &Visit,
+        instance: Option<String>,
+        work: impl FnOnce(&Self, &Archive, Vec<ObjectRecord>) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (access, proof) = self.open(visit).await?;
         let (portal, visit) = (self.clone(), visit.clone());
         let read = move || {
             let done = work(&portal, access.archive(), access.objects(&proof, None, instance.as_deref())?)?;
@@ -154,6 +180,9 @@ impl Portal {
                 incomplete: archive.is_incomplete(&portal.service.study(&film)?)?,
                 edition,
                 series: series_of(&objects),
+                videos: videos_of(&objects),
+                full_viewer: film.is_expert() && portal.viewer.is_installed(),
+                sends_codes: portal.service.sends_texts(),
                 download_bytes: objects.iter().map(|object| object.size).sum(),
                 reports: archive.read_reports(objects).into_iter().filter_map(report_shown).collect(),
             })
@@ -162,8 +191,9 @@ impl Portal {
     }
 
     /// A JPEG file.
-    pub async fn frame(self: &Arc<Self>, visit: &Visit, request: FrameRequest) -> Result<Vec<u8>> {
-        let FrameRequest { instance, number, window, size_max } = request;
+    pub async fn frame(self: &Arc<Self>, visit: &Visit, request: FrameRequest) -> Result<(Vec<u8>, Legend)> {
+        let FrameRequest { instance, number, window, size_max, is_draft } = request;
+        let quality = if is_draft { DRAFT_QUALITY } else { JPEG_QUALITY };
         let render = move |portal: &Self, archive: &Archive, mut objects: Vec<ObjectRecord>| {
             let object = objects.pop().map(Object::new).transpose()?.filter(Object::is_still_image);
             let object = object.ok_or(FilmError::NotFound)?;
@@ -172,17 +202,18 @@ impl Portal {
             let source = || archive.source(&object.record, &object.syntax_uid);
             let is_larger = object.record.description.rows.max(object.record.description.columns) > size_max;
             let viewport = Viewport::parse(&format!("{size_max},{size_max}")).filter(|_| is_larger);
-            let options = Options { format: Format::Jpeg(JPEG_QUALITY), window, viewport };
+            let options = Options { format: Format::Jpeg(quality), window, viewport };
             let image = Renderer::open(&|| Ok(source()), &object.syntax_uid)
-                .and_then(|renderer| renderer.render(&table, &mut *source(), number, &options));
+                .and_then(|renderer| renderer.render(&table, &mut *source(), number, &options))
+                .map_err(HttpError::from)?;
             // The copy returns the decoding budget, which clinicians share, before a slow phone reads the image.
-            Ok(image.map_err(HttpError::from)?.as_ref().to_vec())
+            Ok((image.as_ref().to_vec(), image.legend.clone()))
         };
         self.read(visit, Some(instance), render).await
     }
 
     /// Asked before each chunk of a download.
-    fn judge(self: &Arc<Self>, visit: &Visit) -> impl FnMut() -> std::result::Result<(), StreamError> + use<> {
+    pub fn judge(self: &Arc<Self>, visit: &Visit) -> impl Fn() -> std::result::Result<(), StreamError> + use<> {
         let (portal, visit) = (self.clone(), visit.clone());
         move || match portal.service.recheck(&visit) {
             Ok(()) => Ok(()),
@@ -190,13 +221,32 @@ impl Portal {
         }
     }
 
+    fn as_pdf(&self, visit: &Visit, document: report::Document) -> Result<Vec<u8>> {
+        let text = match document.content {
+            Content::Pdf(file) => return Ok(file),
+            Content::Text(text) => text,
+        };
+        self.workload.admit_costly(visit.sharing_id())?;
+        let study = self.service.study(visit)?.description;
+        let facts = [
+            ("姓名", display_name(&study.patient_name)),
+            ("患者号", study.patient_id),
+            ("检查项目", study.study_description),
+            ("检查日期", study.study_date),
+            ("报告医师", document.author),
+            ("报告时间", document.time),
+        ];
+        transcript(&self.service.hospital(visit), &document.title, &facts, &text).map_err(PortalError::internal)
+    }
+
     pub async fn report_pdf(self: &Arc<Self>, visit: &Visit, uid: String) -> Result<Body> {
         let (turn, share) = self.workload.download_turn(&self.workload.documents, &visit.link.id).await?;
-        let find = move |_: &Self, archive: &Archive, objects| {
+        let film = visit.clone();
+        let find = move |portal: &Self, archive: &Archive, objects| {
             let mut objects = archive.with_current_reports(objects);
             objects.retain(|object| object.description.sop_instance == uid);
             match archive.read_reports(objects).pop() {
-                Some((_, Ok(report::Document { content: Content::Pdf(file), .. }))) => Ok(file),
+                Some((_, Ok(document))) => portal.as_pdf(&film, document),
                 _ => Err(FilmError::NotFound.into()),
             }
         };

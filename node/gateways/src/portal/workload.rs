@@ -24,6 +24,10 @@ const THREAD_WAIT: Duration = Duration::from_secs(10);
 /// Of ZIP archives, and again of PDF files.
 const DOWNLOADS_MAX: usize = 4;
 const DOWNLOADS_PER_FILM_MAX: usize = 2;
+/// Videos, and responses to experts' viewers.
+const IMAGE_STREAMS_MAX: usize = 16;
+const ADDRESS_INTERVAL: Duration = Duration::from_millis(20);
+const PACED_WAITS_MAX: usize = 150;
 const CLIENT_WAIT: Duration = Duration::from_secs(60);
 /// Studies that are being retrieved from a PACS for the portal.
 const RETRIEVALS_MAX: usize = 2;
@@ -51,7 +55,7 @@ impl Workload {
         Self {
             desk,
             all_requests: Rate::new(Duration::from_millis(2), 1_000),
-            address_requests: Rate::new(Duration::from_millis(20), 200),
+            address_requests: Rate::new(ADDRESS_INTERVAL, 200),
             costly_requests: Rate::new(Duration::from_secs(60), 60),
             threads: Arc::new(Semaphore::new((cores / 4).clamp(1, THREADS_MAX))),
             frame_tables: FrameTables::default(),
@@ -67,8 +71,17 @@ impl Workload {
         PortalError::Busy
     }
 
-    pub fn admit(&self, client: IpAddr) -> Result<()> {
-        self.address_requests.admit(subscriber(client), Instant::now())?;
+    pub fn image_streams() -> Streams {
+        Streams::new(IMAGE_STREAMS_MAX, CLIENT_WAIT)
+    }
+
+    /// A paced request waits a while for its address's rate, because the full viewer repeats no refused request.
+    pub async fn admit(&self, client: IpAddr, is_paced: bool) -> Result<()> {
+        let mut waits_left = if is_paced { PACED_WAITS_MAX } else { 0 };
+        while self.address_requests.admit(subscriber(client), Instant::now()).is_err() {
+            waits_left = waits_left.checked_sub(1).ok_or(PortalError::Busy)?;
+            tokio::time::sleep(ADDRESS_INTERVAL).await;
+        }
         self.all_requests.admit((), Instant::now()).map_err(|_| self.overloaded("requests"))
     }
 

@@ -36,6 +36,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::devices::DeviceApi>::operations(),
         <Operations as api::editor::EditorApi>::operations(),
         <Context as api::film::FilmApi>::operations(),
+        <Context as api::patient_archive::PatientArchiveApi>::operations(),
         <Context as api::harvest::HarvestApi>::operations(),
         <Operations as api::history::HistoryApi>::operations(),
         <Context as api::hl7::Hl7Api>::operations(),

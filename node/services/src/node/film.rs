@@ -15,6 +15,16 @@ use super::Context;
 use crate::film::link;
 use crate::reporting::FilmCode;
 
+pub(super) fn identity_check_of(check: IdentityCheck) -> film::IdentityCheck {
+    match check {
+        IdentityCheck::IdCard => film::IdentityCheck::IdCard,
+        IdentityCheck::InsuranceCard => film::IdentityCheck::InsuranceCard,
+        IdentityCheck::Passport => film::IdentityCheck::Passport,
+        IdentityCheck::Guardian => film::IdentityCheck::Guardian,
+        IdentityCheck::Other => film::IdentityCheck::Other,
+    }
+}
+
 impl FilmApi for Context {
     async fn portal_status(&self) -> Result<PortalStatus> {
         Ok(self.node.films.status())
@@ -45,13 +55,7 @@ impl FilmApi for Context {
     }
 
     async fn issue_credential(&self, new: NewConsentCredential) -> Result<IssuedLink> {
-        let identity_check = match new.identity_check {
-            IdentityCheck::IdCard => film::IdentityCheck::IdCard,
-            IdentityCheck::InsuranceCard => film::IdentityCheck::InsuranceCard,
-            IdentityCheck::Passport => film::IdentityCheck::Passport,
-            IdentityCheck::Guardian => film::IdentityCheck::Guardian,
-            IdentityCheck::Other => film::IdentityCheck::Other,
-        };
+        let identity_check = identity_check_of(new.identity_check);
         let request = IssueCredential { patient: new.patient, identity_check, note: new.note, days: new.days };
         self.slip(self.desk().issue_credential(&self.caller, request).await).await
     }
@@ -95,7 +99,7 @@ impl FilmApi for Context {
 }
 
 impl Context {
-    fn desk(&self) -> &film::Desk {
+    pub(super) fn desk(&self) -> &film::Desk {
         &self.node.films.service
     }
 
@@ -104,7 +108,7 @@ impl Context {
         of_session.unwrap_or_else(|| self.caller.clone())
     }
 
-    async fn slip(&self, issued: tessera_site::Result<Issued>) -> Result<IssuedLink> {
+    pub(super) async fn slip(&self, issued: tessera_site::Result<Issued>) -> Result<IssuedLink> {
         let mut slip = self.node.films.slip(self.operations.answer(issued)?)?;
         if let Some(study) = &slip.link.study {
             // The secrets cannot be shown again, so a failure is left for the printing to report.

@@ -12,6 +12,7 @@ mod membership;
 mod merges;
 mod messages;
 mod partners;
+mod patient_archive;
 mod patients;
 mod reports;
 mod restrictions;

@@ -11,7 +11,7 @@ use time::macros::format_description;
 use time::{Date, OffsetDateTime, Time, UtcOffset};
 
 pub use page::PAGE_POLICY;
-pub use pdf::FilmCode;
+pub use pdf::{FilmCode, transcript};
 
 use tessera_dicom::charset::name_groups;
 use tessera_dicom::correction::age_at;

@@ -38,6 +38,17 @@ fn labelled((label, value): &(&str, String)) -> String {
     format!("{label}：{}", if value.is_empty() { "—" } else { &value })
 }
 
+/// A report that is stored only as text, under labelled facts. Blocks for the disk.
+pub fn transcript(hospital: &str, title: &str, facts: &[(&str, String)], text: &str) -> Result<Vec<u8>, TypesetError> {
+    let mut blocks =
+        vec![Block::Text(Style::Letterhead, plain(hospital)), Block::Text(Style::Title, plain(title)), Block::Rule];
+    blocks.extend(facts.chunks(2).map(|row| Block::Columns(row.iter().map(labelled).collect())));
+    blocks.extend([Block::Rule, Block::Text(Style::Body, plain(text))]);
+    let fonts = Vec::from_iter(font_files().iter().filter_map(|it| std::fs::read(it).ok()));
+    let patient = facts.first().map(labelled).unwrap_or_default();
+    typeset(&fonts, &blocks, &format!("{patient} · 由报告文本生成；如有更正，以医院最新报告为准"))
+}
+
 impl Issued {
     /// Blocks for the disk.
     pub fn pdf(&self, key_images: Vec<Figure>, film: Option<FilmCode>) -> Result<Vec<u8>, TypesetError> {

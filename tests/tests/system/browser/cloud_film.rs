@@ -18,11 +18,16 @@ const REPORT: &str =
 
 /// Hospital A has a portal under a path prefix, and B has none.
 pub(super) fn hospitals() -> Federation {
+    hospitals_with("")
+}
+
+/// The same with further sections in A's configuration.
+pub(super) fn hospitals_with(sections: &str) -> Federation {
     let scratch = Scratch::new();
     let seats = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)];
     let mut nodes: Vec<Node> = seats.map(|seat| Node::init(&scratch, seat)).into();
     let (file, address) = (nodes[A].directory.join("tessera.toml"), format!("127.0.0.1:{}", free_port()));
-    let portal = format!("\n[portal]\nlisten = \"{address}\"\npublic_url = \"http://{address}/film/\"\n");
+    let portal = format!("\n[portal]\nlisten = \"{address}\"\npublic_url = \"http://{address}/film/\"\n{sections}");
     std::fs::write(&file, std::fs::read_to_string(&file).expect("the configuration") + &portal).expect("written");
     nodes[A].own_clock();
     Federation::of(scratch, nodes, &[])

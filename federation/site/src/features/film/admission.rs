@@ -4,7 +4,7 @@ use tessera_policy::Role;
 
 use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
-use super::{FilmError, LinkState, MINUTE_MS, Portal};
+use super::{FilmError, MINUTE_MS, Portal};
 use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
 use crate::features::harvest::{self, Confirmation};
@@ -17,6 +17,7 @@ pub(super) const EXPERT_USER: &str = "expert:";
 #[derive(Clone)]
 pub struct Visit {
     session: Session,
+    /// Within one study of an archive, its subject is that study's film.
     pub link: Link,
 }
 
@@ -37,7 +38,7 @@ pub enum FilmState {
 /// The longest that a session lasts, and the longest that it may idle, in minutes.
 const fn session_minutes(kind: LinkKind) -> (u64, u64) {
     match kind {
-        LinkKind::Film => (120, 30),
+        LinkKind::Film | LinkKind::Archive => (120, 30),
         LinkKind::Consent => (30, 10),
     }
 }
@@ -45,7 +46,7 @@ const fn session_minutes(kind: LinkKind) -> (u64, u64) {
 pub(super) fn holder_of(link: &Link, expert: Option<&str>) -> Caller {
     let user = match (expert, link.kind()) {
         (Some(expert), _) => format!("{EXPERT_USER}{expert}"),
-        (None, LinkKind::Film) => format!("film:{}", link.id),
+        (None, LinkKind::Film | LinkKind::Archive) => format!("film:{}", link.id),
         (None, LinkKind::Consent) => format!("consent:{}", link.id),
     };
     Caller { site: link.site.clone(), user, role: Role::Patient, title: None, is_confined: true }
@@ -61,6 +62,10 @@ impl Visit {
         self.session.expert.as_deref().unwrap_or(&self.link.id)
     }
 
+    pub(super) fn archived_study(&self) -> Option<&str> {
+        self.session.study.as_deref()
+    }
+
     pub fn is_expert(&self) -> bool {
         self.session.expert.is_some()
     }
@@ -72,6 +77,10 @@ impl Visit {
 
     pub fn require_study(&self, uid: &str) -> Result<()> {
         if self.link.subject.study() == Some(uid) { Ok(()) } else { Err(FilmError::NotFound.into()) }
+    }
+
+    pub fn require_expert(&self) -> Result<()> {
+        if self.is_expert() { Ok(()) } else { Err(FilmError::Forbidden.into()) }
     }
 
     pub fn require_patient(&self) -> Result<()> {
@@ -112,7 +121,8 @@ impl Portal {
         self.confirm(&link, None).await?;
         let (longest, idle) = session_minutes(kind);
         let expires_ms = link.expires_ms.min(self.links.now_ms() + longest * MINUTE_MS);
-        self.begin(Session { link: link.id, expert: None, expires_ms, idle_ms: idle * MINUTE_MS }, from).await
+        self.begin(Session { link: link.id, expert: None, study: None, expires_ms, idle_ms: idle * MINUTE_MS }, from)
+            .await
     }
 
     /// Asks the PACS about a harvested study. One that is only declared is confirmed when it is retrieved.
@@ -140,6 +150,31 @@ impl Portal {
         if visit.link.kind() == kind { Ok(visit) } else { Err(FilmError::NoSession.into()) }
     }
 
+    /// Confines an archive's visit to one of its studies, where it can do what a film's can.
+    pub fn within(&self, visit: Visit, study: &str) -> Result<Visit> {
+        visit.archive_patient()?;
+        let link = self.links.narrowed(visit.link, study)?;
+        Ok(Visit { session: Session { study: Some(study.to_owned()), ..visit.session }, link })
+    }
+
+    /// Asks the PACS when an archive's study is opened, as a film's sign-in does.
+    pub async fn confirm_archived(&self, visit: &Visit) -> Result<()> {
+        if visit.archived_study().is_some() && !visit.is_expert() {
+            self.confirm(&visit.link, None).await?;
+        }
+        Ok(())
+    }
+
+    /// The link that is in force, as far as a session opens it. No expert opens a whole archive.
+    fn opened_by(&self, session: &Session) -> Result<Link> {
+        let link = self.links.in_force(&session.link)?;
+        match &session.study {
+            Some(study) => self.links.narrowed(link, study),
+            None if session.expert.is_some() && link.kind() != LinkKind::Film => Err(FilmError::NotFound.into()),
+            None => Ok(link),
+        }
+    }
+
     /// For an open page's polling, which neither prolongs the session nor is audited.
     pub fn watch(&self, key: &str) -> Result<FilmState> {
         let Some(session) = self.sessions.peek(key, self.links.now_ms()) else { return Ok(FilmState::Ended) };
@@ -148,10 +183,10 @@ impl Portal {
             Ok(_) | Err(SiteError::Film(_)) => return Ok(FilmState::Ended),
             Err(error) => return Err(error),
         };
-        match self.links.in_force(&link.id) {
-            Ok(_) => Ok(FilmState::Open { edition: self.edition(&link)? }),
+        match self.opened_by(&session) {
+            Ok(film) => Ok(FilmState::Open { edition: self.edition(&film)? }),
             Err(SiteError::Film(FilmError::Suspended)) => Ok(FilmState::Suspended),
-            Err(SiteError::Film(_)) if self.links.state(&link)? == LinkState::Closed => Ok(FilmState::Closed),
+            Err(SiteError::Film(_)) if !link.has_ended(self.links.now_ms()) => Ok(FilmState::Closed),
             Err(SiteError::Film(_)) => Ok(FilmState::Ended),
             Err(error) => Err(error),
         }
@@ -159,7 +194,10 @@ impl Portal {
 
     /// Changes when a report or an image is taken out of a film's study, or a report is corrected.
     pub fn edition(&self, link: &Link) -> Result<usize> {
-        let Some(study) = link.subject.study() else { return Ok(0) };
+        link.subject.study().map_or(Ok(0), |study| self.edition_of(study))
+    }
+
+    pub(super) fn edition_of(&self, study: &str) -> Result<usize> {
         let view = self.links.catalogue.view();
         Ok(retired::of_study(view, study)?.len() + crate::catalogue::replaced::of_study(view, study)?.len())
     }
@@ -181,11 +219,7 @@ impl Portal {
 
     fn check(&self, session: Session) -> Result<Visit> {
         let refused = || self.links.record_refusal(&session.link, session.expert.as_deref());
-        let link = self
-            .links
-            .in_force(&session.link)
-            .inspect_err(|_| refused())
-            .map_err(FilmError::NoSession.if_not_found())?;
+        let link = self.opened_by(&session).inspect_err(|_| refused()).map_err(FilmError::NoSession.if_not_found())?;
         match self.is_admitted(&session, &link) {
             true => Ok(Visit { session, link }),
             false => Err(FilmError::NoSession.into()).inspect_err(|_| refused()),

@@ -48,13 +48,13 @@ impl Visit {
     pub fn patient(&self) -> Result<&Identifier> {
         match &self.link.subject {
             Subject::Consent(patient) => Ok(patient),
-            Subject::Film { .. } => Err(FilmError::NoSession.into()),
+            Subject::Film { .. } | Subject::Archive(_) => Err(FilmError::NoSession.into()),
         }
     }
 }
 
 /// The rules on staff's lookups do not apply to a patient. The credential confines every call to one identifier instead.
-fn unconfined(visit: &Visit) -> Caller {
+pub(super) fn unconfined(visit: &Visit) -> Caller {
     Caller { is_confined: false, ..visit.caller() }
 }
 

@@ -11,6 +11,7 @@ use super::record::{Link, LinkKind, Subject, Token, new_code};
 use super::{ExpertStatus, FilmError, LinkState, Links, Settings, experts};
 use crate::catalogue::{Description, StudyRecord};
 use crate::features::audit::{Action, Concerning};
+use crate::features::consultation::CaseBook;
 use crate::features::identity::PatientInput;
 use crate::features::sensitivity::{Class, Sensitivity, SensitivityError};
 use crate::supervisor::Supervisor;
@@ -25,6 +26,7 @@ pub struct Desk {
     pub(crate) links: Arc<Links>,
     pub(crate) sensitivity: Arc<Sensitivity>,
     pub(crate) input: Arc<PatientInput>,
+    pub(crate) cases: Arc<CaseBook>,
     /// Held while a credential replaces the patient's earlier ones.
     pub(crate) replacing: futures::lock::Mutex<()>,
 }
@@ -70,16 +72,16 @@ pub struct Issued {
     pub code: String,
     /// The issuer's legal name.
     pub hospital: String,
-    /// Of a film.
+    /// Of a film. An archive's has only the patient's name.
     pub study: Option<Description>,
 }
 
-struct Draft {
-    site: SiteId,
-    subject: Subject,
-    days: u32,
-    note: Option<String>,
-    replaced: Vec<String>,
+pub(super) struct Draft {
+    pub site: SiteId,
+    pub subject: Subject,
+    pub days: u32,
+    pub note: Option<String>,
+    pub replaced: Vec<String>,
 }
 
 fn checked_days(wanted: Option<u32>, most: u32) -> Result<u32> {
@@ -87,7 +89,7 @@ fn checked_days(wanted: Option<u32>, most: u32) -> Result<u32> {
     Ok(Some(wanted.unwrap_or(most)).filter(|days| (1..=most).contains(days)).ok_or_else(invalid)?)
 }
 
-fn checked_note(field: &'static str, text: Option<String>) -> Result<Option<String>> {
+pub(super) fn checked_note(field: &'static str, text: Option<String>) -> Result<Option<String>> {
     match text.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
         Some(text) if text.chars().count() > NOTE_CHARS_MAX || text.contains(char::is_control) => {
             Err(FilmError::invalid(field, format!("write one line of at most {NOTE_CHARS_MAX} characters")).into())
@@ -96,7 +98,18 @@ fn checked_note(field: &'static str, text: Option<String>) -> Result<Option<Stri
     }
 }
 
-fn is_registrar(caller: &Caller) -> bool {
+pub(super) fn note_of_check(check: IdentityCheck, note: Option<String>) -> Result<String> {
+    let name: &str = check.into();
+    match (checked_note("note", note)?, check) {
+        (None, IdentityCheck::Guardian | IdentityCheck::Other) => {
+            Err(FilmError::invalid("note", "this check needs a note on who was identified, and how").into())
+        }
+        (None, _) => Ok(name.to_owned()),
+        (Some(note), _) => Ok(format!("{name}: {note}")),
+    }
+}
+
+pub(super) fn is_registrar(caller: &Caller) -> bool {
     !caller.is_confined || caller.role == Role::Registrar
 }
 
@@ -176,14 +189,7 @@ impl Desk {
     /// Revokes the patient's earlier credentials, since a new one usually replaces a lost one.
     pub async fn issue_credential(&self, caller: &Caller, new: IssueCredential) -> Result<Issued> {
         let days = checked_days(new.days, self.settings()?.consent_days)?;
-        let check: &str = new.identity_check.into();
-        let note = match (checked_note("note", new.note)?, new.identity_check) {
-            (None, IdentityCheck::Guardian | IdentityCheck::Other) => {
-                return Err(FilmError::invalid("note", "this check needs a note on who was identified, and how").into());
-            }
-            (None, _) => check.to_owned(),
-            (Some(note), _) => format!("{check}: {note}"),
-        };
+        let note = note_of_check(new.identity_check, new.note)?;
         let patient = self.input.for_consent(caller, &self.input.qualify(caller, &new.patient)).await?;
         let _replacing = self.replacing.lock().await;
         let earlier = self.credentials_of(caller, &patient)?.into_iter().filter(|link| !link.is_revoked);
@@ -191,7 +197,7 @@ impl Desk {
         self.issue(caller, Draft { site, subject: Subject::Consent(patient), days, note: Some(note), replaced }).await
     }
 
-    async fn issue(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
+    pub(super) async fn issue(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
         let Draft { site, subject, days, note, replaced } = draft;
         let runtime = &self.links.runtime;
         let (id, issued_ms) = (hex::encode(runtime.random::<10>()), self.links.now_ms());
@@ -255,6 +261,8 @@ impl Desk {
 
     /// Revokes a film, a credential or an expert link. For an expert link it returns the film.
     pub async fn revoke(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
+        // An archive's expert links are revoked like a film's.
+        let kind = kind.filter(|it| *it != LinkKind::Film || !id.contains('-'));
         let (id, link) = (id.trim(), self.managed(caller, id.split('-').next().unwrap_or_default(), kind)?);
         let revoke = |link: &mut Link| {
             link.is_revoked |= link.id == id;
@@ -272,11 +280,15 @@ impl Desk {
     }
 
     async fn record(&self, caller: &Caller, link: &Link, change: String) {
-        let kind = if link.kind() == LinkKind::Film { "film" } else { "consent credential" };
+        let kind = match link.kind() {
+            LinkKind::Film => "film",
+            LinkKind::Consent => "consent credential",
+            LinkKind::Archive => "patient archive",
+        };
         self.links.record(caller, link, Action::PortalLinkChanged, format!("{kind}: {change}")).await;
     }
 
-    fn status(&self, link: Link) -> Result<LinkStatus> {
+    pub(super) fn status(&self, link: Link) -> Result<LinkStatus> {
         Ok(LinkStatus { state: self.links.state(&link)?, experts: experts::statuses(&link, self.links.now_ms()), link })
     }
 }

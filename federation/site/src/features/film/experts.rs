@@ -47,10 +47,16 @@ pub(super) fn revoke(film: &mut Link, id: &str) -> Result<()> {
 
 impl Portal {
     pub async fn create_expert_link(&self, visit: &Visit) -> Result<(ExpertStatus, Token)> {
+        self.invite_expert(visit, None).await
+    }
+
+    /// With a mobile number, the link opens only with the code that is sent there.
+    pub async fn invite_expert(&self, visit: &Visit, phone: Option<&str>) -> Result<(ExpertStatus, Token)> {
         visit.require_patient()?;
         let (film, runtime) = (&visit.link.id, &self.links.runtime);
         self.admit_costly(film)?;
         let (id, token) = (format!("{film}-{}", hex::encode(runtime.random::<4>())), Token::new(film, &**runtime));
+        self.set_terms(visit, &id, &token, phone).await?;
         let created_ms = self.links.now_ms();
         let expires_ms = visit.link.expires_ms.min(created_ms + u64::from(self.settings.expert_link_seconds) * 1_000);
         let (is_opened, is_revoked) = (false, false);
@@ -69,7 +75,13 @@ impl Portal {
     }
 
     pub fn expert_links(&self, visit: &Visit) -> Result<Vec<ExpertStatus>> {
-        visit.require_patient().map(|()| statuses(&visit.link, self.links.now_ms()))
+        visit.require_patient()?;
+        let mut all = statuses(&visit.link, self.links.now_ms());
+        if let Some(study) = visit.archived_study() {
+            let invitations = self.links.invitations(&visit.link.id)?;
+            all.retain(|link| invitations.iter().any(|it| it.expert == link.id && it.study.as_deref() == Some(study)));
+        }
+        Ok(all)
     }
 
     /// No rate limit delays a revocation, so a repeated one writes nothing.
@@ -85,6 +97,11 @@ impl Portal {
 
     /// Uses the link up, and returns the session's key too. The browser that has that key may repeat the request.
     pub async fn open_expert_link(&self, token: &Token, key: &str, from: &str) -> Result<(Visit, String)> {
+        self.open_invitation(token, "", key, from).await
+    }
+
+    /// The same with the code from the expert's telephone, if the patient required one.
+    pub async fn open_invitation(&self, token: &Token, code: &str, key: &str, from: &str) -> Result<(Visit, String)> {
         let (film, digest) = (self.links.get(token.link())?, token.digest());
         let id = film.experts.into_iter().find(|expert| expert.token.is(&digest)).ok_or(FilmError::NotFound)?.id;
         if let Ok(visit) = self.resume(LinkKind::Film, key)
@@ -94,9 +111,18 @@ impl Portal {
         }
         let refused = |_: &_| self.links.record_refusal(token.link(), Some(&id));
         let (film, now_ms) = (self.links.in_force(&film.id).inspect_err(refused)?, self.links.now_ms());
+        let invitation = self.links.invitations(&film.id)?.into_iter().find(|it| it.expert == id);
+        let study = invitation.as_ref().and_then(|it| it.study.clone());
+        let film = match &study {
+            Some(study) => self.links.narrowed(film, study).inspect_err(refused)?,
+            None => film,
+        };
         // Before the link is used up, so that the expert can try again.
         if film.experts.iter().any(|it| it.id == id && !it.is_opened && !it.has_ended(now_ms)) {
             self.confirm(&film, Some(&id)).await?;
+            if let Some(invitation) = &invitation {
+                self.check_code(&film, invitation, (token, code), from).await?;
+            }
         }
         let idle_ms = u64::from(self.settings.expert_session_minutes) * MINUTE_MS;
         let expires_ms = film.expires_ms.min(now_ms + idle_ms);
@@ -107,6 +133,6 @@ impl Portal {
             Ok(())
         };
         self.links.update(&film.id, open).await.inspect_err(refused)?;
-        self.begin(Session { link: film.id, expert: Some(id), expires_ms, idle_ms }, from).await
+        self.begin(Session { link: film.id, expert: Some(id), study, expires_ms, idle_ms }, from).await
     }
 }

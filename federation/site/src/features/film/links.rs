@@ -1,20 +1,20 @@
 //! Stores films and consent credentials in the site's vault, and says whether one is in force.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::FilmError;
 use super::record::{Link, Subject};
 use super::revocations;
+use super::{FilmError, TextGateway};
 use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
-use crate::ports::Runtime;
+use crate::ports::{Images, Runtime};
 use crate::store::{Prefix, Store};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
 
@@ -48,6 +48,8 @@ pub(crate) struct Links {
     pub store: Arc<Store>,
     pub clock: Arc<Clock>,
     pub runtime: Arc<dyn Runtime>,
+    pub images: Arc<dyn Images>,
+    pub texts: OnceLock<Arc<dyn TextGateway>>,
     /// Held from reading a record until its change is submitted.
     pub changing: Mutex<()>,
 }
@@ -89,7 +91,7 @@ impl Links {
         Ok(revocations::get(&self.store, id)?.ok_or(FilmError::NotFound)?)
     }
 
-    fn ids(&self, subject: &[u8]) -> Result<Vec<String>> {
+    pub(super) fn ids(&self, subject: &[u8]) -> Result<Vec<String>> {
         Ok(self.store.get(Prefix::PortalSubjects, subject)?.unwrap_or_default())
     }
 
@@ -166,7 +168,7 @@ impl Links {
     }
 
     /// Whether a study is withdrawn for good. One that its PACS has deleted may return.
-    fn is_gone(&self, study: &str) -> Result<bool> {
+    pub(super) fn is_gone(&self, study: &str) -> Result<bool> {
         let is_deleted = || declared::is_deleted(self.catalogue.view(), study);
         // Asked twice, because the study may be deleted or return in between.
         Ok(self.registrations.has_erasure_decision(study)?
@@ -184,7 +186,7 @@ impl Links {
     /// Stores the crosswalk rows that join the patient's identifiers. If one was wrong, either person may hold the link.
     fn put_grounds(&self, batch: &mut Batch, link: &Link) -> Result<()> {
         let patient = match &link.subject {
-            Subject::Consent(patient) => patient.clone(),
+            Subject::Consent(patient) | Subject::Archive(patient) => patient.clone(),
             Subject::Film { study, .. } => match catalogue::study(self.catalogue.view(), study)? {
                 Some(study) => self.validity.identities.resolve(&study)?.local,
                 None => return Ok(()),
@@ -212,7 +214,9 @@ impl Links {
     }
 
     fn delete(&self, batch: &mut Batch, id: &str) {
-        self.store.delete(batch, Prefix::PortalLinks, id.as_bytes());
+        for prefix in [Prefix::PortalLinks, Prefix::ArchiveHolders, Prefix::Invitations] {
+            self.store.delete(batch, prefix, id.as_bytes());
+        }
         [Derived::Film, Derived::Credential]
             .into_iter()
             .for_each(|kind| self.validity.delete(batch, kind, id.as_bytes()));
@@ -298,6 +302,7 @@ impl Links {
             self.delete(&mut batch, &id);
             self.store.submit(batch)?;
         }
-        Ok(())
+        self.delete_former_holders()?;
+        self.delete_outdated_requests()
     }
 }

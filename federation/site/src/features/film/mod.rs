@@ -1,20 +1,24 @@
-//! The cloud film: a patient's access to one examination, and to their own consents, without an account.
+//! The cloud film: a patient's access to one examination, to their archive, and to their own consents, without an account.
 //!
-//! - [`Desk`] issues and manages links: films and consent credentials
+//! - [`Desk`] issues and manages links: films, archive credentials and consent credentials
 //! - [`Portal`] serves their holders: sessions, expert links, the study's accesses and consents
 //!
 //! A session holds no rights. Every request, and every chunk of a download, reads its link and its study again.
 
 mod accesses;
 mod admission;
+mod archive;
 mod consents;
 mod desk;
 mod experts;
+mod invitations;
 mod links;
 mod record;
+mod requests;
 mod revocations;
 mod sessions;
 mod study;
+mod texts;
 
 use std::sync::Arc;
 
@@ -22,16 +26,20 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub use accesses::{AccessEntry, AccessKind, Accessor};
 pub use admission::{FilmState, Visit};
+pub use archive::IssueArchive;
 pub use consents::{GRANT_DAYS_MAX, GrantState, NewGrant, Recorded};
 pub use desk::{Desk, IdentityCheck, IssueCredential, IssueFilm, Issued, LinkStatus, issuer};
 pub use experts::{ExpertState, ExpertStatus};
 pub use links::LinkState;
 pub(crate) use links::Links;
 pub use record::{Link, LinkKind, Subject, Token, WRONG_CODES_MAX};
+pub use requests::{ReadingAnswer, ReadingRequest};
 pub(crate) use revocations::seed_journal;
 pub use study::without_drafts;
+pub use texts::{Text, TextGateway};
 
 use crate::features::consent::{Codes, Consents};
+use crate::features::history::History;
 use crate::ledger::Ledger;
 use crate::{Result, SiteError};
 
@@ -46,6 +54,8 @@ pub struct Settings {
     /// The time within which an expert link must be opened.
     pub expert_link_seconds: u32,
     pub expert_session_minutes: u32,
+    /// The age at which a child's archive credential ends.
+    pub guardian_until_age: u32,
 }
 
 /// The gateway's rate limit for requests that write to the disk or the ledger, or use the lookup budget. Given the ID of
@@ -59,6 +69,7 @@ pub struct Portal {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) codes: Arc<Codes>,
     pub(crate) consents: Arc<Consents>,
+    pub(crate) history: Arc<History>,
     pub(crate) throttle: Throttle,
     pub(crate) sessions: sessions::Sessions,
 }
@@ -106,6 +117,12 @@ pub enum FilmError {
     Suspended,
     #[error("the hospital's PACS cannot confirm this examination now; keep the link, and try again later")]
     Unconfirmed,
+    #[error("enter the code that was sent to your telephone")]
+    CodeRequired,
+    #[error("the text message could not be sent; check the number, or try again later")]
+    TextFailed,
+    #[error("no request for this study waits for an answer")]
+    NoRequest,
 }
 
 impl FilmError {

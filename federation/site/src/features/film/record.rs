@@ -18,12 +18,13 @@ pub const WRONG_CODES_MAX: u8 = 5;
 pub enum LinkKind {
     Film,
     Consent,
+    Archive,
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Digest([u8; 32]);
 
-/// A film or a consent credential.
+/// A film, a consent credential or an archive credential.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Link {
     /// Not secret: it names the link at the desk, in the audit trail and in the sharing mark.
@@ -52,6 +53,7 @@ pub enum Subject {
         accepted: Class,
     },
     Consent(Identifier),
+    Archive(Identifier),
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -104,15 +106,19 @@ impl Token {
 
     /// The token is part of it, so that the stored digest of a short code cannot be searched.
     pub(super) fn code_digest(&self, typed: &str) -> Digest {
-        // Chinese keyboards may type full-width digits.
-        let digit = |it: char| ('０'..='９').zip('0'..='9').find(|(wide, _)| *wide == it).map_or(it, |pair| pair.1);
-        Digest::of(&[&self.0, &typed.chars().map(digit).filter(char::is_ascii_digit).collect::<String>()])
+        Digest::of(&[&self.0, &digits(typed)])
     }
 
     /// The secret text, for the link's URL.
     pub fn reveal(&self) -> &str {
         &self.0
     }
+}
+
+/// Chinese keyboards may type full-width digits.
+pub(super) fn digits(typed: &str) -> String {
+    let digit = |it: char| ('０'..='９').zip('0'..='9').find(|(wide, _)| *wide == it).map_or(it, |pair| pair.1);
+    typed.chars().map(digit).filter(char::is_ascii_digit).collect()
 }
 
 pub(super) fn new_code(runtime: &dyn Runtime) -> String {
@@ -124,14 +130,14 @@ impl Subject {
     pub fn study(&self) -> Option<&str> {
         match self {
             Self::Film { study, .. } => Some(study),
-            Self::Consent(_) => None,
+            Self::Consent(_) | Self::Archive(_) => None,
         }
     }
 
     pub(super) fn concerning(&self) -> Concerning {
         match self {
             Self::Film { study, .. } => Concerning::Study(study.clone()),
-            Self::Consent(patient) => Concerning::Patient(patient.reveal_command_form()),
+            Self::Consent(patient) | Self::Archive(patient) => Concerning::Patient(patient.reveal_command_form()),
         }
     }
 
@@ -140,13 +146,18 @@ impl Subject {
         match self {
             Self::Film { study, .. } => study.as_bytes().to_vec(),
             Self::Consent(patient) => patient.canonical_bytes(),
+            Self::Archive(patient) => [b"archive:".to_vec(), patient.canonical_bytes()].concat(),
         }
     }
 }
 
 impl Link {
     pub fn kind(&self) -> LinkKind {
-        if self.subject.study().is_some() { LinkKind::Film } else { LinkKind::Consent }
+        match self.subject {
+            Subject::Film { .. } => LinkKind::Film,
+            Subject::Consent(_) => LinkKind::Consent,
+            Subject::Archive(_) => LinkKind::Archive,
+        }
     }
 
     pub(super) fn has_ended(&self, now_ms: u64) -> bool {

@@ -17,6 +17,8 @@ pub struct Session {
     pub link: String,
     /// The ID of the expert link that opened it.
     pub expert: Option<String>,
+    /// The one study of an archive to which it is confined.
+    pub study: Option<String>,
     pub expires_ms: u64,
     pub idle_ms: u64,
 }
@@ -81,7 +83,7 @@ mod tests {
     use super::*;
 
     fn session(expert: Option<&str>) -> Session {
-        Session { link: "film".into(), expert: expert.map(str::to_owned), expires_ms: 250, idle_ms: 100 }
+        Session { link: "film".into(), expert: expert.map(str::to_owned), study: None, expires_ms: 250, idle_ms: 100 }
     }
 
     #[test]

@@ -13,6 +13,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         CopyKeys | CopyOrigins | CopyViewers | UnregisteredCopies | CopyRecalls | WatchedDisclosures | RecallNotices
         | CopySiblings | Transfers => &[WorkingCopy],
         PortalLinks | PortalSubjects => &[Film, Credential],
+        ArchiveHolders | ReadingRequests | Invitations => &[Credential],
         Orders | OrderPrompts | OrderContacts => &[Order],
         Prompts | PatientPrompts | AcceptedRecords | OpenAlerts | Citations => &[Offer],
         Consultations | ActiveConsultations | ConsultationLists | StudyConsultations | Attachments | ReportDrafts

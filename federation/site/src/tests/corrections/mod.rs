@@ -1,6 +1,7 @@
 //! Corrections at hospital A, and what was built on the mistake there and elsewhere.
 
 mod aftermath;
+mod archives;
 mod citations;
 mod copies;
 mod doubt;

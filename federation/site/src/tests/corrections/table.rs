@@ -6,11 +6,11 @@ use std::sync::Arc;
 use strum::IntoEnumIterator;
 use tessera_policy::{Confirmation, ConsentId, Purpose, Role, VisibilityClass};
 
-use super::{PERSON, REPORT, ROW, Scene, record};
+use super::{PERSON, REPORT, ROW, Scene, archives, record};
 use crate::catalogue::{self, declared::Presence};
 use crate::features::accounts::AccountChange;
 use crate::features::break_glass::OpenCase;
-use crate::features::film::{IdentityCheck, IssueCredential, IssueFilm, Issued};
+use crate::features::film::{IdentityCheck, IssueCredential, IssueFilm, Issued, LinkKind};
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
 use crate::features::policy::PolicyDocument;
 use crate::features::recognition::Choice;
@@ -93,6 +93,27 @@ fn credential(scene: &Scene) -> Probe {
     let request =
         IssueCredential { patient: "X".into(), identity_check: IdentityCheck::IdCard, note: None, days: None };
     session(scene, ok(films::services(scene).0.issue_credential(&scene[A].caller(), request)))
+}
+
+/// These rows share one credential, because a second would revoke the first.
+fn archive_rows(scene: &Scene) -> [(&'static str, Probe); 3] {
+    let issued = archives::issue(scene, "X");
+    let (portal, token, code) = (films::services(scene).1, issued.token.clone(), issued.code.clone());
+    ok(portal.request_reading(&archives::within(&portal, &issued, EXAMINED).unwrap(), "why?"));
+    let outcome = |scene: &Scene, is_usable: bool| match scene[A].base.store.restored() {
+        Some(restore) if restore.is_waiting && !is_usable => "waits",
+        _ => word(is_usable),
+    };
+    let study: Probe = Box::new(move |scene| {
+        let portal = films::services(scene).1;
+        let opened = ready(portal.sign_in(LinkKind::Archive, &token, &code, "192.0.2.1"));
+        outcome(scene, opened.and_then(|(visit, _)| portal.within(visit, EXAMINED)).is_ok())
+    });
+    let request: Probe = Box::new(move |scene| {
+        let waiting = ok(films::services(scene).0.reading_requests(&scene[A].caller()));
+        outcome(scene, !waiting.is_empty())
+    });
+    [("Archive credential", session(scene, issued)), ("Study in an archive", study), ("Request for a reading", request)]
 }
 
 /// It must be placed before a merge to have a patient to return to.
@@ -251,7 +272,8 @@ fn before(event: &str) -> (Scene, ConsentId, Vec<(&'static str, Probe)>) {
     let consent = scene.agree();
     // The case first, because an expert who can open a colleague's copy fetches none.
     let kinds = [Derived::Case].into_iter().chain(Derived::iter().filter(|it| *it != Derived::Case));
-    let things = Vec::from_iter(kinds.flat_map(rows).map(|(thing, make)| (thing, make(&scene))));
+    let mut things = Vec::from_iter(kinds.flat_map(rows).map(|(thing, make)| (thing, make(&scene))));
+    things.extend(archive_rows(&scene));
     for (thing, probe) in &things {
         assert!(["stays", "kept"].contains(&probe(&scene)), "{thing} before {event}");
     }

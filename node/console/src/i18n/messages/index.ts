@@ -9,6 +9,7 @@ import { HEALTH } from './health';
 import { HL7 } from './hl7';
 import { IDENTITY } from './identity';
 import { IMPORTS } from './imports';
+import { PATIENT_ARCHIVE } from './patient_archive';
 import { REQUESTS } from './requests';
 import { SETUP } from './setup';
 import { WORDS } from './words';
@@ -23,6 +24,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...HL7,
   ...IDENTITY,
   ...IMPORTS,
+  ...PATIENT_ARCHIVE,
   ...REQUESTS,
   ...SETUP,
   ...WORDS,

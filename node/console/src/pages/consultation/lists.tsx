@@ -13,6 +13,7 @@ import { useChanges } from './changes';
 import { type Filter, Filters, PatientSearch, savedFilter, saveFilter } from './filters';
 import { HeldReadings } from './identity';
 import { openCase } from './next';
+import { PatientRequests } from './patient_requests';
 import { Deadlines, isOwnReading, patientOf, StateTags, studyOf, UrgencyTag } from './summary';
 
 type List = 'requested' | 'worklist' | 'pool';
@@ -45,6 +46,7 @@ function CaseList({ list }: { list: List }) {
     <>
       <Interruption />
       <HeldReadings studies={held} />
+      {list === 'requested' && <PatientRequests />}
       <div className="row spread">
         <p className="muted grow">{t(list === 'worklist' ? 'worklistHelp' : 'requestedHelp')}</p>
         <PatientSearch onSearch={setPatient} />

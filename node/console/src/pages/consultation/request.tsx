@@ -15,6 +15,7 @@ import { Doubt } from './identity';
 import { Assignments, Vacancies } from './routing';
 
 type Study = Schema['HistoryStudy'];
+type Named = Pick<Study, 'study_uid' | 'patient_name' | 'study_date' | 'modalities' | 'description' | 'body_region'>;
 type Values = Omit<Schema['NewConsultation'], 'attachments'> & { attachments?: Picked[] };
 
 const PRIORS_MAX = 15;
@@ -33,21 +34,31 @@ export const isUsable = (study: Study) => !!study.study_uid && !study.collides &
 
 function useStudyName() {
   const { term } = useText();
-  return (it: Study) => `${formatDate(it.study_date)} ${it.modalities.join('/')} ${it.description || term('region', it.body_region)}`;
+  return (it: Named) => `${formatDate(it.study_date)} ${it.modalities.join('/')} ${it.description || term('region', it.body_region)}`;
 }
 
-export function RequestDialog({ study, history, onClose }: { study: Study; history: Study[]; onClose: () => void }) {
+interface Props {
+  study: Named;
+  history: Study[];
+  question?: string;
+  onSent?: (id: string) => void;
+  onClose: () => void;
+}
+
+export function RequestDialog({ study, history, question, onSent, onClose }: Props) {
   const { t } = useText();
   const [requested, setRequested] = useState<Case>();
   const subject = `${formatName(study.patient_name ?? '')} · ${useStudyName()(study)}`;
 
   async function send({ attachments, ...values }: Values) {
-    setRequested(await call(api.POST('/consultations', { body: { ...values, study: study.study_uid, attachments: uploadsOf(attachments) } })));
+    const opened = await call(api.POST('/consultations', { body: { ...values, study: study.study_uid, attachments: uploadsOf(attachments) } }));
+    setRequested(opened);
+    onSent?.(opened.summary.id);
   }
 
   if (requested) return <Outcome of={requested} onClose={onClose} />;
   return (
-    <FormDialog<Values> title={t('requestConsultation')} width={760} submit="sendRequest" action={send} initial={INITIAL} fieldOf={fieldOf} onCancel={onClose}>
+    <FormDialog<Values> title={t('requestConsultation')} width={760} submit="sendRequest" action={send} initial={{ ...INITIAL, question }} fieldOf={fieldOf} onCancel={onClose}>
       <p className="statement form-note messages">{subject}</p>
       <Referral study={study.study_uid} />
       <ServiceFields />

@@ -1,4 +1,4 @@
-// A patient's consent credentials. A new one needs a recorded identity check.
+// A patient's consent or archive credentials. A new one needs a recorded identity check.
 import { useQuery } from '@tanstack/react-query';
 import { Button, Checkbox, Form, Input, Radio } from 'antd';
 import { type ReactNode, useState } from 'react';
@@ -10,16 +10,21 @@ import { LinkTable, usePortal } from './links';
 import { Sheet } from './sheet';
 
 const CHECKS_WITH_NOTE = ['guardian', 'other'];
+const LABELS = {
+  consent: { title: 'credential', help: 'credentialHelp', issue: 'issueCredential' },
+  archive: { title: 'patientArchive', help: 'patientArchiveHelp', issue: 'issuePatientArchive' },
+} as const;
 
-export function Credentials({ search }: { search: Search }): ReactNode {
+export function Credentials({ kind, search }: { kind: keyof typeof LABELS; search: Search }): ReactNode {
   const { t } = useText();
   const [isIssuing, setIssuing] = useState(false);
   const [issued, setIssued] = useState<Schema['IssuedLink']>();
-  const patient = search.text;
-  const query = useQuery({ queryKey: ['credentials', search], queryFn: () => call(api.POST('/consent-credentials/search', { body: { patient } })) });
+  const [patient, labels, portal] = [search.text, LABELS[kind], usePortal().data];
+  const query = useQuery({ queryKey: ['credentials', kind, search], queryFn: () => call(api.POST(`/${kind}-credentials/search`, { body: { patient } })) });
 
-  async function issue({ identity_check, note }: Schema['NewConsentCredential']): Promise<void> {
-    setIssued(await call(api.POST('/consent-credentials', { body: { patient, identity_check, note: note?.trim() || undefined } })));
+  async function issue({ identity_check, note, phone }: Schema['NewArchiveCredential']): Promise<void> {
+    const body = { patient, identity_check, note: note?.trim() || undefined, phone };
+    setIssued(await call(api.POST(`/${kind}-credentials`, { body })));
     void query.refetch();
   }
 
@@ -31,14 +36,17 @@ export function Credentials({ search }: { search: Search }): ReactNode {
   return (
     <div className="stack">
       <div className="row spread">
-        <p className="muted grow">{t('credentialHelp')}</p>
-        <Button type="primary" disabled={!usePortal().data?.enabled} onClick={() => setIssuing(true)}>{t('issueCredential')}</Button>
+        <p className="muted grow">{t(labels.help)}</p>
+        <Button type="primary" disabled={!portal?.enabled} onClick={() => setIssuing(true)}>{t(labels.issue)}</Button>
       </div>
       <LinkTable query={query} />
       {isIssuing && (
-        <Dialog title={`${t('credential')} · ${patient}`} width={720} onClose={close}>
+        <Dialog title={`${t(labels.title)} · ${patient}`} width={720} onClose={close}>
           {issued ? <Sheet issued={issued} patient={patient} onDone={close} /> : (
-            <ActionForm submit="confirm" action={issue} onCancel={close}><IdentityCheckFields /></ActionForm>
+            <ActionForm submit="confirm" action={issue} onCancel={close}>
+              {kind === 'archive' && portal?.sends_texts && <Field name="phone" label="reportPhone" extra={t('reportPhoneHelp')}><Input type="tel" /></Field>}
+              <IdentityCheckFields />
+            </ActionForm>
           )}
         </Dialog>
       )}

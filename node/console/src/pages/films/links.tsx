@@ -39,7 +39,7 @@ export function LinkTable({ query, onReissued }: Props): ReactNode {
   const pathOf = (id: string): { params: { path: { id: string } } } => ({ params: { path: { id } } });
 
   function actions({ id, kind, state }: Link): ReactNode {
-    const base = kind === 'film' ? '/films' : '/consent-credentials';
+    const base = kind === 'film' ? '/films' : (`/${kind}-credentials` as const);
     const isOpen = state === 'active' || state === 'locked';
     const reissue = (): Promise<void> => call(api.POST('/films/{id}/reissue', pathOf(id))).then(onReissued);
     return (

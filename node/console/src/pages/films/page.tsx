@@ -1,4 +1,4 @@
-// The desk's cloud film page: finds a patient, and lists this hospital's studies and the patient's consent credentials.
+// The desk's cloud film page: finds a patient, and lists this hospital's studies and the patient's credentials.
 import { useQuery } from '@tanstack/react-query';
 import { Button, Tabs } from 'antd';
 import { type ReactNode, useState } from 'react';
@@ -40,7 +40,8 @@ function PatientLinks({ search }: { search: Search }): ReactNode {
   if (!useAbilities().may('desk')) return studies;
   const tabs = [
     { key: 'studies', label: t('ownStudies'), children: studies },
-    { key: 'credentials', label: t('credential'), children: <Credentials search={search} /> },
+    { key: 'archive', label: t('patientArchive'), children: <Credentials kind="archive" search={search} /> },
+    { key: 'credentials', label: t('credential'), children: <Credentials kind="consent" search={search} /> },
   ];
   return <Tabs items={tabs} />;
 }

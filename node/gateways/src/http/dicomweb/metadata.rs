@@ -36,7 +36,8 @@ pub async fn metadata(
     pairs: Pairs,
 ) -> Result<Response, HttpError> {
     must_take_json(&headers)?;
-    let (proof, root) = (open_preview(&service, &target, &headers, &pairs).await?, root(&headers));
+    let proof = open_preview(&service, &target, &headers, &pairs).await?;
+    let root = service.confinement.as_ref().map_or_else(|| root(&headers), |it| it.root.clone());
     let incomplete =
         service.access.list_incomplete(&proof, target.series.as_deref(), target.instance.as_deref()).await?;
     if incomplete.as_ref().is_some_and(Vec::is_empty) {

@@ -33,7 +33,8 @@ use axum::extract::{Extension, Query as Parameters, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::{from_fn, map_request};
 use axum::routing::{get, post};
-use tessera_archive::access::{RequestContext, StudyAccess};
+use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
+use tessera_clinical::facts::is_report;
 use tessera_dicom::identifiers::Uid;
 use tessera_site::catalogue::ObjectRecord;
 
@@ -46,10 +47,11 @@ pub use metadata::MetadataCache;
 pub use object::{FrameTables, Object};
 pub use stow::UploadMemory;
 
+const INSTANCE: &str = "/studies/{study}/series/{series}/instances/{instance}";
+
 type Pairs = Parameters<Vec<(String, String)>>;
 
 pub fn routes(gate: &Gate) -> axum::Router {
-    const INSTANCE: &str = "/studies/{study}/series/{series}/instances/{instance}";
     let guarded = |route| gate.require(Permission::Images, route);
     let attributes = || guarded(get(metadata::metadata)).route_layer(from_fn(compression::for_browsers));
     let upload = || gate.require(Permission::Upload, post(stow::store));
@@ -81,6 +83,21 @@ pub fn routes(gate: &Gate) -> axum::Router {
         .route("/wado", guarded(get(wado_uri::object)))
         .fallback(unknown)
         .layer(map_request(accept_parameter))
+}
+
+/// Metadata and frames for the patient portal, which must admit each request.
+pub fn viewer_routes<S: Clone + Send + Sync + 'static>(root: &str) -> axum::Router<S> {
+    axum::Router::new()
+        .route(&format!("{root}/studies/{{study}}/series/{{series}}/metadata"), get(metadata::metadata))
+        .route_layer(from_fn(compression::for_browsers))
+        .route(&format!("{root}{INSTANCE}/frames/{{frames}}"), get(frames::frames))
+}
+
+/// The same for videos and colour palettes.
+pub fn bulk_data_route<S: Clone + Send + Sync + 'static>(root: &str) -> axum::Router<S> {
+    axum::Router::new()
+        .route(&format!("{root}{INSTANCE}/bulkdata/{{*value}}"), get(bulk_data::bulk_data))
+        .route_layer(map_request(accept_parameter))
 }
 
 /// The `accept` parameter replaces the header, which a link cannot set (PS3.18 section 8.3.3.1).
@@ -135,7 +152,12 @@ impl Target {
 
     /// Returns the objects that it names in the study that `proof` opens. Blocks for the catalogue.
     fn objects(&self, service: &Service, proof: &StudyAccess) -> Result<Vec<ObjectRecord>, HttpError> {
-        Ok(service.access.objects(proof, self.series.as_deref(), self.instance.as_deref())?)
+        let mut objects = service.access.objects(proof, self.series.as_deref(), self.instance.as_deref())?;
+        if service.confinement.is_some() {
+            // The portal has its own route for reports, which leaves out drafts.
+            objects.retain(|it| it.description.rows > 0 && !is_report(&it.description.sop_class));
+        }
+        if objects.is_empty() { Err(AccessError::ObjectNotFound.into()) } else { Ok(objects) }
     }
 }
 
@@ -176,6 +198,9 @@ async fn open_preview(
 
 /// Reads the patient, purpose, user and holder from headers or parameters. Headers stay out of proxies' logs.
 fn request_context(service: &Service, headers: &HeaderMap, pairs: &[(String, String)]) -> RequestContext {
+    if let Some(confinement) = &service.confinement {
+        return RequestContext { holder: Some(confinement.holder.clone()), ..RequestContext::default() };
+    }
     let text = |header: &str, parameter: &str| {
         let header = headers.get(header).and_then(|value| std::str::from_utf8(value.as_bytes()).ok());
         let parameter = || pairs.iter().find(|(name, _)| name == parameter).map(|(_, value)| value.as_str());

@@ -1,0 +1,241 @@
+//! The patient's archive: one credential for all of a person's ordinary examinations at one hospital.
+//!
+//! Nothing lists its studies. Each request decides anew whether a study is in it, and then treats it as a film.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use tessera_policy::{BirthDate, Identifier, ReleaseState};
+use time::{Date, Month};
+
+use super::desk::{Draft, is_registrar, note_of_check};
+use super::texts::{Announced, checked_phone};
+use super::{Desk, FilmError, IdentityCheck, Issued, Link, LinkKind, LinkStatus, Links, Portal, Subject, Visit};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::audit::{Action, Concerning};
+use crate::features::history::HistoryEntry;
+use crate::features::sensitivity::Class;
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result};
+
+/// An adult's credential outlasts every retention period.
+const LIFETIME_DAYS: u32 = 36_500;
+
+pub struct IssueArchive {
+    pub patient: String,
+    pub identity_check: IdentityCheck,
+    /// Who was identified, and how. Required for a guardian and for other checks.
+    pub note: Option<String>,
+    /// The mobile number that is told of new and corrected reports.
+    pub phone: Option<String>,
+}
+
+/// What a credential's link has no room for. It is stored as postcard.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Holder {
+    pub link: String,
+    /// The person's identifiers at the identity check.
+    pub checked: Vec<Identifier>,
+    pub phone: Option<String>,
+    /// By study.
+    pub announced: BTreeMap<String, Announced>,
+}
+
+/// A study must belong under one of these. A person-wide number also compares the demographics in the images.
+fn strongest(checked: &[Identifier]) -> Vec<Identifier> {
+    let numbers = Vec::from_iter(checked.iter().filter(|it| it.kind().is_person_wide()).cloned());
+    if numbers.is_empty() { checked.to_vec() } else { numbers }
+}
+
+/// The start, in UTC, of the day on which somebody reaches an age; 0 before 1970.
+fn birthday_ms(born: &str, age: u32) -> Option<u64> {
+    BirthDate::parse(born).ok()?;
+    let date: i32 = born.replace(|it: char| !it.is_ascii_digit(), "").get(..8)?.parse().ok()?;
+    let (year, month) = (date / 10_000 + age as i32, Month::try_from((date / 100 % 100) as u8).ok()?);
+    let on = |day: u8| Date::from_calendar_date(year, month, day).ok();
+    let birthday = on((date % 100) as u8).or_else(|| on(28))?;
+    Some(u64::try_from(birthday.midnight().assume_utc().unix_timestamp()).unwrap_or(0) * 1_000)
+}
+
+impl Links {
+    pub(super) fn holder(&self, link: &str) -> Result<Holder> {
+        Ok(self.store.get(Prefix::ArchiveHolders, link.as_bytes())?.ok_or(FilmError::NotFound)?)
+    }
+
+    /// The study as a film's subject, if it is in the archive.
+    fn as_film(&self, archive: &Link, checked: &[Identifier], study: &StudyRecord) -> Result<Option<Subject>> {
+        let identities = &self.validity.identities;
+        let is_here = self.config.site_or_default(&study.site).id == archive.site;
+        if !is_here || !identities.belongs_to(study, &strongest(checked)) {
+            return Ok(None);
+        }
+        // A merge may be wrong, so what it adds waits for the next identity check.
+        let local = identities.resolve(study)?.local;
+        let is_merge = |it: &Identifier| (it.kind(), it.issuer()) == (local.kind(), local.issuer());
+        if !checked.contains(&local) && identities.in_rows_with(&local)?.iter().any(is_merge) {
+            return Ok(None);
+        }
+        let (uid, patient) = (study.description.study.clone(), study.patient.clone());
+        let film = Subject::Film { study: uid, patient, accepted: Class::default() };
+        Ok(self.study(&film)?.is_some().then_some(film))
+    }
+
+    /// The credential as the film of one of its studies. The result must not be stored.
+    pub(super) fn narrowed(&self, archive: Link, uid: &str) -> Result<Link> {
+        let study = catalogue::study(self.catalogue.view(), uid)?.ok_or(FilmError::NotFound)?;
+        let subject = self.as_film(&archive, &self.holder(&archive.id)?.checked, &study)?;
+        Ok(Link { subject: subject.ok_or(FilmError::NotFound)?, ..archive })
+    }
+
+    /// Newest first. It may block.
+    pub(super) fn archived(&self, archive: &Link) -> Result<Vec<StudyRecord>> {
+        let (checked, mut studies) = (self.holder(&archive.id)?.checked, Vec::new());
+        for study in self.validity.identities.studies_under(&strongest(&checked))? {
+            if self.as_film(archive, &checked, &study)?.is_some() {
+                studies.push(study);
+            }
+        }
+        studies.sort_by_cached_key(|it| (it.description.study_date.clone(), it.description.study_time.clone()));
+        studies.reverse();
+        Ok(studies)
+    }
+
+    /// Deletes the identifiers and telephone numbers of the credentials that have ended.
+    pub(super) fn delete_former_holders(&self) -> Result<()> {
+        let (now_ms, mut ended) = (self.clock.lower_bound().0, Vec::new());
+        self.store.vault().for_each(&**self.store.engine(), Prefix::ArchiveHolders, |_, it: Holder| {
+            if self.get(&it.link).is_ok_and(|link| link.has_ended(now_ms)) {
+                ended.push(it.link);
+            }
+        })?;
+        ended.iter().try_for_each(|id| self.store.remove(Prefix::ArchiveHolders, id.as_bytes()).map(drop))
+    }
+
+    fn identifiers_of(&self, patient: &Identifier) -> Result<Vec<Identifier>> {
+        let joined = self.validity.identities.rows_joining(patient)?.into_iter().map(|(_, other)| other);
+        Ok(joined.chain([patient.clone()]).collect())
+    }
+}
+
+impl Desk {
+    /// Revokes the patient's earlier archive credentials at the caller's site.
+    pub async fn issue_archive(&self, caller: &Caller, new: IssueArchive) -> Result<Issued> {
+        self.settings()?;
+        if !is_registrar(caller) {
+            return Err(FilmError::Forbidden.into());
+        }
+        let note = Some(note_of_check(new.identity_check, new.note)?);
+        let phone = checked_phone(&self.links, new.phone.as_deref())?;
+        let patient = self.input.for_consent(caller, &self.input.qualify(caller, &new.patient)).await?;
+        let checked = self.links.identifiers_of(&patient)?;
+        let mut studies = self.links.validity.identities.studies_under(&strongest(&checked))?;
+        studies.retain(|it| self.links.config.site_or_default(&it.site).id == caller.site);
+        // A mistyped ID would otherwise open the examinations of whoever gets it later.
+        let unknown = || FilmError::invalid("patient", "this hospital has no examination of this patient");
+        let patient_name = studies.last().ok_or_else(unknown)?.description.patient_name.clone();
+        let days = self.days_of_archive(&studies, new.identity_check)?;
+        let (links, watched) = (self.links.clone(), if phone.is_some() { studies } else { Vec::new() });
+        let announced = self.links.runtime.offload(move || links.present_reports(&watched)).await;
+
+        let _replacing = self.replacing.lock().await;
+        let earlier = self.archives_of(caller, &checked)?.into_iter();
+        let replaced = earlier.filter(|it| !it.is_revoked && it.site == caller.site).map(|it| it.id).collect();
+        let draft = Draft { site: caller.site.clone(), subject: Subject::Archive(patient), days, note, replaced };
+        let issued = self.issue(caller, draft).await?;
+        let (store, link) = (&self.links.store, issued.status.link.id.clone());
+        let holder = Holder { link, checked, phone, announced };
+        store.durable(store.write(Prefix::ArchiveHolders, holder.link.as_bytes(), &holder)?).await?;
+        Ok(Issued { study: Some(catalogue::Description { patient_name, ..Default::default() }), ..issued })
+    }
+
+    /// A child's credential ends at the configured age, whichever document the desk saw.
+    fn days_of_archive(&self, studies: &[StudyRecord], check: IdentityCheck) -> Result<u32> {
+        let age = self.settings()?.guardian_until_age;
+        let birthday = studies.iter().filter_map(|it| birthday_ms(&it.description.birth_date, age)).min();
+        match (birthday.unwrap_or(0).saturating_sub(self.links.now_ms()), check) {
+            (0, IdentityCheck::Guardian) => {
+                let why = format!("a guardian holds the archive only if the images show a patient under {age}");
+                Err(FilmError::invalid("identity_check", why).into())
+            }
+            (0, _) => Ok(LIFETIME_DAYS),
+            (left_ms, _) => Ok((left_ms / DAY_MS).max(1) as u32),
+        }
+    }
+
+    fn archives_of(&self, caller: &Caller, identifiers: &[Identifier]) -> Result<Vec<Link>> {
+        let mut links = Vec::new();
+        for identifier in BTreeSet::from_iter(identifiers) {
+            links.extend(self.links.of(&Subject::Archive(identifier.clone()).name())?);
+        }
+        links.retain(|link| caller.may_see(link.site.as_str()));
+        links.sort_by_key(|link| std::cmp::Reverse(link.issued_ms));
+        Ok(links)
+    }
+
+    /// A patient's archive credentials, newest first.
+    pub async fn archives(&self, caller: &Caller, typed: &str) -> Result<Vec<LinkStatus>> {
+        let (typed, mut identifiers) = (self.input.qualify(caller, typed), Vec::new());
+        for meant in self.input.meanings(&self.input.parse(&typed)?)? {
+            identifiers.extend(self.links.identifiers_of(&meant)?);
+        }
+        let detail = "patient archive".to_owned();
+        self.links.audit.record_access(caller, Action::Search, Concerning::Patient(typed), detail).await?;
+        self.archives_of(caller, &identifiers)?.into_iter().map(|link| self.status(link)).collect()
+    }
+}
+
+impl Visit {
+    pub(super) fn archive_patient(&self) -> Result<&Identifier> {
+        match &self.link.subject {
+            Subject::Archive(patient) => Ok(patient),
+            Subject::Film { .. } | Subject::Consent(_) => Err(FilmError::NoSession.into()),
+        }
+    }
+}
+
+impl Portal {
+    /// The archive's studies, newest first.
+    pub async fn examinations(&self, visit: &Visit) -> Result<Vec<StudyRecord>> {
+        let about = Concerning::Patient(visit.archive_patient()?.reveal_command_form());
+        self.links.audit.record_access(&visit.caller(), Action::Search, about, "patient archive".to_owned()).await?;
+        let (links, archive) = (self.links.clone(), visit.link.clone());
+        let studies = self.links.runtime.offload(move || links.archived(&archive)).await?;
+        self.recheck(visit)?;
+        Ok(studies)
+    }
+
+    /// The [edition](Self::edition) of each study, for an open page's polling. It may block.
+    pub fn watch_archive(&self, key: &str) -> Result<BTreeMap<String, usize>> {
+        let session = self.sessions.peek(key, self.links.now_ms()).filter(|it| it.expert.is_none());
+        let archive = self.links.in_force(&session.ok_or(FilmError::NoSession)?.link);
+        let archive = archive.map_err(FilmError::NoSession.if_not_found())?;
+        if archive.kind() != LinkKind::Archive {
+            return Err(FilmError::NoSession.into());
+        }
+        let uids = self.links.archived(&archive)?.into_iter().map(|it| it.description.study);
+        uids.map(|uid| self.edition_of(&uid).map(|edition| (uid, edition))).collect()
+    }
+
+    /// The names of the other hospitals that list a study of the patient openly, and whether some may be missing.
+    pub async fn other_hospitals(&self, visit: &Visit) -> Result<(BTreeSet<String>, bool)> {
+        let patient = visit.archive_patient()?.reveal_command_form();
+        self.admit_costly(&visit.link.id)?;
+        let history = self.history.of(&super::consents::unconfined(visit), &patient).await?;
+        self.recheck(visit)?;
+        let checked = self.links.holder(&visit.link.id)?.checked;
+        // Only a study's own hospital is believed about a link, since a merge elsewhere may lead to another person.
+        let is_theirs = |it: &&HistoryEntry| {
+            let path = it.reached_by.as_ref();
+            path.is_none_or(|path| checked.contains(&path.under) || path.sites.iter().all(|site| *site == it.site))
+        };
+        let is_listed = |it: &&HistoryEntry| {
+            let is_released = it
+                .study
+                .as_ref()
+                .is_some_and(|study| matches!(study.state, ReleaseState::Released | ReleaseState::Amended));
+            it.site != visit.link.site && it.class == Class::default() && is_released
+        };
+        let entries = history.studies.iter().filter(is_theirs).filter(is_listed);
+        Ok((entries.map(|it| self.ledger.site_name(&it.site)).collect(), history.is_partial()))
+    }
+}

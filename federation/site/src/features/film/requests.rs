@@ -1,0 +1,159 @@
+//! A patient's request for an expert's reading. It discloses nothing: a clinician opens the consultation, or declines.
+
+use serde::{Deserialize, Serialize};
+
+use super::desk::checked_note;
+use super::{Desk, FilmError, Link, Links, Portal, Visit};
+use crate::catalogue::StudyRecord;
+use crate::features::audit::{Action, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result, SiteError, lock};
+
+/// Counted from the request. One that still waits is kept.
+const KEPT_MS: u64 = 365 * DAY_MS;
+
+/// A study's newest request. It is stored as postcard, and counts while its credential opens the study.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct ReadingRequest {
+    pub study: String,
+    link: String,
+    pub question: String,
+    pub requested_ms: u64,
+    pub answer: Option<ReadingAnswer>,
+}
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReadingAnswer {
+    /// With the ID of the consultation.
+    Confirmed(String),
+    /// With the reason, which the patient reads.
+    Declined(String),
+}
+
+fn required_line(field: &'static str, text: &str) -> Result<String> {
+    let line = Vec::from_iter(text.split_whitespace()).join(" ");
+    Ok(checked_note(field, Some(line))?.ok_or_else(|| FilmError::invalid(field, "write a few words"))?)
+}
+
+impl Links {
+    fn request_of(&self, study: &str) -> Result<Option<ReadingRequest>> {
+        self.store.get(Prefix::ReadingRequests, study.as_bytes())
+    }
+
+    /// The film of a request that waits for an answer.
+    fn awaiting(&self, request: &ReadingRequest) -> Result<Option<Link>> {
+        if request.answer.is_some() {
+            return Ok(None);
+        }
+        match self.in_force(&request.link).and_then(|archive| self.narrowed(archive, &request.study)) {
+            Err(SiteError::Film(_)) => Ok(None),
+            film => film.map(Some),
+        }
+    }
+
+    fn requests_where(&self, is_wanted: impl Fn(&ReadingRequest) -> bool) -> Result<Vec<ReadingRequest>> {
+        let mut found = Vec::new();
+        let visit = |_, it: ReadingRequest| found.extend(is_wanted(&it).then_some(it));
+        self.store.vault().for_each(&**self.store.engine(), Prefix::ReadingRequests, visit)?;
+        Ok(found)
+    }
+
+    fn waiting_for(&self, caller: &Caller) -> Result<Vec<(ReadingRequest, StudyRecord)>> {
+        let mut waiting = Vec::new();
+        for request in self.requests_where(|it| it.answer.is_none())? {
+            if let Some(film) = self.awaiting(&request)?.filter(|it| caller.may_see(it.site.as_str())) {
+                waiting.extend(self.study(&film.subject)?.map(|study| (request, study)));
+            }
+        }
+        waiting.sort_by_key(|(request, _)| request.requested_ms);
+        Ok(waiting)
+    }
+
+    pub(super) fn delete_outdated_requests(&self) -> Result<()> {
+        let now_ms = self.clock.lower_bound().0;
+        let is_outdated = |it: &ReadingRequest| {
+            self.is_gone(&it.study).unwrap_or(false)
+                || (it.requested_ms + KEPT_MS < now_ms && matches!(self.awaiting(it), Ok(None)))
+        };
+        for request in self.requests_where(is_outdated)? {
+            let _changing = lock(&self.changing);
+            if self.request_of(&request.study)?.as_ref().is_some_and(is_outdated) {
+                self.store.remove(Prefix::ReadingRequests, request.study.as_bytes())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Visit {
+    fn study_to_request(&self) -> Result<&str> {
+        self.require_patient()?;
+        Ok(self.archived_study().ok_or(FilmError::Forbidden)?)
+    }
+}
+
+impl Portal {
+    /// Only the credential that made a request sees it.
+    pub fn reading_request(&self, visit: &Visit) -> Result<Option<ReadingRequest>> {
+        Ok(self.links.request_of(visit.study_to_request()?)?.filter(|it| it.link == visit.link.id))
+    }
+
+    /// It replaces the study's earlier request.
+    pub async fn request_reading(&self, visit: &Visit, question: &str) -> Result<ReadingRequest> {
+        let (study, question) = (visit.study_to_request()?.to_owned(), required_line("question", question)?);
+        self.admit_costly(&visit.link.id)?;
+        let (link, requested_ms) = (visit.link.id.clone(), self.links.now_ms());
+        let request = ReadingRequest { study, link, question, requested_ms, answer: None };
+        let ticket = {
+            let _changing = lock(&self.links.changing);
+            self.links.store.write(Prefix::ReadingRequests, request.study.as_bytes(), &request)?
+        };
+        self.links.store.durable(ticket).await?;
+        let detail = "the patient asked for a reading".to_owned();
+        self.links.record(&visit.caller(), &visit.link, Action::PortalLinkChanged, detail).await;
+        Ok(request)
+    }
+}
+
+impl Desk {
+    /// The requests that wait for the caller's site, oldest first.
+    pub async fn reading_requests(&self, caller: &Caller) -> Result<Vec<(ReadingRequest, StudyRecord)>> {
+        let (links, asking) = (self.links.clone(), caller.clone());
+        let waiting = self.links.runtime.offload(move || links.waiting_for(&asking)).await?;
+        let shown = waiting.iter().map(|(it, _)| Concerning::Study(it.study.clone())).collect();
+        self.links.audit.record_listed(caller, "reading requests", shown).await?;
+        Ok(waiting)
+    }
+
+    pub async fn answer_reading_request(&self, caller: &Caller, study: &str, answer: ReadingAnswer) -> Result<()> {
+        let (film, ticket, detail) = {
+            let _changing = lock(&self.links.changing);
+            let request = self.links.request_of(study)?.ok_or(FilmError::NoRequest)?;
+            let film = self.links.awaiting(&request)?.filter(|it| caller.may_see(it.site.as_str()));
+            let (film, (answer, detail)) = (film.ok_or(FilmError::NoRequest)?, self.checked_answer(study, answer)?);
+            let answered = ReadingRequest { answer: Some(answer), ..request };
+            (film, self.links.store.write(Prefix::ReadingRequests, study.as_bytes(), &answered)?, detail)
+        };
+        self.links.store.durable(ticket).await?;
+        self.links.record(caller, &film, Action::PortalLinkChanged, detail).await;
+        Ok(())
+    }
+
+    /// With its text for the audit trail.
+    fn checked_answer(&self, study: &str, answer: ReadingAnswer) -> Result<(ReadingAnswer, String)> {
+        match answer {
+            ReadingAnswer::Declined(reason) => {
+                let reason = required_line("reason", &reason)?;
+                let detail = format!("declined the patient's request: {reason}");
+                Ok((ReadingAnswer::Declined(reason), detail))
+            }
+            ReadingAnswer::Confirmed(id) => {
+                if !self.cases.with_study(study)?.iter().any(|it| it.is_own() && it.id().to_string() == id) {
+                    return Err(FilmError::invalid("case", "request a consultation on this study first").into());
+                }
+                let detail = format!("confirmed the patient's request with {id}");
+                Ok((ReadingAnswer::Confirmed(id), detail))
+            }
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! The patient's archive at hospital A: what it opens, its requests, its text messages and its expert links.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use futures::future::BoxFuture;
+use tessera_policy::{Role, VisibilityClass};
+
+use super::{PERSON, REPORT, ROW, Scene, record, report, scan};
+use crate::catalogue::Description;
+use crate::features::film::{
+    Desk, IdentityCheck, IssueArchive, IssueFilm, Issued, LinkKind, Portal, ReadingAnswer, Text, TextGateway, Visit,
+};
+use crate::tests::films::{open, services};
+use crate::tests::harness::{A, B, C, EXAMINED, STUDY, World, error_code, image, ok, ready, site_id};
+use crate::{Caller, DAY_MS, Result, lock};
+
+const PHONE: &str = "13800000000";
+const LATER: &str = "1.2.9";
+
+#[derive(Default)]
+struct Telephone {
+    is_off: AtomicBool,
+    texts: Mutex<Vec<Text>>,
+}
+
+impl TextGateway for Telephone {
+    fn send<'a>(&'a self, phone: &'a str, _: &'a str, text: Text) -> BoxFuture<'a, bool> {
+        let arrives = phone == PHONE && !self.is_off.load(Ordering::SeqCst);
+        lock(&self.texts).extend(arrives.then_some(text));
+        Box::pin(std::future::ready(arrives))
+    }
+}
+
+fn telephone(scene: &Scene, desk: &Desk) -> Arc<Telephone> {
+    let telephone = Arc::new(Telephone::default());
+    desk.start_texts(&scene[A].supervisor, telephone.clone());
+    telephone
+}
+
+fn request(patient: &str) -> IssueArchive {
+    IssueArchive { patient: patient.into(), identity_check: IdentityCheck::IdCard, note: None, phone: None }
+}
+
+pub(super) fn issue(scene: &Scene, patient: &str) -> Issued {
+    ok(services(scene).0.issue_archive(&scene[A].caller(), request(patient)))
+}
+
+pub(super) fn within(portal: &Portal, issued: &Issued, study: &str) -> Result<Visit> {
+    portal.within(open(portal, issued)?.0, study)
+}
+
+fn listed(portal: &Portal, issued: &Issued) -> Vec<String> {
+    let studies = ok(portal.examinations(&open(portal, issued).unwrap().0));
+    studies.into_iter().map(|it| it.description.study).collect()
+}
+
+#[test]
+fn an_archive_gains_later_studies_but_no_strangers_and_no_sensitive_one() {
+    let scene = Scene::linked();
+    let ((desk, portal), lost, issued) = (services(&scene), issue(&scene, PERSON), issue(&scene, "X"));
+    assert_eq!(error_code(open(&portal, &lost)), Some("portal.not_found"));
+    scene[A].load_rows(&[&ROW.replace(",X,", ",W,")]);
+    scene[A].store_quiet(Description { study_date: "20260521".into(), ..scan(LATER, "W") });
+    assert_eq!(listed(&portal, &issued), [LATER, EXAMINED]);
+    let reading = within(&portal, &issued, LATER).unwrap();
+    scene.mark(LATER);
+    assert_eq!(listed(&portal, &issued), [EXAMINED]);
+    assert_eq!(error_code(portal.recheck(&reading)), Some("portal.no_session"));
+    for study in [STUDY, LATER, "1.2.99"] {
+        assert_eq!(error_code(within(&portal, &issued, study)), Some("portal.not_found"), "{study}");
+    }
+    let film = IssueFilm { study: EXAMINED.into(), days: None, sensitive_reason: None };
+    let (visit, key) = open(&portal, &ok(desk.issue_film(&scene[A].caller(), film))).unwrap();
+    assert_eq!(error_code(portal.watch_archive(&key)), Some("portal.no_session"));
+    assert_eq!(error_code(ready(portal.examinations(&visit))), Some("portal.no_session"));
+    assert_eq!(error_code(ready(portal.request_reading(&visit, "why?"))), Some("portal.forbidden"));
+}
+
+#[test]
+fn a_wrong_merge_adds_nothing_to_an_archive_and_its_undoing_ends_those_issued_meanwhile() {
+    for is_issued_meanwhile in [false, true] {
+        let scene = Scene::new();
+        let (node, portal) = (&scene[A], services(&scene).1);
+        node.store_quiet(scan(LATER, "Y"));
+        ok(node.feeds.identity.update(&node.caller(), &record("Y"), &[PERSON.to_owned()]));
+        let earlier = [issue(&scene, "X"), issue(&scene, "Y")];
+        let lists = || earlier.each_ref().map(|it| listed(&portal, it));
+        scene.merge();
+        assert_eq!(lists(), [[EXAMINED], [LATER]]);
+        let meanwhile = is_issued_meanwhile.then(|| issue(&scene, "Y"));
+        assert!(meanwhile.iter().all(|it| listed(&portal, it).len() == 2));
+        scene.while_committing(node.feeds.merges.undo(&node.caller(), "X", "two persons")).unwrap();
+        match meanwhile {
+            Some(issued) => assert_eq!(error_code(open(&portal, &issued)), Some("portal.not_found")),
+            None => assert_eq!(lists(), [[EXAMINED], [LATER]]),
+        }
+    }
+}
+
+#[test]
+fn another_hospital_is_only_named_and_only_for_an_open_study() {
+    let scene = Scene(World::with_shared_node());
+    scene[A].store_at("township", image("1.2.5", 1), 1);
+    scene[A].store_at("village", image("1.2.6", 1), 1);
+    scene.conceal("1.2.6", VisibilityClass::Hidden);
+    scene[B].store_quiet(image("1.2.7", 1));
+    scene[C].store_quiet(Description { patient_id: "2".into(), ..image("1.2.8", 1) });
+    [A, B, C].into_iter().for_each(|at| scene.publish(at));
+    let ((desk, portal), issued) = (services(&scene), issue(&scene, "hospital:TRIAL/1"));
+    assert_eq!(listed(&portal, &issued), [STUDY]);
+    let (names, _) = ok(portal.other_hospitals(&open(&portal, &issued).unwrap().0));
+    let expected = ["township", "hospital-b"].map(|it| scene[A].base.ledger.site_name(&site_id(it)));
+    assert_eq!(names, std::collections::BTreeSet::from(expected));
+    ok(portal.request_reading(&within(&portal, &issued, STUDY).unwrap(), "why?"));
+    let sibling = Caller { site: site_id("township"), ..scene[A].signed_in("li", Role::Physician) };
+    assert!(ok(desk.reading_requests(&sibling)).is_empty());
+}
+
+#[test]
+fn a_guardian_holds_only_a_childs_archive_and_only_until_the_birthday() {
+    const FIRST_OF_2038_MS: u64 = 2_145_916_800_000;
+    let scene = Scene::new();
+    scene[A].store_quiet(Description { birth_date: "20200101".into(), ..scan(LATER, "CHILD") });
+    let to_guardian = |patient: &str| {
+        let (identity_check, note) = (IdentityCheck::Guardian, Some("mother".into()));
+        let new = IssueArchive { identity_check, note, ..request(patient) };
+        ready(services(&scene).0.issue_archive(&scene[A].caller(), new))
+    };
+    assert_eq!(error_code(to_guardian("X")), Some("portal.invalid"));
+    for issued in [to_guardian("CHILD").unwrap(), issue(&scene, "CHILD")] {
+        assert!((FIRST_OF_2038_MS - DAY_MS..=FIRST_OF_2038_MS).contains(&issued.status.link.expires_ms));
+    }
+}
+
+#[test]
+fn a_request_waits_until_a_clinician_declines_it_or_opens_a_case() {
+    let scene = Scene::linked();
+    let ((desk, portal), doctor) = (services(&scene), scene[A].physician());
+    let visit = within(&portal, &issue(&scene, "X"), EXAMINED).unwrap();
+    let answer = |it: ReadingAnswer| error_code(ready(desk.answer_reading_request(&doctor, EXAMINED, it)));
+    let case = scene.assigned_case(EXAMINED, &[]).0;
+    for given in [ReadingAnswer::Declined("come in".into()), ReadingAnswer::Confirmed(case)] {
+        ok(portal.request_reading(&visit, "has it\ngrown?"));
+        assert_eq!(ok(desk.reading_requests(&doctor))[0].0.question, "has it grown?");
+        assert_eq!(answer(ReadingAnswer::Confirmed("0".into())), Some("portal.invalid"));
+        assert_eq!([answer(given.clone()), answer(given.clone())], [None, Some("portal.no_request")]);
+        assert!(portal.reading_request(&visit).unwrap().unwrap().answer == Some(given));
+    }
+    let next_holder = within(&portal, &issue(&scene, "X"), EXAMINED).unwrap();
+    assert!(portal.reading_request(&next_holder).unwrap().is_none());
+}
+
+#[test]
+fn each_new_or_corrected_report_is_announced_once_while_the_archive_has_it() {
+    let scene = Scene::linked();
+    let (desk, operator) = (services(&scene).0, scene[A].caller());
+    let telephone = telephone(&scene, &desk);
+    let new = IssueArchive { phone: Some("+86 138 0000 0000".into()), ..request("X") };
+    let issued = ok(desk.issue_archive(&operator, new));
+    let received = || {
+        scene.executor.advance(310_000);
+        std::mem::take(&mut *lock(&telephone.texts))
+    };
+    let report_on = |study: &str| {
+        let (sop_instance, series) = (format!("{study}.2.1"), format!("{study}.2"));
+        scene[A].store_quiet(scan(study, "X"));
+        scene[A].store_quiet(Description { study: study.into(), sop_instance, series, ..report() });
+    };
+    assert!(received().is_empty(), "{REPORT} is older than the credential");
+    telephone.is_off.store(true, Ordering::SeqCst);
+    report_on(LATER);
+    assert!(received().is_empty());
+    telephone.is_off.store(false, Ordering::SeqCst);
+    assert_eq!(received(), [Text::ReportReady]);
+    scene.correct_report();
+    assert_eq!(received(), [Text::ReportCorrected]);
+    ok(scene[A].reports.withdraw(&operator, LATER, "1.2.9.2.1", "wrong conclusion"));
+    assert_eq!(received(), [Text::ReportCorrected]);
+    report_on("1.2.10");
+    scene.mark("1.2.10");
+    assert!(received().is_empty());
+    report_on("1.2.11");
+    ok(desk.revoke(&operator, &issued.status.link.id, None));
+    assert!(received().is_empty());
+}
+
+#[test]
+fn an_expert_needs_the_texted_code_and_gets_one_study_of_the_archive() {
+    let scene = Scene::linked();
+    scene[A].store_quiet(scan(LATER, "X"));
+    let (desk, portal) = services(&scene);
+    let (telephone, visit) = (telephone(&scene, &desk), within(&portal, &issue(&scene, "X"), EXAMINED).unwrap());
+    assert_eq!(error_code(ready(portal.invite_expert(&visit, Some("13900000000")))), Some("portal.text_failed"));
+    for (wrong_codes, opens) in [(4, true), (5, false)] {
+        let (_, token) = ok(portal.invite_expert(&visit, Some(PHONE)));
+        let Some(Text::ExpertCode(code)) = lock(&telephone.texts).pop() else { panic!("no code was sent") };
+        let enter = |typed: &str| ready(portal.open_invitation(&token, typed, "", "192.0.2.1"));
+        assert_eq!(error_code(enter("")), Some("portal.code_required"));
+        assert!((0..wrong_codes).all(|_| enter("1").is_err()));
+        let opened = enter(&code);
+        assert_eq!(opened.is_ok(), opens);
+        let Ok((expert, key)) = opened else { continue };
+        assert_eq!([EXAMINED, LATER].map(|it| expert.require_study(it).is_ok()), [true, false]);
+        assert!(portal.resume(LinkKind::Archive, &key).is_err() && portal.watch_archive(&key).is_err());
+        assert!(portal.reading_request(&expert).is_err() && portal.within(expert, LATER).is_err());
+    }
+}
