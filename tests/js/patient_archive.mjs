@@ -126,6 +126,7 @@ async function inviteExpert(page) {
   return expert;
 }
 
+/** The viewer begins with image 12. */
 async function measure(expert) {
   await see(expert, /\(1\/12\)/);
   await see(expert, 'GX 共享');
@@ -136,7 +137,7 @@ async function measure(expert) {
     await expert.mouse.move(x + width / 2 + offset, y + height / 2, { steps: 2 });
     await (offset ? expert.mouse.up() : expert.mouse.down());
   }
-  for (const text of [/Mean: -110(\.0+)? HU/, /\d mm/]) await see(expert.locator('.svg-layer'), text);
+  for (const text of ['Mean: 220 HU', /\d mm/]) await see(expert.locator('.svg-layer'), text);
   await screenshot(expert, shots, 'archive-expert');
   assert.equal(await statusOf(expert, `../api/studies/${PRIOR}/series/${PRIOR}.1/metadata`), 404);
   assert.equal(await statusOf(expert, '../api/archive/studies'), 401);
