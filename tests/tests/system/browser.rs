@@ -15,6 +15,7 @@ mod hl7;
 mod level_3;
 mod meeting;
 mod oidc;
+mod patient_archive;
 mod reading_room;
 mod recognition;
 mod storage;

@@ -12,6 +12,7 @@ import { IDENTITY } from './identity';
 import { IMPORTS } from './imports';
 import { REFERRALS } from './referrals';
 import { MEETINGS } from './meetings';
+import { PATIENT_ARCHIVE } from './patient_archive';
 import { REQUESTS } from './requests';
 import { SETUP } from './setup';
 import { WORDS } from './words';
@@ -29,6 +30,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...IMPORTS,
   ...REFERRALS,
   ...MEETINGS,
+  ...PATIENT_ARCHIVE,
   ...REQUESTS,
   ...SETUP,
   ...WORDS,
