@@ -15,6 +15,7 @@ mod help;
 mod hl7;
 mod identity;
 mod ledger;
+mod media;
 mod merges;
 mod node;
 mod off_site;
@@ -46,6 +47,7 @@ pub use help::command;
 pub use hl7::Hl7;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
 pub use ledger::{Export, Promote, Protocol, Verify};
+pub use media::VerifyMedia;
 pub use merges::{Merge, MergeDecision};
 pub use node::{Doctor, LogFormat, Node, Status};
 pub use off_site::{NamedCopy, OffSite};
@@ -260,6 +262,8 @@ pub enum Command {
     Export(Export),
     /// Verify an exported ledger's entries and signatures, without a node
     Verify(Verify),
+    /// Verify an exported study's files and signature, without a node
+    VerifyMedia(VerifyMedia),
     /// Start a new epoch when the core can no longer certify
     #[command(subcommand)]
     Recovery(Recovery),

@@ -15,6 +15,7 @@ mod hl7;
 mod identity;
 mod key_file;
 mod ledger;
+mod media;
 mod membership;
 mod merges;
 mod off_site;
@@ -81,6 +82,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Demote(NodeNamed { dir, node }) => membership::change(&dir, MembershipCall::Demote { node }).await,
         Command::Export(options) => ledger::export(options).await,
         Command::Verify(options) => ledger::verify(options).await,
+        Command::VerifyMedia(options) => media::run(&options),
         Command::Partner(command) => partner::run(command).await,
         Command::Recovery(command) => recovery::run(command).await,
         Command::Node(options) => run::run(options).await,

@@ -196,6 +196,9 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("report signing", &member.site.exchange.consultations, |it| it.obtain_signatures());
     member.site.start();
     supervisor.spawn("report filing", &node.operations, operations::file_reports);
+    if !node.config.watched_folder.is_empty() {
+        supervisor.spawn("watched folders", &node.captures, tessera_services::captures::Captures::watch);
+    }
     supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);
     supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
     supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);

@@ -5,6 +5,7 @@
 pub mod access;
 pub mod archive;
 pub mod audit;
+pub mod captures;
 pub mod client;
 pub mod consent;
 pub mod consultation;

@@ -35,7 +35,10 @@ const READ_BYTES_MAX: u64 = 32 << 20;
 pub type StoredReport = (String, anyhow::Result<Document>);
 
 fn subject_of(study: &StudyRecord) -> Subject {
-    let it = study.description.clone();
+    subject_from(study.description.clone())
+}
+
+pub fn subject_from(it: catalogue::Description) -> Subject {
     Subject {
         study_uid: it.study,
         patient_id: it.patient_id,

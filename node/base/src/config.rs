@@ -23,6 +23,7 @@ mod signature;
 mod text;
 mod tiers;
 mod transfers;
+mod watched_folder;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -48,6 +49,7 @@ pub use self::role_map::RoleMap;
 pub use self::signature::SignatureConfig;
 pub use self::tiers::TiersConfig;
 pub use self::transfers::TransfersConfig;
+pub use self::watched_folder::WatchedFolderConfig;
 use tessera_dicom::charset::{CharacterSet, CharacterSets};
 
 /// Why a configuration was not accepted.
@@ -132,6 +134,9 @@ pub struct Config {
     /// Moving old images from this disk to the off-site copies.
     #[serde(default)]
     pub tiers: TiersConfig,
+    /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub watched_folder: Vec<WatchedFolderConfig>,
     /// Access to the Prometheus metrics. The section is optional.
     pub monitoring: Option<MonitoringConfig>,
     /// Export of the audit trail as IHE ATNA syslog over TLS. The section is optional. The messages identify patients.
@@ -497,6 +502,7 @@ impl Config {
         self.backup.as_ref().map_or(Ok(()), BackupConfig::validate)?;
         OffSiteConfig::validate_all(&self.off_site)?;
         self.tiers.validate(&self.off_site)?;
+        self.watched_folder.iter().try_for_each(|folder| folder.validate(&self.site))?;
         if self.site.is_empty() {
             return invalid("site", "at least one site is required");
         }

@@ -165,7 +165,7 @@ impl Elements {
     }
 }
 
-fn framed_item(item: &[u8]) -> Vec<u8> {
+pub fn framed_item(item: &[u8]) -> Vec<u8> {
     let mut out = vec![0xFE, 0xFF, 0x00, 0xE0];
     out.extend((item.len() as u32).to_le_bytes());
     out.extend(item);

@@ -148,6 +148,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         portal: None,
         backup: None,
         tiers: Default::default(),
+        watched_folder: Vec::new(),
         monitoring: None,
         audit_export: None,
         off_site: Vec::new(),

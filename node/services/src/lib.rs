@@ -1,11 +1,13 @@
 //! The node's services, which connect the site's workflows to the archive and to devices, and the [`Node`] that owns them.
 
 pub mod audit_export;
+pub mod captures;
 pub mod devices;
 pub mod dimse;
 pub mod film;
 pub mod harvest;
 pub mod hl7;
+pub mod media;
 mod node;
 pub mod operations;
 pub mod reporting;

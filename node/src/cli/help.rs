@@ -47,7 +47,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
         ],
     ),
     ("Core and ledger", &["promote", "demote", "protocol", "protect-index", "recovery", "export", "verify"]),
-    ("Tools", &["install-web", "completions", "phantom", "bench"]),
+    ("Tools", &["verify-media", "install-web", "completions", "phantom", "bench"]),
 ];
 
 /// The command line, with grouped top-level help.

@@ -8,6 +8,7 @@
 //! - [`consultation`]: rosters, routing and report checks
 
 pub mod accreditation;
+pub mod capture;
 pub mod catalogue;
 pub mod conclusion;
 pub mod consultation;

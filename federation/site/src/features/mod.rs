@@ -19,6 +19,7 @@ pub mod identity;
 pub mod indicators;
 pub mod laboratory;
 pub mod launch;
+pub mod media;
 pub mod messages;
 pub mod orders;
 pub mod peer_review;

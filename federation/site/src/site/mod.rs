@@ -4,6 +4,7 @@ mod access_wiring;
 mod clinical_wiring;
 mod feed_wiring;
 mod film_wiring;
+mod media_wiring;
 mod restriction_wiring;
 mod wiring;
 

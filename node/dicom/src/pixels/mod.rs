@@ -97,6 +97,13 @@ pub fn can_decode(transfer_syntax: &str) -> bool {
     Codec::of(transfer_syntax).is_some()
 }
 
+/// Decodes an 8-bit JPEG file, whose header states this shape, to grey or RGB samples. Waits for memory.
+pub(crate) fn decode_jpeg(stored: Vec<u8>, rows: u16, columns: u16, samples: u16) -> Result<Vec<u8>, PixelError> {
+    let job = Job { codec: Codec::Jpeg, rows, columns, samples, sample_bytes: 1, stored };
+    let _decoding = DECODING.take((2 * job.decoded_bytes()).max(DECODER_BYTES_MIN))?;
+    worker::decode(job)
+}
+
 /// One frame's samples in little endian order, each with the image's Bits Allocated.
 pub struct Frame {
     pub bytes: Vec<u8>,

@@ -1,6 +1,6 @@
 //! Reads and writes reports: structured reports (PS3.3 A.35) and encapsulated PDF (PS3.3 A.45.1).
 
-mod picture;
+pub(crate) mod picture;
 mod reader;
 mod signed;
 mod standing;
@@ -8,7 +8,7 @@ mod standing;
 mod tests;
 mod tree;
 pub mod typeset;
-mod writer;
+pub(crate) mod writer;
 
 pub use picture::{PictureError, Pictures};
 pub use reader::read;

@@ -15,14 +15,23 @@ const PAGE_POINTS: usize = 842;
 #[error("a picture is damaged, too large or of an unusual kind; send a whole JPEG, PNG or uncompressed BMP file")]
 pub struct PictureError;
 
-pub(super) struct Page {
+pub(crate) struct Page {
     pub width: usize,
     pub height: usize,
     pub colours: &'static str,
     filter: &'static str,
     /// As EXIF numbers it.
-    orientation: Option<u16>,
+    pub orientation: Option<u16>,
     pub data: Vec<u8>,
+}
+
+/// A decoded picture, as it lies in its file.
+pub(crate) struct Raster {
+    pub width: usize,
+    pub height: usize,
+    /// As EXIF numbers it.
+    pub orientation: Option<u16>,
+    pub rgb: Vec<u8>,
 }
 
 /// Converts the pictures of one message, and bounds the work for all of them.
@@ -39,10 +48,10 @@ fn pixels(width: usize, height: usize) -> Option<usize> {
     width.checked_mul(height).filter(|it| (1..=PAGE_PIXELS_MAX).contains(it))
 }
 
-fn deflated(width: usize, height: usize, rgb: &[u8]) -> Option<Page> {
+fn deflated(Raster { width, height, orientation, rgb }: Raster) -> Option<Page> {
     let mut encoder = ZlibEncoder::new(Vec::new(), Compression::default());
-    encoder.write_all(rgb).ok()?;
-    Some(Page { width, height, colours: "RGB", filter: "Flate", orientation: None, data: encoder.finish().ok()? })
+    encoder.write_all(&rgb).ok()?;
+    Some(Page { width, height, colours: "RGB", filter: "Flate", orientation, data: encoder.finish().ok()? })
 }
 
 fn exif_orientation(tiff: &[u8]) -> Option<u16> {
@@ -57,7 +66,7 @@ fn exif_orientation(tiff: &[u8]) -> Option<u16> {
 }
 
 /// PDF takes a JPEG file as it is, so only its headers are read.
-pub(super) fn jpeg(file: &[u8]) -> Option<Page> {
+pub(crate) fn jpeg(file: &[u8]) -> Option<Page> {
     let number = |at: usize| bytes(file, at).map(|it| usize::from(u16::from_be_bytes(it)));
     let (mut at, mut orientation) = (2, None::<u16>);
     loop {
@@ -93,7 +102,7 @@ impl Pictures {
     }
 
     /// What is transparent becomes white, like paper.
-    fn png(&mut self, file: &[u8]) -> Option<Page> {
+    pub(crate) fn png(&mut self, file: &[u8]) -> Option<Raster> {
         let mut decoder = png::Decoder::new(Cursor::new(file));
         decoder.set_transformations(png::Transformations::normalize_to_color8());
         let mut reader = decoder.read_info().ok()?;
@@ -111,10 +120,10 @@ impl Pictures {
             rgb.extend(colour.map(|it| u8::MAX - (u16::from(u8::MAX - it) * u16::from(alpha) / 255) as u8));
         }
         let orientation = reader.info().exif_metadata.as_deref().and_then(exif_orientation);
-        Some(Page { orientation, ..deflated(frame.width as usize, frame.height as usize, &rgb)? })
+        Some(Raster { width: frame.width as usize, height: frame.height as usize, orientation, rgb })
     }
 
-    fn bmp(&mut self, file: &[u8]) -> Option<Page> {
+    pub(crate) fn bmp(&mut self, file: &[u8]) -> Option<Raster> {
         let number = |at: usize| bytes(file, at).map(|it| u32::from_le_bytes(it) as usize);
         let (data, header, width) = (file.get(number(10)?..)?, number(14)?, number(18)?);
         let (upwards, bits) = (i32::from_le_bytes(bytes(file, 22)?), usize::from(u16::from_le_bytes(bytes(file, 28)?)));
@@ -140,7 +149,7 @@ impl Pictures {
                 rgb.extend([red, green, blue]);
             }
         }
-        deflated(width, height, &rgb)
+        Some(Raster { width, height, orientation: None, rgb })
     }
 
     /// A PDF file with a page for each picture. The same pictures give the same bytes.
@@ -151,8 +160,8 @@ impl Pictures {
         for file in files {
             let page = match file.as_slice() {
                 [0xff, 0xd8, ..] => jpeg(file),
-                [b'B', b'M', ..] => self.bmp(file),
-                _ => self.png(file),
+                [b'B', b'M', ..] => self.bmp(file).and_then(deflated),
+                _ => self.png(file).and_then(deflated),
             };
             let number = objects.len() + 1;
             objects.extend(page_objects(page.ok_or(PictureError)?, number));
@@ -221,7 +230,7 @@ mod tests {
         encoder.set_color(png::ColorType::Rgba);
         encoder.write_header().unwrap().write_image_data(&[255, 0, 0, 255, 0, 0, 0, 0]).unwrap();
         jpeg_encoder::Encoder::new(&mut photo, 90).encode(&RGB, 1, 2, jpeg_encoder::ColorType::Rgb).unwrap();
-        let lossless = deflated(1, 2, &RGB).unwrap().data;
+        let lossless = deflated(Raster { width: 1, height: 2, orientation: None, rgb: RGB.to_vec() }).unwrap().data;
         for (file, expected) in [
             (transparent, &lossless),
             (bmp(2, 24, &[], &[255, 255, 255, 0, 0, 0, 255, 0]), &lossless),

@@ -15,6 +15,8 @@ const MACHINE_TITLES: [&str; 9] =
     ["126000", "126001", "126002", "126003", "111036", "112000", "112220", "113701", "113500"];
 /// The titles under which ultrasound scanners export their measurements.
 const WORKSHEET_TITLES: [&str; 6] = ["125000", "125100", "125195", "125196", "125197", "125200"];
+/// The LOINC titles of a request form and of a laboratory result.
+const PAPERWORK_TITLES: [&str; 2] = ["57133-1", "11502-2"];
 /// The observer type "Device", the device observer's UID and name, and "Algorithm Name".
 const DEVICE_CODES: [&str; 4] = ["121007", "121012", "121013", "111001"];
 const PERSON_OBSERVER_NAME: &str = "121008";
@@ -85,6 +87,7 @@ fn looks_generated(root: &Item) -> bool {
 /// Many reporting systems name no observer and verify nothing, so a document is a doctor's unless it shows otherwise.
 fn is_doctors(root: &Item) -> bool {
     if is_concept(root, &MACHINE_TITLES)
+        || is_concept(root, &PAPERWORK_TITLES)
         || has(root, tags::CONTENT_TEMPLATE_SEQUENCE, tags::TEMPLATE_IDENTIFIER, &MACHINE_TEMPLATES)
     {
         return false;

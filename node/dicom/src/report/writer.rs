@@ -62,7 +62,7 @@ pub fn write_replacing(
 }
 
 /// The patient, the study and a series of one instance.
-pub(super) fn series(subject: &Subject, series_uid: &str, sop_instance_uid: &str) -> Result<Elements, ReportError> {
+pub(crate) fn series(subject: &Subject, series_uid: &str, sop_instance_uid: &str) -> Result<Elements, ReportError> {
     for (field, uid) in [("series UID", series_uid), ("instance UID", sop_instance_uid)] {
         Uid::parse(uid).map_err(|_| ReportError::InvalidUid { field })?;
     }
@@ -126,7 +126,7 @@ fn patient_and_study(subject: &Subject) -> Result<Elements, ReportError> {
     Ok(out)
 }
 
-pub(super) fn concept_name(item: &mut Elements, value: &str, scheme: &str, meaning: &str) {
+pub(crate) fn concept_name(item: &mut Elements, value: &str, scheme: &str, meaning: &str) {
     item.item(tags::CONCEPT_NAME_CODE_SEQUENCE, |code| {
         code.text(tags::CODE_VALUE, value)
             .text(tags::CODING_SCHEME_DESIGNATOR, scheme)
@@ -176,7 +176,7 @@ fn structured_report(
     Ok(())
 }
 
-fn encapsulated_pdf(out: &mut Elements, title: &str, author: &str, pdf: &[u8]) -> Result<(), ReportError> {
+pub(crate) fn encapsulated_pdf(out: &mut Elements, title: &str, author: &str, pdf: &[u8]) -> Result<(), ReportError> {
     if pdf.len() > PDF_BYTES_MAX {
         return Err(ReportError::TooLarge { part: "PDF file", bytes_max: PDF_BYTES_MAX });
     }

@@ -5,6 +5,7 @@
 //! Handlers translate and decide nothing. Patient identifiers travel in bodies, so they reach no proxy's log.
 
 mod audit;
+mod captures;
 mod consultations;
 mod context;
 mod crosswalk;
@@ -12,6 +13,7 @@ pub mod csv;
 mod description;
 mod indicators;
 mod launch;
+mod media;
 mod oidc;
 mod operation;
 mod paging;
@@ -62,6 +64,11 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(session::acknowledge_warning),
         routes!(crosswalk::preview_crosswalk),
         routes!(crosswalk::load_crosswalk),
+        routes!(captures::preview_capture),
+        routes!(captures::store_capture),
+        routes!(media::export_media),
+        routes!(media::film_sheets),
+        routes!(media::media_key),
         routes!(audit::export_audit),
         routes!(audit::export_disclosures),
         routes!(indicators::export_recognition),

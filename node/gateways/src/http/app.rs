@@ -66,7 +66,7 @@ fn page(html: &str) -> Response {
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self' 'nonce-{nonce}'; img-src 'self' data:; \
          connect-src 'self'; frame-src 'self' blob:; object-src blob:; form-action 'self'; base-uri 'none'; \
-         frame-ancestors 'none'"
+         media-src blob:; frame-ancestors 'none'"
     );
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),

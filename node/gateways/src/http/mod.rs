@@ -37,7 +37,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use self::auth::Gate;
 
-pub use dicomweb::{FrameTables, Object, write_checked_zip, write_stored_zip};
+pub use dicomweb::{FrameTables, Object, write_checked_zip, write_media_zip};
 pub use error::HttpError;
 pub use server::{ClientAddress, Limits, serve};
 pub use stream::{Sink, StreamError, Streams};

@@ -34,7 +34,7 @@ const BODY_BYTES_MAX: usize = 64 << 10;
 static UPLOAD_PATHS: LazyLock<Vec<String>> = LazyLock::new(|| {
     let uploads = tessera_services::operations().into_iter().filter(|it| it.arguments.contains(&"upload"));
     let paths = uploads.filter_map(|it| Some(it.http?.split().0)).chain(["/crosswalk", "/crosswalk/preview"]);
-    paths.map(|path| format!("/api/v1{path}")).collect()
+    paths.chain(["/captures", "/captures/preview"]).map(|path| format!("/api/v1{path}")).collect()
 });
 /// Bytes of a request's head; hyper's own bound is some 400 KiB.
 const HEAD_BYTES_MAX: usize = 64 << 10;

@@ -58,13 +58,13 @@ pub async fn start(node: &Node) -> anyhow::Result<()> {
     let limits = workload.clone();
     let service = node.site.portal(&node.films.service, Arc::new(move |link| limits.admit_costly(link).is_ok()))?;
     let (ledger, access) = (node.site.base.ledger.clone(), node.access.clone());
-    let routes = router(Arc::new(Portal { config, url, service, ledger, access, workload }));
+    let routes = router(Arc::new(Portal { config, url, service, ledger, access, media: node.media.clone(), workload }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));
     Ok(())
 }
 
 fn router(portal: Arc<Portal>) -> Router {
-    let routes = routes::router().with_state(portal.clone()).merge(page::routes());
+    let routes = routes::router().merge(super::verify::router()).with_state(portal.clone()).merge(page::routes());
     let routes = match portal.url.path() {
         "/" => routes,
         prefix => {

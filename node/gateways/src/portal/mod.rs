@@ -11,6 +11,7 @@ mod rates;
 mod routes;
 mod shown;
 mod study;
+mod verify;
 mod workload;
 
 use std::sync::Arc;
@@ -32,5 +33,6 @@ struct Portal {
     service: film::Portal,
     ledger: Arc<Ledger>,
     access: Arc<Access>,
+    media: Arc<tessera_services::media::Media>,
     workload: Arc<workload::Workload>,
 }

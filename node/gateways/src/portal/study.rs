@@ -13,11 +13,12 @@ use tessera_dicom::charset::display_name;
 use tessera_dicom::correction::{Correction, age_at};
 use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
 use tessera_dicom::report::{self, Content};
+use tessera_services::media::Export;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
 
 use super::{Portal, Result};
-use crate::http::{HttpError, Object, Sink, StreamError, write_stored_zip};
+use crate::http::{HttpError, Object, Sink, StreamError, write_media_zip};
 
 const JPEG_QUALITY: u8 = 85;
 
@@ -208,7 +209,7 @@ impl Portal {
         Ok(self.workload.documents.body(turn, self.judge(visit), write).await?)
     }
 
-    /// A ZIP archive. Each file has the sharing mark, with the ID of the film or the expert link.
+    /// Signed media. Each DICOM file has the sharing mark, with the ID of the film or the expert link.
     pub async fn download(self: &Arc<Self>, visit: &Visit) -> Result<Body> {
         let objects = self.read(visit, None, |_, archive, objects| Ok(archive.with_current_reports(objects))).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
@@ -220,10 +221,12 @@ impl Portal {
             sharing_id: Some(visit.sharing_id().to_owned()),
             ..Correction::default()
         };
-        let archive = self.access.archive().clone();
+        let (media, study, site) = (self.media.clone(), self.service.study(visit)?, visit.link.site.clone());
+        let is_incomplete = self.access.archive().is_incomplete(&study)?;
+        let export = Export { site, study: study.description, holder: None, is_incomplete, objects, mark: Some(mark) };
         let write = move |sink: &mut Sink| {
             let _share = share;
-            write_stored_zip(&archive, objects, &mark, sink)
+            write_media_zip(&media, &export, sink)
         };
         Ok(self.workload.archives.body(turn, self.judge(visit), write).await?)
     }

@@ -22,6 +22,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::archive::QuarantineApi>::operations(),
         <Operations as api::archive::RegistrationApi>::operations(),
         <Context as api::audit::AuditApi>::operations(),
+        <Context as api::captures::CaptureApi>::operations(),
         <Operations as api::consent::ConsentApi>::operations(),
         <Operations as api::consent::ConsentDeskApi>::operations(),
         <Operations as api::contracts::ContractApi>::operations(),

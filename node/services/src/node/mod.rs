@@ -1,6 +1,7 @@
 //! The components of a running node.
 
 mod audit;
+mod captures;
 mod context;
 mod devices;
 mod federated;
@@ -43,9 +44,11 @@ use tokio_util::sync::CancellationToken;
 pub use self::context::{Context, operations};
 use self::federated::Federation;
 pub use self::security::configured_controls;
+use crate::captures::Captures;
 use crate::devices::{Registry, Sends};
 use crate::film::Desk;
 use crate::harvest::Harvests;
+use crate::media::Media;
 use crate::operations::Operations;
 use crate::{audit_export, hl7};
 
@@ -61,6 +64,8 @@ pub struct Node {
     pub operations: Arc<Operations>,
     pub registry: Arc<Registry>,
     pub sends: Sends,
+    pub captures: Arc<Captures>,
+    pub media: Arc<Media>,
     pub harvests: Arc<Harvests>,
     pub hl7: Arc<hl7::Gateway>,
     pub audit_export: Arc<audit_export::Progress>,
@@ -87,6 +92,8 @@ impl Node {
                 Arc::new(Federation::new(node.clone(), site.clone(), operations.clone())),
             ),
             sends: Sends::new(site.clone(), archive.devices().clone(), registry.clone()),
+            captures: Captures::new(site.clone(), archive.clone()),
+            media: Media::new(&site, archive.clone(), &member.secrets.site),
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
             backup_jobs: Jobs::open(member.clone()),

@@ -58,6 +58,7 @@ use tessera_site::{Caller, Site};
 
 pub use consultation::{EvidenceFiles, file_reports, send_notices, send_sms, settlement_table};
 pub use indicators::{quality_table, recognition_table, recognition_table_of_all_sites};
+pub(crate) use patient_details::details_shown;
 pub(crate) use policy::policies_used;
 pub use tessera_base::InvalidField;
 

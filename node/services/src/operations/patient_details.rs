@@ -10,7 +10,7 @@ use tessera_site::catalogue::{Description, summary};
 
 use super::Operations;
 
-pub(super) fn details_shown(it: &Demographics) -> PatientDetails {
+pub(crate) fn details_shown(it: &Demographics) -> PatientDetails {
     let sex = it.sex().map_or("", |sex| match sex {
         Sex::Male => "M",
         Sex::Female => "F",

@@ -12,6 +12,7 @@ use time::{Date, OffsetDateTime, Time, UtcOffset};
 
 pub use page::PAGE_POLICY;
 pub use pdf::FilmCode;
+pub(crate) use pdf::font_files;
 
 use tessera_dicom::charset::name_groups;
 use tessera_dicom::correction::age_at;

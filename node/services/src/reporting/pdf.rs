@@ -23,7 +23,7 @@ pub struct FilmCode {
 }
 
 /// The font files that were installed with the program, by name, and then the system's.
-fn font_files() -> Vec<PathBuf> {
+pub(crate) fn font_files() -> Vec<PathBuf> {
     let program = std::env::current_exe().unwrap_or_default();
     let folder = program.ancestors().nth(2).and_then(|it| it.join("share/tessera/fonts").read_dir().ok());
     let mut files = Vec::from_iter(folder.into_iter().flatten().flatten().map(|it| it.path()));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
+use tessera_clinical::capture::CaptureKind;
 use tessera_clinical::catalogue::{Catalogue, Item};
 use tessera_clinical::mapping::{self, Doubt, Mapping, normalise};
 use tessera_consensus::{SiteId, UnixMillis};
@@ -74,6 +75,10 @@ impl Mappings {
     }
 
     pub(super) fn map_study(&self, catalogue: &Catalogue, study: &Assessment) -> Result<Mapping> {
+        // A photographed film stands for no item, whoever says so, and is therefore never recognisable.
+        if study.inspection.examination.description == CaptureKind::Film.title() {
+            return Ok(Mapping::Items(Vec::new()));
+        }
         // Whoever chose the items of this very study has seen its attributes.
         if let Some(chosen) = study.chosen.as_ref().filter(|it| it.iter().all(|code| catalogue.item(code).is_some())) {
             return Ok(Mapping::Items(chosen.clone()));

@@ -7,6 +7,7 @@
 mod accessions;
 mod answered;
 mod book;
+mod captures;
 mod contacts;
 mod follow_up;
 mod grounds;
@@ -24,6 +25,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub use accessions::{AccessionCache, worklist_accession};
 pub(crate) use book::OrderBook;
+pub use captures::{CaptureRefusal, CaptureTargets, NewCapture};
 pub use contacts::{Contacts, Referral};
 pub use follow_up::OrderFollowUp;
 pub use order::{Order, OrderDetails, OrderId, OrderState, Step};

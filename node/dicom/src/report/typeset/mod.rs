@@ -1,5 +1,6 @@
 //! Sets Chinese text and pictures on A4 pages, as a PDF file with embedded fonts. The same input gives the same bytes.
 
+mod film;
 mod fonts;
 mod rows;
 #[cfg(test)]
@@ -10,6 +11,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 
+pub use self::film::Tile;
 use self::fonts::Fonts;
 use self::rows::{Row, Setter};
 use super::picture::{document, stream};
@@ -55,6 +57,8 @@ pub enum Block {
     Columns(Vec<String>),
     Rule,
     Figures(Vec<Figure>),
+    /// Images side by side on black, and how many fill the width.
+    Film(Vec<Tile>, usize),
     /// A QR code beside a text. Its modules come row by row, and the dark ones are `true`.
     Code {
         modules: Vec<bool>,

@@ -123,6 +123,7 @@ impl Setter<'_> {
             Block::Columns(cells) => self.columns(Style::Body, cells, (WIDTH + GAP) / cells.len().max(1) as f32),
             Block::Rule => vec![Row { drawing: format!("0.6 w 0 -5 m {WIDTH} -5 l S\n"), ..space(10.0) }],
             Block::Figures(all) => all.chunks(FIGURES_ACROSS).flat_map(|it| self.figures(it)).collect(),
+            Block::Film(tiles, across) => vec![self.film(tiles, *across)],
             Block::Code { modules, text } => self.code(modules, text),
             Block::Closing(blocks) => together(self.all_rows(blocks)),
         }
@@ -132,7 +133,7 @@ impl Setter<'_> {
         self.lines(style, text, 0.0, WIDTH)
     }
 
-    fn lines(&mut self, style: Style, text: &str, left: f32, width: f32) -> Vec<Row> {
+    pub fn lines(&mut self, style: Style, text: &str, left: f32, width: f32) -> Vec<Row> {
         let (mut rows, height) = (Vec::new(), LEADING * style.size());
         for paragraph in text.lines() {
             let glyphs = self.fonts.shape(if paragraph.is_empty() { " " } else { paragraph });

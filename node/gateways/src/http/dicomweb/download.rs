@@ -11,6 +11,7 @@ use ring::digest;
 use tessera_archive::Archive;
 use tessera_archive::access::StudyAccess;
 use tessera_dicom::correction::Correction;
+use tessera_services::media::{Export, Hashing, Media, Medium};
 use tessera_site::catalogue::ObjectRecord;
 use tokio::sync::OwnedSemaphorePermit;
 use zip::write::SimpleFileOptions;
@@ -46,15 +47,21 @@ pub async fn respond(
     Ok(([(header::CONTENT_TYPE, ZIP), (header::CONTENT_DISPOSITION, disposition.as_str())], body).into_response())
 }
 
-/// Writes marked objects in their stored transfer syntaxes.
-pub fn write_stored_zip(
-    archive: &Archive,
-    records: Vec<ObjectRecord>,
-    mark: &Correction,
-    sink: &mut Sink,
-) -> Result<(), StreamError> {
-    let files = records.into_iter().map(|record| Ok(Outgoing { object: Object::new(record)?, target: None }));
-    write_zip(archive, &files.collect::<Result<Vec<_>, HttpError>>()?, Some(mark), sink)
+/// Writes a study as signed media.
+pub fn write_media_zip(media: &Media, export: &Export, sink: &mut Sink) -> Result<(), StreamError> {
+    let has_failed = Cell::new(false);
+    let mut zip = Zipped(ZipWriter::new_stream(BufWriter::with_capacity(BUFFER_BYTES, Output(sink, &has_failed))));
+    media.write(export, &mut zip).inspect_err(|_| has_failed.set(true))?;
+    Ok(zip.0.finish().map_err(zip_error)?.flush()?)
+}
+
+struct Zipped<W: Write + io::Seek>(ZipWriter<W>);
+
+impl<W: Write + io::Seek> Medium for Zipped<W> {
+    fn begin(&mut self, path: &str, bytes: u64) -> io::Result<&mut dyn Write> {
+        start(&mut self.0, path.to_owned(), bytes > SMALL_FILE_BYTES_MAX).map_err(io::Error::other)?;
+        Ok(&mut self.0)
+    }
 }
 
 /// Writes documents, folders of unmarked objects in their stored transfer syntaxes, and the `SHA256SUMS` of them all.
@@ -94,18 +101,6 @@ fn add_checked(
     }
     start(zip, "SHA256SUMS".into(), false)?;
     Ok(zip.write_all(&sums)?)
-}
-
-struct Hashing<W>(W, digest::Context);
-
-impl<W: Write> Write for Hashing<W> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.write(bytes).inspect(|written| self.1.update(&bytes[..*written]))
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
-    }
 }
 
 fn write_zip(

@@ -1,0 +1,120 @@
+//! What a person without a DICOM viewer reads on the media: plain pages with the reports and previews.
+
+use std::io;
+
+use qrcode::QrCode;
+use qrcode::render::svg;
+use tessera_archive::Archive;
+use tessera_dicom::report::Content;
+
+use super::pictures::{render, select};
+use super::{Export, Files, Statement};
+
+const PREVIEWS_MAX: usize = 9;
+const PREVIEW_SIDE: u32 = 512;
+const CONTENTS: &str = "\
+INDEX.HTM, IHE_PDI  报告和预览图，用浏览器打开 / Reports and previews, for a browser
+DICOMDIR, DICOM     影像，用 DICOM 阅片软件打开 / Images, for a DICOM viewer
+TESSERA             医院的数字签名 / The hospital's digital signature
+
+本介质含患者个人信息，不含任何程序。核验方法见 INDEX.HTM。
+These media contain personal data and no program. INDEX.HTM says how to verify them.
+";
+
+fn escape(text: &str) -> String {
+    let text = text.replace(|it: char| it.is_control() && it != '\n', " ");
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").replace('\n', "<br />")
+}
+
+fn element(name: &str, text: &str) -> String {
+    format!("<{name}>{}</{name}>\n", escape(text))
+}
+
+fn link(to: &str, text: &str) -> String {
+    format!("<p><a href=\"{}\">{text}</a></p>\n", escape(to))
+}
+
+fn page(it: &Statement, body: &str) -> Vec<u8> {
+    let (title, heading) = (element("title", &it.hospital), element("h1", &it.hospital));
+    let study = element("p", &format!("{} · {} · {}", it.patient_name, it.study_date, it.description));
+    let notes = String::from_iter(notes(it).iter().map(|note| element("p", note)));
+    format!(
+        "<!DOCTYPE html PUBLIC \"-//W3C//DTD XHTML 1.0 Strict//EN\" \"http://www.w3.org/TR/xhtml1/DTD/xhtml1-strict.dtd\">\n\
+         <html xmlns=\"http://www.w3.org/1999/xhtml\" lang=\"zh-CN\"><head>\
+         <meta http-equiv=\"Content-Type\" content=\"text/html; charset=utf-8\" />{title}</head>\
+         <body>{heading}{study}{notes}{body}</body></html>\n"
+    )
+    .into_bytes()
+}
+
+pub(super) fn notes(it: &Statement) -> Vec<String> {
+    let copy = it.copy_of.as_ref().map(|holder| format!("外院检查的副本 / A copy from another hospital: {holder}"));
+    copy.into_iter().chain(it.incomplete.then(|| "影像不完整 / Some images are missing".to_owned())).collect()
+}
+
+fn reports(archive: &Archive, export: &Export, files: &mut Files<'_>) -> io::Result<String> {
+    let mut body = String::new();
+    for (number, (_, document)) in (1_u32..).zip(archive.read_reports(export.objects.clone())) {
+        let Ok(it) = document else {
+            body += &element("p", "另有一份文档须用阅片软件打开 / Another document needs a DICOM viewer");
+            continue;
+        };
+        body += &element("h2", &it.title);
+        body += &element("p", &format!("{} {}", it.author, it.time));
+        match it.content {
+            Content::Text(text) => body += &element("p", &text),
+            Content::Pdf(file) => {
+                files.add(&format!("IHE_PDI/R{number:07}.PDF"), &file)?;
+                body += &link(&format!("R{number:07}.PDF"), "PDF");
+            }
+        }
+    }
+    Ok(if body.is_empty() {
+        element("p", "导出时尚无报告 / There was no report at the time of export")
+    } else {
+        body
+    })
+}
+
+fn previews(archive: &Archive, export: &Export, files: &mut Files<'_>) -> io::Result<String> {
+    let (mut body, mut count) = (element("p", "预览图不能用于诊断 / Previews are not for diagnosis"), 0_u32);
+    for series in export.series() {
+        let Some(selection) = select(&series, PREVIEWS_MAX) else { continue };
+        body += &format!("{}<p>", element("h2", &selection.heading));
+        for frame in selection.frames {
+            let Some(jpeg) = render(archive, frame, PREVIEW_SIDE, None)? else { continue };
+            count += 1;
+            files.add(&format!("IHE_PDI/P{count:07}.JPG"), &jpeg)?;
+            body += &format!("<img src=\"P{count:07}.JPG\" alt=\"{count}\" />\n");
+        }
+        body += "</p>\n";
+    }
+    Ok(body)
+}
+
+pub(super) fn write(archive: &Archive, export: &Export, it: &Statement, files: &mut Files<'_>) -> io::Result<()> {
+    let study = [reports(archive, export, files)?, previews(archive, export, files)?].concat();
+    files.add("IHE_PDI/INDEX.HTM", &page(it, &study))?;
+    let mut body = link("IHE_PDI/INDEX.HTM", "报告和预览图 / Reports and previews");
+    body += &link("README.TXT", "说明 / About these media");
+    body += &element("h2", "DICOM");
+    for series in export.series() {
+        let first = &series[0].description;
+        body += &element("p", &format!("{} {} × {}", first.modality, first.series_description, series.len()));
+    }
+    body += &element("h2", "核验 / Verification");
+    body += &element("p", &format!("签发时间 / Issued: {}\n离线核验 / Offline: tessera verify-media", it.issued));
+    if let Some(url) = &it.url {
+        body += &link(
+            url,
+            "到医院网站核验，并查看报告是否已更正 / Verify at the hospital's site, and check for corrections",
+        );
+        if let Ok(code) = QrCode::new(url) {
+            files.add("IHE_PDI/VERIFY.SVG", code.render::<svg::Color<'_>>().build().as_bytes())?;
+            body += "<p><img src=\"IHE_PDI/VERIFY.SVG\" alt=\"QR\" width=\"240\" /></p>\n";
+        }
+    }
+    files.add("INDEX.HTM", &page(it, &body))?;
+    let readme = format!("\u{feff}{}\nTessera {}\n\n{CONTENTS}", it.hospital, env!("CARGO_PKG_VERSION"));
+    files.add("README.TXT", readme.replace('\n', "\r\n").as_bytes())
+}
