@@ -127,6 +127,7 @@ small_tools() {
     local missing=()
     have openssl || missing+=(openssl)
     have pdftotext || missing+=(poppler-utils)
+    have dciodvfy || missing+=(dicom3tools)
     have curl || missing+=(curl)
     have tinyproxy || missing+=(tinyproxy-bin)
     have faketime || missing+=(faketime)

@@ -38,7 +38,7 @@ async function uploadAndView() {
   await search(page, '测试甲');
   await button(page, /测试\s*甲/).click();
   const archive = await downloaded(page, button(page, 'Download'));
-  assert(archive.startsWith('PK') && archive.includes('2.25.2.1/2.25.2.1.2.dcm'));
+  assert(archive.startsWith('PK') && archive.includes('DICOM/S0000001/I0000002'));
   await capture(page, 'download');
   await search(page, '测试乙');
   await button(page, /测试\s*乙/).click();

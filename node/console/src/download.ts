@@ -6,10 +6,10 @@ export function download(name: string, content: Blob) {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-/** The browser streams the archive to its disk, and shows the progress. */
+/** The browser streams the signed media to its disk, and shows the progress. */
 export function downloadStudy(uid: string, holder: string) {
-  const query = new URLSearchParams({ accept: 'application/zip', holder });
-  Object.assign(document.createElement('a'), { href: `/dicom-web/studies/${encodeURIComponent(uid)}?${query.toString()}`, download: '' }).click();
+  const query = new URLSearchParams({ holder });
+  Object.assign(document.createElement('a'), { href: `/api/v1/media/${encodeURIComponent(uid)}?${query.toString()}`, download: '' }).click();
 }
 
 /** An apostrophe keeps a spreadsheet from running text as a formula. */

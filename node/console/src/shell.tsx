@@ -50,6 +50,7 @@ import { Setup } from './pages/setup/page';
 import { Statistics } from './pages/statistics/overview';
 import { Storage } from './pages/storage/page';
 import { Transfers } from './pages/transfers';
+import { Captures } from './pages/upload/captures';
 import { Upload } from './pages/upload/page';
 import { useRoute } from './route';
 import { useSession } from './session/state';
@@ -84,6 +85,7 @@ const PAGES: Page[] = [
   { id: 'identity', permission: 'desk', View: Identity, showsPatients: true },
   { id: 'crosswalk', permission: 'desk', View: Crosswalk, showsPatients: true },
   { id: 'image-upload', permission: 'upload', View: Upload, showsPatients: true, needsHospital: true },
+  { id: 'captures', permission: 'upload', View: Captures, showsPatients: true, needsHospital: true },
   { id: 'transfers', permission: 'images', View: Transfers, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
   { id: 'setup', permission: 'administration', View: Setup },

@@ -12,6 +12,7 @@ mod desk;
 mod devices;
 mod hl7;
 mod level_3;
+mod media;
 mod oidc;
 mod reading_room;
 mod recognition;

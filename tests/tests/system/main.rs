@@ -44,6 +44,7 @@ mod launch;
 mod linters;
 mod lookup_budget;
 mod lost_accounts;
+mod media;
 mod membership;
 mod monitoring;
 mod network;

@@ -16,12 +16,13 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 32] = [
+const API: [(&str, &str); 33] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback, POST /setup/account"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (
         IMAGES,
-        "POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search, GET /transfers, \
+        "GET /media/{study}, GET /media/{study}/sheets, GET /media-key, \
+         POST /fetches, GET /fetches/{study}, POST /patients/restricted-studies, POST /reports/search, GET /transfers, \
          POST /transfers, GET /transfers/{id}, POST /transfers/{id}/cancel, POST /transfers/{id}/retry",
     ),
     ("physician radiologist registrar token", "POST /encounters, POST /encounters/search, DELETE /encounters/{id}"),
@@ -36,6 +37,7 @@ const API: [(&str, &str); 32] = [
     ("privacy-officer administrator regulator", "GET /policies, POST /policies/text, POST /policies/form"),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
     ("token", "POST /launches, POST /launches/checks"),
+    (UPLOADS.0, "POST /captures, POST /captures/preview, POST /captures/targets, GET /captures/waiting"),
     (PUBLIC, "POST /session/launch, POST /alarm"),
     (
         CONSENTS,

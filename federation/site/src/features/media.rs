@@ -133,7 +133,7 @@ impl MediaSigner {
         let view = self.validity.catalogue.view();
         let Some(study) = catalogue::study(view, uid)? else { return Ok(MediaState::Unknown) };
         let is_void = |ground: Ground| self.validity.check(Viewer::Node, &[ground]).map(|it| it.is_some());
-        if self.validity.store.awaits_confirmation() {
+        if self.validity.awaits_restrictions()? {
             return Ok(MediaState::Unknown);
         }
         if self.patient_mark(&study.description) != ticket.patient || is_void(Ground::Undoubted(uid.clone()))? {

@@ -11,7 +11,7 @@ export const QUALITY_TEXT = {
   reportWithdrawnDone: ['The report is withdrawn.', '报告已撤回。'],
   standingPreliminary: ['Preliminary: not the final report', '初步报告，非正式报告'],
   standingReplaced: ['Replaced by a correction', '已被更正，请以新报告为准'],
-  standingNotAReport: ["An algorithm's result or a measurement", '算法结果或测量数据'],
+  standingNotAReport: ["An algorithm's result, a measurement or paperwork", '算法结果、测量数据或其他单据'],
   keepReports: ['Reports that move with the study', '随检查一并转移的报告'],
   keepReportsHelp: [
     'They were written for the first patient and may contain that history. Tick one only after its author has confirmed it; your name is recorded. The others are no longer shown.',

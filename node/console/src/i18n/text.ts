@@ -24,12 +24,14 @@ import { RECEPTION_TEXT } from './reception';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
 import { STORAGE_TEXT } from './storage';
+import { CAPTURE_TEXT } from './captures';
 import { UPLOAD_TEXT } from './upload';
 import { VIEWING_TEXT } from './viewing';
 
 export const TEXT = {
   ...STORAGE_TEXT,
   ...SETUP_TEXT,
+  ...CAPTURE_TEXT,
   ...UPLOAD_TEXT,
   ...RECEPTION_TEXT,
   ...VIEWING_TEXT,

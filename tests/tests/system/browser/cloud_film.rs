@@ -71,8 +71,7 @@ fn a_phone_goes_from_the_printed_qr_code_to_the_images_and_a_closed_link_reveals
     let (mut unzip, unpacked) = (Command::new(python_program()), scratch.folder("unpacked"));
     unzip.args(["-m", "zipfile", "-e"]).arg(scratch.path().join("download.zip")).arg(&unpacked);
     run(unzip).success();
-    let mut files = files_below(&unpacked);
-    files.retain(|file| file.extension().is_some_and(|extension| extension == "dcm"));
+    let files = files_below(&unpacked.join("DICOM"));
     let all = data_sets(&[files, files_below(&images)].concat());
     let instances = |folder: &Path| {
         BTreeSet::from_iter(all.iter().filter(|(file, _)| file.starts_with(folder)).map(|(_, it)| &it.sop_instance))

@@ -104,7 +104,7 @@ pub fn the_download_is_marked(hospital: &Hospital, link: &Value, client: &Client
     let (zip, folder) =
         (download(hospital, client, &format!("studies/{STUDY}/download")), hospital.scratch.folder(id(link)));
     zip::ZipArchive::new(std::io::Cursor::new(zip)).and_then(|mut zip| zip.extract(&folder)).expect("an archive");
-    let files: Vec<String> = files_below(&folder).iter().map(|file| text(file)).collect();
+    let files: Vec<String> = files_below(&folder.join("DICOM")).iter().map(|file| text(file)).collect();
     assert_eq!(files.len(), 6, "four images and two final reports: {files:?}");
     let options = ["+U8", "+L", "+P", "0020,4000"].map(String::from);
     let comments = dcmtk("dcmdump", &[&options[..], &files[..]].concat()).success().stdout;

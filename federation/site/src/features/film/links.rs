@@ -234,11 +234,7 @@ impl Links {
 
     /// Films need no core, so a confirmed node waits only for a ledger that keeps its journal.
     fn awaits_restrictions(&self) -> Result<bool> {
-        let ledger = &self.validity.ledger;
-        Ok(self.store.awaits_confirmation()
-            || (self.store.may_lack_restrictions()
-                && ledger.has_protocol_3()?
-                && tessera_consensus::kernel::nodes(ledger.state())?.len() > 1))
+        self.validity.awaits_restrictions()
     }
 
     /// A lock only stops further codes: otherwise whoever saw the QR code could end the patient's sessions.

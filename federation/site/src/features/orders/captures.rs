@@ -138,7 +138,7 @@ impl Orders {
         day: Day,
     ) -> Result<Option<Description>> {
         let (Some(local), Some(name)) = (&targets.local, targets.person.name()) else { return Ok(None) };
-        let seed = encode(&("captured study", &caller.site, &local.patient_id, kind.title(), day));
+        let seed = encode(&("capture", &caller.site, &local.patient_id, kind.title(), day));
         let secret = self.audit.store.vault().name_hash(&seed).to_be_bytes();
         let mut study = derived_uid(&[secret.as_slice(), seed.as_slice()]);
         // A study that was moved to another patient takes no more of this one's files.

@@ -26,6 +26,15 @@ impl Validity {
         ])
     }
 
+    /// Whether a restore may have lost a revocation or a correction that has not been replayed yet.
+    pub(crate) fn awaits_restrictions(&self) -> Result<bool> {
+        let ledger = &self.ledger;
+        Ok(self.store.awaits_confirmation()
+            || (self.store.may_lack_restrictions()
+                && ledger.has_protocol_3()?
+                && tessera_consensus::kernel::nodes(ledger.state())?.len() > 1))
+    }
+
     /// False if this node has no such study of its own.
     pub(super) fn study_is(&self, uid: &str, is_so: impl FnOnce(&StudyRecord) -> Result<bool>) -> Result<bool> {
         catalogue::study(self.catalogue.view(), uid)?.as_ref().map_or(Ok(false), is_so)

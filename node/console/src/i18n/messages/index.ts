@@ -3,6 +3,7 @@ import type { Entry } from '..';
 import { ACCESS } from './access';
 import { ARCHIVE } from './archive';
 import { AUDIT } from './audit';
+import { CAPTURES } from './captures';
 import { CLINICAL } from './clinical';
 import { DEVICES } from './devices';
 import { HEALTH } from './health';
@@ -17,6 +18,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...ACCESS,
   ...ARCHIVE,
   ...AUDIT,
+  ...CAPTURES,
   ...CLINICAL,
   ...DEVICES,
   ...HEALTH,

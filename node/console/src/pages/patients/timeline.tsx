@@ -19,6 +19,7 @@ import { isUsable, RequestDialog } from '../consultation/request';
 import { FilmDialog } from '../films/film_dialog';
 import { AttachDialog } from '../reports/attaching';
 import { useCare } from './care';
+import { FilmSheets } from './film_sheets';
 import { Opening } from './opening';
 import { PatientReports } from './reports';
 import { RestrictedStudies } from './restricted';
@@ -43,6 +44,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [sending, setSending] = useState<Study>();
   const [current, setCurrent] = useState<Study>();
   const [opening, setOpening] = useState<Study[]>();
+  const [printing, setPrinting] = useState<Study>();
   const [saving, setSaving] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
@@ -63,6 +65,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
         {may('readings') && may('grading') && !isLaunch && study.here && isUsable(study) && <WriteReport study={study.study_uid} />}
         {!!destinations.length && action('sendToPacs', () => setSending(study))}
         {!isLaunch && action('downloadStudy', () => setSaving(study))}
+        {!isLaunch && may('films') && study.here && action('filmSheets', () => setPrinting(study))}
         {action('open', () => setOpening([study]), true)}
         {openable.size > 1 && action('compare', () => setCurrent(study))}
       </>
@@ -106,6 +109,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       {mayOpen && !isLaunch && <div><Button type="link" size="small" onClick={() => setAsking({})}>{t('askDirectly')}</Button></div>}
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
       {sending && <Sending target={targetOf(sending)} destinations={destinations} onClose={() => setSending(undefined)} />}
+      {printing && <FilmSheets study={printing} onClose={() => setPrinting(undefined)} />}
       {saving && <Opening targets={[targetOf(saving)]} isDownload onClose={() => setSaving(undefined)} />}
       {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}

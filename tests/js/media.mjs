@@ -1,0 +1,65 @@
+// Files a photograph, saves film sheets and verifies media: `node media.mjs SETUP SCREENSHOT_DIR`.
+//
+// tests/tests/system/browser/media.rs prepares the node, and tests/py/media_checks.py the files.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+import { screenshot } from './chromium.mjs';
+import { button, downloaded, search, see, startDriver, studyRow } from './console_driver.mjs';
+import { openPhone } from './phone_driver.mjs';
+
+const [setup, shots] = process.argv.slice(2);
+const { user, portal, folder } = JSON.parse(setup);
+const driver = await startDriver(shots, ['A-100']);
+
+async function pick(page, control, name) {
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, control).click()]);
+  await chooser.setFiles(join(folder, name));
+}
+
+async function fileAndPrint() {
+  const page = await driver.signIn(user, 'en-US');
+  await page.goto(`${user.url}#/captures`);
+  await see(page, 'Find the patient first');
+  await search(page, 'A-100');
+  await page.getByRole('radio', { name: 'Photographed film' }).check();
+  await pick(page, 'Choose files', 'turned.jpg');
+  const size = await page.getByAltText('turned.jpg').evaluate(it => it.decode().then(() => [it.naturalWidth, it.naturalHeight]));
+  assert.deepEqual(size, [32, 48]);
+  await see(page, /Does this belong to 张试一/);
+  await driver.captureBoth(page, 'capture-preview');
+  await button(page, 'Confirm and file').click();
+  await see(page, 'Filed: turned.jpg');
+  await page.goto(`${user.url}#/patients`);
+  await page.getByText('Filed: turned.jpg').waitFor({ state: 'detached' });
+  await search(page, 'A-100');
+  await button(studyRow(page, '2.25.37'), 'Film sheets').click();
+  assert((await downloaded(page, button(page, 'Save as PDF'))).startsWith('%PDF'));
+}
+
+async function verify() {
+  const { url } = JSON.parse(readFileSync(join(folder, 'media/TESSERA/SIGNED.TXT'), 'utf8'));
+  assert(url.startsWith(`${portal}verify#`));
+  const page = await openPhone(driver, url, { locale: 'zh-CN' });
+  await see(page, '签发后报告已更正或撤回');
+  assert.doesNotMatch(await page.locator('body').innerText(), /张试一|胸部/);
+  for (const [name, expected] of [
+    ['byte.zip', '已改动：DICOM/S0000001/I0000002'],
+    ['media.zip', '全部文件与医院签发时一致'],
+    ['missing.zip', '缺失：DICOMDIR'],
+    ['twice.zip', '已改动：INDEX.HTM'],
+    ['added.zip', '不在签名范围内：EXTRA.PDF'],
+    ['list.zip', '已改动：TESSERA/SHA256.TXT'],
+    ['statement.zip', '并非本院签发'],
+  ]) {
+    await pick(page, '选择压缩包', name);
+    await see(page, expected);
+  }
+  await pick(page, '选择文件夹或光盘', 'media');
+  await see(page, '检查：张试一');
+  await screenshot(page, shots, 'verify-media', { fullPage: true });
+}
+
+await driver.run([fileAndPrint, verify]);
