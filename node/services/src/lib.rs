@@ -2,11 +2,13 @@
 
 pub mod algorithms;
 pub mod audit_export;
+pub mod captures;
 pub mod devices;
 pub mod dimse;
 pub mod film;
 pub mod harvest;
 pub mod hl7;
+pub mod media;
 mod node;
 pub mod operations;
 pub mod reporting;

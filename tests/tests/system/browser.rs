@@ -13,6 +13,7 @@ mod desk;
 mod devices;
 mod hl7;
 mod level_3;
+mod media;
 mod meeting;
 mod oidc;
 mod patient_archive;

@@ -28,7 +28,7 @@ pub(super) struct Events {
     pub touched: Mutex<BTreeSet<String>>,
     pub any_touched: Event,
     pub algorithms: Event,
-    /// The same for the patients' text messages, once their worker has asked.
+    /// Like `touched`, for the patients' text messages, once their worker has asked.
     pub unannounced: Mutex<Option<BTreeSet<String>>>,
 }
 

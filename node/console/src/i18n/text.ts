@@ -27,12 +27,14 @@ import { REFERRAL_TEXT } from './referrals';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
 import { STORAGE_TEXT } from './storage';
+import { CAPTURE_TEXT } from './captures';
 import { UPLOAD_TEXT } from './upload';
 import { VIEWING_TEXT } from './viewing';
 
 export const TEXT = {
   ...STORAGE_TEXT,
   ...SETUP_TEXT,
+  ...CAPTURE_TEXT,
   ...UPLOAD_TEXT,
   ...RECEPTION_TEXT,
   ...REFERRAL_TEXT,

@@ -1,7 +1,7 @@
 //! Reads and writes reports: structured reports (PS3.3 A.35) and encapsulated PDF (PS3.3 A.45.1).
 
 mod codes;
-mod picture;
+pub(crate) mod picture;
 mod reader;
 mod signed;
 mod standing;
@@ -9,7 +9,7 @@ mod standing;
 mod tests;
 mod tree;
 pub mod typeset;
-mod writer;
+pub(crate) mod writer;
 
 pub use codes::coded_values;
 pub use picture::{PictureError, Pictures};

@@ -61,14 +61,24 @@ pub async fn start(node: &Node) -> anyhow::Result<()> {
     let images = PublicImages::new(access.clone(), Workload::image_streams());
     let folder = node.config.http.viewer.clone().or_else(crate::web_files::viewer);
     let viewer = Viewer::for_portal(folder.as_deref(), url.path());
-    let routes = router(Arc::new(Portal { config, url, service, ledger, access, images, viewer, workload }));
+    let routes = router(Arc::new(Portal {
+        config,
+        url,
+        service,
+        ledger,
+        access,
+        images,
+        viewer,
+        media: node.media.clone(),
+        workload,
+    }));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));
     Ok(())
 }
 
 fn router(portal: Arc<Portal>) -> Router {
     let routes = routes::router(&portal).merge(archive::router(&portal)).merge(viewer::router(&portal));
-    let routes = routes.with_state(portal.clone()).merge(page::routes());
+    let routes = routes.merge(super::verify::router()).with_state(portal.clone()).merge(page::routes());
     let routes = match portal.url.path() {
         "/" => routes,
         prefix => {

@@ -13,6 +13,7 @@ mod rates;
 mod routes;
 mod shown;
 mod study;
+mod verify;
 mod viewer;
 mod workload;
 
@@ -38,5 +39,6 @@ struct Portal {
     access: Arc<Access>,
     images: PublicImages,
     viewer: Arc<Viewer>,
+    media: Arc<tessera_services::media::Media>,
     workload: Arc<workload::Workload>,
 }

@@ -11,6 +11,7 @@ use time::macros::format_description;
 use time::{Date, OffsetDateTime, Time, UtcOffset};
 
 pub use page::PAGE_POLICY;
+pub(crate) use pdf::font_files;
 pub use pdf::{FilmCode, transcript};
 
 use tessera_dicom::charset::name_groups;

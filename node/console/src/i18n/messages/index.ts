@@ -4,6 +4,7 @@ import { ACCESS } from './access';
 import { ALGORITHMS } from './algorithms';
 import { ARCHIVE } from './archive';
 import { AUDIT } from './audit';
+import { CAPTURES } from './captures';
 import { CLINICAL } from './clinical';
 import { DEVICES } from './devices';
 import { HEALTH } from './health';
@@ -22,6 +23,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...ALGORITHMS,
   ...ARCHIVE,
   ...AUDIT,
+  ...CAPTURES,
   ...CLINICAL,
   ...DEVICES,
   ...HEALTH,
