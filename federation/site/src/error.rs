@@ -21,6 +21,7 @@ use crate::features::break_glass::BreakGlassError;
 use crate::features::consent::ConsentError;
 use crate::features::consultation::ConsultationError;
 use crate::features::contracts::ContractError;
+use crate::features::deidentified::CopyError;
 use crate::features::disclosure::{DisclosureError, ExportError};
 use crate::features::encounters::EncounterError;
 use crate::features::film::FilmError;
@@ -66,6 +67,8 @@ pub enum SiteError {
     Film(#[from] FilmError),
     #[error(transparent)]
     Contract(#[from] ContractError),
+    #[error(transparent)]
+    Deidentified(#[from] CopyError),
     #[error(transparent)]
     Account(#[from] AccountError),
     #[error(transparent)]
@@ -169,6 +172,7 @@ impl SiteError {
             Self::Export(error) => error.into(),
             Self::Film(error) => error.into(),
             Self::Contract(error) => error.into(),
+            Self::Deidentified(error) => error.into(),
             Self::Account(error) => error.into(),
             Self::Document(error) => error.into(),
             Self::Policy(error) => error.into(),
@@ -200,6 +204,7 @@ impl SiteError {
             ExportError::VARIANTS,
             FilmError::VARIANTS,
             ContractError::VARIANTS,
+            CopyError::VARIANTS,
             AccountError::VARIANTS,
             DocumentError::VARIANTS,
             PolicyError::VARIANTS,

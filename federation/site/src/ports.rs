@@ -27,6 +27,7 @@ use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{LocalPatient, ObjectRecord, StudyRecord};
+use crate::features::deidentified::port::CopyImages;
 use crate::features::identity::Attributes;
 use crate::ledger::Changes;
 
@@ -143,6 +144,11 @@ pub trait Images: Send + Sync + 'static {
     /// Reads an object of a report's SOP class. `None` if it is damaged. A store without bytes has only final reports.
     fn report_facts(&self, _object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new(), issued: String::new() }))
+    }
+
+    /// `None` for a store without bytes, which makes no de-identified copies.
+    fn copies(&self) -> Option<Box<dyn CopyImages>> {
+        None
     }
 
     /// Starts to bring one of this site's studies back from the cold tier, if it is there. Does not block.

@@ -9,6 +9,7 @@ pub mod client;
 pub mod consent;
 pub mod consultation;
 pub mod contracts;
+pub mod deidentified;
 pub mod delivery;
 pub mod devices;
 pub mod editor;

@@ -47,6 +47,12 @@ pub enum Permission {
     /// Attach a report to one of this site's studies.
     Reports,
     PeerReview,
+    /// Review de-identified copies for burned-in text and faces.
+    CopyReview,
+    /// Count studies, run research projects, and read their de-identified copies.
+    Research,
+    /// Decide on other hospitals' research projects.
+    ResearchApproval,
     /// Read the figures of recognition, quality and consultations.
     Indicators,
     /// Request consultations, and follow those of this site or assigned to the user.
@@ -68,7 +74,7 @@ pub enum Permission {
 const CLINICIANS: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 impl Permission {
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 33] = [
         Self::Public,
         Self::OwnAccount,
         Self::Patients,
@@ -91,6 +97,9 @@ impl Permission {
         Self::Grading,
         Self::Reports,
         Self::PeerReview,
+        Self::CopyReview,
+        Self::Research,
+        Self::ResearchApproval,
         Self::Indicators,
         Self::Consultations,
         Self::Readings,
@@ -129,6 +138,9 @@ impl Permission {
             Self::Quality => matches!(role, Role::Technologist | Role::Radiologist | Role::QualityReviewer),
             Self::Grading => matches!(role, Role::Radiologist | Role::QualityReviewer),
             Self::PeerReview => role == Role::QualityReviewer,
+            Self::CopyReview => matches!(role, Role::Physician | Role::Radiologist | Role::LegalOfficer),
+            Self::Research => role == Role::Researcher,
+            Self::ResearchApproval => role == Role::LegalOfficer,
             Self::Indicators => matches!(role, Role::Regulator | Role::Administrator | Role::QualityReviewer),
         }
     }
@@ -137,7 +149,14 @@ impl Permission {
     pub fn role_of(self, principal: &Principal) -> Option<Role> {
         let is_excluded = matches!(
             self,
-            Self::OwnAccount | Self::BreakGlass | Self::Decisions | Self::Grading | Self::PeerReview | Self::Readings
+            Self::OwnAccount
+                | Self::BreakGlass
+                | Self::Decisions
+                | Self::Grading
+                | Self::PeerReview
+                | Self::CopyReview
+                | Self::ResearchApproval
+                | Self::Readings
         ) && principal.is_program;
         principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
     }

@@ -8,6 +8,7 @@ use tessera_site::features::break_glass::BreakGlassError;
 use tessera_site::features::consent::ConsentError;
 use tessera_site::features::consultation::ConsultationError;
 use tessera_site::features::contracts::ContractError;
+use tessera_site::features::deidentified::CopyError;
 use tessera_site::features::disclosure::{DisclosureError, ExportError};
 use tessera_site::features::encounters::EncounterError;
 use tessera_site::features::film::FilmError;
@@ -97,6 +98,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::Consent(ConsentError::NotFound(..))
         | E::Consultation(ConsultationError::NotFound)
         | E::Contract(ContractError::NotFound(..))
+        | E::Deidentified(CopyError::NotFound)
         | E::Disclosure(DisclosureError::StudyNotFound(..))
         | E::Document(DocumentError::ProposalNotFound(..) | DocumentError::VersionNotFound(..))
         | E::Encounter(EncounterError::NotFound)

@@ -263,6 +263,7 @@ impl Archive {
     /// The hashes that a study's evidence copies, and its working copies other than `but`, need.
     fn copied(&self, but: Option<&CopyId>, study: &str) -> Result<BTreeSet<[u8; 32]>, CatalogueError> {
         let mut all = catalogue::evidence::hashes(self.catalogue.view(), study)?;
+        all.extend(catalogue::deidentified::hashes(self.catalogue.view(), study)?);
         for copy in copies::of_study(self.catalogue.view(), study)?.into_iter().filter(|copy| but != Some(&copy.id)) {
             all.extend(copies::manifest(self.catalogue.view(), &copy.id)?.iter().flat_map(copies::hashes));
         }

@@ -35,6 +35,7 @@ pub mod copying;
 #[cfg(test)]
 mod copying_tests;
 pub mod correction;
+pub mod deidentified;
 pub mod describe;
 pub mod devices;
 pub mod export;

@@ -28,6 +28,7 @@ import { useDraftGuard } from './pages/consultation/draft';
 import { Requested, Worklist } from './pages/consultation/lists';
 import { CasePage } from './pages/consultation/page';
 import { Stage } from './pages/consultation/stage';
+import { CopyReview } from './pages/copy_review';
 import { Consents } from './pages/desk/consents';
 import { Encounters } from './pages/desk/encounters';
 import { Crosswalk } from './pages/desk/crosswalk';
@@ -103,6 +104,7 @@ const PAGES: Page[] = [
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },
   { id: 'policies', permission: 'policies', View: Policies },
+  { id: 'copy-review', permission: 'copy-review', View: CopyReview, showsPatients: true, needsHospital: true },
   { id: 'mapping', permission: 'mapping', View: Mapping, needsHospital: true },
   { id: 'catalogue', permission: 'catalogue', View: Catalogue },
   { id: 'experts', permission: 'catalogue', View: Experts },

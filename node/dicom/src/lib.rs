@@ -13,6 +13,7 @@ pub mod bulk;
 pub mod charset;
 pub mod correction;
 pub mod dataset;
+pub mod deidentify;
 pub mod dicomdir;
 pub mod dimse;
 mod element_writer;

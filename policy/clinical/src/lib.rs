@@ -12,6 +12,7 @@ pub mod catalogue;
 pub mod conclusion;
 pub mod consultation;
 mod day;
+pub mod deidentification;
 pub mod dose;
 pub mod facts;
 mod grade;

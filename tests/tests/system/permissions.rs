@@ -12,11 +12,12 @@ const PUBLIC: &str = "anonymous token *";
 const ANY_PERSON: &str = "*";
 const PATIENTS: &str = "physician radiologist technologist nurse registrar token";
 const IMAGES: &str = "physician radiologist technologist nurse quality-reviewer token";
+const STUDY_SEARCH: &str = "physician radiologist technologist nurse quality-reviewer researcher token";
 const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 32] = [
+const API: [(&str, &str); 33] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback, POST /setup/account"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (
@@ -92,6 +93,7 @@ const API: [(&str, &str); 32] = [
          POST /consent-credentials/{id}/unlock",
     ),
     ("regulator administrator", "GET /statistics"),
+    ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \
@@ -190,7 +192,9 @@ fn every_route_admits_exactly_its_roles() {
 
     let api = below("/api/v1", &API);
     assert_eq!(described_routes(&clients[0].1), api.iter().map(|(_, route)| route.clone()).collect());
-    let dicomweb = DICOMWEB.split(' ').map(|path| (IMAGES, format!("GET /dicom-web{path}")));
+    // A researcher's search finds only de-identified copies.
+    let readers = |path: &str| if path == "/studies" { STUDY_SEARCH } else { IMAGES };
+    let dicomweb = DICOMWEB.split(' ').map(|path| (readers(path), format!("GET /dicom-web{path}")));
     let pages = below("/console", &[(IMAGES, "GET /status, POST /fetch"), (PATIENTS, "POST /history")]);
     for (allowed, route) in dicomweb.chain(below("/dicom-web", &[UPLOADS])).chain(pages).chain(api) {
         let (method, path) = route.split_once(' ').expect("a method and a path");

@@ -6,7 +6,7 @@
 //!
 //! Keys of the table [`COPIES`], where `<copy>` is holder, NUL, record (16 bytes) and revision (4 bytes): `c<copy>` the
 //! copy, `m<copy>` its manifest, `o<copy><series>\0<sop>` a received object, `s<study>\0<copy>` the index by study.
-//! Keys that begin with `E` belong to [`super::evidence`].
+//! Keys that begin with `E` belong to [`super::evidence`], and those with `P` to [`super::deidentified`].
 //!
 //! Invariants (DESIGN section 7, *Working copies*, and section 8):
 //! - A copy's record is durable before its first object.

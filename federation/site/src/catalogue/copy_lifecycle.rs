@@ -130,7 +130,7 @@ impl Catalogue {
 }
 
 /// Derives a copy's study record from its objects, which are ordered by series.
-fn summarise(study: &mut StudyRecord, revision: u32, objects: &[ObjectRecord]) {
+pub(super) fn summarise(study: &mut StudyRecord, revision: u32, objects: &[ObjectRecord]) {
     if let Some(first) = objects.first() {
         study.description = first.description.clone();
         study.patient = patient_of(&first.description);

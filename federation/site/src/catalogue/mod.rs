@@ -18,6 +18,7 @@ pub mod copies;
 mod copy_lifecycle;
 pub mod corrections;
 pub mod declared;
+pub mod deidentified;
 mod error;
 mod events;
 pub mod evidence;

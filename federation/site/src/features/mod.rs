@@ -9,6 +9,7 @@ pub mod committee;
 pub mod consent;
 pub mod consultation;
 pub mod contracts;
+pub mod deidentified;
 pub mod disclosure;
 pub mod encounters;
 pub mod film;

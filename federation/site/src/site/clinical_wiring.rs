@@ -9,6 +9,8 @@ use crate::Result;
 use crate::features::assessment::{Assessor, Mappings, Published, QualityReview, Standards};
 use crate::features::committee::{Committee, QUALITY_REPORT};
 use crate::features::consultation::{Backlog, CaseWriter, Consultations};
+use crate::features::deidentified::Copies;
+use crate::features::deidentified::wire::COPY_CLOSED;
 use crate::features::indicators::LocalCounts;
 use crate::features::laboratory::Laboratory;
 use crate::features::messages::{Inbox, Messages};
@@ -132,6 +134,7 @@ impl RecognitionServices {
 pub struct ExchangeServices {
     pub messages: Arc<Messages>,
     pub inbox: Inbox,
+    pub copies: Arc<Copies>,
     pub peer_review: Arc<PeerReview>,
     pub consultations: Arc<Consultations>,
     pub committee: Arc<Committee>,
@@ -148,6 +151,7 @@ impl ExchangeServices {
         orders: &Arc<Orders>,
     ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
+        let copies = Copies::new(base, &disclosure.holder, &messages);
         let peer_review = Arc::new(PeerReview {
             watched: Default::default(),
             holder: disclosure.holder.clone(),
@@ -201,6 +205,7 @@ impl ExchangeServices {
             reconciliation: reconciliation.clone(),
             config: base.config.clone(),
             handlers: vec![
+                (COPY_CLOSED, copies.clone()),
                 (Topic::PEER_REVIEW, peer_review.clone()),
                 (Topic::CONSULTATION, consultations.clone()),
                 (Topic::ATTACHMENT, consultations.clone()),
@@ -213,7 +218,7 @@ impl ExchangeServices {
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, peer_review, consultations, committee, recalls, recall_notices })
+        Ok(Self { messages, inbox, copies, peer_review, consultations, committee, recalls, recall_notices })
     }
 }
 

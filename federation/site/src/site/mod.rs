@@ -30,6 +30,8 @@ use crate::features::assessment::Assessor;
 use crate::features::committee::Committee;
 use crate::features::consultation::Consultations;
 use crate::features::contracts::Contracts;
+use crate::features::deidentified::Copies;
+use crate::features::deidentified::wire::COPY_QUESTION;
 use crate::features::disclosure::{Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
@@ -235,6 +237,7 @@ impl Site {
             supervisor.spawn("retention", &self.retention, Retention::run);
             supervisor.spawn("dispute hold", &self.retention, Retention::run_disputes);
             supervisor.spawn("quality report", &self.exchange.committee, Committee::run);
+            supervisor.spawn("de-identification", &self.exchange.copies, Copies::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {
@@ -266,6 +269,9 @@ impl Site {
     pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
         match request {
             SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
+            SiteRequest::Deliver(it) if it.topic == COPY_QUESTION => {
+                self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
+            }
             SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
         }
     }

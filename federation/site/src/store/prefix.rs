@@ -180,6 +180,14 @@ pub enum Prefix {
     DraftChanges = 159,
     /// Site, and a user unless they are the hospital's: report templates.
     ReportTemplates = 160,
+    /// A de-identified copy's UID and site: its state.
+    DeidentifiedCopies = 161,
+    /// The same at its holder: its original, grounds, review and recipients.
+    DeidentifiedOrigins = 162,
+    /// A device and image size: the masks that a person approved.
+    DeviceMasks = 163,
+    /// A disclosure's ID: who received a research copy.
+    DeidentifiedDisclosures = 164,
     /// Group: itself, with its counts.
     ConsultationCounts = 103,
     /// Consultation: its share of the figures of reading quality. Without a name: that earlier cases were counted.
@@ -504,6 +512,10 @@ impl Prefix {
             | Self::Hl7KeptMessages
             | Self::StudyAccesses
             | Self::DisclosedPatients
+            | Self::DeidentifiedCopies
+            | Self::DeidentifiedOrigins
+            | Self::DeviceMasks
+            | Self::DeidentifiedDisclosures
             | Self::PortalLinks
             | Self::Merges
             | Self::UndoneMerges

@@ -124,6 +124,8 @@ pub enum SiteReply {
     },
     /// The message's effect is durable at the recipient.
     Delivered,
+    /// The answer to a message whose topic is a question. Only a node that knows the topic gets one.
+    Answered(serde_bytes::ByteBuf),
 }
 
 impl Format for SiteRequest {

@@ -12,6 +12,7 @@ use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::OnScreen;
 
 use super::RequestContext;
@@ -52,6 +53,16 @@ pub trait Federated: Send + Sync + 'static {
     /// Returns why a copy must not be shown now, or `None` if it may. Without a `purpose`, any purpose counts. Reads
     /// only the local replica.
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
+    /// The de-identified copy with this UID at the caller's site, if there is one, or why it must not be shown.
+    fn deidentified(&self, _study: &str) -> anyhow::Result<Option<Result<DeidentifiedCopy, Closed>>> {
+        Ok(None)
+    }
+
+    /// The de-identified studies that were delivered to the caller's projects.
+    fn research_studies(&self) -> anyhow::Result<Vec<StudyRecord>> {
+        Ok(Vec::new())
+    }
+
     /// Why an own study that was opened as this patient's must no longer be sent.
     fn own_closed(&self, _study: &str, _patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {
         Ok(None)

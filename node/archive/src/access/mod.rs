@@ -12,6 +12,7 @@
 //! - Each access is audited first, and so is each refusal.
 //! - Concurrent requests for a study cause one fetch.
 
+mod deidentified;
 mod error;
 mod federated;
 mod fetch;
@@ -58,6 +59,7 @@ pub struct Access {
     caller: Option<Caller>,
     /// There, the user whom the request names.
     claimed_user: String,
+    is_only_deidentified: bool,
     /// Whether the request's token is still valid, if it has one.
     credential: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
 }
@@ -93,6 +95,7 @@ impl Access {
             lookups: Arc::default(),
             headers: Arc::default(),
             caller: None,
+            is_only_deidentified: false,
             credential: None,
             claimed_user: String::new(),
         })
@@ -126,6 +129,7 @@ impl Access {
             lookups,
             headers,
             caller: Some(caller.clone()),
+            is_only_deidentified: self.is_only_deidentified,
             credential: None,
             claimed_user: String::new(),
         })

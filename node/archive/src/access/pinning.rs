@@ -37,7 +37,8 @@ impl Archive {
 impl Access {
     /// Returns whether the study had to be pinned. Its patient may then have changed, so the proof is outdated.
     pub(super) async fn pin(&self, proof: &StudyAccess) -> Result<bool, AccessError> {
-        let own = if proof.copy().is_none() { catalogue::study(self.view(), proof.study_uid())? } else { None };
+        let is_own = proof.copy().is_none() && proof.deidentified().is_none();
+        let own = if is_own { catalogue::study(self.view(), proof.study_uid())? } else { None };
         let Some(study) = own else { return Ok(false) };
         if !self.archive.reserve_images(&study)? {
             return Ok(false);

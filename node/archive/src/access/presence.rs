@@ -108,6 +108,9 @@ impl Access {
         context: &RequestContext,
         extent: Extent,
     ) -> Result<Presence, AccessError> {
+        if let Some(presence) = self.deidentified(study, context)? {
+            return Ok(presence);
+        }
         let (uid, request, purpose) = (study.to_owned(), context.clone(), context.parsed_purpose()?);
         let find = move |access: &Self| {
             let found = Candidates::find(access, &uid, &request, extent)?;

@@ -6,6 +6,7 @@ use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{self, Closed, CopyRecord, CopyState};
 use tessera_site::catalogue::{self, LocalPatient, ObjectRecord, SeriesRecord, StudyRecord};
 use tessera_site::features::audit::Concerning;
+use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::OnScreen;
 
 use super::presence::availability;
@@ -32,11 +33,20 @@ enum Source {
     Own(LocalPatient),
     /// A working copy, with the purpose of the request if it stated one.
     Copy(Box<CopyRecord>, Option<Purpose>),
+    Deidentified(Box<DeidentifiedCopy>),
 }
 
 impl StudyAccess {
     pub(super) fn own(study_uid: String, patient: LocalPatient) -> Self {
         Self { study_uid, source: Source::Own(patient), preview: None }
+    }
+
+    pub(super) fn of_deidentified(copy: DeidentifiedCopy) -> Self {
+        Self { study_uid: copy.key.uid.clone(), source: Source::Deidentified(Box::new(copy)), preview: None }
+    }
+
+    pub fn deidentified(&self) -> Option<&DeidentifiedCopy> {
+        if let Source::Deidentified(copy) = &self.source { Some(copy) } else { None }
     }
 
     pub(super) fn working_copy(
@@ -81,7 +91,7 @@ impl StudyAccess {
     /// The purpose that the request for a working copy stated.
     pub(super) fn purpose(&self) -> Option<Purpose> {
         match &self.source {
-            Source::Own(_) => None,
+            Source::Own(_) | Source::Deidentified(_) => None,
             Source::Copy(_, purpose) => *purpose,
         }
     }
@@ -97,7 +107,7 @@ impl StudyAccess {
     /// The working copy, or `None` for one of this site's own studies.
     pub fn copy(&self) -> Option<&CopyRecord> {
         match &self.source {
-            Source::Own(_) => None,
+            Source::Own(_) | Source::Deidentified(_) => None,
             Source::Copy(copy, _) => Some(copy),
         }
     }
@@ -113,6 +123,11 @@ impl Access {
         instance: Option<&str>,
     ) -> Result<Vec<ObjectRecord>, AccessError> {
         let view = self.view();
+        if let Some(copy) = proof.deidentified() {
+            let objects = catalogue::deidentified::objects(view, &copy.key, series, instance)?;
+            self.archive.check_available(&objects).map_err(AccessError::Unavailable)?;
+            return if objects.is_empty() { Err(AccessError::ObjectNotFound) } else { Ok(objects) };
+        }
         let is_within = |object: &ObjectRecord| {
             let description = &object.description;
             description.study == proof.study_uid && series.is_none_or(|series| description.series == series)
@@ -132,6 +147,7 @@ impl Access {
         let given = match &proof.source {
             Source::Own(patient) => OnScreen::Own(patient),
             Source::Copy(copy, _) => OnScreen::Copy(&copy.id),
+            Source::Deidentified(_) => return Ok(None),
         };
         self.federated.stamp(&proof.study_uid, given).map_err(|error| AccessError::Internal(format!("{error:#}")))
     }
@@ -141,6 +157,7 @@ impl Access {
         Ok(match &proof.source {
             Source::Own(_) => catalogue::declared::is_incomplete(self.view(), &proof.study_uid)?,
             Source::Copy(copy, _) => self.federated.lacks_images(&proof.study_uid, copy),
+            Source::Deidentified(_) => false,
         })
     }
 
@@ -153,6 +170,14 @@ impl Access {
         let (opened, purpose) = match &proof.source {
             Source::Own(patient) => return availability(self.federated.own_closed(&proof.study_uid, patient)),
             Source::Copy(opened, purpose) => (opened, purpose),
+            Source::Deidentified(opened) => {
+                let why = |present: Option<Result<DeidentifiedCopy, Closed>>| match present {
+                    Some(Ok(it)) if it.since == opened.since => None,
+                    Some(Err(why)) => Some(why),
+                    _ => Some(Closed::Revised),
+                };
+                return availability(self.federated.deidentified(&proof.study_uid).map(why));
+            }
         };
         match copies::copy(self.view(), &opened.id) {
             // An eviction begins by making the copy partial.

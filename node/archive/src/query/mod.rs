@@ -28,7 +28,7 @@ use std::sync::Arc;
 use tessera_site::catalogue::SeriesRecord;
 use tessera_site::features::audit::{Action, Concerning};
 
-use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID};
+use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, STUDY_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
 use self::search::{Hit, Search};
 use crate::access::{Access, AccessError, RequestContext, StudyAccess};
@@ -48,6 +48,14 @@ pub async fn studies(
     context: &RequestContext,
 ) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
     record_search(access, &query, "studies").await?;
+    let named = query.listed_values(STUDY_INSTANCE_UID).unwrap_or(query.priors_of()).iter().cloned().collect();
+    if let Some(mut studies) = access.deidentified_studies(named).await? {
+        studies.retain(|study| query.matches_study(study));
+        let mut warnings = query.warnings(Level::Study);
+        let page = paging::page(studies, &query, &mut warnings).into_iter();
+        let matches = page.map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study))).collect();
+        return Ok((Found { matches, warnings }, Coverage::Local));
+    }
     if query.asks_for_priors() {
         return Ok((priors(access, &query, context).await?, Coverage::Local));
     }
@@ -137,6 +145,14 @@ async fn below_study(
 ) -> Result<Search, QueryError> {
     if within.is_none() {
         record_search(access, &query, if level == Level::Series { "series" } else { "instances" }).await?;
+    }
+    if let Some(proof) = within.clone().filter(|proof| proof.deidentified().is_some()) {
+        let reader = access.clone();
+        let objects =
+            cancellation::run(move |_: &cancellation::Cancellation| Ok(reader.objects(&proof, None, None)?)).await?;
+        let series = objects.chunk_by(|a, b| a.description.series == b.description.series);
+        let series = series.map(|it| SeriesRecord { description: it[0].description.clone(), objects: it.len() as u32 });
+        return Ok(Search::new(access, query, level, within).within_incomplete(Some((series.collect(), objects))));
     }
     let Some(proof) = within.clone().filter(|proof| proof.incomplete().is_some()) else {
         return Ok(Search::new(access, query, level, within));

@@ -45,6 +45,9 @@ impl Hit {
 
     /// The study that a proof opens.
     pub fn opened(view: &dyn View, proof: &StudyAccess) -> Result<Option<Self>, QueryError> {
+        if let Some(copy) = proof.deidentified() {
+            return Ok(copy.study.clone().map(Self::own));
+        }
         match proof.copy() {
             Some(copy) => Ok(Some(Self::copy(copy.clone()))),
             None => Ok(catalogue::study(view, proof.study_uid())?.map(Self::own)),
@@ -90,7 +93,7 @@ pub(super) struct Search {
     query: Query,
     level: Level,
     progress: Progress,
-    /// All series or objects of the incomplete copy that is searched, of which the catalogue has only some.
+    /// All series or objects of the incomplete or de-identified copy that is searched.
     incomplete: Option<Contents>,
     /// `None` within a study, whose opening was audited.
     listing: Option<Arc<Listing>>,
@@ -245,13 +248,11 @@ pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<
 pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<InstanceMatch>, QueryError> {
     let (view, query) = (search.access.view(), &search.query);
     let (study, series) = (&hit.study.description.study, only_value(query, SERIES_INSTANCE_UID));
-    let mut all = match (&hit.copy, query.listed_values(SOP_INSTANCE_UID)) {
-        (Some(copy), _) => match &search.incomplete {
-            Some((_, objects)) => objects.clone(),
-            None => search.access.copy_objects(study, copy, series, None)?,
-        },
-        (None, None) => catalogue::objects_of(view, study, series)?,
-        (None, Some(uids)) => {
+    let mut all = match (&search.incomplete, &hit.copy, query.listed_values(SOP_INSTANCE_UID)) {
+        (Some((_, objects)), ..) => objects.clone(),
+        (None, Some(copy), _) => search.access.copy_objects(study, copy, series, None)?,
+        (None, None, None) => catalogue::objects_of(view, study, series)?,
+        (None, None, Some(uids)) => {
             let found: Result<Vec<_>, _> = uids.iter().map(|uid| catalogue::object(view, uid)).collect();
             found?.into_iter().flatten().filter(|object| object.description.study == *study).collect()
         }

@@ -11,6 +11,7 @@ import { GENERAL_ERRORS } from './general_errors';
 import { HL7_ERRORS } from './hl7';
 import { MERGE_ERRORS } from './merges';
 import { RESULT_ERRORS } from './results';
+import { COPY_ERRORS } from './deidentified';
 import { RETENTION_ERRORS } from './retention';
 import { SECURITY_ERRORS } from './security';
 import { RECOGNITION_ERRORS } from './recognition_errors';
@@ -201,6 +202,7 @@ export const ERRORS = {
   ...GENERAL_ERRORS,
   ...HL7_ERRORS,
   ...MERGE_ERRORS,
+  ...COPY_ERRORS,
   ...RESULT_ERRORS,
   ...RETENTION_ERRORS,
   ...SECURITY_ERRORS,

@@ -14,6 +14,7 @@ import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
 import { SETUP_TERMS } from './setup_terms';
 import { RESULT_TERMS } from './results';
+import { COPY_TERMS } from './deidentified';
 import { RETENTION_TERMS } from './retention';
 import { SECURITY_TERMS } from './security';
 import { TRANSFER_TERMS } from './transfers';
@@ -28,6 +29,7 @@ export const TERMS = {
   ...DEVICE_TERMS,
   ...STORAGE_TERMS,
   ...SETUP_TERMS,
+  ...COPY_TERMS,
   ...RESULT_TERMS,
   ...RETENTION_TERMS,
   ...SECURITY_TERMS,
@@ -165,6 +167,8 @@ export const TERMS = {
     study_erased: ['Study erased', '删除检查登记'],
     import: ['Import', '导入影像'],
     quarantine_decided: ['Quarantine decision', '处理隔离对象'],
+    copy_reviewed: ['Review of a de-identified copy', '去标识化审核'],
+    research: ['Research project', '科研项目'],
     export_approval: ['Approval of a bulk export', '批量导出审批'],
     warning_acknowledged: ['Warning acknowledged', '确认敏感信息提示'],
     order_changed: ['Examination registered or changed', '检查登记与变更'],

@@ -17,6 +17,7 @@ import { OUTCOME_TEXT } from './reading_quality';
 import { MERGE_TEXT } from './merges';
 import { PATIENT_TEXT } from './patient_text';
 import { RESULT_TEXT } from './results';
+import { COPY_TEXT } from './deidentified';
 import { RETENTION_TEXT } from './retention';
 import { SECURITY_TEXT } from './security';
 import { QUALITY_TEXT } from './quality_text';
@@ -336,6 +337,7 @@ export const TEXT = {
   ...CONSULTATION_TEXT,
   ...HL7_TEXT,
   ...MERGE_TEXT,
+  ...COPY_TEXT,
   ...RESULT_TEXT,
   ...OUTCOME_TEXT,
   ...LAB_TEXT,

@@ -32,6 +32,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::pool::PoolApi>::operations(),
         <Operations as api::marks::ReadingMarkApi>::operations(),
         <Operations as api::consultation::ConsultationFigureApi>::operations(),
+        <Operations as api::deidentified::CopyReviewApi>::operations(),
         <Operations as api::delivery::DeliveryApi>::operations(),
         <Context as api::devices::DeviceApi>::operations(),
         <Operations as api::editor::EditorApi>::operations(),

@@ -15,6 +15,7 @@ use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::{Ground, OnScreen, Viewer};
 use tessera_site::{Caller, Site};
 
@@ -84,6 +85,15 @@ impl Federated for Federation {
             return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(), copy)?);
         }
         Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(), copy, purpose)?)
+    }
+
+    fn deidentified(&self, study: &str) -> anyhow::Result<Option<Result<DeidentifiedCopy, Closed>>> {
+        Ok(if self.is_device { None } else { self.site.exchange.copies.open(&self.operations.caller(), study)? })
+    }
+
+    fn research_studies(&self) -> anyhow::Result<Vec<StudyRecord>> {
+        let copies = self.site.exchange.copies.searchable(&self.operations.caller())?;
+        Ok(copies.into_iter().filter_map(|it| it.study).collect())
     }
 
     fn own_closed(&self, study: &str, patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {

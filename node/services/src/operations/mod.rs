@@ -12,6 +12,7 @@ mod consent_desk;
 mod consultation;
 mod contracts;
 mod crosswalk;
+mod deidentified;
 mod delivery;
 mod encounters;
 mod errors;

@@ -47,6 +47,32 @@ impl Audit {
         Ok(())
     }
 
+    /// The same for a de-identified copy, which has no signed request.
+    pub(crate) fn put_deidentified(&self, batch: &mut Batch, id: DisclosureId, mut it: Disclosed) -> Result<()> {
+        it.patient =
+            catalogue::study(self.catalogue.view(), &it.study)?.map(|it| self.of_study(&it)).unwrap_or_default();
+        self.store.put(batch, Prefix::DeidentifiedDisclosures, id.as_bytes(), &it);
+        let record = self.store.vault().name_hash(id.as_bytes());
+        let newest_first = (Entry::from(!it.requested.0) << NameHash::BITS) | Entry::from(record);
+        let terms = [Term::All, Term::Site(it.holder), Term::User(it.user.user().as_str().to_lowercase())];
+        for term in it.patient.into_iter().map(Term::Patient).chain(terms) {
+            self.disclosure_index().add(batch, &term, newest_first);
+        }
+        Ok(())
+    }
+
+    fn disclosures_at(&self, record: NameHash) -> Result<Vec<Disclosed>> {
+        let requests = self.requests_at(record)?;
+        if requests.is_empty() {
+            return Ok(self.store.vault().by_name_hash(
+                &**self.store.engine(),
+                Prefix::DeidentifiedDisclosures,
+                record,
+            )?);
+        }
+        requests.into_iter().map(|it| self.describe_disclosure(it)).collect()
+    }
+
     /// Lists a disclosure again that a restore has lost, under the patient ID that its requester saw, if it saw one.
     pub(crate) fn put_returned(&self, id: DisclosureId, request: &RetrievalRequest, seen_id: &str) -> Result<()> {
         if self.store.get::<RetrievalRequest>(Prefix::ReturnedDisclosures, id.as_bytes())?.is_some() {
@@ -161,16 +187,16 @@ impl Audit {
         while self.index_old_disclosures()? {}
         let mut found = Vec::new();
         for entry in self.disclosure_index().entries(terms, 0) {
-            for request in self.requests_at(entry? as NameHash)? {
-                if !caller.may_see(request.study.site.as_str())
-                    || user.as_ref().is_some_and(|it| *it != user_of(&request))
+            for disclosed in self.disclosures_at(entry? as NameHash)? {
+                if !caller.may_see(disclosed.holder.as_str())
+                    || user.as_ref().is_some_and(|it| *it != disclosed.user.user().as_str().to_lowercase())
                 {
                     continue;
                 }
                 if found.len() == limit {
                     return Ok((found, true));
                 }
-                found.push(self.describe_disclosure(request)?);
+                found.push(disclosed);
             }
         }
         Ok((found, false))

@@ -13,8 +13,8 @@ use crate::{Caller, Result, catalogue};
 /// How the detail of a holder's `report_read` begins.
 pub(super) const REPORTS_ONLY: &str = "only the reports were sent";
 
-/// One of this node's studies that another site received.
-#[derive(Clone, Debug)]
+/// One of this node's studies that another site received. It is stored for research copies, so add no field.
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct Disclosed {
     /// By the requester's clock.
     pub requested: UnixMillis,

@@ -85,6 +85,8 @@ pub enum Action {
     OrderChanged,
     ExportApproval,
     WarningAcknowledged,
+    CopyReviewed,
+    Research,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -113,7 +113,7 @@ pub(super) enum Need {
 #[derive(Default)]
 pub(super) struct PatientConsents {
     found: Vec<FoundConsent>,
-    judged: Vec<KnownConsent>,
+    pub judged: Vec<KnownConsent>,
 }
 
 /// The consents already read for one request, by a study's identifiers.
@@ -123,7 +123,7 @@ pub(super) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier, SiteId), A
 pub(super) struct Evidence {
     site: SiteId,
     pub facts: StudyFacts,
-    consents: Arc<PatientConsents>,
+    pub consents: Arc<PatientConsents>,
     pub review: Option<Review>,
     /// Set while the ledger record of a corrected study is being replaced: what is left of `review` afterwards.
     once_replaced: Option<Option<Review>>,

@@ -28,7 +28,7 @@ pub(crate) struct CaseRefusal {
     pub is_lasting: bool,
 }
 
-fn is_lasting(reasons: &[tessera_policy::Reason]) -> bool {
+pub(super) fn is_lasting(reasons: &[tessera_policy::Reason]) -> bool {
     reasons.iter().any(|it| !matches!(it.code, ReasonCode::Stale | ReasonCode::TimeUntrusted))
 }
 

@@ -63,7 +63,7 @@ impl DirectLookups {
                 let reasons = known.map(|code| Reason::of(code).to_string()).collect();
                 Err(DisclosureError::Refused { holder, code, reasons, denials: Vec::new() }.into())
             }
-            Ok(SiteReply::Delivered) => {
+            Ok(_) => {
                 let why = PeerError("it did not answer the lookup".into());
                 Err(DisclosureError::HolderUnreachable { holder, why }.into())
             }

@@ -26,6 +26,7 @@ mod pinning;
 mod receipts;
 mod retrieval;
 mod running;
+mod secondary_use;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;

@@ -7,6 +7,7 @@
 
 mod awaited;
 mod inbox;
+mod questions;
 mod sending;
 mod undelivered;
 
@@ -14,6 +15,7 @@ use strum::{IntoStaticStr, VariantNames};
 
 pub(crate) use awaited::{Awaited, Parties};
 pub use inbox::{Inbox, MessageHandler};
+pub use questions::Unanswered;
 pub use sending::{Messages, Queued};
 pub use undelivered::{Failure, Undelivered};
 

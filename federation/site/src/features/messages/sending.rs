@@ -59,7 +59,7 @@ pub struct Messages {
     pub(super) store: Arc<Store>,
     pub(super) ledger: Arc<Ledger>,
     pub(super) clock: Arc<Clock>,
-    peers: Arc<dyn Peers>,
+    pub(super) peers: Arc<dyn Peers>,
     pub(super) runtime: Arc<dyn Runtime>,
     next_order: AtomicU64,
     added: Trigger,

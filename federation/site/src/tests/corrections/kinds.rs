@@ -35,6 +35,8 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Assessments | Doses | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
         // About no patient.
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest => &[],
+        // Checked against their grounds at each use; `research` tests each event.
+        DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
         // Counts only while its token does.
         LaunchTokens => &[],
         // Times, which only decide what a late message may still change.

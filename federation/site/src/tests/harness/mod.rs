@@ -8,6 +8,7 @@ mod access;
 mod actions;
 mod assessed;
 mod backups;
+mod copies;
 mod executor;
 mod fixtures;
 mod founding;

@@ -21,6 +21,7 @@ use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::{self, Catalogue, ObjectRecord, StudyRecord};
+use crate::features::deidentified::port::CopyImages;
 use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, ReportFacts, StudyCorrection};
 use crate::{Site, lock};
 
@@ -135,6 +136,10 @@ impl Peers for TestPeers {
 pub(super) struct NoImages(pub Arc<Catalogue>);
 
 impl Images for NoImages {
+    fn copies(&self) -> Option<Box<dyn CopyImages>> {
+        Some(Box::new(Self(self.0.clone())))
+    }
+
     fn correct(&self, study: &StudyRecord, to: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
         let originals = catalogue::objects_of(self.0.view(), &study.description.study, None).expect("a working disk");
         let mut copies = originals.clone();

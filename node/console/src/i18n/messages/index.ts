@@ -4,6 +4,7 @@ import { ACCESS } from './access';
 import { ARCHIVE } from './archive';
 import { AUDIT } from './audit';
 import { CLINICAL } from './clinical';
+import { DEIDENTIFIED } from './deidentified';
 import { DEVICES } from './devices';
 import { HEALTH } from './health';
 import { HL7 } from './hl7';
@@ -18,6 +19,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...ARCHIVE,
   ...AUDIT,
   ...CLINICAL,
+  ...DEIDENTIFIED,
   ...DEVICES,
   ...HEALTH,
   ...HL7,

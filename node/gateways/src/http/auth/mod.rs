@@ -2,6 +2,7 @@
 //! [`Visitor`] that the check leaves in the request. A route without a check therefore has nothing to show.
 
 mod credentials;
+mod deidentified;
 mod error;
 mod launch;
 mod refusal;
@@ -106,6 +107,9 @@ async fn admit(
     let is_step = permission == Permission::OwnAccount
         && matches!(request.uri().path().split('/').nth(1), Some("session" | "account"));
     let admitted = gate.authenticate(permission, is_step, request.method(), request.headers());
+    let lacks_images = permission == Permission::Images && matches!(admitted, Err(AuthError::Forbidden));
+    let limited = if lacks_images { gate.admit_to_deidentified(&request) } else { None };
+    let admitted = limited.map_or(admitted, |it| Ok(Some(it)));
     if matches!(admitted, Err(AuthError::Forbidden)) {
         gate.record_forbidden_request(request).await;
         return Err(AuthError::Forbidden);
@@ -130,6 +134,9 @@ async fn admit(
         let headers = request.headers().clone();
         let access = service.access.while_valid(move || authenticator.launched(&launch.id, &headers).is_some());
         service = Arc::new(Service { access, ..gate.service().clone() });
+    }
+    if lacks_images {
+        service = Arc::new(Service { access: service.access.only_deidentified(), ..gate.service().clone() });
     }
     let is_change = caller.is_some() && !request.method().is_safe();
     request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });

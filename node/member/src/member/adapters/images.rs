@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tessera_archive::Archive;
+use tessera_archive::deidentified::CopyStore;
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::ImageFacts;
@@ -11,6 +12,7 @@ use tessera_dicom::correction::Correction;
 use tessera_site::catalogue::copies::CopyId;
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
+use tessera_site::features::deidentified::port::CopyImages;
 use tessera_site::features::identity::Attributes;
 use tessera_site::ports::{ImageError, Images, ReportFacts, StudyCorrection};
 
@@ -49,6 +51,10 @@ impl Images for ArchiveImages {
 
     fn report_facts(&self, object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         self.0.report_facts(object).map_err(failed)
+    }
+
+    fn copies(&self) -> Option<Box<dyn CopyImages>> {
+        Some(Box::new(CopyStore(self.0.clone())))
     }
 
     fn prefetch(&self, study_uid: &str) {

@@ -1,0 +1,136 @@
+//! Closes the copies whose grounds are gone, and tells their recipients.
+
+use std::collections::BTreeSet;
+
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_federation::policy_site;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_policy::{Uid, UserAssertion};
+use tessera_storage::engine::Batch;
+
+use super::making::short_hash;
+use super::wire::{COPY_CLOSED, Closure};
+use super::{Cause, Copies, CopyKey, DeidentifiedCopy, Origin, State, Usage};
+use crate::catalogue::StudyRecord;
+use crate::features::disclosure::Grounds;
+use crate::features::messages::MessageHandler;
+use crate::features::validity::Viewer;
+use crate::retry::{retry_on_error, run_checks};
+use crate::store::Prefix;
+use crate::{Result, lock};
+
+impl Copies {
+    /// Closes a copy and deletes its images. At the holder, this also closes it at every recipient.
+    pub fn close(&self, key: &CopyKey, cause: Cause) -> Result<()> {
+        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
+        let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else { return Ok(()) };
+        for site in self.origin(key)?.map(|it| it.recipients).unwrap_or_default() {
+            self.tell(&mut batch, &copy, site, cause)?;
+        }
+        self.save(
+            &DeidentifiedCopy { state: State::Closed(cause), since: self.holder.clock.now(), ..copy },
+            None,
+            batch,
+        )
+    }
+
+    /// Closes the holder's copy at one recipient only.
+    pub fn recall(&self, key: &CopyKey, recipient: &SiteId, cause: Cause) -> Result<()> {
+        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
+        let Some((copy, mut origin)) = self.get(key)?.zip(self.origin(key)?) else { return Ok(()) };
+        let Some(site) = origin.recipients.take(recipient) else { return Ok(()) };
+        self.tell(&mut batch, &copy, site, cause)?;
+        self.save(&copy, Some(&origin), batch)
+    }
+
+    fn tell(&self, batch: &mut Batch, copy: &DeidentifiedCopy, to: SiteId, cause: Cause) -> Result<()> {
+        lock(&self.allowed).remove(&CopyKey::new(&copy.key.uid, &to));
+        let closure = Closure { uid: Uid::parse(&copy.key.uid)?, cause };
+        self.messages.put(batch, (copy.holder.clone(), to, COPY_CLOSED), copy.set.id, &closure)
+    }
+
+    /// The original, unless it has changed in a way that closes the copy. It reads no consents.
+    pub(super) fn intact_source(&self, copy: &DeidentifiedCopy, origin: &Origin) -> Result<Result<StudyRecord, Cause>> {
+        let Some(study) = self.source(&origin.source)? else { return Ok(Err(Cause::Withdrawn)) };
+        if let Some(why) = self.holder.validity.check(Viewer::Node, &origin.grounds)? {
+            return Ok(Err(why.into()));
+        }
+        let compared: [u8; 32] = blake3::hash(&encode(&study)).into();
+        if origin.images.is_empty() || origin.compared == compared {
+            return Ok(Ok(study));
+        }
+        let present: BTreeSet<_> = self.images_of(&origin.source)?.iter().map(short_hash).collect();
+        // Research gets the study again with its later images. A teaching case stays as it was checked.
+        if !origin.images.is_subset(&present) || (copy.set.usage == Usage::Research && present != origin.images) {
+            return Ok(Err(if present.is_empty() { Cause::Withdrawn } else { Cause::Corrected }));
+        }
+        let _updating = lock(&self.updating);
+        if let Some(stored) = self.origin(&copy.key)?.filter(|it| it.images == origin.images) {
+            self.store.write(Prefix::DeidentifiedOrigins, &copy.key.bytes(), &Origin { compared, ..stored })?;
+        }
+        Ok(Ok(study))
+    }
+
+    /// The holder's decision for one user.
+    pub(super) async fn decide(
+        &self,
+        copy: &DeidentifiedCopy,
+        origin: &Origin,
+        user: &UserAssertion,
+    ) -> Result<Result<Grounds, Cause>> {
+        let study = match self.intact_source(copy, origin)? {
+            Ok(study) => study,
+            Err(cause) => return Ok(Err(cause)),
+        };
+        Ok(self.holder.authoriser.secondary_use(&study, user, copy.set.usage).await?.ok_or(Cause::NotPermitted))
+    }
+
+    pub(super) async fn run_closing(&self) -> Result<()> {
+        let (changes, catalogue) = (&self.holder.validity.changes, &self.holder.catalogue);
+        let wake = |is_idle: bool| match is_idle {
+            true => vec![self.on_change()],
+            false => vec![changes.on_change(), catalogue.on_study_changed(), catalogue.on_holds_changed()],
+        };
+        run_checks(&*self.runtime, wake, || self.check_all()).await
+    }
+
+    /// Returns whether this node holds any open copy.
+    pub(crate) async fn check_all(&self) -> Result<bool> {
+        let open = self.select(|it| (it.is_at_holder() && !it.is_closed()).then_some(it.key))?;
+        for key in &open {
+            retry_on_error(self.check(key).await, "a de-identified copy's check")?;
+            // Lets other tasks run.
+            self.runtime.offload(|| ()).await;
+        }
+        Ok(!open.is_empty())
+    }
+
+    async fn check(&self, key: &CopyKey) -> Result<()> {
+        let Some((copy, origin)) = self.get(key)?.zip(self.origin(key)?) else { return Ok(()) };
+        if let Err(cause) = self.decide(&copy, &origin, &copy.user).await? {
+            return self.close(key, cause);
+        }
+        for site in &origin.recipients {
+            let user = UserAssertion::new(policy_site(site), copy.user.user().clone(), copy.user.role(), None);
+            if user.site() != copy.user.site()
+                && let Ok(Err(cause)) = self.decide(&copy, &origin, &user).await
+            {
+                self.recall(key, site, cause)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl MessageHandler for Copies {
+    fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
+        let Ok(Closure { uid, cause }) = Closure::from_bytes(&message.body) else { return Ok(false) };
+        let key = CopyKey::new(uid.as_str(), &message.to);
+        if self.get(&key)?.is_some_and(|it| it.holder == message.from) {
+            self.close(&key, cause)?;
+        }
+        self.store.submit(batch).map(|_| true)
+    }
+}

@@ -1,0 +1,152 @@
+//! Downloads copies at a recipient, and has their holders confirm them.
+//!
+//! A download resumes at its first missing object. A closure can be lost in a restore of either side, so a copy is shown
+//! only while a recent confirmation stands.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future;
+use tessera_consensus::SiteId;
+use tessera_federation::ledger_site;
+use tessera_federation::wire::Format;
+use tessera_policy::{Uid, UserAssertion};
+use tessera_storage::engine::Batch;
+
+use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, PIECE_BYTES, Question, Wanted};
+use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
+use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
+use crate::retry::{Round, retry_on_error};
+use crate::{DAY_MS, Result, SiteError, lock};
+
+pub(super) const CONFIRMATION_VALID_MS: u64 = 7 * DAY_MS;
+/// A node answers eight requests of one member at a time, and care needs the rest.
+const OBJECTS_AT_ONCE: usize = 3;
+const OBJECT_BYTES_MAX: u64 = 5 << 30;
+/// After so many failures in a round, a holder's other copies wait for the next.
+const FAILURES_MAX: usize = 8;
+
+fn mismatch() -> SiteError {
+    SiteError::inconsistent("a de-identified copy differs from its list")
+}
+
+impl Copies {
+    /// Queues the download of a holder's copy to the user's site, unless that has it open. Returns its record there.
+    pub fn request(&self, user: &UserAssertion, holder: &SiteId, set: Set, uid: &str) -> Result<DeidentifiedCopy> {
+        let (_updating, key) =
+            (lock(&self.updating), CopyKey::new(Uid::parse(uid)?.as_str(), &ledger_site(user.site())));
+        match self.get(&key)? {
+            Some(known) if known.holder != *holder || known.set != set => Err(CopyError::NotFound.into()),
+            Some(known) if known.is_at_holder() || !known.is_closed() => Ok(known),
+            None if key.site == *holder => Err(CopyError::NotFound.into()),
+            closed => {
+                let study = closed.and_then(|it| it.study);
+                let copy = DeidentifiedCopy { study, ..self.new_record(key, holder, set, user.clone()) };
+                self.save(&copy, None, Batch::new()).map(|()| copy)
+            }
+        }
+    }
+
+    pub(super) fn is_confirmed_within(&self, copy: &DeidentifiedCopy, ms: u64) -> bool {
+        self.holder.clock.now().0.abs_diff(copy.confirmed.0) < ms
+            && copy.restore == self.store.restored().map(|it| it.at)
+    }
+
+    fn is_due(&self, copy: &DeidentifiedCopy) -> bool {
+        copy.state == State::Arriving
+            || (copy.state == State::Ready && !copy.is_at_holder() && !self.is_confirmed_within(copy, DAY_MS))
+    }
+
+    /// Each usage has its own worker, so that no learner waits for a research set. An unreachable holder holds up no other.
+    pub(crate) async fn fetch_pending(&self, usage: Usage) -> Result<Round> {
+        let mut queues = BTreeMap::<SiteId, Vec<CopyKey>>::new();
+        for (holder, key) in
+            self.select(|it| (it.set.usage == usage && self.is_due(&it)).then_some((it.holder, it.key)))?
+        {
+            queues.entry(holder).or_default().push(key);
+        }
+        let fetches = Vec::from_iter(queues.into_values().map(|keys| self.fetch_each(keys)));
+        Ok(future::try_join_all(fetches).await?.into_iter().fold(Round::Done, Round::and))
+    }
+
+    async fn fetch_each(&self, mut keys: Vec<CopyKey>) -> Result<Round> {
+        // So that the same failing copies do not always come first.
+        let (start, mut failures) = (usize::from(u16::from_le_bytes(self.runtime.random())) % keys.len(), 0);
+        keys.rotate_left(start);
+        for key in keys {
+            let Some(copy) = self.get(&key)?.filter(|it| failures < FAILURES_MAX && self.is_due(it)) else { continue };
+            let fetched = self.fetch(&copy).await;
+            let _updating = lock(&self.updating);
+            if self.is_current(&copy)? {
+                let saved = fetched.and_then(|it| self.save(&it, None, Batch::new()));
+                failures += usize::from(retry_on_error(saved, "a de-identified copy's download")? == Round::Retry);
+            }
+        }
+        Ok(if failures == 0 { Round::Done } else { Round::Retry })
+    }
+
+    /// A refusal closes the copy.
+    async fn ask(&self, copy: &DeidentifiedCopy, wanted: Wanted) -> Result<Answer> {
+        let question = Question { uid: Uid::parse(&copy.key.uid)?, set: copy.set, user: copy.user.clone(), wanted };
+        let lane = (copy.key.site.clone(), copy.holder.clone(), COPY_QUESTION);
+        match self.messages.ask::<Answer>(lane, question.to_bytes()).await.map_err(|_| CopyError::Undecided)? {
+            Answer::Closed(cause) => self.close(&copy.key, cause).and(Err(CopyError::Refused.into())),
+            answer => Ok(answer),
+        }
+    }
+
+    async fn list(&self, copy: &DeidentifiedCopy) -> Result<(Vec<Listed>, u32)> {
+        let mut all = Vec::new();
+        loop {
+            let answer = self.ask(copy, Wanted::List(all.len() as u32)).await?;
+            let Answer::List { objects, left_out } = answer else { return Err(mismatch()) };
+            let is_last = objects.len() < LISTED_MAX;
+            all.extend(objects);
+            if !(1..=STUDY_OBJECTS_MAX).contains(&all.len()) {
+                return Err(mismatch());
+            }
+            if is_last {
+                return Ok((all, left_out));
+            }
+        }
+    }
+
+    fn stored_hashes(&self, key: &CopyKey) -> Result<BTreeSet<[u8; 32]>> {
+        Ok(deidentified::objects(self.holder.catalogue.view(), key, None, None)?.iter().map(|it| it.hash).collect())
+    }
+
+    /// Returns the copy's next record.
+    async fn fetch(&self, copy: &DeidentifiedCopy) -> Result<DeidentifiedCopy> {
+        let (confirmed, restore) = (self.holder.clock.now(), self.store.restored().map(|it| it.at));
+        let (mut missing, left_out) = self.list(copy).await?;
+        let (listed, here) = (BTreeSet::from_iter(missing.iter().map(|it| it.hash)), self.stored_hashes(&copy.key)?);
+        let next = DeidentifiedCopy { confirmed, restore, left_out, ..copy.clone() };
+        if copy.state == State::Ready {
+            return Ok(DeidentifiedCopy { state: if listed == here { State::Ready } else { State::Arriving }, ..next });
+        }
+        self.keep_only(&copy.key, &listed)?;
+        missing.retain(|it| !here.contains(&it.hash));
+        for some in missing.chunks(OBJECTS_AT_ONCE) {
+            let downloads = Vec::from_iter(some.iter().map(|it| self.download(copy, it)));
+            future::join_all(downloads).await.into_iter().collect::<Result<()>>()?;
+        }
+        if self.stored_hashes(&copy.key)? != listed {
+            return Err(mismatch());
+        }
+        let study = Some(deidentified::summary(self.holder.catalogue.view(), &copy.key, &copy.holder)?);
+        Ok(DeidentifiedCopy { state: State::Ready, since: self.holder.clock.now(), study, ..next })
+    }
+
+    async fn download(&self, copy: &DeidentifiedCopy, object: &Listed) -> Result<()> {
+        let (mut incoming, mut hasher) = (self.pixels()?.receive(&copy.key)?, blake3::Hasher::new());
+        for offset in (0..object.size.min(OBJECT_BYTES_MAX)).step_by(PIECE_BYTES as usize) {
+            let wanted = Wanted::Piece { series: object.series.clone(), instance: object.instance.clone(), offset };
+            let Answer::Piece(bytes) = self.ask(copy, wanted).await? else { return Err(mismatch()) };
+            hasher.update(&bytes);
+            incoming = self.runtime.offload(move || incoming.write(&bytes).map(|()| incoming)).await?;
+        }
+        if hasher.finalize() != object.hash {
+            return Err(mismatch());
+        }
+        Ok(self.runtime.offload(move || incoming.finish()).await?)
+    }
+}

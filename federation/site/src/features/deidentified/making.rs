@@ -1,0 +1,226 @@
+//! Makes a copy at its holder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use pinyin::ToPinyinMulti;
+use tessera_clinical::deidentification::KnownValues;
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_policy::UserAssertion;
+use tessera_storage::engine::Batch;
+
+use super::port::{CopyImages, Job, Outcome, Secret};
+use super::review::{device_of, may_show_face};
+use super::{Approval, Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Group, Origin, Set, State};
+use crate::catalogue::{self, ObjectRecord, StudyRecord, deidentified};
+use crate::features::validity::Viewer;
+use crate::ports::ImageError;
+use crate::retry::{Round, retry_on_error};
+use crate::store::Prefix;
+use crate::{Result, SiteError, lock};
+
+/// Combinations of a name's readings that are searched for.
+const SPELLINGS_MAX: usize = 16;
+
+pub struct NewCopy {
+    pub set: Set,
+    pub holder: SiteId,
+    /// One of the holder's studies.
+    pub study: String,
+    /// For research, the researcher. For teaching, a user of the holder.
+    pub user: UserAssertion,
+}
+
+pub(super) fn short_hash(object: &ObjectRecord) -> [u8; 8] {
+    object.hash.first_chunk().copied().unwrap_or_default()
+}
+
+/// Adds a name as written and in pinyin, with the family name first and last.
+fn add_name(known: &mut KnownValues, name: &str) {
+    for group in name.split('=') {
+        known.add(group);
+        known.add(&group.rsplit(['^', ' ']).collect::<String>());
+        known.add(&group.replace(|it: char| it.is_ascii(), ""));
+        let mut spellings: Vec<Vec<&str>> = vec![Vec::new()];
+        for readings in group.chars().filter_map(|it| it.to_pinyin_multi()) {
+            let mut longer = Vec::new();
+            for reading in readings {
+                longer.extend(spellings.iter().map(|start| [start.as_slice(), &[reading.plain()]].concat()));
+            }
+            longer.truncate(SPELLINGS_MAX);
+            spellings = longer;
+        }
+        for mut syllables in spellings.into_iter().filter(|it| it.len() > 1) {
+            // A family name has one or two characters.
+            for _ in 0..3 {
+                ["v", "u", "yu"].into_iter().for_each(|it| known.add(&syllables.concat().replace('ü', it)));
+                syllables.rotate_left(1);
+            }
+        }
+    }
+}
+
+impl Copies {
+    /// It derives from the site key, so a restore keeps it, and not from an index key.
+    pub fn secret(&self, holder: &SiteId, set: Set) -> Secret {
+        let material = self.store.vault().key(Prefix::DeviceMasks, &encode(&("secret", holder, set)));
+        Secret(blake3::derive_key("tessera v1 de-identification", &material))
+    }
+
+    /// The names and numbers of a study's patient, which no de-identified text may contain.
+    pub fn known_values(&self, study: &StudyRecord) -> Result<KnownValues> {
+        let (it, mut known) = (&study.description, KnownValues::default());
+        add_name(&mut known, &it.patient_name);
+        [&it.patient_id, &it.accession, &it.birth_date].into_iter().for_each(|value| known.add(value));
+        self.holder.authoriser.identities.resolve(study)?.linked.iter().for_each(|it| known.add(it.reveal()));
+        Ok(known)
+    }
+
+    pub(super) fn pixels(&self) -> Result<Box<dyn CopyImages>> {
+        self.images.copies().ok_or_else(|| SiteError::inconsistent("this node stores no images"))
+    }
+
+    pub(super) fn source(&self, uid: &str) -> Result<Option<StudyRecord>> {
+        Ok(catalogue::study(self.holder.catalogue.view(), uid)?.filter(|it| it.fetched_from.is_none()))
+    }
+
+    /// Reports, documents and other objects without pixels are never copied.
+    pub(super) fn images_of(&self, uid: &str) -> Result<Vec<ObjectRecord>> {
+        let objects = catalogue::objects_of(self.holder.catalogue.view(), uid, None)?;
+        Ok(objects.into_iter().filter(|it| it.description.rows > 0).collect())
+    }
+
+    /// Queues the making of a copy, unless there is one that is not closed.
+    pub async fn prepare(&self, NewCopy { set, holder, study, user }: NewCopy) -> Result<CopyKey> {
+        let key = CopyKey::new(&self.secret(&holder, set).uid(&study), &holder);
+        let record = self.source(&study)?.filter(|it| it.site == holder.as_str()).ok_or(CopyError::NotFound)?;
+        let grounds = self.holder.validity.of_study(&record)?;
+        let is_void = self.holder.validity.check(Viewer::Node, &grounds)?.is_some();
+        if is_void || self.holder.authoriser.secondary_use(&record, &user, set.usage).await?.is_none() {
+            return Err(CopyError::Refused.into());
+        }
+        let (images, recipients) = (BTreeSet::new(), BTreeSet::new());
+        let origin =
+            Origin { source: study, grounds, images, compared: [0; 32], groups: Vec::new(), withheld: 0, recipients };
+        let _updating = lock(&self.updating);
+        if self.get(&key)?.is_none_or(|it| it.is_closed()) {
+            self.save(&self.new_record(key.clone(), &holder, set, user), Some(&origin), Batch::new())?;
+        }
+        Ok(key)
+    }
+
+    pub(crate) async fn make_pending(self: &Arc<Self>) -> Result<Round> {
+        let mut round = Round::Done;
+        for key in self.select(|it| (it.state == State::Making).then_some(it.key))? {
+            let made =
+                self.make(key).await.inspect_err(|error| tracing::warn!(%error, "failed to de-identify a study"));
+            round = round.and(retry_on_error(made, "a de-identification")?);
+        }
+        Ok(round)
+    }
+
+    async fn make(self: &Arc<Self>, key: CopyKey) -> Result<()> {
+        let copy = self.get(&key)?.filter(|it| it.state == State::Making);
+        let Some((copy, origin)) = copy.zip(self.origin(&key)?) else { return Ok(()) };
+        let Some(study) = self.source(&origin.source)? else { return self.close(&key, Cause::Withdrawn) };
+        if self.holder.catalogue.reserve_images(&study, self.holder.clock.wall().0)? {
+            self.holder.catalogue.pins().request(&origin.source).await.map_err(|it| ImageError(it.to_string()))?;
+        }
+        let this = self.clone();
+        self.runtime.offload(move || this.write_copy(&copy, origin)).await
+    }
+
+    fn job(&self, copy: &DeidentifiedCopy, study: &StudyRecord) -> Result<Job> {
+        let patient = self.holder.authoriser.identities.resolve(study)?.local.reveal_command_form();
+        let secret = self.secret(&copy.holder, copy.set);
+        Ok(Job {
+            copy: copy.key.clone(),
+            pseudonym: format!("P{:016X}", secret.number(&["patient", &patient]) >> 64),
+            shift_days: -30 - (secret.number(&["shift", &patient]) % 700) as i32,
+            known: self.known_values(study)?,
+            secret,
+        })
+    }
+
+    /// Writes all objects, with the masks that are known so far.
+    fn write_copy(&self, copy: &DeidentifiedCopy, mut origin: Origin) -> Result<()> {
+        let study = self.source(&origin.source)?.ok_or(CopyError::NotFound)?;
+        let (job, mut images) = (self.job(copy, &study)?, self.images_of(&origin.source)?);
+        if origin.images.is_empty() {
+            origin.images = images.iter().map(short_hash).collect();
+        }
+        // Nobody has reviewed what arrived since.
+        images.retain(|it| origin.images.contains(&short_hash(it)));
+        let mut alike = BTreeMap::<_, Vec<&ObjectRecord>>::new();
+        for it in &images {
+            alike.entry((job.secret.uid(&it.description.series), device_of(it))).or_default().push(it);
+        }
+        self.keep_only(&copy.key, &BTreeSet::new())?;
+        let reviewed = std::mem::take(&mut origin.groups);
+        origin.withheld = 0;
+        for ((series, device), originals) in alike {
+            let earlier = reviewed.iter().find(|it| it.series == series && it.device == device);
+            let approval = earlier.and_then(|it| it.approval.clone());
+            let mut group = Group { approval, ..Group::new(series, device, &originals[0].description) };
+            group.may_show_face = may_show_face(&originals[0].description, &images);
+            origin.withheld += self.write_group(&job, &originals, &mut group)?;
+            origin.groups.push(group);
+        }
+        let summary = deidentified::summary(self.holder.catalogue.view(), &copy.key, &copy.holder)?;
+        let state = match origin.groups.iter().any(Group::is_waiting) {
+            _ if summary.objects == 0 => State::Closed(Cause::Empty),
+            true => State::Held,
+            false => State::Ready,
+        };
+        let (left_out, since) = ((images.len() as u32).saturating_sub(summary.objects), self.holder.clock.now());
+        let _updating = lock(&self.updating);
+        if self.is_current(copy)? {
+            let made = DeidentifiedCopy { state, since, left_out, study: Some(summary), ..copy.clone() };
+            self.save(&made, Some(&origin), Batch::new())?;
+        }
+        Ok(())
+    }
+
+    /// Returns how many images were withheld.
+    fn write_group(&self, job: &Job, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
+        let (remembered, mut withheld) = (self.device_masks(&group.device)?, 0);
+        group.may_have_text = remembered.is_none() && group.modality != "SEG";
+        group.masks = match &group.approval {
+            Some(Approval::Exclude) => return Ok(0),
+            Some(Approval::Release(masks)) => masks.clone(),
+            None => remembered.unwrap_or_default(),
+        };
+        for original in originals {
+            match self.pixels()?.deidentify(original, job, &group.masks)? {
+                Outcome::Stored { is_capture } => {
+                    group.is_capture |= is_capture;
+                    group.instances.push(job.secret.uid(&original.description.sop_instance));
+                }
+                Outcome::IdentifierFound => withheld += 1,
+                Outcome::Unsupported => {}
+            }
+        }
+        group.may_have_text |= group.is_capture;
+        if !group.is_waiting() {
+            group.instances.clear();
+        }
+        Ok(withheld)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_known_in_every_reading_and_order() {
+        for (name, text) in
+            [("曾^建国", "ZENG JIAN GUO"), ("曾^建国", "Jianguo Ceng"), ("吕芳", "LV_FANG"), ("Li^Na", "na li")]
+        {
+            let mut known = KnownValues::default();
+            add_name(&mut known, name);
+            assert!(known.occur_in(text) && !known.occur_in("ORIGINAL"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! De-identified copies, for teaching and research.
+//!
+//! The holder makes a copy of one study for one set, a person reviews what headers cannot decide, and other sites
+//! download it. A copy has new UIDs and is stored apart. It is still personal data: it closes everywhere, and its images
+//! are deleted, when the patient or the holder takes the study back. The feature that owns the set says who may read it.
+
+mod closing;
+mod fetching;
+mod making;
+pub mod port;
+mod reading;
+mod record;
+mod review;
+mod serving;
+pub(crate) mod wire;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use event_listener::{Event, EventListener};
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_policy::UserAssertion;
+use tessera_storage::engine::Batch;
+
+pub use crate::catalogue::deidentified::CopyKey;
+pub use making::NewCopy;
+pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
+pub use review::{Approval, Group};
+
+use crate::catalogue::deidentified;
+use crate::features::disclosure::Holder;
+use crate::features::messages::Messages;
+use crate::ports::{Images, Runtime};
+use crate::retry::{Backoff, Round, Trigger, retry_on_error};
+use crate::store::{Prefix, Store};
+use crate::{Base, Caller, Result, lock};
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "deidentified.", serialize_all = "snake_case")]
+pub enum CopyError {
+    #[error("each mask must lie within the image, and a series takes at most 16")]
+    InvalidMask,
+    #[error("the study or its de-identified copy was not found")]
+    NotFound,
+    #[error("the study cannot be used: it is sensitive, withdrawn or under review, or the patient has not agreed")]
+    Refused,
+    #[error("this node cannot check the patient's consents now; try again later")]
+    Undecided,
+}
+
+/// The feature that a set belongs to. Its methods may read [`Copies`], and must not change them.
+pub trait Owner: Send + Sync + 'static {
+    /// Whether a user may see a ready copy that the user's site has.
+    fn may_read(&self, caller: &Caller, copy: &DeidentifiedCopy) -> Result<bool>;
+    /// At the holder: whether another site may have the copy for this user.
+    fn may_send(&self, user: &UserAssertion, copy: &DeidentifiedCopy) -> Result<bool>;
+}
+
+pub struct Copies {
+    pub(crate) holder: Arc<Holder>,
+    pub(crate) messages: Arc<Messages>,
+    store: Arc<Store>,
+    images: Arc<dyn Images>,
+    runtime: Arc<dyn Runtime>,
+    owners: Mutex<BTreeMap<Usage, Weak<dyn Owner>>>,
+    /// Held from reading a record until its change is submitted.
+    updating: Mutex<()>,
+    /// For each recipient, the count of access changes and the time at which it was last allowed its copy.
+    allowed: Mutex<BTreeMap<CopyKey, (u64, UnixMillis)>>,
+    to_make: Trigger,
+    /// One for each usage.
+    to_fetch: [Trigger; 2],
+    changed: Event,
+}
+
+/// Runs `round` when the trigger fires, after a backoff while work remains, and every ten minutes while `has_open`.
+pub(crate) async fn run_queue<F: Future<Output = Result<Round>>>(
+    runtime: &dyn Runtime,
+    trigger: &Trigger,
+    has_open: impl Fn() -> Result<bool>,
+    round: impl Fn() -> F,
+) -> Result<()> {
+    let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(120));
+    loop {
+        let left = round().await.or_else(|error| retry_on_error(Err(error), "de-identified copies"))?;
+        if left == Round::Retry {
+            runtime.timeout(backoff.next_pause(), trigger.fired()).await;
+            continue;
+        }
+        backoff.reset();
+        if has_open().unwrap_or(true) {
+            runtime.timeout(Duration::from_secs(600), trigger.fired()).await;
+        } else {
+            trigger.fired().await;
+        }
+    }
+}
+
+impl Copies {
+    pub(crate) fn new(base: &Base, holder: &Arc<Holder>, messages: &Arc<Messages>) -> Arc<Self> {
+        Arc::new(Self {
+            holder: holder.clone(),
+            messages: messages.clone(),
+            store: base.store.clone(),
+            images: base.ports.images.clone(),
+            runtime: base.ports.runtime.clone(),
+            owners: Mutex::default(),
+            updating: Mutex::default(),
+            allowed: Mutex::default(),
+            to_make: Trigger::default(),
+            to_fetch: Default::default(),
+            changed: Event::new(),
+        })
+    }
+
+    pub fn set_owner<T: Owner>(&self, usage: Usage, owner: &Arc<T>) {
+        let owner: Weak<T> = Arc::downgrade(owner);
+        lock(&self.owners).insert(usage, owner);
+    }
+
+    fn owner(&self, usage: Usage) -> Option<Arc<dyn Owner>> {
+        lock(&self.owners).get(&usage)?.upgrade()
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        let has_received =
+            || self.select(|it| (!it.is_at_holder() && !it.is_closed()).then_some(())).map(|it| !it.is_empty());
+        self.holder.ledger.caught_up().await;
+        let making = run_queue(&*self.runtime, &self.to_make, || Ok(false), || self.make_pending());
+        let [research, teaching] = &self.to_fetch;
+        let research = run_queue(&*self.runtime, research, has_received, || self.fetch_pending(Usage::Research));
+        let teaching = run_queue(&*self.runtime, teaching, has_received, || self.fetch_pending(Usage::Teaching));
+        futures::future::try_join4(making, research, teaching, self.run_closing()).await.map(drop)
+    }
+
+    /// Completes when a copy's state next changes.
+    pub fn on_change(&self) -> EventListener {
+        self.changed.listen()
+    }
+
+    pub fn get(&self, key: &CopyKey) -> Result<Option<DeidentifiedCopy>> {
+        self.store.get(Prefix::DeidentifiedCopies, &key.bytes())
+    }
+
+    /// What `pick` takes of each copy, in no meaningful order. Blocks for the disk.
+    pub fn select<T>(&self, pick: impl Fn(DeidentifiedCopy) -> Option<T>) -> Result<Vec<T>> {
+        let (vault, mut found) = (self.store.vault(), Vec::new());
+        vault.for_each(&**self.store.engine(), Prefix::DeidentifiedCopies, |_, it| found.extend(pick(it)))?;
+        Ok(found)
+    }
+
+    /// `None` unless the copy is this holder's own, and not closed.
+    pub fn origin(&self, key: &CopyKey) -> Result<Option<Origin>> {
+        self.store.get(Prefix::DeidentifiedOrigins, &key.bytes())
+    }
+
+    /// Stores a record, and deletes a closed copy's objects. The caller holds `updating`.
+    fn save(&self, copy: &DeidentifiedCopy, origin: Option<&Origin>, mut batch: Batch) -> Result<()> {
+        let name = copy.key.bytes();
+        self.store.put(&mut batch, Prefix::DeidentifiedCopies, &name, copy);
+        if copy.is_closed() {
+            deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
+            self.store.delete(&mut batch, Prefix::DeidentifiedOrigins, &name);
+        } else if let Some(origin) = origin {
+            self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &name, origin);
+        }
+        self.messages.submit(batch)?;
+        match copy.state {
+            State::Making => self.to_make.fire(),
+            State::Arriving => self.to_fetch[copy.set.usage as usize].fire(),
+            State::Held | State::Ready | State::Closed(_) => {}
+        }
+        self.changed.notify(usize::MAX);
+        Ok(())
+    }
+
+    /// Whether a record is still what a worker began with. Otherwise it deletes what the worker has stored since.
+    fn is_current(&self, copy: &DeidentifiedCopy) -> Result<bool> {
+        let present = self.get(&copy.key)?;
+        if let Some(closed) = present.as_ref().filter(|it| it.is_closed()) {
+            self.save(closed, None, Batch::new())?;
+        }
+        Ok(present.as_ref() == Some(copy))
+    }
+
+    fn keep_only(&self, key: &CopyKey, kept: &BTreeSet<[u8; 32]>) -> Result<()> {
+        let mut batch = Batch::new();
+        deidentified::delete(self.holder.catalogue.view(), key, kept, &mut batch)?;
+        self.store.submit(batch).map(drop)
+    }
+
+    fn new_record(&self, key: CopyKey, holder: &SiteId, set: Set, user: UserAssertion) -> DeidentifiedCopy {
+        let state = if key.site == *holder { State::Making } else { State::Arriving };
+        let (holder, since, run) = (holder.clone(), self.holder.clock.now(), self.runtime.random());
+        DeidentifiedCopy {
+            key,
+            holder,
+            set,
+            user,
+            state,
+            since,
+            run,
+            confirmed: since,
+            restore: None,
+            study: None,
+            left_out: 0,
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! What de-identified copies need from the pixel store. Every method may block.
+
+use tessera_clinical::deidentification::{KnownValues, Mask};
+
+use super::CopyKey;
+use crate::catalogue::ObjectRecord;
+use crate::ports::ImageError;
+
+/// One holder's secret for one set.
+#[derive(Clone)]
+pub struct Secret(pub [u8; 32]);
+
+impl Secret {
+    pub(super) fn number(&self, parts: &[&str]) -> u128 {
+        let hash = blake3::keyed_hash(&self.0, parts.join("\0").as_bytes());
+        hash.as_bytes().first_chunk().map_or(0, |it| u128::from_be_bytes(*it))
+    }
+
+    /// The UID that replaces an original one: a UUID of version 8 (PS3.5 B.2).
+    pub fn uid(&self, original: &str) -> String {
+        let random = self.number(&["uid", original]) & !((0xF << 76) | (0x3 << 62));
+        format!("2.25.{}", random | (0x8 << 76) | (0x2 << 62))
+    }
+}
+
+/// How one study is de-identified.
+pub struct Job {
+    pub copy: CopyKey,
+    pub secret: Secret,
+    pub pseudonym: String,
+    pub shift_days: i32,
+    pub known: KnownValues,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Stored { is_capture: bool },
+    Unsupported,
+    IdentifierFound,
+}
+
+/// An object that is arriving. Dropped, it leaves nothing.
+pub trait Incoming: Send {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ImageError>;
+    /// Stores and lists the object, unless it names another study than the copy.
+    fn finish(self: Box<Self>) -> Result<(), ImageError>;
+}
+
+/// It lists what it stores with [`crate::catalogue::deidentified::put`].
+pub trait CopyImages: Send + Sync {
+    fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError>;
+    fn read(&self, object: &ObjectRecord, offset: u64, bytes: u64) -> Result<Vec<u8>, ImageError>;
+    fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError>;
+}

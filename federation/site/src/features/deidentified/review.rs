@@ -1,0 +1,185 @@
+//! A person's review of what headers cannot decide: burned-in text, and volumes from which a face can be rebuilt.
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::deidentification::Mask;
+use tessera_consensus::wire::encode;
+use tessera_policy::Role;
+use tessera_storage::engine::Batch;
+
+use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Origin, State};
+use crate::catalogue::{Description, ObjectRecord};
+use crate::features::audit::{Action, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, Result, lock};
+
+const MASKS_MAX: usize = 16;
+/// Held copies that one listing shows.
+const LISTED_MAX: usize = 200;
+/// Fewer slices are no volume.
+const VOLUME_FRAMES_MIN: u64 = 8;
+/// Any other body part, or none, may include the face.
+const FACELESS: &str = "CHEST THORAX LUNG HEART BREAST ABDOMEN LIVER KIDNEY PELVIS ABDOMENPELVIS PROSTATE TSPINE LSPINE \
+                        HIP KNEE LEG ANKLE FOOT";
+const HEAD_WORDS: &str = "head brain skull face neck sinus orbit whole 头 颅 脑 颌 颈 鼻 眶 颞 面部 全身";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Approval {
+    /// With these masks, which may be none.
+    Release(Vec<Mask>),
+    Exclude,
+}
+
+/// The images of one series that have the same device and size.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Group {
+    /// The new UID.
+    pub series: String,
+    pub(super) device: [u8; 32],
+    pub device_name: String,
+    pub modality: String,
+    pub rows: u32,
+    pub columns: u32,
+    /// The new UIDs, while it waits.
+    pub instances: Vec<String>,
+    /// Those that are applied already.
+    pub masks: Vec<Mask>,
+    pub may_have_text: bool,
+    pub may_show_face: bool,
+    /// Its text is in no fixed place, so no mask is remembered for it.
+    pub is_capture: bool,
+    pub approval: Option<Approval>,
+}
+
+impl Group {
+    pub(super) fn new(series: String, device: [u8; 32], it: &Description) -> Self {
+        let device_name = format!("{} {}", it.manufacturer, it.device_model).trim().to_owned();
+        let (modality, rows, columns) = (it.modality.clone(), it.rows, it.columns);
+        Self { series, device, device_name, modality, rows, columns, ..Self::default() }
+    }
+
+    pub fn is_waiting(&self) -> bool {
+        self.approval.is_none() && !self.instances.is_empty() && (self.may_have_text || self.may_show_face)
+    }
+
+    /// Whether its masks can stand for later images of its device.
+    pub fn can_remember(&self) -> bool {
+        !self.is_capture && !self.device_name.is_empty()
+    }
+
+    fn fits(&self, mask: &Mask) -> bool {
+        let fits = |start: u16, length: u16, size: u32| length > 0 && u32::from(start) + u32::from(length) <= size;
+        fits(mask.x, mask.width, self.columns) && fits(mask.y, mask.height, self.rows)
+    }
+}
+
+pub(super) fn device_of(ObjectRecord { description: it, receipt, .. }: &ObjectRecord) -> [u8; 32] {
+    let names =
+        [&receipt.site, &receipt.calling_ae, &it.institution, &it.manufacturer, &it.device_model, &it.sop_class];
+    blake3::hash(&encode(&(names, &it.modality, it.rows, it.columns))).into()
+}
+
+/// Slices are counted over the study, because some devices give each its own series.
+pub(super) fn may_show_face(it: &Description, study: &[ObjectRecord]) -> bool {
+    let all = study.iter().map(|other| &other.description);
+    if it.modality == "SEG" {
+        return all.filter(|other| other.modality != "SEG").any(may_be_head);
+    }
+    let frames: u64 =
+        all.filter(|other| other.modality == it.modality).map(|other| u64::from(other.frames.max(1))).sum();
+    matches!(&*it.modality, "CT" | "MR" | "PT" | "NM" | "XA") && frames >= VOLUME_FRAMES_MIN && may_be_head(it)
+}
+
+fn may_be_head(it: &Description) -> bool {
+    let text = format!("{} {}", it.study_description, it.series_description).to_lowercase();
+    !FACELESS.split(' ').any(|part| part.eq_ignore_ascii_case(&it.body_part))
+        || HEAD_WORDS.split(' ').any(|word| text.contains(word))
+}
+
+pub(super) fn is_reviewer(caller: &Caller) -> bool {
+    matches!(caller.role, Role::Physician | Role::Radiologist | Role::LegalOfficer)
+}
+
+impl Copies {
+    pub(super) fn device_masks(&self, device: &[u8; 32]) -> Result<Option<Vec<Mask>>> {
+        self.store.get(Prefix::DeviceMasks, device)
+    }
+
+    /// The oldest copies of the caller's site that wait for review. Blocks for the disk.
+    pub fn held(&self, caller: &Caller) -> Result<Vec<(DeidentifiedCopy, Origin)>> {
+        let mut held = self.select(|it| (it.state == State::Held && it.holder == caller.site).then_some(it))?;
+        held.sort_by_key(|it| it.since);
+        let mut found = Vec::new();
+        for copy in held.into_iter().take(LISTED_MAX) {
+            found.extend(self.origin(&copy.key)?.map(|origin| (copy, origin)));
+        }
+        Ok(found)
+    }
+
+    /// Decides the group with this position in [`Origin::groups`]. With `remember`, its masks also release the device's
+    /// other images of this size, now and later. A head volume always needs its own decision.
+    pub async fn review(
+        &self,
+        caller: &Caller,
+        uid: &str,
+        group: usize,
+        approval: Approval,
+        remember: bool,
+    ) -> Result<()> {
+        let detail = match &approval {
+            Approval::Exclude => "excluded a series from a de-identified copy".to_owned(),
+            Approval::Release(it) if remember => format!("released a device's images with {} masks", it.len()),
+            Approval::Release(it) => format!("released a series with {} masks", it.len()),
+        };
+        let source = self.decide_group(caller, uid, group, approval, remember)?;
+        self.holder.audit.record_change(caller, Action::CopyReviewed, Concerning::Study(source), detail).await;
+        self.store.sync().await
+    }
+
+    fn decide_group(
+        &self,
+        caller: &Caller,
+        uid: &str,
+        group: usize,
+        approval: Approval,
+        remember: bool,
+    ) -> Result<String> {
+        let (_updating, key, mut batch) = (lock(&self.updating), CopyKey::new(uid, &caller.site), Batch::new());
+        let copy = self.get(&key)?.filter(|it| it.state == State::Held && is_reviewer(caller));
+        let (mut copy, mut origin) = copy.zip(self.origin(&key)?).ok_or(CopyError::NotFound)?;
+        let group = origin.groups.get_mut(group).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
+        let mut remembered = None;
+        group.approval = Some(match approval {
+            Approval::Exclude => Approval::Exclude,
+            Approval::Release(added) => {
+                // The reviewer has not seen what lies under the earlier ones.
+                let masks = [group.masks.clone(), added].concat();
+                if masks.len() > MASKS_MAX || !masks.iter().all(|it| group.fits(it)) {
+                    return Err(CopyError::InvalidMask.into());
+                }
+                if remember && group.can_remember() {
+                    self.store.put(&mut batch, Prefix::DeviceMasks, &group.device, &masks);
+                    remembered = Some(group.device);
+                }
+                Approval::Release(masks)
+            }
+        });
+        if !origin.groups.iter().any(Group::is_waiting) {
+            copy.state = State::Making;
+        }
+        self.save(&copy, Some(&origin), batch)?;
+        if let Some(device) = remembered {
+            self.remake_held(&device)?;
+        }
+        Ok(origin.source)
+    }
+
+    fn remake_held(&self, device: &[u8; 32]) -> Result<()> {
+        let is_affected = |it: &Group| it.is_waiting() && it.device == *device && !it.is_capture;
+        for copy in self.select(|it| (it.state == State::Held).then_some(it))? {
+            if self.origin(&copy.key)?.is_some_and(|it| it.groups.iter().any(is_affected)) {
+                self.save(&DeidentifiedCopy { state: State::Making, ..copy }, None, Batch::new())?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,58 @@
+//! Decides whether a study may serve research or teaching.
+
+use tessera_federation::{ledger_site, policy_time};
+use tessera_policy::{Action, ConsentDecision, Decision, Purpose, Standing, UserAssertion};
+
+use super::authoriser::{ConsentCache, Need};
+use super::case_access::is_lasting;
+use super::{AccessRequest, Authoriser, Claim, Grounds};
+use crate::Result;
+use crate::catalogue::StudyRecord;
+use crate::features::deidentified::{CopyError, Usage};
+use crate::features::sensitivity::Class;
+
+impl Authoriser {
+    /// `None` for a refusal. Knowledge that is too old to allow anything is an error.
+    ///
+    /// Research is decided by the rules. Teaching is no purpose of a consent, so every denial counts against it.
+    pub(crate) async fn secondary_use(
+        &self,
+        study: &StudyRecord,
+        user: &UserAssertion,
+        usage: Usage,
+    ) -> Result<Option<Grounds>> {
+        let evidence = self.evidence(&self.held(study)?, Need::Decision, &mut ConsentCache::new()).await?;
+        let (now, purpose) = (policy_time(self.clock.lower_bound()), Purpose::Research);
+        // Checked here too, so that no change of the rules can override an opt-out.
+        let is_denied = evidence.consents.judged.iter().any(|it| {
+            it.terms.decision() == ConsentDecision::Deny
+                && it.revocation != Some(Standing::Certified)
+                && !it.terms.is_expired(now)
+                && it.terms.covers_requester(user.site(), purpose)
+                && it.terms.studies().covers(&evidence.facts.study)
+                && (usage == Usage::Teaching || it.terms.purposes().covers(purpose))
+        });
+        let is_excluded = usage == Usage::Teaching && self.classifier.classify(study)?.class != Class::default();
+        if is_denied || is_excluded || evidence.review.is_some() {
+            return Ok(None);
+        }
+        let (requester, age_ms) = (ledger_site(user.site()), self.clock.freshness_ms());
+        let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
+        if usage == Usage::Teaching {
+            let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
+            return if is_fresh || requester.as_str() == study.site {
+                Ok(Some(grounds))
+            } else {
+                Err(CopyError::Undecided.into())
+            };
+        }
+        let (action, claim) = (Action::FetchDeidentified, Claim::Assignment);
+        let verdict =
+            self.evaluate(&AccessRequest { user: user.clone(), requester, purpose, action, claim }, &evidence)?;
+        match verdict.decision {
+            Decision::Allow { basis } => Ok(Some(Grounds { basis, versions: verdict.versions })),
+            Decision::Deny { reasons } if age_ms.is_some() && is_lasting(&reasons) => Ok(None),
+            Decision::Deny { .. } => Err(CopyError::Undecided.into()),
+        }
+    }
+}

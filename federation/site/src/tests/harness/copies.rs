@@ -1,0 +1,74 @@
+//! De-identified copies without pixels: an object's bytes are its encoded description.
+
+use std::sync::Arc;
+
+use tessera_clinical::deidentification::Mask;
+use tessera_consensus::wire::{decode, encode};
+use tessera_storage::engine::Batch;
+
+use super::ports::NoImages;
+use super::{World, object, ok};
+use crate::catalogue::{Catalogue, Description, ObjectRecord, deidentified};
+use crate::features::deidentified::port::{CopyImages, Incoming, Job, Outcome};
+use crate::features::deidentified::{CopyKey, Usage};
+use crate::ports::ImageError;
+
+struct Arriving(Arc<Catalogue>, CopyKey, Vec<u8>);
+
+impl Incoming for Arriving {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ImageError> {
+        self.2.extend(bytes);
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>) -> Result<(), ImageError> {
+        let (Self(catalogue, copy, bytes), mut batch) = (*self, Batch::new());
+        let record = object(copy.site.as_str(), decode("description", &bytes, 4096).expect("a description"), 1);
+        let record = ObjectRecord { hash: blake3::hash(&bytes).into(), size: bytes.len() as u64, ..record };
+        deidentified::put(&mut batch, &copy, &record);
+        catalogue.submit(batch).map(drop).map_err(|it| ImageError(it.to_string()))
+    }
+}
+
+/// The modality `OT` is a capture, and a copy's series description counts its masks.
+impl CopyImages for NoImages {
+    fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError> {
+        let it = &original.description;
+        let new = Description {
+            study: job.secret.uid(&it.study),
+            series: job.secret.uid(&it.series),
+            sop_instance: job.secret.uid(&it.sop_instance),
+            patient_id: job.pseudonym.clone(),
+            modality: it.modality.clone(),
+            series_description: masks.len().to_string(),
+            ..Description::default()
+        };
+        Box::new(Arriving(self.0.clone(), job.copy.clone(), encode(&new))).finish()?;
+        Ok(Outcome::Stored { is_capture: it.modality == "OT" })
+    }
+
+    fn read(&self, object: &ObjectRecord, _: u64, _: u64) -> Result<Vec<u8>, ImageError> {
+        Ok(encode(&object.description))
+    }
+
+    fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError> {
+        Ok(Box::new(Arriving(self.0.clone(), copy.clone(), Vec::new())))
+    }
+}
+
+impl World {
+    /// Every node checks and makes its copies and delivers its messages. Then every node downloads.
+    pub fn run_copies(&self) {
+        for exchange in self.nodes.iter().map(|it| &it.exchange) {
+            ok(exchange.copies.check_all());
+            ok(exchange.copies.make_pending());
+            for queued in exchange.messages.queued().expect("a working disk") {
+                ok(exchange.messages.deliver(&queued));
+            }
+        }
+        for node in &self.nodes {
+            ok(node.exchange.copies.fetch_pending(Usage::Research));
+            ok(node.exchange.copies.fetch_pending(Usage::Teaching));
+        }
+    }
+}

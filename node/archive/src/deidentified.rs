@@ -1,0 +1,111 @@
+//! Writes and reads the bytes of de-identified copies.
+//!
+//! Their receipts are those of copies, so crash recovery deletes an unlisted one and never files it as an own object.
+
+use std::sync::Arc;
+
+use tessera_clinical::deidentification::Mask;
+use tessera_consensus::wire::encode;
+use tessera_dicom::dataset::DataSetError;
+use tessera_dicom::deidentify::{DeidentifyError, Recipe, deidentify};
+use tessera_dicom::facts::ObjectFacts;
+use tessera_dicom::identifiers::Uid;
+use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
+use tessera_site::catalogue::deidentified::{self, CopyKey};
+use tessera_site::catalogue::{ObjectRecord, Receipt};
+use tessera_site::features::deidentified::port::{CopyImages, Incoming, Job, Outcome};
+use tessera_site::ports::ImageError;
+use tessera_storage::engine::Batch;
+use tessera_storage::pixels::ObjectHash;
+
+use crate::Archive;
+use crate::correction::PackWriter;
+use crate::ingest::charset_policy;
+
+pub struct CopyStore(pub Arc<Archive>);
+
+struct NewObject {
+    archive: Arc<Archive>,
+    copy: CopyKey,
+    receipt: Receipt,
+    writer: PackWriter,
+}
+
+fn failed(error: impl std::fmt::Display) -> ImageError {
+    ImageError(format!("{error:#}"))
+}
+
+impl NewObject {
+    fn begin(archive: &Arc<Archive>, copy: &CopyKey) -> anyhow::Result<Self> {
+        let site = copy.site.as_str().to_owned();
+        let receipt =
+            Receipt { fetched_from: Some(site.clone()), site, ..archive.receipt_here(&Uid::parse(EXPLICIT_LITTLE)?) };
+        let writer = PackWriter(archive.pixels.begin_large(&encode(&receipt))?);
+        Ok(Self { archive: archive.clone(), copy: copy.clone(), receipt, writer })
+    }
+
+    fn store(self) -> anyhow::Result<()> {
+        let Self { archive, copy, receipt, writer } = self;
+        let nothing_is_deleted = archive.keeping.blocking_read();
+        let written = writer.0.finish()?;
+        let listed = archive.describe_again(&written.hash, receipt).and_then(|object| {
+            let it = &object.description;
+            let is_valid = Uid::parse(&it.series).is_ok() && Uid::parse(&it.sop_instance).is_ok();
+            anyhow::ensure!(is_valid && it.study == copy.uid, "the copy does not read back");
+            let mut batch = Batch::new();
+            deidentified::put(&mut batch, &copy, &object);
+            Ok(archive.submit(batch)?)
+        });
+        drop(nothing_is_deleted);
+        if listed.is_err() {
+            archive.forget_refused(None, &written.hash)?;
+        }
+        archive.pixels.settled(written.id);
+        listed
+    }
+}
+
+impl Incoming for NewObject {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ImageError> {
+        self.writer.0.write(bytes).map_err(failed)
+    }
+
+    fn finish(self: Box<Self>) -> Result<(), ImageError> {
+        self.store().map_err(failed)
+    }
+}
+
+impl CopyImages for CopyStore {
+    fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError> {
+        let syntax = Uid::parse(&original.receipt.transfer_syntax).map_err(failed)?;
+        let policy = charset_policy(original.receipt.character_set.as_deref());
+        let facts = match ObjectFacts::read(self.0.source(original, &syntax), &TransferSyntax::of(&syntax), &policy) {
+            Ok(facts) => facts,
+            Err(DataSetError::Unreadable(error)) => return Err(failed(error)),
+            Err(_) => return Ok(Outcome::Unsupported),
+        };
+        let new_uid = |uid: &str| job.secret.uid(uid);
+        let recipe = Recipe {
+            new_uid: &new_uid,
+            pseudonym: &job.pseudonym,
+            shift_days: job.shift_days,
+            known: &job.known,
+            masks,
+        };
+        let (mut new, charset) = (NewObject::begin(&self.0, &job.copy).map_err(failed)?, facts.charset.used());
+        match deidentify(&|| Ok(self.0.source(original, &syntax)), &syntax, charset, &recipe, &mut new.writer) {
+            Ok(is_capture) => new.store().map(|()| Outcome::Stored { is_capture }).map_err(failed),
+            Err(DeidentifyError::Unsupported) => Ok(Outcome::Unsupported),
+            Err(DeidentifyError::IdentifierFound) => Ok(Outcome::IdentifierFound),
+            Err(DeidentifyError::Io(error)) => Err(failed(error)),
+        }
+    }
+
+    fn read(&self, object: &ObjectRecord, offset: u64, bytes: u64) -> Result<Vec<u8>, ImageError> {
+        self.0.pixels.read_range(&ObjectHash::blake3(object.hash), offset, bytes).map_err(failed)
+    }
+
+    fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError> {
+        Ok(Box::new(NewObject::begin(&self.0, copy).map_err(failed)?))
+    }
+}

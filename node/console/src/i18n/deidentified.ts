@@ -1,0 +1,46 @@
+// Labels and errors for de-identified copies and their review.
+import type { Entry } from '.';
+
+export const COPY_TEXT = {
+  'copy-review': ['De-identification', '去标识化审核'],
+  heldHelp: ['These series go to teaching or research only after you have looked at them.', '以下序列须经人工审核后，才能用于教学或科研。'],
+  heldSeries: ['Series', '序列'],
+  heldImages: ['{count} images, {columns} × {rows}', '{count} 幅，{columns} × {rows}'],
+  heldText: ['May have burned-in text', '图像上可能带有文字'],
+  heldFace: ['A face could be rebuilt', '可能重建出面部'],
+  heldReview: ['Review', '审核'],
+  heldViewer: ['See every frame in the viewer', '在阅片器中逐帧查看'],
+  maskHelp: ['Drag over every name, number and date. The masks apply to all images of the series.', '请拖动鼠标框选图像上的姓名、编号和日期。遮盖区域将应用于本序列的全部图像。'],
+  maskClear: ['Clear the masks', '清除遮盖'],
+  maskRelease: ['Release', '放行'],
+  maskExclude: ['Leave this series out', '剔除本序列'],
+  maskRemember: ['Release this device’s other images of this size with the same masks', '该设备同尺寸的其他图像沿用此遮盖，不再逐一审核'],
+  maskFace: ['I approve the release although a face could be rebuilt', '我已知晓可能重建出面部，仍同意放行'],
+  maskFaceRequired: ['Confirm this, or leave the series out.', '请勾选确认，或剔除本序列。'],
+  maskUnseen: ['The image cannot be shown. Leave the series out, or try again later.', '图像无法显示。请剔除本序列，或稍后重试。'],
+} satisfies Record<string, Entry>;
+
+export const COPY_TERMS = {
+  copyUsage: { research: ['Research', '科研'], teaching: ['Teaching', '教学'] },
+  deidentifiedState: {
+    making: ['Being de-identified', '正在去标识化'],
+    held: ['Awaits review', '待审核'],
+    arriving: ['Arriving', '正在传输'],
+    ready: ['Ready', '可用'],
+    closed: ['Closed', '已停用'],
+  },
+  copyClosure: {
+    'not-permitted': ['Consent or permission has ended', '患者授权或医院许可已终止'],
+    withdrawn: ['The study was withdrawn or erased', '原检查已撤回或删除'],
+    corrected: ['The study was changed or corrected', '原检查已变更或更正'],
+    ended: ['Its use has ended', '使用已结束'],
+    empty: ['No image could be released', '没有可放行的图像'],
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const COPY_ERRORS: Record<string, Entry> = {
+  'deidentified.invalid_mask': ['Each mask must lie within the image, and a series takes at most 16.', '遮盖区域须位于图像之内，每个序列最多 16 处。'],
+  'deidentified.not_found': ['The study or its copy was not found, or somebody has reviewed it. Reload the page.', '未找到该检查或其副本，或已由他人审核，请刷新页面。'],
+  'deidentified.refused': ['The study cannot be used: it is sensitive, withdrawn or under review, or the patient has not agreed.', '该检查不能使用：属于敏感检查、已撤回、身份待核对，或患者未同意。'],
+  'deidentified.undecided': ['The patient’s consents cannot be checked now. Try again later.', '暂时无法核实患者的授权，请稍后重试。'],
+};

@@ -1,0 +1,110 @@
+// The review of de-identified series for burned-in text and faces.
+import { Button, Checkbox, Form, Radio, Slider } from 'antd';
+import { type PointerEvent, useState } from 'react';
+import { api, call, type Schema } from '../api/client';
+import { Notice } from '../components/feedback';
+import { Field, FormDialog } from '../components/form';
+import { PagedTable, usePages } from '../components/table';
+import { formatTime } from '../format';
+import { useText } from '../i18n';
+
+type Series = Schema['HeldSeries'];
+type Mask = Schema['PixelMask'];
+
+export function CopyReview() {
+  const { t, term } = useText();
+  const [shown, setShown] = useState<Series>();
+  const pages = usePages(['held-series'], params => call(api.GET('/deidentified/reviews', { params })));
+  function close() {
+    setShown(undefined);
+    void pages.query.refetch();
+  }
+  return (
+    <div className="stack">
+      <p className="muted">{t('heldHelp')}</p>
+      <PagedTable
+        pages={pages}
+        keyOf={row => `${row.study}/${row.group}`}
+        columns={[
+          ['time', row => formatTime(row.since)],
+          ['purpose', row => term('copyUsage', row.usage)],
+          ['heldSeries', ({ modality, device, instances, rows, columns }) => (
+            <>{modality} <code>{device}</code><p className="muted">{t('heldImages', { count: instances.length, rows, columns })}</p></>
+          )],
+          ['reason', row => <>{row.may_have_text && <p>{t('heldText')}</p>}{row.may_show_face && <p>{t('heldFace')}</p>}</>],
+          ['actions', row => <Button size="small" onClick={() => setShown(row)}>{t('heldReview')}</Button>],
+        ]}
+      />
+      {shown && <SeriesReview series={shown} onClose={close} />}
+    </div>
+  );
+}
+
+export function SeriesReview({ series, onClose }: { series: Series; onClose: () => void }) {
+  const { t } = useText();
+  const [masks, setMasks] = useState<Mask[]>([]);
+  const decide = ({ release, remember = false }: { release: boolean; remember?: boolean }) =>
+    call(api.POST('/deidentified/reviews', { body: { study: series.study, group: series.group, release, remember, masks } })).then(onClose);
+  return (
+    <FormDialog title={t('copy-review')} width={760} submit="confirm" initial={{ release: true }} action={decide} onCancel={onClose}>
+      <MaskEditor series={series} masks={masks} onChange={setMasks} />
+      <Field name="release"><Radio.Group options={[{ value: true, label: t('maskRelease') }, { value: false, label: t('maskExclude') }]} /></Field>
+      <ReleaseFields series={series} />
+    </FormDialog>
+  );
+}
+
+function ReleaseFields({ series }: { series: Series }) {
+  const { t } = useText();
+  const validator = (_: unknown, isChecked: unknown) => (isChecked ? Promise.resolve() : Promise.reject(new Error(t('maskFaceRequired'))));
+  if (Form.useWatch<boolean | undefined>('release') === false) return null;
+  return (
+    <>
+      {series.may_show_face && <Field name="face" valuePropName="checked" rules={[{ validator }]}><Checkbox>{t('maskFace')}</Checkbox></Field>}
+      {series.can_remember && <Field name="remember" valuePropName="checked"><Checkbox>{t('maskRemember')}</Checkbox></Field>}
+    </>
+  );
+}
+
+function MaskEditor({ series, masks, onChange }: { series: Series; masks: Mask[]; onChange: (masks: Mask[]) => void }) {
+  const { t } = useText();
+  const { study, instances, rows, columns } = series;
+  const [number, setNumber] = useState(1);
+  const [failed, setFailed] = useState(0);
+  const [drag, setDrag] = useState<{ x: number; y: number; earlier: Mask[] }>();
+  function pixelAt({ currentTarget, clientX, clientY }: PointerEvent) {
+    const box = currentTarget.getBoundingClientRect();
+    const scaled = (share: number, size: number) => Math.round(Math.min(Math.max(share, 0), 1) * size);
+    return { x: scaled((clientX - box.left) / box.width, columns), y: scaled((clientY - box.top) / box.height, rows) };
+  }
+  function begin(event: PointerEvent) {
+    event.currentTarget.setPointerCapture(event.pointerId);
+    setDrag({ ...pixelAt(event), earlier: masks });
+  }
+  function extend(event: PointerEvent) {
+    if (!drag) return;
+    const { x, y } = pixelAt(event);
+    const mask = { x: Math.min(x, drag.x), y: Math.min(y, drag.y), width: Math.abs(x - drag.x), height: Math.abs(y - drag.y) };
+    onChange(mask.width && mask.height ? [...drag.earlier, mask] : drag.earlier);
+  }
+  const address = `/dicom-web/studies/${study}/series/${series.series}/instances/${instances[number - 1] ?? ''}/frames/1/rendered`;
+  return (
+    <div className="stack">
+      <p className="muted">{t('maskHelp')}</p>
+      {failed === number && <Notice type="error" title={t('maskUnseen')} />}
+      <svg
+        role="img" aria-label={t('heldSeries')} viewBox={`0 0 ${columns} ${rows}`} preserveAspectRatio="none"
+        style={{ width: `min(100%, ${55 * columns / rows}vh)`, margin: '0 auto', cursor: 'crosshair', touchAction: 'none', userSelect: 'none' }}
+        onPointerDown={begin} onPointerMove={extend} onLostPointerCapture={() => setDrag(undefined)}
+      >
+        <image href={address} width={columns} height={rows} preserveAspectRatio="none" pointerEvents="none" onError={() => setFailed(number)} />
+        {masks.map((mask, index) => <rect key={index} {...mask} stroke="#faad14" vectorEffect="non-scaling-stroke" />)}
+      </svg>
+      {instances.length > 1 && <Slider min={1} max={instances.length} value={number} onChange={setNumber} ariaLabelForHandle={t('heldSeries')} />}
+      <div className="row">
+        <Button disabled={!masks.length} onClick={() => onChange([])}>{t('maskClear')}</Button>
+        <Button href={`/viewer?StudyInstanceUIDs=${study}`} target="_blank">{t('heldViewer')}</Button>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,49 @@
+//! The review of de-identified copies.
+
+use tessera_api::Result;
+use tessera_api::deidentified::{CopyReviewApi, HeldSeries, PixelMask, SeriesReview};
+use tessera_base::time::rfc3339;
+use tessera_clinical::deidentification::Mask;
+use tessera_site::features::deidentified::Approval;
+
+use super::Operations;
+
+impl CopyReviewApi for Operations {
+    fn list_held_series(&self) -> Result<Vec<HeldSeries>> {
+        let mut all = Vec::new();
+        for (copy, origin) in self.site.exchange.copies.held(&self.caller())? {
+            all.extend((0..).zip(origin.groups).filter(|(_, it)| it.is_waiting()).map(|(group, it)| HeldSeries {
+                study: copy.key.uid.clone(),
+                group,
+                usage: copy.set.usage.into(),
+                since: rfc3339(copy.since.0),
+                can_remember: it.can_remember(),
+                series: it.series,
+                instances: it.instances,
+                modality: it.modality,
+                device: it.device_name,
+                rows: it.rows,
+                columns: it.columns,
+                may_have_text: it.may_have_text,
+                may_show_face: it.may_show_face,
+            }));
+        }
+        Ok(all)
+    }
+
+    async fn review_held_series(&self, body: SeriesReview) -> Result<()> {
+        let masks = Vec::from_iter(body.masks.into_iter().map(|PixelMask { x, y, width, height }| Mask {
+            x,
+            y,
+            width,
+            height,
+        }));
+        let approval = if body.release { Approval::Release(masks) } else { Approval::Exclude };
+        Ok(self
+            .site
+            .exchange
+            .copies
+            .review(&self.caller(), &body.study, body.group as usize, approval, body.remember)
+            .await?)
+    }
+}
