@@ -11,6 +11,8 @@ use crate::features::committee::{Committee, QUALITY_REPORT};
 use crate::features::consultation::referrals::Referrals;
 use crate::features::consultation::referrals::wire::{REFERRAL, REFERRAL_FIGURES};
 use crate::features::consultation::{Backlog, CaseWriter, Consultations};
+use crate::features::deidentified::Copies;
+use crate::features::deidentified::wire::COPY_CLOSED;
 use crate::features::indicators::LocalCounts;
 use crate::features::laboratory::Laboratory;
 use crate::features::messages::{Inbox, Messages};
@@ -134,6 +136,7 @@ impl RecognitionServices {
 pub struct ExchangeServices {
     pub messages: Arc<Messages>,
     pub inbox: Inbox,
+    pub copies: Arc<Copies>,
     pub peer_review: Arc<PeerReview>,
     pub consultations: Arc<Consultations>,
     pub committee: Arc<Committee>,
@@ -151,6 +154,7 @@ impl ExchangeServices {
         orders: &Arc<Orders>,
     ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
+        let copies = Copies::new(base, &disclosure.holder, &messages);
         let peer_review = Arc::new(PeerReview {
             watched: Default::default(),
             holder: disclosure.holder.clone(),
@@ -206,6 +210,7 @@ impl ExchangeServices {
             reconciliation: reconciliation.clone(),
             config: base.config.clone(),
             handlers: vec![
+                (COPY_CLOSED, copies.clone()),
                 (Topic::PEER_REVIEW, peer_review.clone()),
                 (Topic::CONSULTATION, consultations.clone()),
                 (Topic::ATTACHMENT, consultations.clone()),
@@ -220,7 +225,7 @@ impl ExchangeServices {
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, peer_review, consultations, committee, referrals, recalls, recall_notices })
+        Ok(Self { messages, inbox, copies, peer_review, consultations, committee, referrals, recalls, recall_notices })
     }
 }
 

@@ -13,6 +13,7 @@
 //! - Concurrent requests for a study cause one fetch.
 
 mod algorithms;
+mod deidentified;
 mod error;
 mod federated;
 mod fetch;
@@ -59,6 +60,7 @@ pub struct Access {
     caller: Option<Caller>,
     /// There, the user whom the request names.
     claimed_user: String,
+    is_only_deidentified: bool,
     /// Whether the request's token is still valid, if it has one.
     credential: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
     /// See [`Self::with_results`].
@@ -96,6 +98,7 @@ impl Access {
             lookups: Arc::default(),
             headers: Arc::default(),
             caller: None,
+            is_only_deidentified: false,
             credential: None,
             algorithm_job: None,
             claimed_user: String::new(),
@@ -130,6 +133,7 @@ impl Access {
             lookups,
             headers,
             caller: Some(caller.clone()),
+            is_only_deidentified: self.is_only_deidentified,
             credential: None,
             algorithm_job: None,
             claimed_user: String::new(),

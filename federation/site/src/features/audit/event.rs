@@ -86,6 +86,8 @@ pub enum Action {
     ExportApproval,
     WarningAcknowledged,
     AlgorithmDecided,
+    CopyReviewed,
+    Research,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

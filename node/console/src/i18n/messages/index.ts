@@ -6,6 +6,7 @@ import { ARCHIVE } from './archive';
 import { AUDIT } from './audit';
 import { CAPTURES } from './captures';
 import { CLINICAL } from './clinical';
+import { DEIDENTIFIED } from './deidentified';
 import { DEVICES } from './devices';
 import { HEALTH } from './health';
 import { HL7 } from './hl7';
@@ -25,6 +26,7 @@ export const MESSAGES: Record<string, Entry> = {
   ...AUDIT,
   ...CAPTURES,
   ...CLINICAL,
+  ...DEIDENTIFIED,
   ...DEVICES,
   ...HEALTH,
   ...HL7,

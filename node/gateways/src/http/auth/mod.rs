@@ -3,6 +3,7 @@
 
 mod algorithms;
 mod credentials;
+mod deidentified;
 mod error;
 mod launch;
 mod refusal;
@@ -108,6 +109,9 @@ async fn admit(
         && matches!(request.uri().path().split('/').nth(1), Some("session" | "account"));
     let admitted = gate.authenticate(permission, is_step, request.method(), request.headers());
     let oversteps = matches!(&admitted, Ok(Some((it, _))) if algorithms::oversteps(&gate, it, permission, &request));
+    let lacks_images = permission == Permission::Images && matches!(admitted, Err(AuthError::Forbidden));
+    let limited = if lacks_images { gate.admit_to_deidentified(&request) } else { None };
+    let admitted = limited.map_or(admitted, |it| Ok(Some(it)));
     if oversteps || matches!(admitted, Err(AuthError::Forbidden)) {
         gate.record_forbidden_request(request).await;
         return Err(AuthError::Forbidden);
@@ -135,6 +139,9 @@ async fn admit(
     }
     if let Some((job, tasks)) = identity.as_ref().and_then(|it| algorithms::viewed_job(it, &request)) {
         service = Arc::new(Service { access: service.access.with_results(job, tasks), ..gate.service().clone() });
+    }
+    if lacks_images {
+        service = Arc::new(Service { access: service.access.only_deidentified(), ..gate.service().clone() });
     }
     let is_change = caller.is_some() && !request.method().is_safe();
     request.extensions_mut().insert(Visitor { identity, caller, access: service.access.clone() });
