@@ -122,7 +122,7 @@ pub struct DeletionPlan {
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct DeletionItem {
-    /// `study`, `case` or `evidence`.
+    /// `study`, `case`, `referral` or `evidence`.
     pub kind: String,
     /// A Study Instance UID or a consultation's ID.
     pub id: String,

@@ -185,7 +185,7 @@ impl Site {
         Ok(Self {
             supervisor: Supervisor::new(ports.runtime.clone()),
             launches: Launches::new(&users.tokens, &access.encounters, &recognition.book, catalogue),
-            retention: Retention::new(&exchange.consultations, &feeds.follow_up.orders),
+            retention: Retention::new(&exchange.consultations, &exchange.referrals, &feeds.follow_up.orders),
             reports: Reports::new(&users.audit, &base.changes, &base.ports.images),
             base,
             identity,

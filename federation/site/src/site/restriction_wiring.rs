@@ -14,6 +14,7 @@ impl Site {
             recorder: self.consent.recorder.clone(),
             encounters: self.base.encounters.clone(),
             merges: self.feeds.merges.clone(),
+            referrals: self.exchange.referrals.clone(),
             audit: self.users.audit.clone(),
             commands: self.base.commands.clone(),
             catalogue: self.base.catalogue.clone(),

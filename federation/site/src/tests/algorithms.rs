@@ -229,3 +229,47 @@ fn results_do_not_follow_a_move_and_go_with_their_study() {
     world[A].base.catalogue.submit(batch).unwrap();
     assert!(!is_kept() && records::jobs(view, STUDY).unwrap().is_empty());
 }
+
+#[test]
+fn a_restore_keeps_the_newest_settings() {
+    let mut world = World::new();
+    start(&world, ["STOPPED", "REMOVED"].map(algorithm).into()).1.abort();
+    let backup = world.backup_of(A);
+    start(&world, vec![Algorithm { mode: Mode::Stopped, ..algorithm("STOPPED") }, algorithm("NEW")]).1.abort();
+    ok(world[A].algorithms().remove(&world[A].caller(), &algorithm("REMOVED").id()));
+    world.restore_from(A, &backup);
+    let (sent, _) = start(&world, Vec::new());
+    scan(&world, &[1]);
+    assert_eq!(*lock(&sent.0), [("NEW".to_owned(), 1)]);
+}
+
+#[test]
+fn a_restore_keeps_a_rejection_and_accepts_only_what_was_seen() {
+    // The backup is from before the study (0), its result (1) or the decision (2).
+    for (moment, is_accepted, expected) in [
+        (0, false, ((1, 0), 0)),
+        (1, false, ((1, 0), 0)),
+        (2, false, ((1, 1), 0)),
+        (1, true, ((1, 1), 1)),
+        (2, true, ((2, 0), 0)),
+    ] {
+        let (mut world, finding) = (World::new(), result(image(STUDY, 1), 1, "BLEED"));
+        let (_, worker) = start(&world, vec![algorithm("AI")]);
+        let backup_at = |now: u32| (now == moment).then(|| world.backup_of(A));
+        let backup = backup_at(0);
+        scan(&world, &[1]);
+        let backup = backup.or_else(|| backup_at(1));
+        answer(&world, "AI", finding.clone());
+        let backup = backup.or_else(|| backup_at(2)).unwrap();
+        assert_eq!(decide(&world, Task::Diagnosis, 1, is_accepted), None);
+        worker.abort();
+        world.restore_from(A, &backup);
+        let (sent, _) = start(&world, Vec::new());
+        if moment == 0 {
+            scan(&world, &[1]);
+        }
+        answer(&world, "AI", finding);
+        assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len()), expected, "{moment} {is_accepted}");
+        assert!(sent.to("AI").is_empty());
+    }
+}

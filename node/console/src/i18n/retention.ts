@@ -31,7 +31,7 @@ export const RETENTION_TEXT = {
 } satisfies Record<string, Entry>;
 
 export const RETENTION_TERMS = {
-  retained: { patient: ['Patient', '患者'], study: ['Study', '检查'], case: ['Consultation', '会诊'], evidence: ['Evidence copy', '证据副本'] },
+  retained: { patient: ['Patient', '患者'], study: ['Study', '检查'], case: ['Consultation', '会诊'], referral: ['Referral', '转诊'], evidence: ['Evidence copy', '证据副本'] },
   plan: { preview: ['Awaits approval', '待批准'], deleting: ['Deleting', '正在删除'], done: ['Done', '已完成'], cancelled: ['Stopped', '已终止'] },
 } satisfies Record<string, Record<string, Entry>>;
 

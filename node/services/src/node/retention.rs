@@ -48,6 +48,7 @@ fn item((it, deleted): (Listed, bool)) -> DeletionItem {
         Item::Evidence(uid, _) => ("evidence", uid),
         Item::Case(id) => ("case", id.to_string()),
         Item::Study(uid) => ("study", uid),
+        Item::Referral(id) => ("referral", id.to_string()),
     };
     let patients = it.patients.iter().map(Identifier::reveal_command_form).collect();
     DeletionItem {

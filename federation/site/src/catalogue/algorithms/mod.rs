@@ -6,6 +6,7 @@
 //! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided.
 
 mod records;
+mod replay;
 
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};

@@ -132,7 +132,7 @@ impl Algorithms {
         if !caller.may_see(new.site.as_str()) {
             return Err(AlgorithmError::NotFound.into());
         }
-        self.change_list(|all| {
+        self.change_list(&new.id(), |all| {
             all.retain(|it| it.id() != new.id());
             if all.iter().any(|it| collide(it, &new)) {
                 return Err(AlgorithmError::DeviceInUse.into());
@@ -152,14 +152,14 @@ impl Algorithms {
 
     /// Its results stay. Its device becomes an ordinary one again.
     pub async fn remove(&self, caller: &Caller, id: &str) -> Result<()> {
-        let old = self.change_list(|all| {
+        let old = self.change_list(id, |all| {
             let at = all.iter().position(|it| it.id() == id && caller.may_see(it.site.as_str()));
             Ok(all.remove(at.ok_or(AlgorithmError::NotFound)?))
         })?;
         self.record(&caller.acting_for(&old.site), format!("algorithm {} was removed", old.label())).await
     }
 
-    fn change_list<T>(&self, change: impl FnOnce(&mut Vec<Algorithm>) -> Result<T>) -> Result<T> {
+    fn change_list<T>(&self, id: &str, change: impl FnOnce(&mut Vec<Algorithm>) -> Result<T>) -> Result<T> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         let mut all = records::all(self.catalogue.view())?;
         let outcome = change(&mut all)?;
@@ -167,6 +167,7 @@ impl Algorithms {
             return Err(AlgorithmError::TooMany.into());
         }
         records::put_all(&mut batch, &all);
+        self.catalogue.journal_algorithm(&mut batch, id, all.iter().find(|it| it.id() == id));
         self.catalogue.submit(batch)?;
         Ok(outcome)
     }

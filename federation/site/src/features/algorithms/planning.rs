@@ -123,7 +123,7 @@ impl Algorithms {
         Ok(None)
     }
 
-    /// Adds a job unless the algorithm's last one has the same input.
+    /// Adds a job unless the algorithm's last one has the same input, or its results for that input were rejected.
     fn add_job(&self, algorithm: &Algorithm, study: &StudyRecord, now_ms: u64) -> Result<()> {
         let (view, images) = (self.catalogue.view(), self.inputs(&algorithm.rule, study)?);
         let (jobs, input) = (records::jobs(view, &study.description.study)?, input_hash(study, &images));
@@ -162,6 +162,9 @@ impl Algorithms {
             verdict: None,
         };
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        if self.catalogue.was_rejected(&job)? {
+            return Ok(());
+        }
         records::put_job(view, &mut batch, &job)?;
         Ok(self.catalogue.submit(batch).map(drop)?)
     }

@@ -80,6 +80,7 @@ impl Algorithms {
         job.verdict =
             Some(Verdict { is_accepted: decision.is_accepted, by: caller.user.clone(), at_ms: self.now_ms() });
         records::put_job(view, &mut batch, &job)?;
+        self.catalogue.journal_verdict(&mut batch, &job)?;
         Backlog::RESULTS.insert(&mut batch, &job.study);
         self.catalogue.submit(batch)?;
         Ok(job)

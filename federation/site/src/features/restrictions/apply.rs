@@ -73,6 +73,9 @@ impl Restrictions {
                     .set_presence(&String::from_utf8_lossy(&entry.subject), presence, entry.at)
                     .map(drop)?)
             }
+            Kind::Algorithm => Ok(self.catalogue.replay_algorithm(&entry.subject, entry.read()?)?),
+            Kind::AlgorithmVerdict => Ok(self.catalogue.replay_verdict(&entry.subject, &entry.read()?)?),
+            Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
             Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true).map(drop),
             Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),
         }

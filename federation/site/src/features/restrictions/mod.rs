@@ -16,6 +16,7 @@ use crate::catalogue::quarantine::Justification;
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consent::Recorder;
+use crate::features::consultation::referrals::Referrals;
 use crate::features::encounters::EncounterBook;
 use crate::features::film;
 use crate::features::identity::Merges;
@@ -44,6 +45,7 @@ pub struct Restrictions {
     pub(crate) recorder: Arc<Recorder>,
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) merges: Arc<Merges>,
+    pub(crate) referrals: Arc<Referrals>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<crate::catalogue::Catalogue>,

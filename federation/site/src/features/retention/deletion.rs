@@ -15,7 +15,7 @@ use super::{Hold, Item, Listed, Plan, PlanState, Retention};
 use crate::catalogue::{self, evidence, removal};
 use crate::features::audit::Action;
 use crate::retry::{Round, run_rounds};
-use crate::store::Prefix;
+use crate::store::{Prefix, Store};
 use crate::{Caller, Result};
 
 /// The order of fields is part of the disk format.
@@ -25,6 +25,11 @@ struct Deletion {
     plan: String,
     /// When the item last changed. One that has changed later was received again, and stays.
     changed_ms: u64,
+}
+
+/// Whether a plan has deleted an item that last changed at this time.
+pub(crate) fn was_deleted(store: &Store, item: &Item, changed_ms: u64) -> Result<bool> {
+    Ok(store.get::<Deletion>(Prefix::Deletions, &encode(item))?.is_some_and(|it| changed_ms <= it.changed_ms))
 }
 
 impl Retention {
@@ -75,6 +80,7 @@ impl Retention {
                 Item::Evidence(uid, _) => format!("evidence copy of {uid}"),
                 Item::Case(id) => format!("consultation {id}"),
                 Item::Study(uid) => format!("study {uid}"),
+                Item::Referral(id) => format!("referral {id}"),
             };
             // First, so that no crash leaves a deletion unrecorded.
             let detail = format!("{what} by plan {id}, approved by {}", plan.approvers.join(" and "));
@@ -123,6 +129,7 @@ impl Retention {
                 evidence::objects(view, study, copy)?.iter().map(|it| it.receipt.received_ms).max()
             }
             Item::Case(id) => self.cases.get(id)?.map(|it| it.last_step_ms()),
+            Item::Referral(id) => self.cases.referral(id)?.map(|it| it.changed().0),
             Item::Study(uid) if removal::is_emptied(view, uid)? => None,
             Item::Study(uid) => catalogue::study(view, uid)?.map(|it| it.last_received_ms),
         })
@@ -136,6 +143,9 @@ impl Retention {
     fn delete(&self, deletion: &Deletion, mut batch: Batch) -> Result<bool> {
         if let Item::Case(id) = &deletion.item {
             return self.cases.delete(id, deletion.changed_ms, batch);
+        }
+        if let Item::Referral(id) = &deletion.item {
+            return self.referrals.delete(id, deletion.changed_ms, batch);
         }
         let (_writing, view) = (self.catalogue.lock(), self.catalogue.view());
         if !self.is_outstanding(deletion)? {

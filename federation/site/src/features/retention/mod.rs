@@ -11,6 +11,7 @@ mod survey;
 
 use std::sync::Arc;
 
+pub(crate) use self::deletion::was_deleted;
 pub use self::holds::{Hold, Target};
 pub use self::plans::{Plan, PlanState};
 
@@ -19,6 +20,7 @@ use crate::catalogue::Catalogue;
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
 use crate::features::audit::Audit;
+use crate::features::consultation::referrals::Referrals;
 use crate::features::consultation::{CaseBook, Consultations};
 use crate::features::identity::{Identities, PatientInput};
 use crate::features::orders::Orders;
@@ -55,6 +57,7 @@ pub struct Retention {
     accounts: Arc<Accounts>,
     audit: Arc<Audit>,
     cases: Arc<CaseBook>,
+    referrals: Arc<Referrals>,
     orders: Arc<Orders>,
     identities: Arc<Identities>,
     input: Arc<PatientInput>,
@@ -71,12 +74,13 @@ pub struct Retention {
 }
 
 impl Retention {
-    pub(crate) fn new(consultations: &Consultations, orders: &Arc<Orders>) -> Arc<Self> {
+    pub(crate) fn new(consultations: &Consultations, referrals: &Arc<Referrals>, orders: &Arc<Orders>) -> Arc<Self> {
         let Consultations { accounts, audit, book, catalogue, store, ledger, clock, runtime, .. } = consultations;
         Arc::new(Self {
             accounts: accounts.clone(),
             audit: audit.clone(),
             cases: book.clone(),
+            referrals: referrals.clone(),
             orders: orders.clone(),
             identities: audit.identities.clone(),
             input: audit.input.clone(),

@@ -1,4 +1,4 @@
-//! Works out whose each study, case and evidence copy is, and whether that patient's retention period has ended.
+//! Works out whose each study, case, referral and evidence copy is, and whether their retention period has ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,8 @@ use super::{Hold, INPATIENT_YEARS, Retention};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::{self, LocalPatient, StudyRecord, declared, evidence, removal, summary};
 use crate::features::consultation::Case;
+use crate::features::consultation::referrals::Side;
+use crate::features::consultation::referrals::wire::Referral;
 use crate::features::harvest;
 use crate::features::recognition::Prompt;
 use crate::store::{Prefix, Store};
@@ -33,6 +35,7 @@ pub enum Item {
     Evidence(String, CopyId),
     Case(ConsultationId),
     Study(String),
+    Referral(ConsultationId),
 }
 
 /// An item as a plan lists it. The order of fields is part of the disk format.
@@ -67,13 +70,14 @@ pub(super) enum Verdict {
     InUse,
 }
 
-/// What only a pass over all cases and recognition prompts shows.
+/// What only a pass over all cases, referrals and recognition prompts shows.
 #[derive(Default)]
 pub(super) struct Survey {
     /// By the hash of an identifier. A collision only keeps something longer.
     last_uses: BTreeMap<u64, u32>,
     evidence: BTreeMap<Item, Ties>,
-    cases: Vec<ConsultationId>,
+    /// The cases and referrals.
+    records: Vec<Item>,
 }
 
 fn number(day: Day) -> u32 {
@@ -94,9 +98,9 @@ fn date_of(study: &StudyRecord) -> u32 {
 }
 
 impl Survey {
-    /// The evidence copies, then the cases.
+    /// The evidence copies, then the cases and referrals.
     pub fn items(&self) -> impl Iterator<Item = Item> {
-        self.evidence.keys().cloned().chain(self.cases.iter().copied().map(Item::Case))
+        self.evidence.keys().cloned().chain(self.records.iter().cloned())
     }
 
     fn add(&mut self, store: &Store, user: &Ties, evidence: impl IntoIterator<Item = (String, CopyId)>) {
@@ -123,8 +127,12 @@ impl Retention {
         let mut survey = Survey::default();
         self.cases.for_each(|case| {
             survey.add(&self.store, &self.ties_of_case(case), case.evidence());
-            survey.cases.push(case.id());
+            survey.records.push(Item::Case(case.id()));
             Ok(())
+        })?;
+        self.cases.for_each_referral(|referral| {
+            survey.add(&self.store, &self.ties_of_referral(&referral), []);
+            survey.records.push(Item::Referral(referral.id()));
         })?;
         self.store.vault().for_each(&**self.store.engine(), Prefix::Prompts, |_, prompt: Prompt| {
             let last_use = date_at(prompt.decision.as_ref().map_or(prompt.at, |it| it.at).0);
@@ -169,6 +177,24 @@ impl Retention {
         }
     }
 
+    /// A record that two sites of this node share is the sender's.
+    fn ties_of_referral(&self, referral: &Referral) -> Ties {
+        let is_outside = !self.audit.config.is_own(referral.site(Side::Sender));
+        let mut ties = Ties {
+            sites: [referral.site(if is_outside { Side::Receiver } else { Side::Sender }).clone()].into(),
+            cases: referral.letter().consultation.iter().map(ToString::to_string).collect(),
+            is_outside,
+            last_use: date_at(referral.changed().0),
+            is_in_use: referral.is_open(),
+            ..Ties::default()
+        };
+        for it in Side::BOTH.into_iter().filter_map(|side| referral.enclosure(side)) {
+            ties.patients.extend(it.patient.numbers.iter().chain([&it.patient.id]).cloned());
+            ties.studies.extend(it.studies.iter().map(|uid| uid.as_str().to_owned()));
+        }
+        ties
+    }
+
     /// A moved study also stays its former patients', whom its originals name.
     pub(super) fn ties_of_study(&self, study: &StudyRecord) -> Result<Ties> {
         let (view, uid) = (self.catalogue.view(), &study.description.study);
@@ -200,6 +226,7 @@ impl Retention {
             Item::Study(uid) if removal::is_emptied(view, uid)? => Ok(None),
             Item::Study(uid) => catalogue::study(view, uid)?.map(|it| self.ties_of_study(&it)).transpose(),
             Item::Case(id) => Ok(self.cases.get(id)?.map(|it| self.ties_of_case(&it))),
+            Item::Referral(id) => Ok(self.cases.referral(id)?.map(|it| self.ties_of_referral(&it))),
             Item::Evidence(study, copy) => {
                 let objects = evidence::objects(view, study, copy)?;
                 // Whoever has relied on it since the survey has fetched it again.

@@ -43,6 +43,12 @@ pub(crate) enum Kind {
     ClosedEncounter,
     /// Study UID and SOP Instance UID: both, and the SOP Instance UID of the correction.
     ReplacedReport,
+    /// An algorithm's ID: its settings, unless it was removed.
+    Algorithm,
+    /// Study UID, algorithm and input: the decision on the results.
+    AlgorithmVerdict,
+    /// A referral's ID and side: the ID, and the entry that cancelled or declined it.
+    EndedReferral,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -9,6 +9,7 @@ use super::siblings::happen;
 use super::*;
 use crate::features::consultation::referrals::wire::{Counts, Kind, REFERRAL, Referral};
 use crate::features::consultation::referrals::{NewEnclosure, NewReferral, Side, State, Step as Act};
+use crate::features::retention::{Item, Target};
 use crate::tests::harness::{EXAMINED, REGULATOR, error_code, patient, site_id};
 use crate::tests::shared_node::{can_view, county, doctor_at};
 
@@ -223,4 +224,52 @@ fn a_referral_waits_visibly_for_a_node_of_an_older_release() {
     lock(&world.network.old_release).clear();
     world.exchange_referrals();
     assert_eq!(world.referral_at(B, &id).state(), State::Waiting);
+}
+
+#[test]
+fn a_restore_does_not_reopen_a_referral_within_one_node() {
+    for (site, step, expected) in [
+        ("township", Act::Cancel { reason: "好转".into() }, State::Cancelled),
+        ("hospital-a", Act::Decline { reason: "设备检修".into() }, State::Declined),
+    ] {
+        let mut world = county();
+        let (sender, receiver) = (doctor_at(&world, "township"), doctor_at(&world, "hospital-a"));
+        let id = ok(world[A].exchange.referrals.refer(&sender, letter("hospital-a", &[EXAMINED]))).id().to_string();
+        let fetch =
+            |world: &World| ready(world[A].exchange.consultations.fetch(&receiver, &id, EXAMINED, Arc::new(drop)));
+        assert!(fetch(&world).is_ok() && can_view(&world, &receiver));
+        let backup = world.backup_of(A);
+        ok(world[A].exchange.referrals.act(if site == "township" { &sender } else { &receiver }, &id, step, None));
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+        assert_eq!(ok(world[A].exchange.referrals.read(&receiver, &id)).state(), expected);
+        assert!(fetch(&world).is_err() && !can_view(&world, &receiver));
+    }
+}
+
+#[test]
+fn a_plan_deletes_a_closed_referral_for_good_unless_it_is_held() {
+    let world = Alliance::new();
+    let (node, closed) = (&world[CLINIC], world.refer(letter("hospital-b", &[CHEST])).unwrap());
+    world.referral_step(B, &closed, Act::Decline { reason: "设备检修".into() }).unwrap();
+    let (open, copy) = (world.refer(letter("hospital-b", &[])).unwrap(), world.referral_at(B, &closed));
+    let is_due = || {
+        let items = ok(node.retention.items(&node.caller(), &node.preview(15).id));
+        items.iter().any(|(it, _)| it.item == Item::Referral(copy.id()))
+    };
+    assert!(!is_due());
+    let hold = ok(node.retention.place_hold(&node.caller(), Target::Study(CHEST.into()), "纠纷"));
+    world.executor.advance(16 * 366 * crate::DAY_MS);
+    world.commit_times(2);
+    assert!(!is_due());
+    ok(node.retention.release_hold(&node.caller(), &hold.id, "结案"));
+    assert!(is_due());
+    node.add_approvers();
+    node.carry_out(&node.preview(15));
+    let (from, to) = (world[B].site_id(), node.site_id());
+    let message = Message { id: MessageId::from_bytes([7; 16]), from, to, topic: REFERRAL, body: copy.to_bytes() };
+    assert!(matches!(ready(node.answer(world[B].id(), SiteRequest::Deliver(message))), SiteReply::Delivered));
+    let kept = [closed, open].map(|id| world.at(CLINIC).book.referral(&id.parse().unwrap()).unwrap().is_some());
+    assert_eq!(kept, [false, true]);
 }

@@ -14,6 +14,7 @@ use super::wire::{Letter, Listing, REFERRAL, REFERRAL_FIGURES, Referral, Tagged}
 use super::{Referrals, Side};
 use crate::features::consultation::Consultations;
 use crate::features::messages::{MessageHandler, Parties};
+use crate::features::retention::{Item, was_deleted};
 use crate::store::Prefix;
 use crate::{Result, lock};
 
@@ -63,6 +64,7 @@ impl Referrals {
     pub(super) fn commit(&self, referral: &Referral) -> Result<Ticket> {
         let mut batch = Batch::new();
         self.cases.send_referral(&mut batch, referral)?;
+        self.journal_endings(&mut batch, referral);
         self.save(batch, referral)
     }
 
@@ -120,7 +122,7 @@ impl Referrals {
 }
 
 impl MessageHandler for Referrals {
-    fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
+    fn receive(&self, message: &Message, mut batch: Batch) -> Result<bool> {
         if message.topic == REFERRAL_FIGURES {
             return self.take_figures(message, batch);
         }
@@ -129,10 +131,16 @@ impl MessageHandler for Referrals {
             return Ok(false);
         };
         let _updating = lock(&self.updating);
+        if was_deleted(&self.cases.store, &Item::Referral(sent.id()), sent.changed().0)? {
+            return self.cases.store.submit(batch).map(|_| true);
+        }
         let Some(mut referral) = self.base_for(&sent, own)? else { return Ok(false) };
         self.merge(&mut referral, &sent, own);
         if encode(&referral).len() > MERGED_BYTES_MAX {
             return Ok(false);
+        }
+        if self.add_lost_endings(&mut referral)? {
+            self.cases.send_referral(&mut batch, &referral)?;
         }
         self.save(batch, &referral).map(|_| true)
     }

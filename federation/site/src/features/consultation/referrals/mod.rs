@@ -6,6 +6,7 @@
 //! hospital's doctors.
 
 mod access;
+mod endings;
 mod exchange;
 mod figures;
 mod state;

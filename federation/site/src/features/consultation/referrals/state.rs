@@ -99,7 +99,7 @@ impl Referral {
         self.entries(Side::Receiver).rfind(|it| it.event.state() == Some(state))
     }
 
-    pub(super) fn changed(&self) -> UnixMillis {
+    pub(crate) fn changed(&self) -> UnixMillis {
         self.all_entries().map(|it| it.at).max().unwrap_or(self.letter().at)
     }
 

@@ -1,0 +1,71 @@
+//! Keeps a cancelled or declined referral closed across a restore, and deletes one after its retention period.
+
+use std::sync::atomic::Ordering;
+
+use tessera_consensus::wire::encode;
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::wire::{Entry, Event, Referral, Tagged};
+use super::{Referrals, Side};
+use crate::store::Prefix;
+use crate::store::journal::wire::Kind;
+use crate::{Result, lock};
+
+type Ending = (ConsultationId, Tagged<Entry>);
+
+fn subject_of(referral: &Referral, side: Side) -> Vec<u8> {
+    encode(&(referral.id(), side as u8))
+}
+
+impl Referrals {
+    /// Journals the cancellation or refusal that a site of this node has made.
+    pub(super) fn journal_endings(&self, batch: &mut Batch, referral: &Referral) {
+        let ends = |it: &&Tagged<Entry>| matches!(it.value.event, Event::Cancelled { .. } | Event::Declined { .. });
+        for side in Side::BOTH.into_iter().filter(|it| self.cases.config.is_own(referral.site(*it))) {
+            if let Some(entry) = referral.parts[side as usize].entries.iter().find(ends) {
+                let subject = subject_of(referral, side);
+                self.cases.store.restrict(batch, Kind::EndedReferral, &subject, &(referral.id(), entry));
+            }
+        }
+    }
+
+    /// Adds the journalled entries that a referral lacks, and returns whether there were any.
+    pub(super) fn add_lost_endings(&self, referral: &mut Referral) -> Result<bool> {
+        let mut has_changed = false;
+        for side in Side::BOTH {
+            let ending = self.cases.store.restriction::<Ending>(Kind::EndedReferral, &subject_of(referral, side))?;
+            let entries = &mut referral.parts[side as usize].entries;
+            if let Some((_, entry)) = ending
+                && !entries.contains(&entry)
+            {
+                entries.push(entry);
+                entries.sort_by_key(|it| (it.value.at, it.tag));
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
+    }
+
+    pub(crate) fn replay_ending(&self, (id, _): &Ending) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let Some(mut referral) = self.cases.book.referral(id)? else { return Ok(()) };
+        if self.add_lost_endings(&mut referral)? {
+            self.commit(&referral)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes a referral in one write with `batch`, unless it has a step after `until_ms`. Returns whether it did.
+    pub(crate) fn delete(&self, id: &ConsultationId, until_ms: u64, mut batch: Batch) -> Result<bool> {
+        let (_updating, store) = (lock(&self.updating), &self.cases.store);
+        if self.cases.book.referral(id)?.is_none_or(|it| it.changed().0 > until_ms) {
+            return Ok(false);
+        }
+        store.delete(&mut batch, Prefix::Referrals, id.as_bytes());
+        store.delete(&mut batch, Prefix::RecentReferrals, id.as_bytes());
+        store.submit(batch)?;
+        self.revision.fetch_add(1, Ordering::SeqCst);
+        Ok(true)
+    }
+}
