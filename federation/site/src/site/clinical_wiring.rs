@@ -180,6 +180,7 @@ impl ExchangeServices {
             tally_interval_ms: Default::default(),
             signer: Default::default(),
             rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
+            triage: Default::default(),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             messages: messages.clone(),

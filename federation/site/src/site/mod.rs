@@ -30,8 +30,8 @@ use crate::features::activity::Activity;
 use crate::features::algorithms::Algorithms;
 use crate::features::assessment::Assessor;
 use crate::features::committee::Committee;
-use crate::features::consultation::Consultations;
 use crate::features::consultation::referrals::Referrals;
+use crate::features::consultation::{Consultations, PRIORITIES};
 use crate::features::contracts::Contracts;
 use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_QUESTION;
@@ -280,6 +280,9 @@ impl Site {
             SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
             SiteRequest::Deliver(it) if it.topic == COPY_QUESTION => {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
+            }
+            SiteRequest::Deliver(it) if it.topic == PRIORITIES => {
+                self.exchange.inbox.answer(from, &it, async { self.exchange.consultations.take_priorities(&it) }).await
             }
             SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
         }

@@ -6,10 +6,11 @@ use futures::FutureExt;
 use futures::future::{self, AbortHandle, BoxFuture};
 use tessera_storage::engine::Batch;
 
-use super::harness::{A, World, error_code, image, object, ok, ready, site_id};
+use super::harness::{A, B, EXAMINED, World, error_code, examined, image, object, ok, ready, site_id};
 use crate::catalogue::algorithms::{self as records, Algorithm, Content, Failure, Figures, Mode, Rule, Task};
 use crate::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
 use crate::features::algorithms::{Decision, DeliveryError, Port, Run};
+use crate::features::consultation::{Alert, List};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision};
 use crate::ports::ImageError;
 use crate::{Caller, lock};
@@ -272,4 +273,29 @@ fn a_restore_keeps_a_rejection_and_accepts_only_what_was_seen() {
         assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len()), expected, "{moment} {is_accepted}");
         assert!(sent.to("AI").is_empty());
     }
+}
+
+#[test]
+fn a_suspicion_reaches_another_node_only_as_an_order() {
+    let (mut world, later) = (World::with_assessed_study(), examined(STUDY, 1, "胸部CT平扫"));
+    let (first, expert) = world.assigned_case(EXAMINED, &[]);
+    start(&world, vec![algorithm("AI")]);
+    world[A].store_quiet(later.clone());
+    world.register(A);
+    world.executor.advance(1000);
+    let second = world.fetched_case(STUDY, &[], &expert);
+    let top = |world: &World| {
+        world.executor.advance(61_000);
+        let service = &world[B].exchange.consultations;
+        let case = service.pressing(&expert, List::Worklist).remove(0);
+        assert!(!service.row_alerts(&expert, &case).contains(&Alert::Suspected));
+        case.id().to_string()
+    };
+    assert_eq!(top(&world), first);
+    answer(&world, "AI", result(later, 1, "BLEED"));
+    assert_eq!(top(&world), second);
+    world.restart(B);
+    assert_eq!((top(&world), counts(&world)), (second, (1, 1)));
+    assert_eq!(decide(&world, Task::Diagnosis, 1, false), None);
+    assert_eq!(top(&world), first);
 }

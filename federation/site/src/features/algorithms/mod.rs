@@ -114,7 +114,8 @@ impl Algorithms {
     }
 
     pub async fn run(self: Arc<Self>, port: Arc<dyn Port>) -> Result<()> {
-        future::try_join(self.run_planning(&port), self.run_deliveries(&*port)).await.map(drop)
+        let priorities = self.consultations.run_priorities();
+        future::try_join3(self.run_planning(&port), self.run_deliveries(&*port), priorities).await.map(drop)
     }
 
     pub fn list(&self, caller: &Caller) -> Result<Vec<(Algorithm, Figures)>> {

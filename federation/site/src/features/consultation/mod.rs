@@ -89,6 +89,7 @@ pub use request::{NewCase, NewMaterial};
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
 pub(crate) use tally::{Findings, Series, Tally, open_tally};
 pub use templates::Template;
+pub(crate) use triage::PRIORITIES;
 pub use writer::CaseWriter;
 pub(crate) use writer::message_parts;
 
@@ -189,6 +190,7 @@ pub struct Consultations {
     /// Unless it is set, this node's doctors sign with their accounts only.
     pub signer: OnceLock<Arc<dyn signatures::Signer>>,
     pub(crate) rooms: meetings::Rooms,
+    pub(crate) triage: triage::Triage,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) messages: Arc<Messages>,
