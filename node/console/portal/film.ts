@@ -53,7 +53,7 @@ export function showStudy(session: Session, study: Study, { path, leave, back, i
       card(
         el('h2', '', t('originals')),
         muted(t('originalsHelp')),
-        download(t('download', { size: formatBytes(study.download_bytes) }), `${path}/download`, isExpert),
+        download(t('download', { size: formatBytes(study.download_bytes) }), `${path}/media`, isExpert),
       ),
     ],
     images: () => viewer.draw(),

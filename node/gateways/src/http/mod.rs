@@ -38,7 +38,9 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use self::auth::Gate;
 
-pub use dicomweb::{FrameTables, Object, bulk_data_route, viewer_routes, write_checked_zip, write_media_zip};
+pub use dicomweb::{
+    FrameTables, Object, bulk_data_route, viewer_routes, write_checked_zip, write_media_zip, write_stored_zip,
+};
 pub use error::HttpError;
 pub use public::{Confinement, PublicImages};
 pub use server::{ClientAddress, Limits, serve};

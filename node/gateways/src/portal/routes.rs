@@ -43,6 +43,7 @@ pub fn study_routes(portal: &Arc<Portal>, root: &str) -> Router<Arc<Portal>> {
         .route(&path("/instances/{item}/frames/{number}"), get(frame))
         .route(&path("/reports/{item}"), get(report))
         .route(&path("/download"), get(download))
+        .route(&path("/media"), get(media))
         .route(&path("/accesses"), get(accesses))
         .route(&path("/expert-links"), post(create_expert_link).get(expert_links))
         .route(&path("/expert-links/{item}"), delete(revoke_expert_link))
@@ -203,7 +204,11 @@ async fn report(State(portal): Shared, Viewer(visit, path): Viewer) -> Result<Re
 }
 
 async fn download(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
-    Ok(attachment("application/zip", "dicom.zip", portal.download(&visit).await?))
+    Ok(attachment("application/zip", "dicom.zip", portal.download(&visit, false).await?))
+}
+
+async fn media(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
+    Ok(attachment("application/zip", "dicom.zip", portal.download(&visit, true).await?))
 }
 
 async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
@@ -213,17 +218,14 @@ async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Res
     Ok(Json(json!({"entries": entries, "truncated": truncated})).into_response())
 }
 
-#[derive(Deserialize)]
-struct Invitation {
-    phone: Option<String>,
-}
-
+/// Any JSON value is a valid body, as in release 0.2.
 async fn create_expert_link(
     State(portal): Shared,
     Viewer(visit, _): Viewer,
-    body: Body<Invitation>,
+    body: Body<serde_json::Value>,
 ) -> Result<Response> {
-    let Invitation { phone } = parsed(body)?;
+    let phone: Option<String> = serde_json::from_value(parsed(body)?["phone"].clone())
+        .map_err(|_| FilmError::invalid("body", "send this route's fields as JSON"))?;
     let (link, token) = portal.service.invite_expert(&visit, phone.as_deref()).await?;
     let (url, qr_svg) = publish(&portal.url, 'e', &token).map_err(PortalError::internal)?;
     Ok(Json(json!({"id": link.id, "url": url, "qr_svg": qr_svg, "expires": rfc3339(link.expires_ms)})).into_response())

@@ -19,7 +19,7 @@ use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::film::{FilmError, Visit};
 
 use super::{Portal, PortalError, Result};
-use crate::http::{HttpError, Object, Sink, StreamError, write_media_zip};
+use crate::http::{HttpError, Object, Sink, StreamError, write_media_zip, write_stored_zip};
 
 const JPEG_QUALITY: u8 = 85;
 /// Of the frames that pass while the reader scrolls.
@@ -259,8 +259,8 @@ impl Portal {
         Ok(self.workload.documents.body(turn, self.judge(visit), write).await?)
     }
 
-    /// Signed media. Each DICOM file has the sharing mark, with the ID of the film or the expert link.
-    pub async fn download(self: &Arc<Self>, visit: &Visit) -> Result<Body> {
+    /// A ZIP archive. Each DICOM file has the sharing mark, with the ID of the film or the expert link.
+    pub async fn download(self: &Arc<Self>, visit: &Visit, is_signed: bool) -> Result<Body> {
         let objects = self.read(visit, None, |_, archive, objects| Ok(archive.with_current_reports(objects))).await?;
         let (turn, share) = self.workload.download_turn(&self.workload.archives, &visit.link.id).await?;
         let now = self.service.record_download(visit, objects.len()).await?;
@@ -271,6 +271,14 @@ impl Portal {
             sharing_id: Some(visit.sharing_id().to_owned()),
             ..Correction::default()
         };
+        if !is_signed {
+            let archive = self.access.archive().clone();
+            let write = move |sink: &mut Sink| {
+                let _share = share;
+                write_stored_zip(&archive, objects, &mark, sink)
+            };
+            return Ok(self.workload.archives.body(turn, self.judge(visit), write).await?);
+        }
         let (media, study, site) = (self.media.clone(), self.service.study(visit)?, visit.link.site.clone());
         let is_incomplete = self.access.archive().is_incomplete(&study)?;
         let export = Export { site, study: study.description, holder: None, is_incomplete, objects, mark: Some(mark) };

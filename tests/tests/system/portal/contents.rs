@@ -104,8 +104,9 @@ pub fn the_download_is_marked(hospital: &Hospital, link: &Value, client: &Client
     let (zip, folder) =
         (download(hospital, client, &format!("studies/{STUDY}/download")), hospital.scratch.folder(id(link)));
     zip::ZipArchive::new(std::io::Cursor::new(zip)).and_then(|mut zip| zip.extract(&folder)).expect("an archive");
-    let files: Vec<String> = files_below(&folder.join("DICOM")).iter().map(|file| text(file)).collect();
+    let files: Vec<String> = files_below(&folder).iter().map(|file| text(file)).collect();
     assert_eq!(files.len(), 6, "four images and two final reports: {files:?}");
+    assert!(files.iter().all(|file| file.ends_with(".dcm")), "the names of release 0.2: {files:?}");
     let options = ["+U8", "+L", "+P", "0020,4000"].map(String::from);
     let comments = dcmtk("dcmdump", &[&options[..], &files[..]].concat()).success().stdout;
     let mark = format!("[GX 测试医院 (hospital-a) {}]", id(link));
@@ -117,6 +118,7 @@ pub fn nothing_else_is_shown(hospital: &Hospital, patient: &Client) {
     for (path, status) in [
         (OTHER.to_owned(), 404),
         (format!("{OTHER}/download"), 404),
+        (format!("{OTHER}/media"), 404),
         (format!("{OTHER}/accesses"), 404),
         (format!("{OTHER}/instances/{OTHER}.1.1/frames/1"), 404),
         (format!("{STUDY}/instances/{OTHER}.1.1/frames/1"), 404),

@@ -47,6 +47,17 @@ pub async fn respond(
     Ok(([(header::CONTENT_TYPE, ZIP), (header::CONTENT_DISPOSITION, disposition.as_str())], body).into_response())
 }
 
+/// Writes marked objects in their stored transfer syntaxes.
+pub fn write_stored_zip(
+    archive: &Archive,
+    records: Vec<ObjectRecord>,
+    mark: &Correction,
+    sink: &mut Sink,
+) -> Result<(), StreamError> {
+    let files = records.into_iter().map(|record| Ok(Outgoing { object: Object::new(record)?, target: None }));
+    write_zip(archive, &files.collect::<Result<Vec<_>, HttpError>>()?, Some(mark), sink)
+}
+
 /// Writes a study as signed media.
 pub fn write_media_zip(media: &Media, export: &Export, sink: &mut Sink) -> Result<(), StreamError> {
     let has_failed = Cell::new(false);

@@ -42,7 +42,7 @@ use super::auth::{Gate, Permission};
 use super::error::HttpError;
 use super::{Service, compression, negotiation, origin};
 
-pub use download::{write_checked_zip, write_media_zip};
+pub use download::{write_checked_zip, write_media_zip, write_stored_zip};
 pub use metadata::MetadataCache;
 pub use object::{FrameTables, Object};
 pub use stow::UploadMemory;
