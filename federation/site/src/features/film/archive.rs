@@ -20,6 +20,8 @@ use crate::{Caller, DAY_MS, Result};
 
 /// An adult's credential outlasts every retention period.
 const LIFETIME_DAYS: u32 = 36_500;
+/// The shortest retention period. It also keeps a credential whose studies are missing only for a while.
+const EMPTY_KEPT_MS: u64 = 15 * 365 * DAY_MS;
 
 pub struct IssueArchive {
     pub patient: String,
@@ -98,6 +100,16 @@ impl Links {
         studies.sort_by_cached_key(|it| (it.description.study_date.clone(), it.description.study_time.clone()));
         studies.reverse();
         Ok(studies)
+    }
+
+    /// Whether a link is an old archive credential whose patient has no study left at its site.
+    pub(super) fn has_outlived_studies(&self, link: &Link, now_ms: u64) -> Result<bool> {
+        let Subject::Archive(patient) = &link.subject else { return Ok(false) };
+        if now_ms < link.issued_ms + EMPTY_KEPT_MS {
+            return Ok(false);
+        }
+        let studies = self.validity.identities.studies_under(&self.identifiers_of(patient)?)?;
+        Ok(studies.iter().all(|it| self.config.site_or_default(&it.site).id != link.site))
     }
 
     /// Deletes the identifiers and telephone numbers of the credentials that have ended.

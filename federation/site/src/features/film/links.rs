@@ -266,7 +266,7 @@ impl Links {
         self.audit.record_change(&caller, action, concerning(link), detail).await;
     }
 
-    /// Deletes the links that expired long ago, and the films of erased studies.
+    /// Deletes the links that expired long ago, the films of erased studies, and the archives of deleted ones.
     pub(super) async fn run_sweep(self: Arc<Self>) -> Result<()> {
         loop {
             let links = self.clone();
@@ -282,7 +282,9 @@ impl Links {
         let is_erased = |study: &str| self.is_gone(study).unwrap_or(false);
         self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, |_, link: Link| {
             if outdated.len() < SWEPT_MAX
-                && (link.expires_ms + EXPIRED_KEPT_MS < now_ms || link.subject.study().is_some_and(is_erased))
+                && (link.expires_ms + EXPIRED_KEPT_MS < now_ms
+                    || link.subject.study().is_some_and(is_erased)
+                    || self.has_outlived_studies(&link, now_ms).unwrap_or(false))
             {
                 outdated.push((link.subject.name(), link.id));
             }

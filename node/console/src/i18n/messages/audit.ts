@@ -127,6 +127,7 @@ export const AUDIT = {
   'audit.cancelled_items_after_years': ['cancelled {text}: {text} items after {text} years: {text}', '终止清单 {1}，共 {2} 项，保存 {3} 年：{4}'],
   'audit.study_by_plan_approved': ['study {text} by plan {text}, approved by {text} and {text}', '按清单 {2} 删除检查 {1}，批准人 {3}、{4}'],
   'audit.consultation_by_plan_approved': ['consultation {text} by plan {text}, approved by {text} and {text}', '按清单 {2} 删除会诊 {1}，批准人 {3}、{4}'],
+  'audit.referral_by_plan_approved': ['referral {text} by plan {text}, approved by {text} and {text}', '按清单 {2} 删除转诊 {1}，批准人 {3}、{4}'],
   'audit.evidence_copy_by_plan': ['evidence copy of {text} by plan {text}, approved by {text} and {text}', '按清单 {2} 删除证据副本 {1}，批准人 {3}、{4}'],
   'audit.accept': ['accept: {text}', '确认为同一人：{1}'],
   'audit.correct': ['correct: {text}', '更正患者信息：{1}'],
