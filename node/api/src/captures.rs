@@ -9,7 +9,7 @@ use crate::patient_details::PatientDetails;
 use crate::states::states;
 
 operations! {
-    /// What the user chooses from before a file is stored.
+    /// What the user chooses from before a file is stored, and its withdrawal.
     pub trait CaptureApi {
         /// Who a patient is, and this site's open orders and studies that a file can be added to.
         #[http(Post "/captures/targets", Upload)]
@@ -18,6 +18,10 @@ operations! {
         /// The 200 oldest files in this site's watched folders.
         #[http(Get "/captures/waiting", Upload)]
         async fn waiting_captures() -> Vec<WaitingCapture>;
+
+        /// Take a file out of the study in which it was filed by mistake. It cannot be filed there again.
+        #[http(Post "/captures/withdrawals", Upload)]
+        async fn withdraw_capture(body: CaptureWithdrawal) -> ();
     }
 }
 
@@ -61,6 +65,25 @@ pub struct CaptureTarget {
     pub description: String,
     /// It has no images yet.
     pub is_order: bool,
+    /// The files that were added to it, oldest first.
+    pub files: Vec<FiledCapture>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct FiledCapture {
+    pub sop_instance_uid: String,
+    /// Its series description and instance number, as the viewer shows them.
+    pub series: String,
+    pub number: String,
+    pub filed: String,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CaptureWithdrawal {
+    pub study_uid: String,
+    pub sop_instance_uid: String,
+    pub reason: String,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

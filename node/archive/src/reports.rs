@@ -15,8 +15,8 @@ use tessera_dicom::part10::{Part10, file_head};
 use tessera_dicom::report::{self, Content, Document, Signed, Subject};
 use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
 use tessera_site::catalogue::renditions::pdf_uid;
+use tessera_site::catalogue::retired;
 use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summary};
-use tessera_site::catalogue::{Retirement, retired};
 use tessera_site::features::consultation::derived_uid;
 pub use tessera_site::features::consultation::report_uids as consultation_report_uids;
 use tessera_site::features::reports::{Standing, standings};
@@ -260,7 +260,7 @@ impl Archive {
     pub fn has_withdrawn_report(&self, study: &StudyRecord) -> tessera_site::Result<bool> {
         let view = self.catalogue.view();
         for it in retired::of_study(view, &study.description.study)? {
-            if it.why == Retirement::Withdrawn && summary::is_same_patient(view, study, &it.object.description)? {
+            if it.is_withdrawn_report() && summary::is_same_patient(view, study, &it.object.description)? {
                 return Ok(true);
             }
         }

@@ -1,5 +1,8 @@
 //! What a picture, video or PDF file from a device without DICOM shows. The user states it.
 
+/// The Manufacturer's Model Name of the objects that are made of such files.
+pub const MODEL: &str = "Tessera Capture";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CaptureKind {
     Photograph,

@@ -79,10 +79,17 @@ fn pictures_video_and_paper_become_valid_dicom_of_the_stated_patient() {
     };
     std::fs::write(hospital.path("watched/unknown.jpg"), "the next patient's").expect("written");
     assert_eq!(file(&unknown).status, 409);
-    assert_eq!(file(&named).json()["is_new"], true);
+    let stored = file(&named).json();
+    assert_eq!(stored["is_new"], true);
     assert!(!hospital.path("watched/A-100.jpg").exists());
     let targets = desk.post("/api/v1/captures/targets", &json!({"patient": "A-100"}));
     assert!(targets.text.contains("20200202"), "the instructed file's study: {}", targets.text);
+
+    let sop = stored["sop_instance_uid"].as_str().expect("a UID");
+    assert!(targets.text.contains(sop), "{}", targets.text);
+    let withdrawal = json!({"study_uid": stored["study_uid"], "sop_instance_uid": sop, "reason": "wrong patient"});
+    assert_eq!(desk.post("/api/v1/captures/withdrawals", &withdrawal).status, 204);
+    assert!(!desk.post("/api/v1/captures/targets", &json!({"patient": "A-100"})).json().to_string().contains(sop));
 }
 
 #[test]

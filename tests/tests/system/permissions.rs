@@ -42,6 +42,7 @@ const API: [(&str, &str); 33] = [
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
     ("token", "POST /launches, POST /launches/checks"),
     (UPLOADS.0, "POST /captures, POST /captures/preview, POST /captures/targets, GET /captures/waiting"),
+    (UPLOADS.0, "POST /captures/withdrawals"),
     (PUBLIC, "POST /session/launch, POST /alarm"),
     (
         CONSENTS,

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tessera_clinical::capture::{CaptureKind, MODEL};
 use tessera_storage::engine::{Batch, Ticket, View};
 
 use super::keys::{CATALOGUE, key, object_key, read, read_all, store, superseded_key};
@@ -18,7 +19,7 @@ use super::{
 pub enum Retirement {
     /// The PACS no longer has it. It returns if it is received again.
     Trimmed,
-    /// A withdrawn report, or one that such a report had replaced. It never returns.
+    /// A withdrawn report or capture, or a report that a withdrawn one had replaced. It never returns.
     Withdrawn,
     /// A report for the patient from whom the study was moved. It returns if the study does.
     OtherPatient,
@@ -29,6 +30,14 @@ pub struct Retired {
     pub object: ObjectRecord,
     pub why: Retirement,
     pub at_ms: u64,
+}
+
+impl Retired {
+    pub fn is_withdrawn_report(&self) -> bool {
+        let it = &self.object.description;
+        self.why == Retirement::Withdrawn
+            && (it.device_model != MODEL || it.series_description == CaptureKind::Report.title())
+    }
 }
 
 pub(super) fn retired_key(study: &str, sop: &str) -> Vec<u8> {

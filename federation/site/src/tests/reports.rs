@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::capture::{CaptureKind, MODEL};
 use tessera_storage::engine::Batch;
 
 use super::harness::*;
@@ -214,4 +215,39 @@ fn a_correction_replaces_only_the_report_that_it_names() {
     }
     ok(node.reports.withdraw(&node.caller(), STUDY, &report(&first, 1).sop_instance, "corrected"));
     assert!(node.reports.is_ambiguous(&study, &message(FeedKind::Correction, "K", 9)).unwrap());
+}
+
+#[test]
+fn a_misfiled_capture_is_withdrawn_for_good_but_no_scanners_image() {
+    let mut world = World::with_assessed_study();
+    let captured = |kind: CaptureKind, of: Description| Description {
+        device_model: MODEL.into(),
+        series_description: kind.title().into(),
+        series: format!("{STUDY}.7.{}", kind as u8),
+        ..of
+    };
+    let scan = image(STUDY, 1);
+    let photo = captured(CaptureKind::Photograph, image(STUDY, 2));
+    let form = captured(CaptureKind::RequestForm, report(&scan, 1));
+    let paper = captured(CaptureKind::Report, report(&scan, 2));
+    [&scan, &photo, &form, &paper].into_iter().for_each(|it| world[A].store_quiet(it.clone()));
+    let backup = world.backup_of(A);
+    let desk = world[A].signed_in("desk", tessera_policy::Role::Technologist);
+    let stranger = crate::Caller { site: site_id("hospital-b"), ..desk.clone() };
+    for (caller, it, is_allowed) in [
+        (&stranger, &photo, false),
+        (&desk, &scan, false),
+        (&desk, &paper, false),
+        (&desk, &photo, true),
+        (&desk, &photo, true),
+        (&desk, &form, true),
+    ] {
+        assert_eq!(ok(world[A].reports.withdraw_capture(caller, STUDY, &it.sop_instance, "选错")).is_ok(), is_allowed);
+    }
+    world.restore_from(A, &backup);
+    world[A].base.catalogue.record_object(&object("hospital-a", photo, 9), 9).unwrap();
+    let left = world[A].reports.captures(STUDY).unwrap();
+    assert_eq!(Vec::from_iter(left.into_iter().map(|it| it.description.sop_instance)), [paper.sop_instance]);
+    let retired = catalogue::retired::of_study(world[A].base.catalogue.view(), STUDY).unwrap();
+    assert_eq!(Vec::from_iter(retired.iter().map(|it| it.is_withdrawn_report())), [false; 2]);
 }

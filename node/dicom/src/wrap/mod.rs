@@ -8,6 +8,7 @@ mod video;
 use dicom_core::header::VR;
 use dicom_dictionary_std::{tags, uids};
 use tessera_clinical::capture::CaptureKind;
+pub use tessera_clinical::capture::MODEL;
 
 use self::picture::Picture;
 use self::video::Video;
@@ -21,8 +22,6 @@ use crate::syntax::EXPLICIT_LITTLE;
 
 pub const FILE_BYTES_MAX: usize = 128 << 20;
 const DOCUMENT_BYTES_MAX: usize = 16 << 20;
-/// The Manufacturer's Model Name of what is written here.
-pub const MODEL: &str = "Tessera Capture";
 /// After a device's series, and before the reports.
 const FIRST_SERIES_NUMBER: i64 = 8001;
 

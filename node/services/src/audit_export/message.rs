@@ -37,9 +37,8 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         | TransferList | Listed => (QUERY, "E", None),
         View | ReportRead | AccessRefused => (ACCESSED, "R", None),
         ReportAttached => (ACCESSED, "C", None),
-        AlgorithmDecided | StudyGraded | PeerReview | QuarantineDecided | ReportWithdrawn | Recalled => {
-            (ACCESSED, "U", None)
-        }
+        AlgorithmDecided | CaptureWithdrawn | StudyGraded | PeerReview | QuarantineDecided | ReportWithdrawn
+        | Recalled => (ACCESSED, "U", None),
         // The ledger's records are erased; the images stay.
         StudyErased => (PATIENT_RECORD, "D", None),
         Deleted => (ACCESSED, "D", None),

@@ -97,7 +97,9 @@ impl Captures {
             return Ok((stored, Received::Repeated));
         }
         let series_uid = if capture.is_picture() { group } else { derived_uid(&[uid.as_bytes()]) };
-        let number = catalogue::objects_of(view, &study.study, Some(&series_uid))?.len() as i64 + 1;
+        let series = catalogue::objects_of(view, &study.study, Some(&series_uid))?;
+        let numbers = series.iter().filter_map(|it| it.description.instance_number.parse::<i32>().ok());
+        let number = i64::from(numbers.max().unwrap_or(0)) + 1;
         let offset_ms = i64::from(self.site.orders.utc_offset_hours()?) * 3_600_000;
         let now = rfc3339(now_ms().saturating_add_signed(offset_ms)).replace(|it: char| !it.is_ascii_digit(), "");
         let instance = Instance { series_uid, uid, number, date: now[..8].to_owned(), time: now[8..14].to_owned() };

@@ -88,6 +88,7 @@ pub enum Action {
     AlgorithmDecided,
     CopyReviewed,
     Research,
+    CaptureWithdrawn,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

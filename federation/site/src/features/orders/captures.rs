@@ -28,6 +28,10 @@ pub enum CaptureRefusal {
     Report,
     #[error("the date must be today or earlier")]
     Date,
+    #[error("this study has no such filed picture, video or document; search for the patient again")]
+    UnknownFile,
+    #[error("only a doctor or the reporting system may withdraw a report")]
+    ReportWithdrawal,
 }
 
 /// What a patient's files can be added to, at the caller's site.

@@ -1,6 +1,7 @@
 //! Decides which objects are a doctor's current report, and withdraws reports.
 
 mod algorithms;
+mod captures;
 mod feed;
 
 use std::collections::BTreeSet;

@@ -11,7 +11,7 @@ use tessera_federation::wire::Format;
 
 use super::{Ground, Viewer};
 use crate::catalogue::copies::{self, Closed, CopyId};
-use crate::catalogue::retired::{self, Retirement};
+use crate::catalogue::retired;
 use crate::catalogue::{self, LocalPatient, declared, replaced};
 use crate::features::disclosure::WorkingCopies;
 use crate::{Caller, Result};
@@ -146,7 +146,7 @@ impl WorkingCopies {
         Ok(Some(OwnFacts {
             patient: self.stamp_hash(uid, &study.patient),
             demographics: (!study.is_declared()).then_some(demographics),
-            withdrawn_reports: retired.iter().filter(|it| it.why == Retirement::Withdrawn).count(),
+            withdrawn_reports: retired.iter().filter(|it| it.is_withdrawn_report()).count(),
             replaced_reports: replaced::of_study(view, uid)?.len(),
             retired_objects: retired.len(),
             is_in_doubt: self.validity.check(Viewer::Node, &[Ground::Undoubted(uid.to_owned())])?.is_some(),

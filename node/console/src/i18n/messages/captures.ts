@@ -15,6 +15,8 @@ export const CAPTURES = {
   'captures.film': ['a photographed film has a study of its own; choose only the patient', '翻拍胶片须单独归档'],
   'captures.order': ['this file would close an order that it does not fulfil; choose only the patient, or wait for the images', '该申请尚无影像，归入此文件会使其被当作已完成。请单独归档，或等影像到达后再归入'],
   'captures.report': ['only a doctor or the reporting system may file a report; choose another kind', '只有医师或报告系统可以归档诊断报告，请选择其他类型'],
+  'captures.file': ['this study has no such filed picture, video or document; search for the patient again', '该检查中没有这份图文资料，请重新查找患者'],
+  'captures.report_withdrawal': ['only a doctor or the reporting system may withdraw a report', '只有医师或报告系统可以撤回诊断报告'],
   'captures.date': ['the date must be today or earlier', '日期不能晚于今天'],
   'captures.held': ['the file was held for review; see the quarantine list', '文件已被隔离，请到隔离区查看'],
   'captures.withdrawn': ['this file was withdrawn from the study; send a corrected one', '此文件已从该检查撤回，请上传更正后的文件'],

@@ -11,6 +11,7 @@ import { formatDate, formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { plainId, usePersonText } from '../patients/person';
 import { isId, NameMatches } from '../patients/search';
+import { FiledCaptures } from './filed_captures';
 
 const KINDS = ['photograph', 'ultrasound', 'endoscopy', 'film', 'request-form', 'laboratory-result', 'report'] as const;
 const MEBIBYTES_MAX = 128;
@@ -43,10 +44,10 @@ export function Captures() {
 function ForPatient({ search }: { search: Search }) {
   const { t } = useText();
   const query = useQuery({ queryKey: ['capture-targets', search], queryFn: () => call(api.POST('/captures/targets', { body: { patient: search.text } })) });
-  return <Loaded query={query}>{found => (found.person.name ? <Filing patient={search.text} {...found} /> : <Notice type="warning" title={t('captureNoPatient')} />)}</Loaded>;
+  return <Loaded query={query}>{found => (found.person.name ? <Filing patient={search.text} onChange={() => void query.refetch()} {...found} /> : <Notice type="warning" title={t('captureNoPatient')} />)}</Loaded>;
 }
 
-function Filing({ patient, person, targets }: Schema['CaptureTargets'] & { patient: string }) {
+function Filing({ patient, person, targets, onChange }: Schema['CaptureTargets'] & { patient: string; onChange: () => void }) {
   const { t } = useText();
   const who = `${usePersonText().inFull(person)} · ${plainId(patient)}`;
   const input = useRef<HTMLInputElement>(null);
@@ -67,6 +68,7 @@ function Filing({ patient, person, targets }: Schema['CaptureTargets'] & { patie
   function finish(done: Source, answer?: Schema['StoredCapture']) {
     setQueue(all => all.filter(it => it.id !== done.id));
     if (answer) setStored(all => [...all, t(answer.is_new ? 'captureStored' : 'captureRepeated', { name: done.name })]);
+    if (answer?.is_new) onChange();
   }
 
   return (
@@ -95,6 +97,7 @@ function Filing({ patient, person, targets }: Schema['CaptureTargets'] & { patie
       {source && kind && <Confirmation key={`${source.id} ${kind}`} {...{ source, kind, patient, who, study }} date={study ? '' : date} onDone={answer => finish(source, answer)} />}
       {stored.map((text, at) => <Notice key={at} type="success" title={text} />)}
       <Waiting round={stored.length} onPick={kind && (picked => setQueue([picked, ...queue]))} />
+      <FiledCaptures targets={targets} onChange={onChange} />
     </>
   );
 }
