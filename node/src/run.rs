@@ -56,6 +56,9 @@ pub async fn run(options: cli::Node) -> anyhow::Result<()> {
             return Ok(());
         }
     };
+    if started.as_ref().is_err_and(|error| error.is::<BeginAnew>()) {
+        return Err(begin_anew());
+    }
     if let Err(error) = &started
         && fallback::revert(&home, &say::whole(error))?
     {
@@ -126,6 +129,8 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     };
     recovery::finish(&home, &secrets, &own, &genesis, &**archive.engine())?;
     let member = Member::open(home.clone(), config.clone(), secrets, &own, genesis, archive.clone())?;
+    tessera_member::security_profile::reinstate(&member)?;
+    member.site.restrictions().record_profile().await?;
     let node = Node::open(member.clone())?;
     member.advanced();
     let mut tasks = JoinSet::new();
@@ -146,6 +151,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(
         async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
     );
+    tasks.spawn(tessera_member::security_profile::watch(member.clone()));
     tasks.spawn(watch_disks(member.clone()));
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();

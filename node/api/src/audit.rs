@@ -1,6 +1,7 @@
 //! The audit trail and the site's disclosures.
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::rfc3339;
 use utoipa::ToSchema;
 
 use crate::operation::operations;
@@ -82,4 +83,19 @@ pub struct AuditVerification {
     pub days_differing: Vec<String>,
     /// Anchored days without records here: the node was restored from a backup.
     pub days_missing: Vec<String>,
+    /// Periods whose records, if there were any, were lost in a restore.
+    pub gaps: Vec<AuditGap>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+pub struct AuditGap {
+    /// The time of the last record that was kept, if that is known.
+    pub from: Option<String>,
+    pub until: String,
+}
+
+impl From<tessera_site::features::audit::AuditGap> for AuditGap {
+    fn from(gap: tessera_site::features::audit::AuditGap) -> Self {
+        Self { from: gap.from.map(|it| rfc3339(it.0)), until: rfc3339(gap.until.0) }
+    }
 }

@@ -12,6 +12,7 @@ pub mod partner;
 pub mod recovery;
 pub mod repair;
 pub mod restrictions;
+pub mod security_profile;
 pub mod testing;
 pub mod tiers;
 

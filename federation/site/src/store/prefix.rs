@@ -84,6 +84,10 @@ pub enum Prefix {
     BulkExports = 57,
     /// The SM3 digest of the audit records that await their anchor.
     AuditDigest = 58,
+    /// Whether the level-3 profile is on, and after which restore it was last enforced.
+    SecurityProfile = 59,
+    /// The number of the first audit record after a restore: the period whose records are lost.
+    AuditGaps = 49,
     /// User name in lower case: the account.
     Accounts = 60,
     /// A token's hash: the token.
@@ -441,6 +445,8 @@ impl Prefix {
             | Self::ExternalAccounts
             | Self::ChosenPasswords
             | Self::BulkExports
+            | Self::SecurityProfile
+            | Self::AuditGaps
             | Self::AuditDigest
             | Self::Assessments
             | Self::Doses

@@ -220,3 +220,42 @@ fn anchors_get_an_sm3_digest_from_protocol_3_on() {
     node.base.store.write(Prefix::AuditDigest, b"open", &(count, count, [1_u8; 32])).expect("a working disk");
     assert_eq!(end_day(), (2, 1), "a digest that the records do not give");
 }
+
+#[test]
+fn a_restore_cannot_switch_the_profile_off_and_an_operator_is_audited() {
+    let mut world = World::new();
+    let backup = world.backup_of(A);
+    let start = |world: &mut World, is_on: bool| {
+        world.restart_with(A, |host| host.config.is_level_3 = is_on);
+        world[A].restrictions().open(Some(backup.files.clone()), false).expect("a working disk");
+        let first = world[A].users.audit.count().expect("a working disk");
+        ok(world[A].restrictions().record_profile());
+        let details = ok(world[A].users.audit.durable_records(first, 9)).into_iter().map(|it| it.event.detail);
+        (world[A].restrictions().is_profile_lost().expect("a working disk"), String::from_iter(details))
+    };
+    assert_eq!(start(&mut world, true), (false, "level-3 profile switched on".to_owned()));
+    world.restore_from(A, &backup);
+    ok(world[A].base.store.sync());
+    for (is_on, is_lost, audited) in [
+        (false, true, ""),
+        (true, false, "started with the level-3 profile"),
+        (false, false, "level-3 profile switched off"),
+        (false, false, ""),
+    ] {
+        assert_eq!(start(&mut world, is_on), (is_lost, audited.to_owned()));
+    }
+}
+
+#[test]
+fn a_restore_leaves_a_named_gap_in_the_audit_trail() {
+    let mut world = World::new();
+    world[A].new_user_at(SITE, "li", Physician);
+    let backup = world.backup_of(A);
+    world.executor.advance(60_000);
+    world[A].new_user_at(SITE, "wang", Physician);
+    assert!(world[A].users.audit.gaps().expect("a working disk").is_empty());
+    let lost = world.now();
+    world.restore_from(A, &backup);
+    let gaps = world[A].users.audit.gaps().expect("a working disk");
+    assert!(gaps.len() == 1 && (gaps[0].from.expect("a kept record")..gaps[0].until).contains(&lost), "{gaps:?}");
+}

@@ -67,6 +67,8 @@ export function Audit() {
 function Verification({ result }: { result: Schema['AuditVerification'] }) {
   const { t } = useText();
   const lines = [
+    ...result.gaps.map(({ from, until }) =>
+      from ? t('auditGap', { from: formatTime(from), until: formatTime(until) }) : t('auditGapBefore', { until: formatTime(until) })),
     ...result.days_differing.map(day => t('daysDiffering', { day: day.slice(0, 10) })),
     ...result.days_missing.map(day => t('daysMissing', { day: day.slice(0, 10) })),
   ];

@@ -32,6 +32,7 @@ impl AuditApi for Context {
             days_with_sm3: chain.days_with_sm3,
             days_differing: dates(chain.days_differing),
             days_missing: dates(chain.days_missing),
+            gaps: self.site().users.audit.gaps()?.into_iter().map(Into::into).collect(),
         })
     }
 

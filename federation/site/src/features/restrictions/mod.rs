@@ -5,6 +5,7 @@
 
 mod apply;
 mod ledger_copy;
+mod profile;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -56,10 +57,14 @@ pub struct Restrictions {
 impl Restrictions {
     /// Replays what the files have and the database lacks. Call it once, before the site starts. It may block.
     pub fn open(&self, files: Option<Arc<dyn JournalFiles>>, was_restored: bool) -> Result<()> {
+        let earlier = self.store.restored().map(|it| it.at);
         match files {
             Some(files) => self.store.open_files(files, was_restored)?,
             None if was_restored => self.store.note_restore(false)?,
             None => {}
+        }
+        if let Some(restore) = self.store.restored().filter(|it| Some(it.at) != earlier) {
+            self.audit.record_gap(restore.at)?;
         }
         // Care goes on while the worker retries.
         if retry_on_error(self.apply_queued(), "a restriction")? == Round::Retry && !self.store.awaits_confirmation() {

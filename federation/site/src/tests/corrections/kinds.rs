@@ -34,7 +34,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Withdrawals | Accounts | Tokens | ExternalAccounts | SensitivityRules | SensitivityOverrides | Encounters
         | Assessments | Doses | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
         // About no patient.
-        ReportTemplates | ChosenPasswords | BulkExports | AuditDigest => &[],
+        ReportTemplates | ChosenPasswords | BulkExports | AuditDigest | SecurityProfile | AuditGaps => &[],
         // Counts only while its token does.
         LaunchTokens => &[],
         // Times, which only decide what a late message may still change.

@@ -92,6 +92,7 @@ export const ARCHIVE = {
   'archive.recovered_object_rejected_as': ['recovered object rejected, as it was on receipt', '恢复出的文件仍被拒收'],
   'archive.unknown_sender': ['an unknown sender', '未知发送方'],
   'archive.first_came_from': ['the first came from {text}: {phrase}', '首个来自 {1}：{2}'],
+  'archive.profile_not_reinstated': ['cannot put the level-3 profile back into tessera.toml', '无法将等保三级配置写回 tessera.toml'],
   'archive.data_belongs_to_no': ['data that belongs to no catalogued study', '不属于任何已入库检查的数据'],
   'archive.images_whose_studies_being': ['images whose studies are being identified', '尚在确定所属检查的影像'],
   'archive.damaged_place': ['pack {count} at byte {count}: {phrase}', '影像包 {1} 第 {2} 字节处：{3}'],

@@ -4,6 +4,9 @@ import type { Entry } from '..';
 export const AUDIT = {
   'audit.break_glass_confirmation': ['break-glass confirmation: {phrase}', '紧急调阅身份确认：{1}'],
   'audit.launch_without_second_factor': ['launch without a second factor', '调起时未声明双因素认证'],
+  'audit.profile_on': ['level-3 profile switched on', '已启用等保三级配置'],
+  'audit.profile_off': ['level-3 profile switched off', '已关闭等保三级配置'],
+  'audit.profile_kept': ['started with the level-3 profile', '节点按等保三级配置启动'],
   'audit.studies_a_day': ['{count} studies a day', '每天 {1} 项检查'],
   'audit.bulk_requested': ['bulk export {word} requested: {phrase}', '申请批量导出 {1}：{2}'],
   'audit.bulk_approved': ['bulk export {word} by {word} approved ({phrase}): {text}', '批准 {2} 的批量导出 {1}（{3}）：{4}'],

@@ -1,0 +1,36 @@
+//! The periods whose records a restore has lost. The hash chain goes on from the backup, and so cannot show them.
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::UnixMillis;
+
+use super::Audit;
+use crate::Result;
+use crate::store::Prefix;
+
+/// The order of fields is part of the disk format.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct AuditGap {
+    /// The time of the last record that was kept, if that is known.
+    pub from: Option<UnixMillis>,
+    pub until: UnixMillis,
+}
+
+impl Audit {
+    /// Call it before the first record after a restore.
+    pub(crate) fn record_gap(&self, until: UnixMillis) -> Result<()> {
+        let count = self.count()?;
+        let last = count.checked_sub(1).and_then(|number| self.log.record(number).ok());
+        let gap = AuditGap { from: last.map(|it| UnixMillis(it.time_ms)), until };
+        self.store.write(Prefix::AuditGaps, &count.to_be_bytes(), &gap).map(drop)
+    }
+
+    /// Oldest first.
+    pub fn gaps(&self) -> Result<Vec<AuditGap>> {
+        let mut gaps: Vec<AuditGap> = self.store.all(Prefix::AuditGaps, usize::MAX)?;
+        // A rollback of the whole machine is noticed only after the start.
+        let late = self.store.restored().filter(|restore| gaps.iter().all(|it| it.until != restore.at));
+        gaps.extend(late.map(|it| AuditGap { from: None, until: it.at }));
+        gaps.sort_by_key(|it| it.until);
+        Ok(gaps)
+    }
+}
