@@ -52,7 +52,7 @@ fn remedy(control: SecurityControl) -> &'static str {
         C::IdleTimeout => "set [people] idle_timeout_minutes to 30 or less",
         C::KnownSenders => "register the devices, and turn off [dicom] accept_unknown_senders",
         C::AuditDigest => "SM3 digests reach the ledger once the profile and protocol 3 are active",
-        C::AuditCopy => "send the audit trail to a log server with [audit_export]",
-        C::OffSite => "add a continuous copy with [[off_site]]",
+        C::AuditCopy => "send the audit trail to a log server with [audit_export]; `tessera status` says why one fails",
+        C::OffSite => "add a continuous copy with [[off_site]]; `tessera status` says why one fails",
     }
 }

@@ -68,8 +68,8 @@ export const SECURITY_TERMS = {
     'idle-timeout': ['Set `idle_timeout_minutes` to 30 or less.', '请将 `idle_timeout_minutes` 设为 30 或更小。'],
     'known-senders': ['Register the devices, and turn off `accept_unknown_senders`.', '请登记设备，并关闭 `accept_unknown_senders`。'],
     'audit-digest': ['Have the federation activate protocol 3.', '请由医联体启用第 3 版协议。'],
-    'audit-copy': ['Configure `[audit_export]`.', '请配置 `[audit_export]`。'],
-    'off-site': ['Configure `[[off_site]]`.', '请配置 `[[off_site]]`。'],
+    'audit-copy': ['Configure `[audit_export]`. It counts once it works; the node’s warnings say why it fails.', '请配置 `[audit_export]`，并确认数据已送达；失败原因见节点告警。'],
+    'off-site': ['Configure `[[off_site]]`. It counts once it works; the node’s warnings say why it fails.', '请配置 `[[off_site]]`，并确认数据已送达；失败原因见节点告警。'],
   },
 } satisfies Record<string, Record<string, Entry>>;
 

@@ -45,6 +45,12 @@ impl Progress {
         Ok(member.site.users.audit.count()?.saturating_sub(next))
     }
 
+    /// Whether the server has taken records since the node started, and the last attempt succeeded.
+    pub fn is_working(&self) -> bool {
+        let state = locked(&self.0);
+        state.next > 0 && state.failure.is_none()
+    }
+
     pub fn warning(&self, member: &Member) -> anyhow::Result<Option<String>> {
         let Some(config) = &member.config.audit_export else { return Ok(None) };
         let State { failure, behind_since_ms, .. } = locked(&self.0).clone();
@@ -121,5 +127,17 @@ impl Exporter {
             tracing::warn!(%error, "failed to save the audit export's position; a restart will repeat records");
         }
         Ok(records.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_export_works_only_once_it_has_delivered() {
+        for (next, failure, expected) in [(0, None, false), (1, None, true), (1, Some(String::new()), false)] {
+            assert_eq!(Progress(Mutex::new(State { next, failure, behind_since_ms: None })).is_working(), expected);
+        }
     }
 }

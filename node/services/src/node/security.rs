@@ -1,5 +1,6 @@
 //! Checks the node against the level-3 security profile, and passes on decisions about bulk exports.
 
+use tessera_api::off_site::OffSiteStatus;
 use tessera_api::security::{
     BulkExport, BulkExportDecision, ControlFinding, SecurityApi, SecurityControl, SecurityControls,
 };
@@ -22,7 +23,14 @@ fn unmet_by(control: SecurityControl, names: Vec<String>) -> ControlFinding {
     ControlFinding { control, is_met: names.is_empty(), names }
 }
 
-/// The controls that the configuration alone decides.
+fn is_working(copy: &OffSiteStatus) -> bool {
+    copy.copied_at.is_some()
+        && !copy.is_behind
+        && copy.failure.is_none()
+        && copy.damaged_chunks + copy.missing_packs == 0
+}
+
+/// The controls as far as the configuration decides them. A running node also checks that its copies work.
 pub fn configured_controls(config: &Config) -> Vec<ControlFinding> {
     let is_http_plain = config.http.listen.is_some() && config.http.tls_key.is_none();
     let is_portal_plain =
@@ -59,6 +67,16 @@ impl SecurityApi for Context {
     fn security_controls(&self) -> Result<SecurityControls> {
         let (site, config) = (self.site(), &self.node.config);
         let (gaps, mut items) = (site.users.tokens.account_gaps(&self.caller)?, configured_controls(config));
+        for item in items.iter_mut().filter(|it| it.is_met) {
+            match item.control {
+                SecurityControl::AuditCopy => item.is_met = self.node.audit_export.is_working(),
+                SecurityControl::OffSite => {
+                    let copies = tessera_member::off_site::status(&self.node.member).into_iter();
+                    *item = unmet_by(item.control, copies.filter(|it| !is_working(it)).map(|it| it.name).collect());
+                }
+                _ => {}
+            }
+        }
         items.extend([
             unmet_by(SecurityControl::SecondFactor, gaps.without_authenticator),
             unmet_by(SecurityControl::Administrators, gaps.understaffed),
@@ -83,5 +101,24 @@ impl SecurityApi for Context {
     async fn announce_export(&self, study: String) -> Result<()> {
         Uid::parse(&study).map_err(|error| Error::invalid("study", error))?;
         Ok(self.site().users.accounts.admit_study_export(&self.caller, &study).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_complete_and_current_copy_meets_the_control() {
+        let good = || OffSiteStatus { copied_at: Some(1), ..OffSiteStatus::default() };
+        assert!(is_working(&good()));
+        for copy in [
+            OffSiteStatus::default(),
+            OffSiteStatus { is_behind: true, ..good() },
+            OffSiteStatus { failure: Some(String::new()), ..good() },
+            OffSiteStatus { missing_packs: 1, ..good() },
+        ] {
+            assert!(!is_working(&copy), "{copy:?}");
+        }
     }
 }
