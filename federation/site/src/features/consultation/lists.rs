@@ -53,6 +53,8 @@ pub enum Alert {
     Undelivered,
     /// The expert must telephone.
     CriticalUndelivered,
+    /// The caller's certificate signature has failed or is late.
+    SignatureMissing,
 }
 
 pub struct CasePage {
@@ -166,6 +168,7 @@ impl Consultations {
         {
             alerts.insert(Alert::Critical);
         }
+        alerts.extend(self.lacks_signature_of(caller, case).then_some(Alert::SignatureMissing));
         alerts
     }
 
@@ -187,6 +190,11 @@ impl Consultations {
                 own.is_open() || (!it.is_requested_by(caller) && !self.alerts(caller, it).is_empty())
             }),
         });
+        if list == List::Worklist {
+            let unsigned = self.unsigned_cases(caller);
+            cases.retain(|it| !unsigned.contains_key(&it.id()));
+            cases.extend(unsigned.into_values());
+        }
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
             (!is_critical, !it.state.is_open, it.state.request.urgency, it.state.request.service, it.state.due)

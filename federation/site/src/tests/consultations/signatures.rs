@@ -224,3 +224,38 @@ fn a_mistake_in_the_list_of_certificates_is_named_with_its_line() {
         assert_eq!(Trust::parse(&text).err().map(|it| it.line), line, "{text}");
     }
 }
+
+#[test]
+fn the_requester_learns_that_the_signers_node_refused_a_certificate() {
+    let alliance = Alliance::new();
+    alliance.activate_protocol_3();
+    let (authority, id) = (approved_authority(&alliance), reported(&alliance));
+    alliance.enact(PolicyDocument::SignatureTrust, Trust::DEFAULT);
+    alliance.commit_times(2);
+    work(&alliance, &authority, Mode::Working);
+    for user in ["chest", "doctor"] {
+        assert_eq!(seen(&alliance, user, &id), (Refused, "foreign-root".to_owned()));
+    }
+    let (service, caller) = alliance.user("chest");
+    let listed = service.pressing(&caller, List::Worklist);
+    assert!(service.row_alerts(&caller, &listed[0]).contains(&Alert::SignatureMissing));
+}
+
+#[test]
+fn a_restored_signer_resumes_a_pending_signature() {
+    let mut alliance = Alliance::new();
+    alliance.activate_protocol_3();
+    let (authority, id) = (approved_authority(&alliance), reported(&alliance));
+    work(&alliance, &authority, Mode::Working);
+    let backup = alliance.world.backup_of(C);
+    let correction =
+        Submission { reason: "补充".into(), is_confirmed: true, ..report("右肺上叶结节，建议随访。") };
+    alliance.submit("chest", &id, correction).unwrap();
+    alliance.world.restore_from(C, &backup);
+    connect(&alliance, &authority);
+    alliance.reconcile();
+    alliance.settle();
+    assert_eq!(seen(&alliance, "doctor", &id).0, Pending);
+    assert!(work(&alliance, &authority, Mode::Working));
+    assert_eq!(seen(&alliance, "doctor", &id).0, Timestamped);
+}

@@ -47,6 +47,9 @@ impl Operations {
         let kind = match it.kind {
             SignatureKind::Account => "账号签名",
             SignatureKind::Pending => "账号签名（本文件生成时证书签名待补）",
+            SignatureKind::Refused if it.fault.as_deref() == Some("revoked") => {
+                "账号签名（证书已被吊销，证书签名无效）"
+            }
             SignatureKind::Refused => "账号签名（证书签名未通过验证）",
             SignatureKind::Certificate => "证书签名",
             SignatureKind::Timestamped => "证书签名，含时间戳",

@@ -82,9 +82,15 @@ impl IssuedReport {
 }
 
 impl Case {
-    fn announces_signature(&self, report: &IssuedReport) -> bool {
+    fn announced_tag(&self, report: &IssuedReport) -> Option<&str> {
         let before = self.entries().take(report.position).filter(|it| report.is_signer_of(it));
-        before.last().is_some_and(|it| it.event == wire::announcement())
+        before.last().and_then(wire::announced_tag)
+    }
+
+    /// Why the signer's node last refused a signature of the report.
+    fn signers_refusal(&self, report: &IssuedReport) -> Option<&str> {
+        let later = self.entries().skip(report.position).filter(|it| report.is_signer_of(it));
+        later.filter_map(wire::refused).filter(|it| Some(it.0) == report.version).last().map(|it| it.1)
     }
 
     /// Oldest first, each with the time at which the owner got it.
@@ -127,10 +133,12 @@ impl Consultations {
                 Err(fault) => refusal = refusal.or(Some(fault)),
             }
         }
-        let (kind, fault) = match (refusal, self.signing(case.id(), version)?) {
+        let job = self.signing(case.id(), version)?;
+        let is_idle = job.as_ref().is_none_or(|it| it.fault.is_some());
+        let (kind, fault) = match (case.signers_refusal(report).filter(|_| is_idle).or(refusal), job) {
             (Some(fault), _) => (SignatureKind::Refused, Some(fault.to_owned())),
             (None, Some(job)) => (SignatureKind::Pending, job.fault),
-            (None, None) if case.announces_signature(report) => (SignatureKind::Pending, None),
+            (None, None) if case.announced_tag(report).is_some() => (SignatureKind::Pending, None),
             (None, None) => (SignatureKind::Account, None),
         };
         Ok(Some(ReportSignature { kind, verified: None, fault, is_patient_changed: false }))
@@ -143,6 +151,7 @@ impl Consultations {
 
     /// Verifies the signatures from a position of the log on, with the list that is in force when they arrive.
     pub(super) fn verify_arrived(&self, case: &Case, from: usize) -> Result<()> {
+        self.resume_signing(case)?;
         let versions = BTreeSet::from_iter(case.entries().skip(from).filter_map(Envelope::of).map(|it| it.version));
         let mut reports = versions.into_iter().filter_map(|it| case.state.version(it));
         reports.try_for_each(|it| self.signature(case, it).map(drop))
@@ -157,7 +166,8 @@ impl Consultations {
             it.status == super::ReportStatus::Final
                 && !case.state.is_superseded(it)
                 && case.entries().nth(it.position).is_some_and(is_new)
-                && case.announces_signature(it)
+                && case.announced_tag(it).is_some()
+                && case.signers_refusal(it).is_none()
                 && case.envelopes(it).is_empty()
         })
     }

@@ -1,7 +1,8 @@
 //! Obtains signatures and time stamps from the hospital's servers.
 //!
 //! Only a signer's own action queues a job, and the job pins the statement. The log comes from another hospital, so
-//! nothing in it may cause a signature or change what is signed.
+//! nothing in it may cause a signature or change what is signed. After a restore, a job is queued again only if its
+//! announcement has the tag that this node computed for exactly that statement.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,12 +21,13 @@ use super::super::wire::{Digest, Event, Person};
 use super::super::writer::Change;
 use super::super::{Case, CaseState, ConsultationError, Consultations, IssuedReport, MINUTE_MS};
 use super::wire::{self, Envelope};
-use super::{ReportSignature, digest, record_name, statement, verify};
+use super::{ReportSignature, SignatureKind, digest, record_name, statement, verify};
 use crate::features::audit::Action;
 use crate::ports::{PeerError, PeerReply};
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
+const DECLINED: &str = "declined";
 const POLL_MS: u64 = 2_000;
 const CONCURRENT_MAX: usize = 16;
 /// After this, the signer must ask again.
@@ -125,7 +127,49 @@ impl Consultations {
             return Ok(());
         };
         self.queue_signing(case, change, issued);
-        self.writer.append(change, Some(by.clone()), wire::announcement())
+        let tag = self.signing_tag(&digest(statement::of(case, issued, &case.state.patient).as_bytes()));
+        self.writer.append(change, Some(by.clone()), wire::announcement(&tag))
+    }
+
+    /// A keyed hash, which no other node can compute.
+    fn signing_tag(&self, statement: &Digest) -> String {
+        let input = [b"tessera-signing-tag-1".as_slice(), statement.as_slice()].concat();
+        format!("{:016x}", self.store.vault().name_hash(&input))
+    }
+
+    /// Queues the job of the newest signed report again, if a restore has lost it.
+    pub(super) fn resume_signing(&self, case: &Case) -> Result<()> {
+        let Some(report) = case.state.signed().filter(|_| self.store.restored().is_some()) else { return Ok(()) };
+        let (Some(version), Some(signer)) = (report.version, report.signer.clone()) else { return Ok(()) };
+        let is_announced = |it: &Digest| case.announced_tag(report) == Some(self.signing_tag(it).as_str());
+        let Some(content) = statement::find_by(case, report, is_announced) else { return Ok(()) };
+        let is_unfinished =
+            |it: ReportSignature| matches!(it.kind, SignatureKind::Pending | SignatureKind::Certificate);
+        if self.signing(case.id(), version)?.is_some() || !self.signature(case, report)?.is_some_and(is_unfinished) {
+            return Ok(());
+        }
+        let (id, statement) = (self.runtime.random(), digest(content.as_bytes()));
+        let job = Job { id, case: case.id(), version, signer, statement, queued: report.at, fault: None };
+        self.store.write(Prefix::Signings, &record_name(case.id(), version), &job).map(|_| self.book.announce())
+    }
+
+    fn is_signing_overdue(&self, job: &Job) -> bool {
+        job.fault.is_some() || (OVERDUE_MS..JOB_LIFETIME_MS).contains(&self.clock.now().since(job.queued))
+    }
+
+    /// Whether the newest signed report is the caller's, and its certificate signature has failed or is late.
+    pub(in super::super) fn lacks_signature_of(&self, caller: &Caller, case: &Case) -> bool {
+        let report = case.state.signed().filter(|it| case.envelopes(it).is_empty());
+        let job = report.and_then(|it| self.signing(case.id(), it.version?).ok().flatten());
+        job.is_some_and(|it| it.signer.is(&caller.site, &caller.user) && self.is_signing_overdue(&it))
+    }
+
+    /// The cases for which [`Self::lacks_signature_of`] holds, active or not.
+    pub(in super::super) fn unsigned_cases(&self, caller: &Caller) -> BTreeMap<ConsultationId, Arc<Case>> {
+        let own = self.signings().into_iter().flatten().filter(|it| it.signer.is(&caller.site, &caller.user));
+        let cases = own.filter_map(|it| self.book.get(&it.case).ok().flatten());
+        let cases = cases.filter(|it| it.assignment_to(caller).is_some() && self.lacks_signature_of(caller, it));
+        cases.map(|it| (it.id(), it)).collect()
     }
 
     /// Whether the caller may add a certificate signature to their report, which has `present`.
@@ -159,8 +203,7 @@ impl Consultations {
 
     /// The number of reports whose signature or time stamp has failed or is late.
     pub fn overdue_signatures(&self, caller: &Caller) -> Result<usize> {
-        let ages = OVERDUE_MS..JOB_LIFETIME_MS;
-        let is_overdue = |it: &&Job| it.fault.is_some() || ages.contains(&self.clock.now().since(it.queued));
+        let is_overdue = |it: &&Job| self.is_signing_overdue(it);
         Ok(self.signings()?.iter().filter(is_overdue).filter(|it| caller.may_see(it.signer.site.as_str())).count())
     }
 
@@ -204,6 +247,11 @@ impl Consultations {
             Progress::Done if is_current => self.store.remove(Prefix::Signings, &name).map(drop),
             Progress::Failed(fault) if is_current => {
                 tracing::warn!(case = %job.case, fault, "a report got no certificate signature");
+                if let Some(case) = self.book.get(&job.case)?.filter(|_| fault != DECLINED) {
+                    let mut change = Change::of(&case);
+                    self.writer.append(&mut change, Some(job.signer.clone()), wire::refusal(job.version, fault))?;
+                    self.writer.commit(change).map(drop)?;
+                }
                 let failed = Job { fault: Some(fault.to_owned()), ..job };
                 self.store.write(Prefix::Signings, &name, &failed).map(|_| self.book.announce())
             }
@@ -266,7 +314,7 @@ impl Consultations {
                 self.verify_own(job, &signature, content).map_err(Progress::Failed)
             }
             Ok(SignReply::Waiting) => Err(Progress::Again),
-            Ok(SignReply::Declined) => Err(Progress::Failed("declined")),
+            Ok(SignReply::Declined) => Err(Progress::Failed(DECLINED)),
             Err(error) => {
                 tracing::warn!(%error, "failed to reach the signature server; will retry");
                 Err(Progress::Again)

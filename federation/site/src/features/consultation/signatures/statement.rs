@@ -30,10 +30,14 @@ pub(super) fn of(case: &Case, it: &IssuedReport, patient: &Patient) -> String {
 
 /// The report's statement with this hash. The patient's details may have been corrected since it was made.
 pub(super) fn find(case: &Case, report: &IssuedReport, hash: &Digest) -> Option<String> {
+    find_by(case, report, |it| it == hash)
+}
+
+pub(super) fn find_by(case: &Case, report: &IssuedReport, is_wanted: impl Fn(&Digest) -> bool) -> Option<String> {
     let patients = case.entries().filter_map(|it| match &it.event {
         Event::Requested(request) => Some(&request.patient),
         Event::StudyChanged { patient, .. } => Some(patient),
         _ => None,
     });
-    patients.map(|it| of(case, report, it)).find(|it| super::digest(it.as_bytes()) == *hash)
+    patients.map(|it| of(case, report, it)).find(|it| is_wanted(&super::digest(it.as_bytes())))
 }

@@ -8,7 +8,9 @@ use tessera_pki::Signature;
 
 use super::super::wire::{Digest, Entry, Event};
 
-const ANNOUNCEMENT: &str = "【证书签名】报告的证书签名将随后送达。\n";
+const ANNOUNCEMENT: &str = "【证书签名】报告的证书签名将随后送达。";
+const REFUSAL: &str = "【证书签名】未通过验证，报告版本及原因：";
+const FAULT_BYTES_MAX: usize = 32;
 const HEADING: &str = "【证书签名】以下为签名数据，系统升级后自动验证：\n";
 /// In Base64, this still fits an entry.
 const ENVELOPE_BYTES_MAX: usize = 64 * 1024;
@@ -25,25 +27,41 @@ pub(super) struct Envelope {
 }
 
 /// Says that the signer's next entry, a report, is going to get a certificate signature.
-pub(super) fn announcement() -> Event {
-    Event::Note { text: ANNOUNCEMENT.into(), key_image: None }
+pub(super) fn announcement(tag: &str) -> Event {
+    Event::Note { text: format!("{ANNOUNCEMENT}{tag}\n"), key_image: None }
 }
 
-fn payload(entry: &Entry) -> Option<&str> {
+pub(super) fn announced_tag(entry: &Entry) -> Option<&str> {
+    payload(entry, ANNOUNCEMENT)
+}
+
+/// Says that the signer's node refused the signature that it obtained. That signature is not sent: without a
+/// revocation list that is too large for an entry, it would pass.
+pub(super) fn refusal(version: u32, fault: &str) -> Event {
+    Event::Note { text: format!("{REFUSAL}{version} {fault}\n"), key_image: None }
+}
+
+/// The version and the fault's code.
+pub(super) fn refused(entry: &Entry) -> Option<(u32, &str)> {
+    let (version, fault) = payload(entry, REFUSAL)?.split_once(' ').filter(|it| it.1.len() <= FAULT_BYTES_MAX)?;
+    Some((version.parse().ok()?, fault))
+}
+
+fn payload<'a>(entry: &'a Entry, heading: &str) -> Option<&'a str> {
     let Event::Note { text, key_image: None } = &entry.event else { return None };
-    text.strip_prefix(HEADING)?.strip_suffix('\n')
+    text.strip_prefix(heading)?.strip_suffix('\n')
 }
 
 impl Entry {
-    /// Whether it carries or announces a certificate signature.
+    /// Whether it carries, announces or refuses a certificate signature.
     pub fn is_signature(&self) -> bool {
-        payload(self).is_some() || matches!(&self.event, Event::Note { text, .. } if text == ANNOUNCEMENT)
+        [HEADING, ANNOUNCEMENT, REFUSAL].into_iter().any(|heading| payload(self, heading).is_some())
     }
 }
 
 impl Envelope {
     pub fn of(entry: &Entry) -> Option<Self> {
-        decode("signature", &BASE64.decode(payload(entry)?.as_bytes()).ok()?, ENVELOPE_BYTES_MAX).ok()
+        decode("signature", &BASE64.decode(payload(entry, HEADING)?.as_bytes()).ok()?, ENVELOPE_BYTES_MAX).ok()
     }
 
     /// Leaves out the largest revocation lists until it fits. `None` if it never does.
