@@ -18,6 +18,7 @@ use tessera_storage::engine::{EngineError, wait_durable};
 use tokio::sync::mpsc;
 
 use super::epochs;
+use super::follow_requests::Requests;
 use crate::member::Member;
 
 /// Inputs that wait for the follower.
@@ -116,6 +117,7 @@ pub async fn follow(
     loop {
         let mode = if settled.borrow_and_update().votes { Mode::Certificates } else { Mode::Entries };
         let mut follower = Follower::of(&member.replica, mode)?.for_node(member.node).taking(member.snapshot_scope()?);
+        let mut requests = Requests::new();
         let mut known = member.peers()?.connected().into_iter().map(Input::PeerUp);
         loop {
             let input = match known.next() {
@@ -126,6 +128,7 @@ pub async fn follow(
                         Mode::Certificates => stands_at(&member)?,
                         Mode::Entries => Input::Tick,
                     },
+                    Some(input) = requests.reply() => input,
                     input = receiver.recv() => match input {
                         Some(input) => input,
                         None => return Ok(()),
@@ -135,7 +138,7 @@ pub async fn follow(
             let mut next = Some(input);
             while let Some(input) = next.take() {
                 for output in follower.step(monotonic(), input) {
-                    next = carry_out(&member, &inputs, output).await?.or(next);
+                    next = carry_out(&member, &inputs, &mut requests, output).await?.or(next);
                 }
                 *locked(&member.arriving) = follower.arriving();
             }
@@ -159,20 +162,19 @@ async fn follows(member: &Member) -> anyhow::Result<bool> {
 async fn carry_out(
     member: &Arc<Member>,
     inputs: &mpsc::Sender<Input>,
+    requests: &mut Requests,
     output: Output,
 ) -> anyhow::Result<Option<Input>> {
     match output {
         Output::Ask { peer, request } => {
-            let (member, inputs) = (member.clone(), inputs.clone());
+            let (member, asked) = (member.clone(), requests.begin(peer, &request));
             tokio::spawn(async move {
                 let Ok(peers) = member.peers() else { return };
-                let reply = peers.follow(peer, request).await;
-                let input = match reply {
+                let input = match peers.follow(peer, request).await {
                     Ok(reply) => Input::Reply { from: peer, reply },
                     Err(error) => Input::Failed { from: peer, at_fault: member.network.request_failed(peer, &error) },
                 };
-                let ended = inputs.send(input).await.is_err();
-                tracing::trace!(ended, "reply for the follower");
+                asked.answer(input).await;
             });
         }
         Output::Apply { .. } | Output::TakeOver { .. } if !follows(member).await? => {}

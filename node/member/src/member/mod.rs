@@ -15,6 +15,7 @@ mod batch_ends;
 pub mod convictions;
 pub mod core;
 pub mod epochs;
+mod follow_requests;
 pub mod following;
 pub mod hosting;
 #[cfg(test)]
