@@ -176,9 +176,14 @@ pub(super) fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result
 pub(super) fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
     let (home, shown) = (Home::new(&options.dir.dir), options.dir.dir.display());
     let restored = backup.restore(&home, options.skip_damaged_images).context("nothing was restored");
-    report::incompleteness(backup.repository, &backup.snapshot).iter().flatten().for_each(|what| say::error(what));
+    let (lacking, began_ms) = (report::incompleteness(backup.repository, &backup.snapshot), backup.snapshot.created_ms);
+    lacking.iter().flatten().for_each(|what| say::error(what));
     drop(backup);
     let Restored { has_lost_seat, skipped } = restored?;
+    if let Some(directory) = options.from.as_ref().filter(|_| options.off_site.sheet.is_none()) {
+        let is_complete = skipped.is_empty() && lacking.is_ok_and(|it| it.is_empty());
+        schedule::record_restored(&home, directory, began_ms, is_complete);
+    }
     // The node reports a configuration that it cannot read on this machine.
     let copies = tessera_base::config::Config::read(&home.config()).map(|it| it.off_site).unwrap_or_default();
     for copy in copies.iter().filter(|it| it.directory.is_some()) {

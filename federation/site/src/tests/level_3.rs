@@ -196,7 +196,7 @@ fn more_than_twenty_studies_a_day_need_approval() {
     assert_eq!(decide(node, &auditor, true), None);
     assert_eq!([export(node, 21), export(node, 22)], [None, WAITS]);
     assert_eq!(decide(node, &auditor, false), None);
-    assert_eq!(export(node, 22), Some("account.export_refused"));
+    assert_eq!([1, 21, 22].map(|number| export(node, number)), [Some("account.export_refused"); 3]);
     world.executor.advance(DAY_MS);
     assert_eq!(export(node, 22), None);
 }

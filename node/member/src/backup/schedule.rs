@@ -58,7 +58,18 @@ pub fn record(home: &Home, config: &Config, directory: &Path, began_ms: u64, out
         (state.last_written, state.directory) = (Some(began_ms / 1000), Some(directory));
         state.last_success = state.last_written.filter(|_| done.problems.is_empty()).or(state.last_success);
     }
-    let json = serde_json::to_vec_pretty(&state).unwrap_or_default();
+    save(home, &state);
+}
+
+/// Records the backup that the node was restored from, which cannot hold its own outcome.
+pub fn record_restored(home: &Home, directory: &Path, began_ms: u64, is_complete: bool) {
+    let last_written = Some(began_ms / 1000);
+    let (last_success, directory) = (last_written.filter(|_| is_complete), Some(absolute(directory)));
+    save(home, &BackupState { last_success, last_written, directory, failure: None });
+}
+
+fn save(home: &Home, state: &BackupState) {
+    let json = serde_json::to_vec_pretty(state).unwrap_or_default();
     if let Err(error) = replace(&home.backup_state(), &json, 0o644) {
         tracing::warn!(%error, "failed to record the outcome of the backup");
     }

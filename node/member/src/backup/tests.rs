@@ -174,3 +174,15 @@ fn the_stored_format_is_frozen() {
     repository.read_chunk(&file.chunks[0], &mut content).expect("a chunk");
     assert_eq!(content, b"content");
 }
+
+#[test]
+fn a_restored_node_remembers_its_backup() {
+    let bench = Bench::new();
+    let (root, directory) = (bench.path("node"), bench.path("backup"));
+    let home = tessera_base::home::Home::new(&root);
+    for (is_complete, expected) in [(true, Some(7)), (false, None)] {
+        super::schedule::record_restored(&home, &directory, 7_000, is_complete);
+        let state = super::schedule::state(&home);
+        assert_eq!((state.last_success, state.directory.as_ref()), (expected, Some(&directory)));
+    }
+}

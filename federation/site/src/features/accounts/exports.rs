@@ -138,7 +138,8 @@ impl Accounts {
         if recent.len() < limit as usize {
             recent.entry(study.to_owned()).or_insert(now);
         }
-        Ok(recent.contains_key(study))
+        // Once an approval is withdrawn or has lapsed, what it allowed cannot be repeated.
+        Ok(recent.len() <= limit as usize && recent.contains_key(study))
     }
 
     fn is_open(&self, export: &BulkExport) -> bool {
