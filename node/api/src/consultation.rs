@@ -119,7 +119,7 @@ states! {
     /// What needs attention.
     CaseAlert from site::Alert {
         CriticalEscalated, Critical, Corrected, StudyChanged, Overdue, Unassigned, Material, Cancelled, Report,
-        IdentityInDoubt, ReportWithdrawn, Undelivered, CriticalUndelivered
+        IdentityInDoubt, ReportWithdrawn, Undelivered, CriticalUndelivered, SignatureMissing
     }
     Duty from clinical::Duty { Write, Audit, Advise }
     ExpertTitle from clinical::Title { Trainee, Resident, Attending, AssociateChief, Chief }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
+use tessera_base::config::Config;
 use tessera_base::home::replace;
 
 use crate::Member;
@@ -15,11 +16,8 @@ const SETTING: &str = "security = \"level-3\"";
 fn add_setting(path: &Path) -> anyhow::Result<()> {
     let text = std::fs::read_to_string(path)?;
     let text = text.trim_start_matches('\u{feff}');
-    if !toml::from_str::<toml::Table>(text)?.contains_key("security") {
-        let mode = path.metadata()?.permissions().mode() & 0o777;
-        replace(path, format!("{SETTING}\n{text}").as_bytes(), mode)?;
-    }
-    Ok(())
+    let mode = path.metadata()?.permissions().mode() & 0o777;
+    Ok(replace(path, format!("{SETTING}\n{text}").as_bytes(), mode)?)
 }
 
 /// Fails if the profile was lost: with [`BeginAnew`] once the configuration has it again.
@@ -28,7 +26,10 @@ pub fn reinstate(member: &Member) -> anyhow::Result<()> {
         return Ok(());
     }
     tracing::warn!("the level-3 profile was on before the restore; switching it on again");
-    add_setting(&member.home.config()).context("cannot put the level-3 profile back into tessera.toml")?;
+    let path = member.home.config();
+    if !Config::read(&path)?.is_level_3() {
+        add_setting(&path).context("cannot put the level-3 profile back into tessera.toml")?;
+    }
     Err(BeginAnew.into())
 }
 
@@ -46,12 +47,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_profile_is_added_once_before_any_section() {
+    fn the_profile_is_added_before_any_section() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(file.path(), "\u{feff}[http]\n").expect("written");
-        for _ in 0..2 {
-            add_setting(file.path()).expect("added");
-            assert_eq!(std::fs::read_to_string(file.path()).expect("read"), format!("{SETTING}\n[http]\n"));
-        }
+        add_setting(file.path()).expect("added");
+        assert_eq!(std::fs::read_to_string(file.path()).expect("read"), format!("{SETTING}\n[http]\n"));
     }
 }

@@ -65,7 +65,7 @@ mod tests {
 
     #[tokio::test]
     async fn late_replies_do_not_reach_the_follower() {
-        let (peer, mut requests) = (NodeId::from_bytes([1; 32]), Requests::new());
+        let (peer, mut requests) = (NodeId::new(tessera_consensus::Hash::blake3(&[b"peer"])), Requests::new());
         let ask = |it: &mut Requests| it.begin(peer, &FollowRequest::Checkpoint);
         let (late, open) = ([ask(&mut Requests::new()), ask(&mut requests)], ask(&mut requests));
         let snapshot = requests.begin(peer, &FollowRequest::Snapshot);

@@ -9,6 +9,7 @@ use tessera_pki::Signature;
 use super::*;
 use crate::features::consultation::signatures::SignatureKind::{Account, Certificate, Pending, Refused, Timestamped};
 use crate::features::consultation::signatures::{SignReply, SignRequest, SignatureKind, Signer, Trust};
+use crate::features::consultation::{Alert, List};
 use crate::ports::{PeerError, PeerReply};
 use crate::tests::harness::error_code;
 
