@@ -36,7 +36,7 @@ impl Issued {
             "identifier": [{"system": CASE_SYSTEM, "value": self.case}],
             "basedOn": [order.map(|identifier| json!({"type": "ServiceRequest", "identifier": identifier}))],
             "status": match self.status {
-                _ if self.is_withdrawn => "entered-in-error",
+                _ if self.is_withdrawn || self.is_moved => "entered-in-error",
                 Status::Preliminary => "preliminary",
                 Status::Final => "final",
                 Status::Corrected => "corrected",

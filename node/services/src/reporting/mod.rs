@@ -51,6 +51,8 @@ pub struct Issued {
     pub is_superseded: bool,
     /// The study was corrected or withdrawn after this report.
     pub is_study_changed: bool,
+    /// The study is another patient's, so the report is void.
+    pub is_moved: bool,
     /// The patient's identity in the study is under review.
     pub is_in_doubt: bool,
     pub is_withdrawn: bool,
@@ -134,6 +136,7 @@ impl Issued {
     fn title(&self) -> String {
         let title = self.kind();
         match self.status {
+            _ if self.is_moved => format!("{title}（作废）"),
             Status::Preliminary => format!("{title}（初步）"),
             Status::Final => title.to_owned(),
             Status::Corrected => format!("{title}（更正）"),
@@ -143,6 +146,7 @@ impl Issued {
     /// The notices that apply, the gravest first.
     fn notices(&self) -> Vec<Notice> {
         let all = [
+            (self.is_moved, "wrong-patient", "报告已作废", "该检查不属于此患者，请勿作为诊疗依据。"),
             (self.is_withdrawn, "withdrawn", "报告已撤回", "本报告已撤回，请勿作为诊疗依据。"),
             (self.is_in_doubt, "identity-in-doubt", "患者身份待核实", "图像可能不属于该患者，使用前请核对。"),
             (self.is_superseded, "superseded", "已被取代", "本报告已有新版本，请勿作为诊疗依据。"),
@@ -185,7 +189,8 @@ impl Issued {
         let mut lines = vec![("报告医师", self.author.describe())];
         lines.push(("审核医师", self.signer.as_ref().map_or_else(|| "未审核".to_owned(), Signer::describe)));
         lines.extend(self.panel.iter().map(|member| ("会诊专家", member.describe())));
-        lines.extend((!self.signature.is_empty()).then(|| (SIGNATURE_KIND, self.signature.clone())));
+        let kind = if self.is_moved || self.is_withdrawn { "原签名不再适用" } else { self.signature.as_str() };
+        lines.extend((!self.signature.is_empty()).then(|| (SIGNATURE_KIND, kind.to_owned())));
         lines
     }
 

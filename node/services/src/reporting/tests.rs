@@ -22,6 +22,7 @@ fn filled(text: &str) -> Issued {
         status: Status::Final,
         is_superseded: false,
         is_study_changed: false,
+        is_moved: false,
         is_in_doubt: false,
         is_withdrawn: false,
         service: Service::Difficult,
@@ -209,5 +210,15 @@ fn every_signed_report_can_be_filed() {
         assert_eq!(signed.time, "2026-03-04 09:05");
         write_signed(&subject, "2.25.2", "2.25.3", &signed).expect("a structured report");
         write_signed_pdf(&subject, "2.25.4", "2.25.5", &signed, pdf.clone()).expect("an encapsulated PDF");
+    }
+}
+
+#[test]
+fn a_report_on_another_patients_study_is_void_and_claims_no_signature() {
+    for is_moved in [false, true] {
+        let report = Issued { is_moved, signature: "证书签名".into(), ..ordinary() };
+        let shown = ["不属于此患者", "（作废）", "证书签名"].map(|it| report.page().contains(it));
+        assert_eq!(shown, [is_moved, is_moved, !is_moved]);
+        assert_eq!(report.fhir()["status"] == "entered-in-error", is_moved);
     }
 }

@@ -166,10 +166,16 @@ impl Consultations {
         Ok(study.filter(|it| it.patient.issuer != then.issuer || it.patient.patient_id != then.id))
     }
 
-    /// Tells those who raised a critical finding that its study has moved, or is back.
+    /// Whether the case's reports are void, because their study is another patient's. A merge does not void them.
+    pub fn is_misattributed(&self, case: &Case) -> Result<bool> {
+        Ok((case.state.is_moved || self.moved_study(case)?.is_some()) && self.study_of(case)?.is_none())
+    }
+
+    /// Tells those who reported or raised a critical finding that the study has moved, or is back.
     fn move_remarks(&self, case: &Case) -> Result<Vec<Event>> {
         let state = &case.state;
-        if state.critical.is_empty() || self.store.may_lack_restrictions() {
+        let voids_report = !state.reports.is_empty() && self.is_misattributed(case)?;
+        if (state.critical.is_empty() && !voids_report && !state.is_moved) || self.store.may_lack_restrictions() {
             return Ok(Vec::new());
         }
         Ok(match (state.is_moved, self.moved_study(case)?.is_some()) {

@@ -51,6 +51,7 @@ impl Operations {
             },
             is_superseded: state.is_superseded(it),
             is_study_changed: state.has_study_changed(it),
+            is_moved: self.answer(self.consultations().is_misattributed(case))?,
             is_in_doubt: state.identity != Identity::Undoubted,
             is_withdrawn: it.is_withdrawn,
             service: request.service,
