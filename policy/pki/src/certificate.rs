@@ -133,9 +133,16 @@ pub fn common_name(Name::RdnSequence(parts): &Name) -> Option<String> {
     Some(text.chars().filter(|it| !it.is_control()).take(NAME_CHARS_MAX).collect())
 }
 
+/// A certificate's common name and SHA-256 fingerprint.
+pub fn identify(encoded: &[u8]) -> Result<(String, String)> {
+    let name = common_name(&Certificate::parse(encoded)?.body.subject).unwrap_or_default();
+    Ok((name, data_encoding::HEXLOWER.encode(&crate::algorithm::Hash::Sha256.of(encoded))))
+}
+
 /// Decodes one authority's certificate from PEM.
 pub fn parse_root(pem: &str) -> Result<Vec<u8>> {
-    let body = pem.trim().strip_prefix("-----BEGIN CERTIFICATE-----");
+    // Tools put attributes first. Another block there may be a private key, which must not be published.
+    let body = pem.trim().split_once("-----BEGIN CERTIFICATE-----").filter(|it| !it.0.contains("-----")).map(|it| it.1);
     let body = body.and_then(|it| it.strip_suffix("-----END CERTIFICATE-----")).ok_or(Fault::Malformed)?;
     let encoded = data_encoding::BASE64.decode(String::from_iter(body.split_whitespace()).as_bytes());
     let encoded = encoded.map_err(|_| Fault::Malformed)?;

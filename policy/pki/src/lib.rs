@@ -12,7 +12,7 @@ mod tests;
 pub mod timestamp;
 
 pub use algorithm::Algorithm;
-pub use certificate::parse_root;
+pub use certificate::{identify, parse_root};
 
 use algorithm::Hash;
 use certificate::{Certificate, Purpose};

@@ -55,7 +55,7 @@ fn outcome(change: &Change) -> PolicyOutcome {
         id: change.proposal.map(|(id, _)| short_id(&id)),
         version: change.replaces + 1,
         approvals_missing,
-        diff: diff(&change.before, &change.after),
+        diff: diff(&change.before, &change.after) + change.explanation().as_str(),
         skipped: None,
     }
 }
@@ -242,7 +242,7 @@ impl Operations {
             approvals_missing: self.site.base.documents.approvals_missing(proposal)?,
             is_approved_here: proposal.approvals.contains(&ledger.node()),
             is_own: proposal.proposer == ledger.node(),
-            diff: diff(&change.before, &change.after),
+            diff: diff(&change.before, &change.after) + change.explanation().as_str(),
             fault: self.fault_of(change.document, proposal),
         }))
     }

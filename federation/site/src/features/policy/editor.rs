@@ -45,6 +45,18 @@ pub struct Change {
     pub proposal: Option<(Hash, Standing)>,
 }
 
+impl Change {
+    /// What an approver cannot read from the new text.
+    pub fn explanation(&self) -> String {
+        match self.document {
+            PolicyDocument::SignatureTrust if self.before != self.after => {
+                Trust::parse(&self.after).map(|it| it.describe_roots()).unwrap_or_default()
+            }
+            _ => String::new(),
+        }
+    }
+}
+
 pub struct PolicyEditor {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) documents: Arc<Documents>,
@@ -118,6 +130,10 @@ impl PolicyEditor {
             return Err(DocumentError::Outdated { newest }.into());
         }
         document.validate(&after).map_err(DocumentError::InvalidText)?;
+        if matches!(document, PolicyDocument::SignatureTrust) {
+            let sites = Vec::from_iter(self.documents.ledger.hospitals()?.into_iter().map(|it| it.id));
+            Trust::check_draft(&after, &sites).map_err(DocumentError::InvalidText)?;
+        }
         // A version that is not even text must still be replaceable.
         let before = self.text(document, &subject, newest).unwrap_or_default();
         Ok(Change { document, subject, replaces: newest, before, after, proposal: None })

@@ -260,3 +260,25 @@ fn a_restored_signer_resumes_a_pending_signature() {
     assert!(work(&alliance, &authority, Mode::Working));
     assert_eq!(seen(&alliance, "doctor", &id).0, Timestamped);
 }
+
+#[test]
+fn a_draft_list_may_be_pasted_from_tools_but_must_be_usable() {
+    let authority = Authority::new(&["li@county".to_owned()]);
+    let list = std::fs::read_to_string(authority.folder.path().join("trust.toml")).unwrap();
+    let signer = |site: &str, label: &str| {
+        format!("\n[[signer]]\nexpert = 'wang@{site}'\nsha256 = '{label}{}'\n", "AB".repeat(32))
+    };
+    for (text, is_valid) in [
+        ([list.clone(), signer("county", "\u{200e}")].concat(), true),
+        ([list.clone(), signer("county", "sha256 Fingerprint=")].concat(), true),
+        (list.replace("-----BEGIN", "Bag Attributes\n-----BEGIN"), true),
+        (list.replace("-----BEGIN", "-----END PRIVATE KEY-----\n-----BEGIN"), false),
+        ([list.clone(), signer("conuty", "")].concat(), false),
+        (signer("county", ""), false),
+        ("\n".to_owned(), false),
+    ] {
+        assert_eq!(Trust::check_draft(&text, &["county".parse().unwrap()]).is_ok(), is_valid, "{text}");
+    }
+    let described = Trust::parse(&list).unwrap().describe_roots();
+    assert_eq!(described.matches("SHA-256=").count(), list.matches("[[root]]").count());
+}

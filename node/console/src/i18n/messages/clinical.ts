@@ -86,6 +86,8 @@ export const CLINICAL = {
   'clinical.signatures_need_protocol': ['certificate signatures need protocol 3; until it is activated, reports have account signatures only', '证书签名需要医联体启用第 3 版协议；启用前，报告仅有账号签名'],
   'clinical.signatures_overdue': ['{count} reports lack their certificate signature or time stamp; see the log for the cause', '{1} 份报告尚缺证书签名或时间戳，原因请查看日志'],
   'clinical.trust_root': ["this is not one authority's certificate in PEM format", '请填写一张 PEM 格式的认证机构证书'],
+  'clinical.trust_no_root': ['the list has no root certificate, so no signature would be valid', '名单中没有根证书，任何签名都无法通过验证'],
+  'clinical.trust_site': ["the signer's site {word} is not in the federation", '签名医师所在的医院 {1} 不是医联体成员'],
   'clinical.trust_signer': ['write the signer as USER@SITE', '签名医师请按“用户名@医院标识”填写'],
   'clinical.trust_fingerprint': ['a SHA-256 fingerprint has 64 hexadecimal digits', 'SHA-256 指纹应为 64 位十六进制数'],
   'clinical.trust_shared': ['this certificate is already listed for another doctor', '该证书已登记在另一位医师名下'],

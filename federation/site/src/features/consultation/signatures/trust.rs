@@ -36,6 +36,12 @@ struct Binding {
     sha256: Spanned<String>,
 }
 
+/// Removes OpenSSL's label, separators, and the invisible marks that Windows copies with a fingerprint.
+fn bare_fingerprint(text: &str) -> String {
+    let is_filler = |it: char| it.is_whitespace() || matches!(it, ':' | '：' | '\u{200b}'..='\u{200f}' | '\u{feff}');
+    text.replace(is_filler, "").to_lowercase().trim_start_matches("sha256fingerprint=").to_owned()
+}
+
 impl Trust {
     /// It explains the format and trusts nobody.
     pub const DEFAULT: &'static str = include_str!("trust.toml");
@@ -55,7 +61,7 @@ impl Trust {
             let parts = expert.get_ref().trim().rsplit_once('@').filter(|it| !it.0.is_empty());
             let key = parts.and_then(|(user, site)| Some(expert_key(&site.parse::<SiteId>().ok()?, user)));
             let key = key.ok_or_else(|| error(expert.span().start, "write the signer as USER@SITE"))?;
-            let (at, fingerprint) = (sha256.span().start, sha256.get_ref().replace([':', ' '], "").to_lowercase());
+            let (at, fingerprint) = (sha256.span().start, bare_fingerprint(sha256.get_ref()));
             if fingerprint.len() != 64 || hex::decode(&fingerprint).is_err() {
                 return Err(error(at, "a SHA-256 fingerprint has 64 hexadecimal digits"));
             }
@@ -66,6 +72,24 @@ impl Trust {
             this.fingerprints.entry(key).or_default().push(fingerprint);
         }
         Ok(this)
+    }
+
+    /// Refuses a draft that parses but cannot be meant. The default text remains the way to trust nobody.
+    pub(crate) fn check_draft(text: &str, sites: &[SiteId]) -> Result<(), String> {
+        let this = Self::parse(text).map_err(|it| it.to_string())?;
+        if this.roots.is_empty() && (text.trim().is_empty() || !this.fingerprints.is_empty()) {
+            return Err("the list has no root certificate, so no signature would be valid".into());
+        }
+        match this.fingerprints.keys().find(|it| !sites.contains(&it.0)) {
+            Some((site, _)) => Err(format!("the signer's site {site} is not in the federation")),
+            None => Ok(()),
+        }
+    }
+
+    /// A line for each root, which an approver compares with what the authority publishes.
+    pub fn describe_roots(&self) -> String {
+        let roots = self.roots.iter().filter_map(|it| tessera_pki::identify(it).ok());
+        Vec::from_iter(roots.map(|(name, hash)| format!("# [[root]] CN={name:?} SHA-256={hash}\n"))).concat()
     }
 
     /// The roots, and the fingerprints of a person's certificates.
