@@ -9,7 +9,7 @@ use tessera_api::history::{
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Demographics;
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::{Action, AuditGap, Concerning};
 use tessera_site::features::history::{ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion};
 use tessera_site::features::identity::Hint;
 
@@ -19,6 +19,14 @@ use super::{Operations, joined, time_text};
 
 /// Days that a warning names.
 const DAYS_NAMED: usize = 5;
+
+fn restore_warning(gap: &AuditGap) -> String {
+    let until = rfc3339(gap.until.0);
+    match gap.from.map(|it| rfc3339(it.0)) {
+        Some(from) => format!("a restore lost any audit records between {from} and {until}"),
+        None => format!("a restore may have lost audit records before {until}"),
+    }
+}
 
 fn hint_text(hint: &Hint) -> String {
     match hint {
@@ -119,13 +127,14 @@ impl HistoryApi for Operations {
         }
         let report = self.site.lookups.log.report(&self.caller(), call.id.as_deref()).await;
         let report = report.map_err(|error| self.failed(error))?;
+        let gaps = self.site.users.audit.gaps().map_err(|error| self.failed(error))?;
         Ok(LookupsDone {
             patient: report.patient.map(|patient| patient.to_string()).unwrap_or_default(),
             lookups: report.lookups.into_iter().filter_map(lookup_shown).collect(),
             more: report.has_more,
             checked: report.chain.records,
             days_confirmed: report.chain.days_confirmed,
-            warnings: chain_warnings(&report.chain),
+            warnings: chain_warnings(&report.chain).into_iter().chain(gaps.iter().map(restore_warning)).collect(),
         })
     }
 }

@@ -286,6 +286,19 @@ fn a_delivered_acceptance_is_withdrawn_once() {
 }
 
 #[test]
+fn a_move_voids_the_signed_report_at_both_sites() {
+    let (scene, _, (id, expert)) = reported("HOSPITAL-A");
+    let is_void = |(at, caller): (usize, &Caller)| {
+        let service = &scene[at].exchange.consultations;
+        service.is_misattributed(&ok(service.read(caller, &id))).unwrap()
+    };
+    let doctor = scene[A].physician();
+    assert_eq!([(A, &doctor), (B, &expert)].map(is_void), [false; 2]);
+    happen(&scene, "move", &id);
+    assert_eq!([(A, &doctor), (B, &expert)].map(is_void), [true; 2]);
+}
+
+#[test]
 fn a_critical_finding_follows_its_study() {
     let both = "Withdrawal X, CriticalFinding Z";
     for (stage, expected) in

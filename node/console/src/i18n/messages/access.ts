@@ -147,6 +147,8 @@ export const ACCESS = {
   'access.if_another_hospital_device': ["if another hospital's device supplied the issuer {text}, add that site: {text}@SITE", '如分配机构 {1} 来自外院设备，请写作“{2}@医院代码”'],
   'access.revocation_consent': ['revocation of a consent', '撤销授权'],
   'access.directory_restored_from_older': ['this directory was restored from an older backup: the ledger shows that this node logged lookups on {phrase}, but the local log has none of them; a newer backup has them', '本节点从较早的备份恢复，缺少 {1}的查询日志，较新的备份中存有这些记录'],
+  'access.audit_gap': ['a restore lost any audit records between {word} and {word}', '节点曾从备份恢复，{1} 至 {2} 之间的审计记录（如有）已丢失'],
+  'access.audit_gap_before': ['a restore may have lost audit records before {word}', '节点曾从备份恢复，{1} 之前的审计记录可能缺失'],
   'access.on_lookup_log_does': ["on {phrase} the lookup log does not match this node's anchor in the ledger: either the node continued from an older backup, or the records were altered", '有 {1}的查询日志与联盟存证不符，可能曾从旧备份恢复或被篡改'],
   'access.records_under': ['records under {text}: {phrase}', '{1} 名下的记录：{2}'],
   'access.more_than_identifiers_linked': ['more than {count} identifiers are linked; the remaining links were not followed', '关联的号码超过 {1} 个，其余未查询'],
