@@ -9,6 +9,7 @@ use tessera_pki::Signature;
 use super::*;
 use crate::features::consultation::signatures::SignatureKind::{Account, Certificate, Pending, Refused, Timestamped};
 use crate::features::consultation::signatures::{SignReply, SignRequest, SignatureKind, Signer, Trust};
+use crate::features::consultation::{Alert, List};
 use crate::ports::{PeerError, PeerReply};
 use crate::tests::harness::error_code;
 
@@ -223,4 +224,61 @@ fn a_mistake_in_the_list_of_certificates_is_named_with_its_line() {
     ] {
         assert_eq!(Trust::parse(&text).err().map(|it| it.line), line, "{text}");
     }
+}
+
+#[test]
+fn the_requester_learns_that_the_signers_node_refused_a_certificate() {
+    let alliance = Alliance::new();
+    alliance.activate_protocol_3();
+    let (authority, id) = (approved_authority(&alliance), reported(&alliance));
+    alliance.enact(PolicyDocument::SignatureTrust, Trust::DEFAULT);
+    alliance.commit_times(2);
+    work(&alliance, &authority, Mode::Working);
+    for user in ["chest", "doctor"] {
+        assert_eq!(seen(&alliance, user, &id), (Refused, "foreign-root".to_owned()));
+    }
+    let (service, caller) = alliance.user("chest");
+    let listed = service.pressing(&caller, List::Worklist);
+    assert!(service.row_alerts(&caller, &listed[0]).contains(&Alert::SignatureMissing));
+}
+
+#[test]
+fn a_restored_signer_resumes_a_pending_signature() {
+    let mut alliance = Alliance::new();
+    alliance.activate_protocol_3();
+    let (authority, id) = (approved_authority(&alliance), reported(&alliance));
+    work(&alliance, &authority, Mode::Working);
+    let backup = alliance.world.backup_of(C);
+    let correction =
+        Submission { reason: "补充".into(), is_confirmed: true, ..report("右肺上叶结节，建议随访。") };
+    alliance.submit("chest", &id, correction).unwrap();
+    alliance.world.restore_from(C, &backup);
+    connect(&alliance, &authority);
+    alliance.reconcile();
+    alliance.settle();
+    assert_eq!(seen(&alliance, "doctor", &id).0, Pending);
+    assert!(work(&alliance, &authority, Mode::Working));
+    assert_eq!(seen(&alliance, "doctor", &id).0, Timestamped);
+}
+
+#[test]
+fn a_draft_list_may_be_pasted_from_tools_but_must_be_usable() {
+    let authority = Authority::new(&["li@county".to_owned()]);
+    let list = std::fs::read_to_string(authority.folder.path().join("trust.toml")).unwrap();
+    let signer = |site: &str, label: &str| {
+        format!("\n[[signer]]\nexpert = 'wang@{site}'\nsha256 = '{label}{}'\n", "AB".repeat(32))
+    };
+    for (text, is_valid) in [
+        ([list.clone(), signer("county", "\u{200e}")].concat(), true),
+        ([list.clone(), signer("county", "sha256 Fingerprint=")].concat(), true),
+        (list.replace("-----BEGIN", "Bag Attributes\n-----BEGIN"), true),
+        (list.replace("-----BEGIN", "-----END PRIVATE KEY-----\n-----BEGIN"), false),
+        ([list.clone(), signer("conuty", "")].concat(), false),
+        (signer("county", ""), false),
+        ("\n".to_owned(), false),
+    ] {
+        assert_eq!(Trust::check_draft(&text, &["county".parse().unwrap()]).is_ok(), is_valid, "{text}");
+    }
+    let described = Trust::parse(&list).unwrap().describe_roots();
+    assert_eq!(described.matches("SHA-256=").count(), list.matches("[[root]]").count());
 }
