@@ -57,6 +57,8 @@ pub enum Alert {
     Meeting,
     /// An algorithm suspects a critical finding. Only the holder's rows show it.
     Suspected,
+    /// The caller's certificate signature has failed or is late.
+    SignatureMissing,
 }
 
 pub struct CasePage {
@@ -174,6 +176,7 @@ impl Consultations {
         if caller.may_see(state.study().holder.as_str()) && self.is_suspected(case) {
             alerts.insert(Alert::Suspected);
         }
+        alerts.extend(self.lacks_signature_of(caller, case).then_some(Alert::SignatureMissing));
         alerts
     }
 
@@ -195,6 +198,11 @@ impl Consultations {
                 own.is_open() || (!it.is_requested_by(caller) && !self.alerts(caller, it).is_empty())
             }),
         });
+        if list == List::Worklist {
+            let unsigned = self.unsigned_cases(caller);
+            cases.retain(|it| !unsigned.contains_key(&it.id()));
+            cases.extend(unsigned.into_values());
+        }
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
             (!is_critical, !it.state.is_open, self.priority(it), it.state.request.service, it.state.due)
