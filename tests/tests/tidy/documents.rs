@@ -11,7 +11,7 @@ const ENDINGS: [&str; 7] = [".rs", ".md", ".toml", ".sh", ".py", ".proto", ".csv
 
 pub fn missing_paths(tree: &Tree) -> Vec<String> {
     let mut found = Vec::new();
-    for document in ["ARCHITECTURE.md", "README.md"] {
+    for document in ["ARCHITECTURE.md", "README.md", "docs/code-map.md"] {
         for (line, path) in paths(&tree.files[document]) {
             if !tree.root.join(&path).exists() {
                 found.push(format!("{document}:{line}: {path} does not exist"));
