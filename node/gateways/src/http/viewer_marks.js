@@ -88,7 +88,13 @@ function tesseraExchangeMarks(ohif, marks, drawn) {
   const LABEL_CHARS_MAX = 100;
   const [{ state }, { measurementService, displaySetService }] = [ohif.cornerstoneTools.annotation, ohif.services];
   const saved = new Map(marks.all.map((/** @type {any} */ it) => [it.id, it]));
-  for (const id of drawn.keys()) {
+  for (const [id, { text }] of drawn) {
+    // An auditor or another window has changed it, so it is drawn again below.
+    if (saved.has(id) && saved.get(id).text !== text) {
+      drawn.delete(id);
+      state.removeAnnotation(id);
+      continue;
+    }
     if (state.getAnnotation(id) && saved.has(id)) continue;
     drawn.delete(id);
     if (saved.delete(id)) marks.remove(id);

@@ -66,11 +66,23 @@ impl SeenImage {
 impl Case {
     /// The key images that were submitted with a report. There are none once the study has left the case.
     pub fn submitted_images(&self, report: &IssuedReport) -> Vec<SeenImage> {
+        self.images_with(report.position)
+    }
+
+    /// Those of the newest version or, if it was returned, those that its auditor left.
+    pub(super) fn newest_images(&self) -> Option<Vec<SeenImage>> {
+        let newest = self.state.reports.iter().rfind(|it| it.version.is_some())?.position;
+        let returns = self.entries().enumerate().filter(|(_, it)| self.state.return_comment(&it.event).is_some());
+        Some(self.images_with(returns.map(|(position, _)| position).fold(newest, usize::max)))
+    }
+
+    /// The key images of the report or the return at a position of the log.
+    fn images_with(&self, position: usize) -> Vec<SeenImage> {
         let (study, mut images) = (self.state.study(), Vec::new());
-        let Some(by) = self.entries().nth(report.position).and_then(|it| it.by.as_ref()) else { return images };
+        let Some(by) = self.entries().nth(position).and_then(|it| it.by.as_ref()) else { return images };
         let is_own = |it: &&Entry| it.by.as_ref().is_some_and(|it| it.is(&by.site, &by.user));
-        for entry in self.entries().take(report.position).filter(is_own) {
-            if matches!(entry.event, Event::Reported(_)) {
+        for entry in self.entries().take(position).filter(is_own) {
+            if matches!(entry.event, Event::Reported(_) | Event::Declined { .. }) {
                 images.clear();
             }
             images.extend(SeenImage::of(entry));

@@ -37,8 +37,8 @@ pub(super) fn marks_name(case: ConsultationId, reader: Option<&Person>) -> Vec<u
 /// The key images, each with the measurements in it.
 fn key_images(marks: &[Mark]) -> Vec<SeenImage> {
     let captioned = |key: &Mark| {
-        let same =
-            marks.iter().map(|it| &it.seen).filter(|it| it.image == key.seen.image && it.frame == key.seen.frame);
+        let shown = marks.iter().filter(|it| it.drawing.is_some() || it.id == key.id);
+        let same = shown.map(|it| &it.seen).filter(|it| it.image == key.seen.image && it.frame == key.seen.frame);
         let lines = same.clone().flat_map(|it| it.lines.clone()).collect();
         let texts = Vec::from_iter(same.map(|it| it.text.as_str()).filter(|it| !it.is_empty()));
         SeenImage { text: texts.join("；"), lines, ..key.seen.clone() }
@@ -92,16 +92,11 @@ impl Consultations {
 
     /// Drawings stay at the node where they were made. Elsewhere, a key image has only their text and lines.
     fn inherited_marks(&self, case: &Case) -> Result<Vec<Mark>> {
-        let Some(newest) = case.state.reports.iter().rfind(|it| it.version.is_some()) else { return Ok(Vec::new()) };
-        let images = case.submitted_images(newest);
+        let Some(images) = case.newest_images() else { return Ok(Vec::new()) };
         let kept = self.store.get::<Vec<Mark>>(Prefix::ReadingMarks, &marks_name(case.id(), None))?;
-        let plain = |seen: SeenImage| Mark {
-            id: format!("{}/{}", seen.image.instance.as_str(), seen.frame),
-            seen,
-            drawing: None,
-        };
+        let plain = |(at, seen): (usize, SeenImage)| Mark { id: format!("key-{at}"), seen, drawing: None };
         let kept = kept.filter(|it| key_images(it) == images);
-        Ok(kept.unwrap_or_else(|| images.into_iter().map(plain).collect()))
+        Ok(kept.unwrap_or_else(|| images.into_iter().enumerate().map(plain).collect()))
     }
 
     /// Removes the mark with the ID `removed`, and adds or replaces `saved`. Returns all of the caller's marks.
@@ -137,12 +132,11 @@ impl Consultations {
         self.store.durable(ticket).await.map(|()| marks)
     }
 
-    /// Removes an auditor's marks, and returns a line for each measurement that they added or changed.
+    /// Passes an auditor's marks to the writer, and returns a line for each measurement that they added or changed.
     pub(super) fn return_marks(&self, caller: &Caller, case: &Case, change: &mut Change) -> Result<Vec<String>> {
-        let Some(own) = case.assignment_to(caller) else { return Ok(Vec::new()) };
         let (mut marks, written) = (self.marks(caller, case)?, self.inherited_marks(case)?);
         marks.retain(|it| !it.seen.text.is_empty() && written.iter().all(|old| old.seen != it.seen));
-        self.store.delete(&mut change.batch, Prefix::ReadingMarks, &marks_name(case.id(), Some(&own.offer.expert)));
+        self.submit_marks(caller, case, change)?;
         let line = |it: &Mark| {
             let place = if it.seen.image.study == case.state.study().uid { "" } else { "（既往检查）" };
             format!("审核测量{place}：{}", it.seen.text)
@@ -150,7 +144,7 @@ impl Consultations {
         Ok(marks.iter().map(line).collect())
     }
 
-    /// Logs the caller's key images. The report must be the next entry.
+    /// Logs the caller's key images. The report or the return must be the next entry.
     pub(super) fn submit_marks(&self, caller: &Caller, case: &Case, change: &mut Change) -> Result<()> {
         let Some(own) = case.assignment_to(caller) else { return Ok(()) };
         let (marks, expert) = (self.marks(caller, case)?, &own.offer.expert);

@@ -185,3 +185,33 @@ fn a_return_that_is_too_long_is_refused_and_loses_nothing() {
     let comment = seen.entries().find_map(|it| seen.state.return_comment(&it.event)).unwrap();
     assert_eq!(['𬌗', '长'].map(|it| comment.matches(it).count()), [12_000, 16_000]);
 }
+
+#[test]
+fn a_return_passes_the_auditors_measurement_to_the_writer_at_any_node() {
+    for auditor in ["auditor", "chest"] {
+        let alliance = Alliance::new();
+        let id = marked_case(&alliance);
+        alliance.read("resident", &id);
+        if auditor == "chest" {
+            alliance.act("auditor", &id, Step::Decline { reason: "不在院".into() }).unwrap();
+            assert_eq!(save(&alliance, auditor, &id, key_image("key-0", CHEST, 1)), None);
+        }
+        assert_eq!(save(&alliance, auditor, &id, length("a", CHEST, "15 mm")), None);
+        alliance.act(auditor, &id, Step::Return { comment: "已重测".into() }).unwrap();
+        alliance.read("resident", &id);
+        alliance.read(auditor, &id);
+        assert_eq!(reported(&alliance, &id), [KEY_IMAGE, "1 (1500, -600) 15 mm", "1 (1500, -600) 15 mm"]);
+    }
+}
+
+#[test]
+fn one_slice_in_two_windows_stays_two_key_images_at_another_node() {
+    let alliance = Alliance::new();
+    let (id, mut second) = (marked_case(&alliance), key_image("m", CHEST, 1));
+    second.seen.window = Some((400, 40));
+    assert_eq!(save(&alliance, "resident", &id, second), None);
+    alliance.read("resident", &id);
+    alliance.act("auditor", &id, Step::Decline { reason: "不在院".into() }).unwrap();
+    alliance.read("chest", &id);
+    assert_eq!(reported(&alliance, &id), ["1 (1500, -600) 12 mm|1 (400, 40) 12 mm"; 2]);
+}

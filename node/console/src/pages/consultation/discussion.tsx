@@ -39,7 +39,7 @@ export function Discussion({ of, show }: { of: Case; show: Show }) {
               <li key={index}>
                 <p className="muted small">{[by && nameOf(by), formatMinute(time)].filter(Boolean).join(' · ')}</p>
                 {kind !== 'note' && <span className="tag caution">{term('caseEvent', kind)}</span>}
-                <p className="written">{text}</p>
+                <p className="written">{image ? text?.replace(/^【关键图像 第1帧/, '【关键图像') : text}</p>
                 {image && <Button size="small" disabled={!isViewable(image.study_uid)} onClick={() => show([image.study_uid], image)}>{t('showKeyImage')}</Button>}
               </li>
             ))}

@@ -10,6 +10,8 @@ import { openDraft } from './draft';
 import type { Mark, Marks, ShownImage } from './marks';
 import { withMeasured } from './wording';
 
+const windowOf = (it: ShownImage['place']) => [it.window_width, it.window_centre].join('/');
+
 /** Makes the shown image a key image, and adds its measurements to the findings. */
 export function useAddToReport(of: Case, marks: Marks) {
   const [{ t }, client] = [useText(), useQueryClient()];
@@ -26,9 +28,12 @@ export function useAddToReport(of: Case, marks: Marks) {
     const findings = withMeasured(draft.state.text.findings, lines, marks.all.map(it => it.text));
     if (findings !== draft.state.text.findings) draft.edit({ findings });
     if (study.prior || !frame) return marks.tell('markNotKeyImage');
+    const keys = here.filter(it => !it.drawing);
     // A new measurement replaces the caption and the lines that came from another node.
-    const kept = lines.length ? undefined : here.find(it => !it.drawing);
-    marks.save({ ...place, id: `${image.sop_instance_uid}/${frame}`, text: kept?.text ?? '', lines: kept?.lines ?? [] });
+    if (lines.length) keys.forEach(it => marks.save({ ...it, text: '', lines: [] }));
+    if (keys.some(it => windowOf(it) === windowOf(place))) return;
+    const kept = lines.length ? undefined : keys[0];
+    marks.save({ ...place, id: `${image.sop_instance_uid}/${frame}/${windowOf(place)}`, text: kept?.text ?? '', lines: kept?.lines ?? [] });
   };
 }
 
