@@ -484,12 +484,16 @@ impl CaseState {
         let at = self.assignments.iter().position(|it| it.id == report.assignment)?;
         let (offer, is_reading) = (self.assignments[at].offer.clone(), self.assignments[at].is_open());
         let own_signed = self.signed().filter(|it| it.report.assignment == report.assignment && !self.is_open);
+        // A signer who reads again only corrects the report, which stays its writer's.
+        let reread = self
+            .signed()
+            .filter(|it| it.signer.as_ref().is_some_and(|by| by.is(&offer.expert.site, &offer.expert.user)));
         let (status, earlier) = match (is_reading, offer.duty) {
             (false, _) if own_signed.is_some() && !report.reason.is_empty() => (ReportStatus::Corrected, own_signed),
             (false, _) => (ReportStatus::Late, None),
             (true, Duty::Advise) => (ReportStatus::Opinion, None),
             (true, _) if !offer.signs => (ReportStatus::Preliminary, None),
-            (true, _) if self.signed().is_some() => (ReportStatus::Corrected, self.preliminary()),
+            (true, _) if self.signed().is_some() => (ReportStatus::Corrected, self.preliminary().or(reread)),
             (true, _) => (ReportStatus::Final, self.preliminary()),
         };
         let is_signed = matches!(status, ReportStatus::Final | ReportStatus::Corrected);

@@ -96,6 +96,7 @@ fn key_images_reach_an_auditor_elsewhere_who_corrects_with_the_images_for_no_fee
     assert_eq!(reported(&alliance, &id), [KEY_IMAGE; 3]);
     let case = alliance.seen_by("doctor", &id);
     assert_eq!(case.submitted_images(case.state.signed().unwrap())[0].lines, lines());
+    assert_eq!(case.state.signed().unwrap().author.user, "resident");
     assert_eq!(alliance.seen_by("doctor", &id).state.assignments.last().unwrap().offer.fee_fen, 0);
 }
 
