@@ -42,4 +42,8 @@ pub struct AlarmTicket {
 pub struct AlarmState {
     /// Those to acknowledge or to telephone about. Null if the ticket is not valid.
     pub findings: Option<u32>,
+    /// Emergencies that the user can accept or take.
+    pub emergencies: u32,
+    /// The site's emergency requests that have no expert, or that nobody has accepted in time.
+    pub unanswered: u32,
 }

@@ -14,6 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 const BODY: &str = r#"{"phone":"{phone}","text":"{text}"}"#;
 const TEXT: &str = "{site}有影像危急值，请立即登录影像平台确认，或致电{reader}。";
+const EMERGENCY_TEXT: &str = "{site}有急诊影像尚无人接诊，请立即登录影像平台处理。";
 
 /// There is no `Debug`, because it holds a secret.
 #[derive(Clone)]
@@ -45,6 +46,13 @@ impl SmsGateway {
             _ => HttpClient::plain()?,
         };
         Ok(Some(Self { url, config, secret, client }))
+    }
+
+    /// The same gateway, with the message about an emergency that waits for a reader.
+    pub(crate) fn for_emergencies(&self) -> Self {
+        let mut gateway = self.clone();
+        gateway.config.sms_text = Some(self.config.sms_emergency_text.as_deref().unwrap_or(EMERGENCY_TEXT).to_owned());
+        gateway
     }
 
     fn request(&self, phone: &str, site: &str, reader: &str) -> anyhow::Result<Request<String>> {

@@ -327,7 +327,7 @@ fn a_critical_finding_reaches_the_webhook(
     assert_eq!(message["phone"], "13800000000");
     assert!(text(&message["text"]).contains("危急值") && !text(&message["text"]).contains("肺"), "{message}");
     let ticket = Client::new_user(township, "nurse", &["--role", "nurse"]).get("/api/v1/alarm/ticket").json();
-    assert_eq!(Client::anonymous(township).post("/api/v1/alarm", &ticket).json(), json!({"findings": 1}));
+    assert_eq!(Client::anonymous(township).post("/api/v1/alarm", &ticket).json()["findings"], 1);
     township.run(&["consult", "acknowledge", id, text(&raised["critical"][0]["id"]), "--user", "doctor"]).success();
     await_value("the acknowledgement", || expert.case(id), |it| it["critical"][0]["told"].is_string());
 }

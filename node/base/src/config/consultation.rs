@@ -26,6 +26,8 @@ pub struct ConsultationConfig {
     pub sms_body: Option<String>,
     /// The message. `{site}` is the requesting hospital, and `{reader}` the reading one. If unset, a Chinese sentence.
     pub sms_text: Option<String>,
+    /// The message about an emergency that `{site}` has requested and nobody has accepted. If unset, a Chinese sentence.
+    pub sms_emergency_text: Option<String>,
     /// Text that the gateway's answer contains only on success. If unset, any 2xx status is success.
     pub sms_success: Option<String>,
     /// The mobile number for cases that have none.

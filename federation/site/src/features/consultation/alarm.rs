@@ -34,9 +34,12 @@ impl CaseWriter {
 }
 
 impl Consultations {
-    /// `None` once every finding of the case has been told, or the case is deleted.
+    /// `None` once every finding of the case has been told, its emergency has a reader, or the case is deleted.
     pub fn summons(&self, notice: &Notice) -> Result<Option<Summons>> {
         let Some(case) = self.book.get(&notice.case)? else { return Ok(None) };
+        if notice.kind.seeks_reader() {
+            return self.emergency_summons(&case.state, notice);
+        }
         let untold = case.state.critical.iter().rfind(|it| it.told.is_none());
         Ok(untold.map(|it| Summons {
             phone: case.state.request.phone.clone(),
@@ -60,10 +63,14 @@ impl Consultations {
         is_valid.then_some(Caller { site, user, role, title: None, is_confined: true })
     }
 
+    pub(super) fn present_holder(&self, ticket: &str) -> Result<Option<Caller>> {
+        let Some(holder) = self.ticket_holder(ticket) else { return Ok(None) };
+        present_caller(&self.store, &holder)
+    }
+
     /// How many findings the ticket's user must acknowledge or telephone about. `None` if the ticket is not valid.
     pub fn alarm(&self, ticket: &str) -> Result<Option<usize>> {
-        let Some(holder) = self.ticket_holder(ticket) else { return Ok(None) };
-        let Some(caller) = present_caller(&self.store, &holder)? else { return Ok(None) };
+        let Some(caller) = self.present_holder(ticket)? else { return Ok(None) };
         let (now, mut count) = (self.clock.now(), 0);
         for case in self.book.active() {
             let is_undelivered = case.record.news.contains_key(&Alert::CriticalUndelivered);

@@ -257,8 +257,10 @@ impl Consultations {
         };
         pool.retain(is_free);
         let mut route = routing::route(&need, &pool);
+        // An emergency does not stay with the last expert who missed it.
+        let moves_on = seat.number == 0 && state.is_waiting_emergency() && pooled_at.is_none();
         if route.chosen.is_none()
-            && state.in_seat(seat.number).is_none()
+            && (moves_on || state.in_seat(seat.number).is_none())
             && seat.earlier().any(Assignment::is_superseded)
         {
             pool = self.candidates(seat, &rosters, true)?.into_iter().filter(is_free).collect();

@@ -104,15 +104,18 @@ impl Consultations {
     /// The offer to a claimant or to a pool. `None` if the seat is routed to an expert instead.
     pub(super) fn pool_offer(&self, seat: &Seat<'_>) -> Result<Option<Result<Offer, Vacancy>>> {
         let (state, now) = (seat.state, self.clock.now());
+        let is_emergency = state.request.urgency == Urgency::Emergency;
         if let Some(reader) = state.claimant().filter(|_| seat.number == 0) {
             let offer = self.offer_at(seat, &reader.site, Some(reader))?;
-            return Ok(Some(offer.map(|it| Offer { answer_by: now.plus_ms(RESERVATION_MS), ..it })));
+            return Ok(Some(
+                offer.map(|it| if is_emergency { it } else { Offer { answer_by: now.plus_ms(RESERVATION_MS), ..it } }),
+            ));
         }
         let Some((site, None)) = seat.first_claim().filter(|_| seat.number == 0) else { return Ok(None) };
         let was_declined = seat.earlier().any(|it| it.is_pool() && it.state == AssignmentState::Declined);
         // Release 0.2 would misread a log with a pool, and any case may be passed on to another hospital.
         let has_pool = self.ledger.has_protocol_3()?;
-        if !has_pool || was_declined || state.pool().is_some() || state.request.urgency == Urgency::Emergency {
+        if !has_pool || was_declined || state.pool().is_some() || (is_emergency && !self.pools_emergency(seat, site)?) {
             return Ok(None);
         }
         let offer = self.offer_at(seat, site, None)?.ok();
@@ -120,8 +123,17 @@ impl Consultations {
         let expert = Person { site: site.clone(), user: POOL.into(), name: String::new(), title: None };
         Ok(offer.filter(|it| it.merits.is_reachable || state.in_seat(0).is_none()).map(|it| {
             let expert = Person { title: it.expert.title, ..expert };
-            Ok(Offer { expert, signs: false, answer_by: it.answer_by.max(half_time), ..it })
+            let answer_by = if is_emergency { it.answer_by } else { it.answer_by.max(half_time) };
+            Ok(Offer { expert, signs: false, answer_by, ..it })
         }))
+    }
+
+    /// Somebody must be on duty. At another node one expert is asked first, because that starts the images' transfer.
+    fn pools_emergency(&self, seat: &Seat<'_>, site: &SiteId) -> Result<bool> {
+        let rosters = Vec::from_iter(self.standards.roster(site).ok().map(|it| (site.clone(), it)));
+        let (need, all) = (self.need(seat.state, seat.duty)?, self.candidates(seat, &rosters, true)?);
+        let is_staffed = all.iter().any(|it| it.is_reachable && need.obstacle(it).is_none());
+        Ok(is_staffed && (self.config.is_own(site) || seat.state.was_missed()))
     }
 
     /// An offer to a site's reader, or to its most senior one, whatever their load and duty hours.

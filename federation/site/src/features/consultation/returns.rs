@@ -34,7 +34,7 @@ impl CaseState {
     }
 
     /// This round's writers and auditors, the newest first.
-    fn leads(&self) -> impl Iterator<Item = &Assignment> {
+    pub(super) fn leads(&self) -> impl Iterator<Item = &Assignment> {
         self.assignments.iter().rev().filter(|it| it.offer.seat == 0 && it.round == self.round)
     }
 

@@ -85,13 +85,13 @@ impl Consultations {
         let Some(expert) = roster.value.expert(&caller.user).filter(|it| it.capacity > 0) else {
             return Ok(Vec::new());
         };
-        // Pooled readings differ only in their duty and modalities, so the settings are read once.
+        // Pooled readings differ only in their duty, urgency and modalities, so the settings are read once.
         let common = self.need(&first.state, Duty::Write)?;
         let may_take = |case: &Arc<Case>| {
             let Some(free) = case.state.in_seat(0) else { return false };
             let (state, duty) = (&case.state, free.offer.duty);
             let seat = Seat { case: case.id(), state, number: 0, duty, refused: &refused };
-            let need = Need { duty, modalities: &state.study().modalities, ..common };
+            let need = Need { duty, urgency: state.request.urgency, modalities: &state.study().modalities, ..common };
             (state.claimant().is_none() || case.is_claimed_by(caller))
                 && case.refusal_of(caller).is_none_or(|(_, at)| now.since(at) >= REFUSED_MS)
                 && need.disqualification(expert).is_none()
@@ -105,7 +105,8 @@ impl Consultations {
         let load = self.book.loads(&case.id(), duty).remove(&expert_key(&caller.site, &caller.user));
         let pooled = self.book.held_by(&expert_key(&caller.site, POOL));
         let claimed = pooled.iter().filter(|it| it.is_claimed_by(caller) && (duty != Duty::Audit || it.awaits_audit()));
-        Ok(load.unwrap_or_default().ordinary + (claimed.count() as u32) < capacity)
+        Ok(case.state.request.urgency == Urgency::Emergency
+            || load.unwrap_or_default().ordinary + (claimed.count() as u32) < capacity)
     }
 
     /// Asks a pooled case's owner to reserve it for the caller. Repeating it does nothing.

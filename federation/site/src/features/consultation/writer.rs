@@ -324,7 +324,8 @@ impl CaseWriter {
         record.news.extend(news.map(|news| (news, self.clock.now())));
         if let Some(kind) = kind {
             let (site, user) = (to.site.clone(), to.user.clone());
-            self.notify(batch, &Notice { kind, at: entry.logged, case: record.id, entry: entry.id, site, user });
+            let notice = Notice { kind, at: entry.logged, case: record.id, entry: entry.id, site, user };
+            self.notify_of(batch, state, &notice);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::consultation::Urgency;
 use tessera_policy::Role;
 
 use super::marks::length;
@@ -357,4 +358,28 @@ fn a_respelt_name_leaves_the_reader_the_case_and_its_prior_and_another_patient_d
             assert_eq!(room.save(&id, "b", 1), None);
         }
     }
+}
+
+#[test]
+fn an_emergency_rings_for_every_reader_and_then_at_the_township_until_it_is_taken() {
+    let room = Room::new();
+    let (node, service, rest) = (&room.world[A], room.service(), "chief,county,3A,permanent,permanent,chest,1");
+    let roster = format!("{HEADER}chief,C,{rest}\nother,O,{rest}");
+    room.world.approve(B, &room.world.propose(A, PolicyDocument::ExpertRoster, &roster).unwrap()).unwrap();
+    let other = node.new_user_at("hospital-a", "other", Role::Radiologist);
+    // The reader is at full capacity.
+    room.take();
+    let new = NewBooking { urgency: Some(Urgency::Emergency), ..registration("MR-KNEE-L") };
+    let booking = ok(node.feeds.reception.register(&room.doctor, None, new));
+    node.store_at("township", image_for(&booking), room.world.now().0);
+    room.pass(2);
+    let tickets = [&room.reader, &other, &room.doctor].map(|it| service.alarm_ticket(it));
+    let alarms = || tickets.each_ref().map(|it| service.emergencies(it).unwrap()).map(|it| (it.to_read, it.unanswered));
+    assert_eq!((alarms(), room.numbers().len()), ([(1, 0), (1, 0), (0, 0)], 1));
+    room.pass(5);
+    assert_eq!(alarms(), [(1, 0), (1, 0), (0, 1)]);
+    assert!(room.numbers().iter().any(|it| it == PHONE));
+    room.pass(5);
+    assert_eq!(room.study(&room.take()), booking.order.study_uid);
+    assert_eq!((alarms(), room.numbers().len()), ([(0, 0); 3], 0));
 }

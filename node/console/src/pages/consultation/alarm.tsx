@@ -1,7 +1,7 @@
-// Rings and notifies while a critical finding waits. It polls with a ticket that yields only a count, so it goes on after
+// Rings and notifies while a critical finding or an emergency waits. It polls with a ticket that yields only counts, so it goes on after
 // the session has ended, and cannot name a patient.
 import { useEffect, useState } from 'react';
-import { api, BACKGROUND, call } from '../../api/client';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { useText } from '../../i18n';
 import type { SignedIn } from '../../session/state';
 import { useRinging } from './ringing';
@@ -9,6 +9,7 @@ import { useRinging } from './ringing';
 const STORAGE_KEY = 'tessera.alarm';
 const POLL_MS = 5000;
 const TIMEOUT_MS = 15_000;
+const QUIET: Schema['AlarmState'] = { findings: 0, emergencies: 0, unanswered: 0 };
 
 /** For a browser without storage. */
 let unstored = '';
@@ -33,7 +34,7 @@ export const endAlarm = () => storeTicket('');
 
 /** `session` differs for each session that can get a ticket. An interruption keeps the last count. */
 function useFindings(session?: string) {
-  const [state, setState] = useState({ count: 0, isWatching: false, isInterrupted: false });
+  const [state, setState] = useState({ ...QUIET, isWatching: false, isInterrupted: false });
   useEffect(() => {
     let [needsTicket, isStopped] = [!!session, false];
     let timer: number | undefined;
@@ -45,14 +46,14 @@ function useFindings(session?: string) {
       if (needsTicket) storeTicket((await call(api.GET('/alarm/ticket', options))).ticket);
       needsTicket = false;
       const ticket = storedTicket();
-      return ticket ? (await call(api.POST('/alarm', { body: { ticket }, ...options }))).findings : 0;
+      return ticket ? await call(api.POST('/alarm', { body: { ticket }, ...options })) : QUIET;
     }
 
     // A hidden tab throttles intervals to one a minute, but not a timer that an answer sets.
     async function poll() {
-      const count = await ask().catch(() => undefined);
+      const counts = await ask().catch(() => undefined);
       if (isStopped) return;
-      setState(old => ({ count: count === undefined ? old.count : count ?? 0, isWatching: !!storedTicket(), isInterrupted: count == null }));
+      setState(old => ({ ...(counts ?? old), isWatching: !!storedTicket(), isInterrupted: counts?.findings == null }));
       timer = setTimeout(poll, POLL_MS);
     }
 
@@ -78,15 +79,23 @@ export function useCriticalTitle(count: number) {
 export function Alarm({ signedIn }: { signedIn?: SignedIn }) {
   const { t } = useText();
   const isClinician = !!signedIn && !signedIn.is_observer && signedIn.session.permissions.includes('consultations');
-  const { count, isWatching, isInterrupted } = useFindings(isClinician ? signedIn.session.csrf_token : undefined);
+  const { findings, emergencies, unanswered, isWatching, isInterrupted } = useFindings(isClinician ? signedIn.session.csrf_token : undefined);
+  const count = findings ?? 0;
   const message = t('alarmWaiting', { count });
-  const isAudible = useRinging(isWatching, count, message);
+  const demand = emergencies ? t('alarmEmergency', { count: emergencies }) : t('alarmUnanswered', { count: unanswered });
+  const isAudible = useRinging(isWatching, count + emergencies + unanswered, count ? message : demand);
+  const emergency = emergencies + unanswered > 0 && (
+    <div className={isClinician ? 'critical-banner' : 'critical-banner alarm'} role="alert">
+      {isClinician ? <a href={emergencies ? '#/worklist' : '#/consultations'}>{demand}</a> : demand}
+    </div>
+  );
   // A clinician who is signed in has the banner with the cases.
   useCriticalTitle(isClinician ? 0 : count);
-  if (isClinician || !isWatching) return null;
+  if (isClinician || !isWatching) return emergency;
   return (
     <>
       {count > 0 && <div className="critical-banner alarm" role="alert" aria-label={t('criticalFinding')}>{message}</div>}
+      {emergency}
       {!signedIn && (isInterrupted || !isAudible) && (
         <p className="alarm-state">{t(isInterrupted ? 'alarmInterrupted' : 'alarmSilent')}</p>
       )}

@@ -39,7 +39,11 @@ impl Channel {
             }
             Self::Sms(gateway) => {
                 let Some(it) = operations.consultations().summons(notice)? else { return Ok(()) };
-                gateway.send(&it.phone, &operations.site_name(&it.requester), &operations.site_name(&it.reader)).await
+                let (site, reader) = (operations.site_name(&it.requester), operations.site_name(&it.reader));
+                match notice.kind.seeks_reader() {
+                    true => gateway.for_emergencies().send(&it.phone, &site, &reader).await,
+                    false => gateway.send(&it.phone, &site, &reader).await,
+                }
             }
         }
     }

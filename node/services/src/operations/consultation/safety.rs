@@ -20,6 +20,11 @@ impl SafetyApi for Operations {
     }
 
     fn alarm_state(&self, body: AlarmTicket) -> Result<AlarmState> {
-        Ok(AlarmState { findings: self.answer(self.consultations().alarm(&body.ticket))?.map(|it| it as u32) })
+        let waiting = self.answer(self.consultations().emergencies(&body.ticket))?;
+        Ok(AlarmState {
+            emergencies: waiting.to_read as u32,
+            unanswered: waiting.unanswered as u32,
+            findings: self.answer(self.consultations().alarm(&body.ticket))?.map(|it| it as u32),
+        })
     }
 }
