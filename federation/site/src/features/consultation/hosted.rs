@@ -2,6 +2,7 @@
 
 use tessera_clinical::Day;
 use tessera_clinical::consultation::hosting::{self, Hosting};
+use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -76,6 +77,39 @@ impl Consultations {
         Ok(study.is_declared() || declared::is_arriving(view, uid)? || (is_retrieved && !declared::was_new(view, uid)?))
     }
 
+    /// When this node was restored, if that was recent.
+    fn recent_restore_ms(&self) -> Option<u64> {
+        let restore = self.store.restored()?;
+        (self.clock.now().since(restore.at) < HOSTED_DAYS_MAX as u64 * DAY_MS).then_some(restore.at.0)
+    }
+
+    /// Whether a township's study arrived after a restore, which may have lost the township's hosting.
+    fn followed_restore(&self, study: &StudyRecord) -> bool {
+        study.site != self.config.default_site().id.as_str()
+            && self.recent_restore_ms().is_some_and(|at| at <= study.first_received_ms)
+    }
+
+    fn has_lost_hosting(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.recent_restore_ms().is_some()
+            && *site != self.config.default_site().id
+            && self.standards.documents.versions(&PolicyDocument::Hosting.subject(site))?.is_empty())
+    }
+
+    /// The townships that have neither hosting nor readers after a recent restore.
+    pub fn sites_without_hosting(&self, caller: &Caller) -> Vec<SiteId> {
+        let is_unread = |site: &SiteId| {
+            caller.may_see(site.as_str())
+                && self.has_lost_hosting(site).unwrap_or(false)
+                && self.standards.roster(site).is_ok_and(|it| it.value.experts().is_empty())
+        };
+        self.config.site_ids().into_iter().filter(is_unread).collect()
+    }
+
+    /// Whether a study is looked at again until its site's hosting is set.
+    pub(super) fn awaits_hosting(&self, study: &StudyRecord) -> Result<bool> {
+        Ok(self.followed_restore(study) && self.has_lost_hosting(&study.site.parse::<SiteId>()?)?)
+    }
+
     /// The hosting entry that a study falls under, if it is recent and was under one when it arrived.
     pub(super) fn hosting_for(&self, study: &StudyRecord) -> Result<Option<hosting::Entry>> {
         let (site, modalities) = (study.site.parse()?, Vec::from_iter(study.modalities.iter().cloned()));
@@ -89,7 +123,7 @@ impl Consultations {
             Some(then) if then.number() == hosting.version => true,
             Some(then) => Hosting::parse(&self.standards.documents.text(then)?)
                 .is_ok_and(|it| it.entry_for(&modalities).is_some()),
-            None => false,
+            None => self.followed_restore(study),
         };
         let is_new =
             was_hosted && self.clock.now().0.saturating_sub(study.first_received_ms) < HOSTED_DAYS_MAX as u64 * DAY_MS;

@@ -145,6 +145,11 @@ impl Consultations {
         // A study that has moved to another patient is requested again.
         let unrequested =
             study.as_ref().filter(|it| !is_withdrawn && watchers.iter().all(|(_, patient)| *patient != it.patient));
+        if let Some(study) = unrequested
+            && self.awaits_hosting(study)?
+        {
+            return Ok(Some(RETRY_MS));
+        }
         if let Some((study, entry)) = unrequested.zip(unrequested.map(|it| self.hosting_for(it)).transpose()?.flatten())
         {
             // A study that cannot be registered, as in a partition, stays open. So its own quiet period counts.

@@ -13,7 +13,7 @@ use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, Description};
 use crate::features::consultation::signatures::SignatureKind;
 use crate::features::consultation::{
-    Alert, Appraisal, Consultations, Draft, NewMaterial, Step, Submission, report_uids,
+    Alert, Appraisal, Consultations, Draft, List, NewMaterial, Step, Submission, report_uids,
 };
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::orders::{Booking, Contacts, NewBooking, StatedPatient};
@@ -382,4 +382,26 @@ fn an_emergency_rings_for_every_reader_and_then_at_the_township_until_it_is_take
     room.pass(5);
     assert_eq!(room.study(&room.take()), booking.order.study_uid);
     assert_eq!((alarms(), room.numbers().len()), ([(0, 0); 3], 0));
+}
+
+#[test]
+fn a_study_that_arrives_after_a_restore_is_read_once_hosting_is_set() {
+    let mut room = Room::new();
+    room.happen("Restore");
+    let (node, service) = (&room.world[A], room.service());
+    let doctor = node.new_user_at("village", "village", Role::Physician);
+    node.store_at("village", super::scan("1.2.77", 1, "胸部CT平扫"), room.world.now().0);
+    room.pass(2);
+    let found = || (service.sites_without_hosting(&doctor).len(), service.pressing(&doctor, List::Requested).len());
+    assert_eq!(found(), (1, 0));
+    let hosting = policy::Draft {
+        document: PolicyDocument::Hosting,
+        site: Some(doctor.site.clone()),
+        text: "[[hosting]]\nprovider = 'hospital-a'\nmode = 'whole'\nresponsible = 'village'".into(),
+        note: String::new(),
+        replaces: None,
+    };
+    room.world.while_committing(node.access.policies.propose(&node.caller(), &hosting)).unwrap();
+    room.pass(2);
+    assert_eq!(found(), (0, 1));
 }

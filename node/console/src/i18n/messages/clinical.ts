@@ -97,6 +97,7 @@ export const CLINICAL = {
   'clinical.node_no_evidence_copy': ['this node has no evidence copy of the case; the site that read it keeps one', '本院没有该会诊的留证副本，副本由阅片医院保存'],
   'clinical.studies_not_sent_for': ["studies are not sent for hosted reading because the patient's identity is under review", '项检查因患者身份待核对，未送托管阅片'],
   'clinical.critical_findings_not_acknowledged': ['critical findings are not acknowledged', '项危急值尚未确认接收'],
+  'clinical.no_hosting_after_restore': ['the site {word} has no hosting after the restore: set it on the Experts page', '恢复备份后，{1} 尚未设置托管，请在“会诊专家”中设置'],
   'clinical.consultations_overdue': ['consultations are overdue', '例会诊已超时'],
   'clinical.consultations_no_expert': ['consultations have no expert', '例会诊尚无专家接诊'],
   'clinical.notices_not_reached_webhook': ['notices have not reached the webhook', '条通知未能推送'],

@@ -333,9 +333,11 @@ impl Operations {
         ];
         let warning =
             |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));
+        let unhosted = |site| format!("the site {site} has no hosting after the restore: set it on the Experts page");
         counts
             .into_iter()
             .filter_map(warning)
+            .chain(self.consultations().sites_without_hosting(caller).into_iter().map(unhosted))
             .chain(self.filing_warning())
             .chain(self.signature_warning(caller))
             .collect()
