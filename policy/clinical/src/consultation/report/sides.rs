@@ -88,6 +88,9 @@ static WORDS: LazyLock<Lexicon<Word>> = LazyLock::new(|| {
         (
             Word::Abnormal,
             "见|探及|结节|肿块|肿物|占位|囊肿|结石|积液|积水|骨折|脱位|撕裂|损伤|炎|癌|瘤|灶|梗死|梗塞|出血|血肿|实变|\
+             高密度|低密度|混杂密度|密度影|密度增高|密度减低|高信号|低信号|异常信号|信号影|低回声|高回声|强回声|无回声|\
+             混合回声|异常强化|片状|团块|阴影|磨玻璃|空洞|水肿|肿胀|骨质破坏|充盈缺损|闭塞|血栓|梗|挫伤|脓肿|\
+             hyperdensity|hypodensity|hyperintensity|edema|oedema|abscess|\
              不张|斑片|钙化|扩张|狭窄|增厚|增大|肿大|萎缩|感染|病变|栓塞|nodule|nodules|mass|lesion|lesions|cyst|cysts|\
              stone|stones|calculus|calculi|effusion|fracture|fractures|tear|pneumonia|consolidation|opacity|opacities|\
              atelectasis|infarct|infarction|hemorrhage|haemorrhage|hematoma|haematoma|tumor|tumour|carcinoma|cancer|\
