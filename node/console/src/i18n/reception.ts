@@ -7,6 +7,7 @@ export const RECEPTION_TEXT = {
   bookingFind: ['Find a returning patient', '查找复诊患者'],
   bookingFor: ['Returning patient {id}', '复诊患者，患者号 {id}'],
   bookingResidentId: ['Resident ID number', '身份证号'],
+  bookingBirthHelp: ['For an unidentified patient, leave it empty or estimate the age.', '无名氏可不填，或填估计年龄，如 50岁。'],
   bookingResidentHelp: ["Without it, other hospitals' studies cannot be found.", '不填则查不到外院的检查。'],
   bookingPatientPhone: ["Patient's phone", '患者电话'],
   bookingItem: ['Examination', '检查项目'],

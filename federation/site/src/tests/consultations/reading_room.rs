@@ -405,3 +405,34 @@ fn a_study_that_arrives_after_a_restore_is_read_once_hosting_is_set() {
     room.pass(2);
     assert_eq!(found(), (0, 1));
 }
+
+#[test]
+fn an_unidentified_patient_needs_no_birth_date_and_is_listed_as_corrected() {
+    let room = Room::new();
+    let (node, reception) = (&room.world[A], &room.world[A].feeds.reception);
+    let book = |name: &str, born: &str, chosen: String| {
+        let patient = StatedPatient {
+            chosen,
+            name: name.into(),
+            sex: "M".into(),
+            birth_date: born.into(),
+            resident_id: String::new(),
+        };
+        ready(reception.register(&room.doctor, None, NewBooking { patient, ..registration("CT-CHEST") }))
+    };
+    assert!(book("张强", "", String::new()).is_err());
+    let [blank, aged] = ["", "50岁"].map(|born| book("无名氏", born, String::new()).unwrap());
+    let details = &aged.order.details;
+    assert_eq!([details.patient.birth_date.as_str(), details.reason.as_str()], ["", "估计年龄50岁。咳嗽两周"]);
+
+    node.store_at("township", image_for(&blank), room.world.now().0);
+    room.pass(2);
+    let attributes = Attributes { name: Some("张强".into()), ..Attributes::default() };
+    let action = IdentityAction::Correct { study: blank.order.study_uid.clone(), attributes };
+    let decision = IdentityDecision { action, reason: "identified".into() };
+    ok(node.identity.review.decide(&node.caller(), decision, Arc::new(drop)));
+    let listed = ok(reception.list(&room.doctor)).0;
+    let order = &listed.iter().find(|it| it.order.study_uid == blank.order.study_uid).unwrap().order;
+    assert_eq!(order.details.patient.name, "张强");
+    assert_eq!(book("张强", "19760101", order.patient.reveal_command_form()).unwrap().order.patient, order.patient);
+}

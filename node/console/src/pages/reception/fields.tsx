@@ -36,7 +36,7 @@ export function BookingFields() {
         </Field>
         <Field name="name" label="patientName" required><Input /></Field>
         <Field name="sex" label="sex" required><Radio.Group options={options('sex', ['M', 'F', 'O'])} /></Field>
-        <Field name="birth_date" label="birthDate" required><Input inputMode="numeric" placeholder="19800131" /></Field>
+        <Field name="birth_date" label="birthDate" extra={t('bookingBirthHelp')}><Input placeholder="19800131" /></Field>
         <Field name="patient_phone" label="bookingPatientPhone"><Input type="tel" /></Field>
         <Field name="item" label="bookingItem" required>
           <Select options={items} popupMatchSelectWidth={340} showSearch={{ filterOption: (typed, it) => !!it && matchesItem(it.item, typed) }} />

@@ -117,7 +117,7 @@ impl Reception {
         let has_unmatched_study = self.orders.has_unmatched_study(&order)?;
         Ok(Some(Booking {
             resident_id: self.resident_id(&order.patient)?,
-            order,
+            order: self.with_present_details(order)?,
             contacts,
             prompted,
             has_unmatched_study,
@@ -165,6 +165,7 @@ impl Reception {
         let clinician = clinician.ok_or(OrderError::Invalid("clinician"))?.user;
         let name = encounters.accounts.display_name(&clinician)?.filter(|it| !it.is_empty());
         let physician = String::from_iter(name.as_ref().unwrap_or(&clinician).chars().take(NAME_CHARS_MAX));
+        let age = new.patient.estimated_age().map(|it| format!("估计年龄{it}岁。")).unwrap_or_default();
         Ok(OrderDetails {
             accession: accession.to_owned(),
             procedure_code: item.code.clone(),
@@ -173,7 +174,7 @@ impl Reception {
             modality: item.modality.clone(),
             scheduled_date: day.compact(),
             priority: priority_of(new.urgency.unwrap_or(Urgency::Routine)).into(),
-            reason: one_line("history", &new.history, HISTORY_CHARS_MAX)?,
+            reason: format!("{age}{}", one_line("history", &new.history, HISTORY_CHARS_MAX - age.chars().count())?),
             referring_physician: physician.clone(),
             requesting_physician: physician,
             clinician,
@@ -187,6 +188,8 @@ impl Reception {
             it.accession != new.accession
                 && (&it.procedure_code, &it.scheduled_date) == (&new.procedure_code, &new.scheduled_date)
                 && (&it.patient.name, &it.patient.birth_date) == (&new.patient.name, &new.patient.birth_date)
+                && (!new.patient.birth_date.is_empty()
+                    || (&it.patient.sex, &it.reason) == (&new.patient.sex, &new.reason))
         };
         for twin in self.orders.book.all(|it| is_open(it) && it.site == caller.site && is_twin(&it.details)) {
             if self.resident_id(&twin.patient)?.zip(number).is_none_or(|(one, other)| one == *other) {

@@ -2,6 +2,8 @@
 //!
 //! A name alone never selects a patient, and a registration never changes one who has images or another open order.
 
+use std::sync::Arc;
+
 use tessera_clinical::Day;
 use tessera_policy::{Demographics, Identifier, IdentifierKind, Issuer, Role, Sex};
 
@@ -9,11 +11,13 @@ use super::{NAME_CHARS_MAX, Reception, one_line};
 use crate::catalogue::LocalPatient;
 use crate::features::identity::PatientRecord;
 use crate::features::orders::service::is_open;
+use crate::features::orders::studies::fulfils;
 use crate::features::orders::{Order, OrderError};
 use crate::{Caller, Result};
 
 /// Begins the patient IDs that are made here (登记).
 pub(super) const ID_PREFIX: &str = "DJ";
+const AGE_MAX: u8 = 120;
 
 #[derive(Clone, Default)]
 pub struct StatedPatient {
@@ -43,7 +47,13 @@ impl StatedPatient {
         Ok(Some(number.filter(|it| it.defect().is_none()).ok_or(OrderError::Invalid("resident_id"))?.unified()))
     }
 
-    /// Without the patient ID.
+    /// An age such as 约50岁 in the place of the birth date.
+    pub(super) fn estimated_age(&self) -> Option<u8> {
+        let years = self.birth_date.trim().trim_start_matches('约').trim_end_matches("左右").trim_end_matches('岁');
+        years.trim().parse::<u8>().ok().filter(|it| *it <= AGE_MAX)
+    }
+
+    /// Without the patient ID. Only an unidentified patient may lack a birth date.
     fn record(&self, number: Option<&Identifier>, today: Day) -> Result<PatientRecord> {
         let (read, facts) =
             (Demographics::read("", &self.sex, &self.birth_date), number.and_then(Identifier::resident_facts));
@@ -55,10 +65,14 @@ impl StatedPatient {
         };
         let born = agreed(&self.birth_date, read.birth_date(), facts.as_ref().map(|it| it.birth_date()));
         let born = born.and_then(|it| Day::parse(&it.reveal().to_string())).filter(|it| *it <= today);
+        let is_unknown = (self.birth_date.trim().is_empty() || self.estimated_age().is_some())
+            && number.is_none()
+            && Demographics::read(&self.name, "", "").is_unidentified();
+        let born = born.map(|it| it.compact()).or_else(|| is_unknown.then(String::new));
         Ok(PatientRecord {
             name: one_line("name", &self.name, NAME_CHARS_MAX)?,
             sex: sex.into(),
-            birth_date: born.ok_or(OrderError::Invalid("birth_date"))?.compact(),
+            birth_date: born.ok_or(OrderError::Invalid("birth_date"))?,
             ..PatientRecord::default()
         })
     }
@@ -76,6 +90,21 @@ fn patient_of(order: &Order) -> LocalPatient {
 impl Reception {
     pub(super) fn resident_id(&self, local: &Identifier) -> Result<Option<Identifier>> {
         Ok(self.orders.input.identities.supported_pairs(local)?.find(|it| it.kind() == IdentifierKind::Resident))
+    }
+
+    /// An order with the details that its study has now, since a correction of the patient changes only studies.
+    pub(super) fn with_present_details(&self, order: Arc<Order>) -> Result<Arc<Order>> {
+        let studies = self.orders.studies_of(&order.site, std::slice::from_ref(&order.patient))?;
+        let Some(study) = studies.iter().find(|it| fulfils(it, &order, &[])) else { return Ok(order) };
+        let (mut order, now) = (Arc::unwrap_or_clone(order), &study.description);
+        let PatientRecord { name, sex, birth_date, .. } = &mut order.details.patient;
+        for (stated, present) in [(name, &now.patient_name), (sex, &now.sex), (birth_date, &now.birth_date)] {
+            // A scanner may leave a field out, or spell a name in pinyin.
+            if !present.is_empty() && (stated.is_ascii() || !present.is_ascii()) {
+                stated.clone_from(present);
+            }
+        }
+        Ok(Arc::new(order))
     }
 
     /// A patient who has an order or a study at the caller's site.
