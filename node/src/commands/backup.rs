@@ -189,6 +189,10 @@ pub(super) fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Re
         say!("Reading all images to find the affected studies. Send these to the node again:");
         drill::read_back(&home)?.damaged_studies.iter().for_each(|study| say!("  {study}"));
     }
+    if let Ok(config) = tessera_base::config::Config::read(&home.config()) {
+        let sites = Vec::from_iter(config.site.iter().map(|it| it.id.as_str())).join(", ");
+        say!("The backup has these sites: {sites}. Add any later one again, and check its hosting.");
+    }
     say!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
     say!("  tessera node --dir {shown}");
     say!("{}", tessera_member::restrictions::AFTER_RESTORE);

@@ -323,9 +323,8 @@ impl CaseWriter {
         let Some(to) = to else { return };
         record.news.extend(news.map(|news| (news, self.clock.now())));
         if let Some(kind) = kind {
-            let (site, user) = (to.site.clone(), to.user.clone());
-            let notice = Notice { kind, at: entry.logged, case: record.id, entry: entry.id, site, user };
-            self.notify_of(batch, state, &notice);
+            let (site, user, at) = (to.site.clone(), to.user.clone(), entry.logged);
+            self.notify_of(batch, state, &Notice { kind, at, case: record.id, entry: entry.id, site, user });
         }
     }
 

@@ -329,7 +329,7 @@ impl Operations {
                 notices.iter().filter(|it| now.since(it.at) > NOTICE_DELAY_MS).count(),
                 "notices have not reached the webhook",
             ),
-            (sms.len(), "text messages about critical findings are not sent (no mobile number, or the gateway fails)"),
+            (sms.len(), "urgent text messages are not sent (no mobile number, or the gateway fails)"),
         ];
         let warning =
             |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));

@@ -68,7 +68,7 @@ impl StatedPatient {
         let is_unknown = (self.birth_date.trim().is_empty() || self.estimated_age().is_some())
             && number.is_none()
             && Demographics::read(&self.name, "", "").is_unidentified();
-        let born = born.map(|it| it.compact()).or_else(|| is_unknown.then(String::new));
+        let born = born.map(Day::compact).or_else(|| is_unknown.then(String::new));
         Ok(PatientRecord {
             name: one_line("name", &self.name, NAME_CHARS_MAX)?,
             sex: sex.into(),
