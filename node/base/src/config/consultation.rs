@@ -26,7 +26,7 @@ pub struct ConsultationConfig {
     pub sms_body: Option<String>,
     /// The message. `{site}` is the requesting hospital, and `{reader}` the reading one. If unset, a Chinese sentence.
     pub sms_text: Option<String>,
-    /// The message about an emergency that `{site}` has requested and nobody has accepted. If unset, a Chinese sentence.
+    /// The message about an emergency that `{site}` requested and nobody has accepted. If unset, a Chinese sentence.
     pub sms_emergency_text: Option<String>,
     /// Text that the gateway's answer contains only on success. If unset, any 2xx status is success.
     pub sms_success: Option<String>,

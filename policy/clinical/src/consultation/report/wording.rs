@@ -60,7 +60,8 @@ static RULES: [Rule; 12] = [
     },
     rule("airway-foreign-body", "气管|气道|喉|声门|trachea|bronchus", "异物|foreign body", ""),
     Rule {
-        degrees: "急性|急性-亚急性|急性、亚急性|急性或亚急性|新发|新鲜|新近|大面积|大片|大范围|大块|广泛|acute|hyperacute|large|massive|extensive",
+        degrees: "急性|急性-亚急性|急性、亚急性|急性或亚急性|新发|新鲜|新近|大面积|大片|大范围|大块|广泛|\
+                  acute|hyperacute|large|massive|extensive",
         sequels: "急性期",
         ..rule("brain-infarct", BRAIN, "梗死|梗塞|infarct|infarcts|infarction", "脑梗|腔梗|卒中")
     },
