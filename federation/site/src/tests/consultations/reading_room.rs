@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::consultation::Urgency;
 use tessera_policy::Role;
 
 use super::marks::length;
@@ -12,7 +13,7 @@ use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, Description};
 use crate::features::consultation::signatures::SignatureKind;
 use crate::features::consultation::{
-    Alert, Appraisal, Consultations, Draft, NewMaterial, Step, Submission, report_uids,
+    Alert, Appraisal, Consultations, Draft, List, NewMaterial, Step, Submission, report_uids,
 };
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::orders::{Booking, Contacts, NewBooking, StatedPatient};
@@ -357,4 +358,81 @@ fn a_respelt_name_leaves_the_reader_the_case_and_its_prior_and_another_patient_d
             assert_eq!(room.save(&id, "b", 1), None);
         }
     }
+}
+
+#[test]
+fn an_emergency_rings_for_every_reader_and_then_at_the_township_until_it_is_taken() {
+    let room = Room::new();
+    let (node, service, rest) = (&room.world[A], room.service(), "chief,county,3A,permanent,permanent,chest,1");
+    let roster = format!("{HEADER}chief,C,{rest}\nother,O,{rest}");
+    room.world.approve(B, &room.world.propose(A, PolicyDocument::ExpertRoster, &roster).unwrap()).unwrap();
+    let other = node.new_user_at("hospital-a", "other", Role::Radiologist);
+    // The reader is at full capacity.
+    room.take();
+    let new = NewBooking { urgency: Some(Urgency::Emergency), ..registration("MR-KNEE-L") };
+    let booking = ok(node.feeds.reception.register(&room.doctor, None, new));
+    node.store_at("township", image_for(&booking), room.world.now().0);
+    room.pass(2);
+    let tickets = [&room.reader, &other, &room.doctor].map(|it| service.alarm_ticket(it));
+    let alarms = || tickets.each_ref().map(|it| service.emergencies(it).unwrap()).map(|it| (it.to_read, it.unanswered));
+    assert_eq!((alarms(), room.numbers().len()), ([(1, 0), (1, 0), (0, 0)], 1));
+    room.pass(5);
+    assert_eq!(alarms(), [(1, 0), (1, 0), (0, 1)]);
+    assert!(room.numbers().iter().any(|it| it == PHONE));
+    room.pass(5);
+    assert_eq!(room.study(&room.take()), booking.order.study_uid);
+    assert_eq!((alarms(), room.numbers().len()), ([(0, 0); 3], 0));
+}
+
+#[test]
+fn a_study_that_arrives_after_a_restore_is_read_once_hosting_is_set() {
+    let mut room = Room::new();
+    room.happen("Restore");
+    let (node, service) = (&room.world[A], room.service());
+    let doctor = node.new_user_at("village", "village", Role::Physician);
+    node.store_at("village", super::scan("1.2.77", 1, "胸部CT平扫"), room.world.now().0);
+    room.pass(2);
+    let found = || (service.sites_without_hosting(&doctor).len(), service.pressing(&doctor, List::Requested).len());
+    assert_eq!(found(), (1, 0));
+    let hosting = policy::Draft {
+        document: PolicyDocument::Hosting,
+        site: Some(doctor.site.clone()),
+        text: "[[hosting]]\nprovider = 'hospital-a'\nmode = 'whole'\nresponsible = 'village'".into(),
+        note: String::new(),
+        replaces: None,
+    };
+    room.world.while_committing(node.access.policies.propose(&node.caller(), &hosting)).unwrap();
+    room.pass(2);
+    assert_eq!(found(), (0, 1));
+}
+
+#[test]
+fn an_unidentified_patient_needs_no_birth_date_and_is_listed_as_corrected() {
+    let room = Room::new();
+    let (node, reception) = (&room.world[A], &room.world[A].feeds.reception);
+    let book = |name: &str, born: &str, chosen: String| {
+        let patient = StatedPatient {
+            chosen,
+            name: name.into(),
+            sex: "M".into(),
+            birth_date: born.into(),
+            resident_id: String::new(),
+        };
+        ready(reception.register(&room.doctor, None, NewBooking { patient, ..registration("CT-CHEST") }))
+    };
+    assert!(book("张强", "", String::new()).is_err());
+    let [blank, aged] = ["", "50岁"].map(|born| book("无名氏", born, String::new()).unwrap());
+    let details = &aged.order.details;
+    assert_eq!([details.patient.birth_date.as_str(), details.reason.as_str()], ["", "估计年龄50岁。咳嗽两周"]);
+
+    node.store_at("township", image_for(&blank), room.world.now().0);
+    room.pass(2);
+    let attributes = Attributes { name: Some("张强".into()), ..Attributes::default() };
+    let action = IdentityAction::Correct { study: blank.order.study_uid.clone(), attributes };
+    let decision = IdentityDecision { action, reason: "identified".into() };
+    ok(node.identity.review.decide(&node.caller(), decision, Arc::new(drop)));
+    let listed = ok(reception.list(&room.doctor)).0;
+    let order = &listed.iter().find(|it| it.order.study_uid == blank.order.study_uid).unwrap().order;
+    assert_eq!(order.details.patient.name, "张强");
+    assert_eq!(book("张强", "19760101", order.patient.reveal_command_form()).unwrap().order.patient, order.patient);
 }
