@@ -331,13 +331,15 @@ impl Operations {
                 notices.iter().filter(|it| now.since(it.at) > NOTICE_DELAY_MS).count(),
                 "notices have not reached the webhook",
             ),
-            (sms.len(), "text messages about critical findings are not sent (no mobile number, or the gateway fails)"),
+            (sms.len(), "urgent text messages are not sent (no mobile number, or the gateway fails)"),
         ];
         let warning =
             |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));
+        let unhosted = |site| format!("the site {site} has no hosting after the restore: set it on the Experts page");
         counts
             .into_iter()
             .filter_map(warning)
+            .chain(self.consultations().sites_without_hosting(caller).into_iter().map(unhosted))
             .chain(self.filing_warning())
             .chain(self.signature_warning(caller))
             .collect()
