@@ -12,7 +12,7 @@ operations! {
     pub trait CopyReviewApi {
         /// List the series of the 200 oldest copies that wait for review. DICOMweb shows their images.
         #[http(Get "/deidentified/reviews", CopyReview, Paged)]
-        fn list_held_series() -> Vec<HeldSeries>;
+        blocking fn list_held_series() -> Vec<HeldSeries>;
 
         /// Release a series with masks, or exclude it.
         #[http(Post "/deidentified/reviews", CopyReview, NoContent)]

@@ -81,6 +81,9 @@ impl Comparison<'_> {
                     }
                 }
             }
+            // A role gains the permissions of new features, and loses none.
+            (Value::Array(released), Value::Array(current))
+                if path.ends_with("/permissions") && released.iter().all(|it| current.contains(it)) => {}
             // New types of governed documents are appended to their list.
             (Value::Array(released), Value::Array(current))
                 if released.len() == current.len()
