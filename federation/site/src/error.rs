@@ -35,6 +35,7 @@ use crate::features::policy::PolicyError;
 use crate::features::recognition::RecognitionError;
 use crate::features::registration::RegistrationError;
 use crate::features::reports::ReportError;
+use crate::features::research::ResearchError;
 use crate::features::retention::RetentionError;
 use crate::features::sensitivity::SensitivityError;
 use crate::patient_keys::KeyError;
@@ -85,6 +86,8 @@ pub enum SiteError {
     Assessment(#[from] AssessmentError),
     #[error(transparent)]
     Recognition(#[from] RecognitionError),
+    #[error(transparent)]
+    Research(#[from] ResearchError),
     #[error(transparent)]
     PeerReview(#[from] PeerReviewError),
     #[error(transparent)]
@@ -181,6 +184,7 @@ impl SiteError {
             Self::BreakGlass(error) => error.into(),
             Self::Assessment(error) => error.into(),
             Self::Recognition(error) => error.into(),
+            Self::Research(error) => error.into(),
             Self::PeerReview(error) => error.into(),
             Self::Message(error) => error.into(),
             Self::Consultation(error) => error.into(),
@@ -213,6 +217,7 @@ impl SiteError {
             BreakGlassError::VARIANTS,
             AssessmentError::VARIANTS,
             RecognitionError::VARIANTS,
+            ResearchError::VARIANTS,
             PeerReviewError::VARIANTS,
             MessageError::VARIANTS,
             ConsultationError::VARIANTS,

@@ -41,6 +41,7 @@ pub mod quality;
 pub mod reading_quality;
 pub mod reception;
 pub mod recognition;
+pub mod research;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

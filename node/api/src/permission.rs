@@ -155,6 +155,7 @@ impl Permission {
                 | Self::Grading
                 | Self::PeerReview
                 | Self::CopyReview
+                | Self::Research
                 | Self::ResearchApproval
                 | Self::Readings
         ) && principal.is_program;

@@ -19,6 +19,7 @@ use tessera_site::features::orders::OrderError;
 use tessera_site::features::peer_review::PeerReviewError;
 use tessera_site::features::policy::PolicyError;
 use tessera_site::features::recognition::RecognitionError;
+use tessera_site::features::research::ResearchError;
 use tessera_site::features::sensitivity::SensitivityError;
 use tessera_site::patient_keys::KeyError;
 use tessera_site::store::VaultError;
@@ -102,6 +103,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::Disclosure(DisclosureError::StudyNotFound(..))
         | E::Document(DocumentError::ProposalNotFound(..) | DocumentError::VersionNotFound(..))
         | E::Encounter(EncounterError::NotFound)
+        | E::Research(ResearchError::NotFound)
         | E::Order(OrderError::NotFound)
         | E::Identity(IdentityError::RowNotFound | IdentityError::NotMerged | IdentityError::StudyNotFound(..))
         | E::PeerReview(PeerReviewError::NotFound)
@@ -194,6 +196,8 @@ fn field_of(error: &SiteError) -> Option<&'static str> {
         E::Order(OrderError::NumberDisputed | OrderError::NeedsRegistrar) => "resident_id",
         E::Order(OrderError::Invalid(field)) => field,
         E::PeerReview(PeerReviewError::InvalidFinding) => "problem",
+        E::Research(ResearchError::Invalid(field)) => field,
+        E::Research(ResearchError::UnknownResearcher) => "researchers",
         E::PeerReview(PeerReviewError::InvalidAction) => "action",
         E::PeerReview(PeerReviewError::NoContract(..)) => "reviewers",
         E::Consultation(ConsultationError::NeedsSignedForm) => "agreement",

@@ -44,6 +44,8 @@ import { Quality } from './pages/quality/page';
 import { Reception } from './pages/reception/page';
 import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
+import { ApplicationCount, ResearchApproval } from './pages/research/approval';
+import { RecallCount, Research } from './pages/research/page';
 import { BulkExports, PendingExportCount } from './pages/security/bulk_exports';
 import { Controls } from './pages/security/controls';
 import { Sensitivity } from './pages/sensitivity/page';
@@ -101,6 +103,8 @@ const PAGES: Page[] = [
   { id: 'quarantine', permission: 'administration', View: Quarantine, showsPatients: true },
   { id: 'hl7', permission: 'administration', View: Hl7Feed, showsPatients: true, needsHospital: true },
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
+  { id: 'research', permission: 'research', View: Research, Count: RecallCount, showsPatients: true, needsHospital: true },
+  { id: 'research-approval', permission: 'research-approval', View: ResearchApproval, Count: ApplicationCount, needsHospital: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },
   { id: 'policies', permission: 'policies', View: Policies },

@@ -17,7 +17,7 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 33] = [
+const API: [(&str, &str); 35] = [
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback, POST /setup/account"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (
@@ -92,6 +92,13 @@ const API: [(&str, &str); 33] = [
         "POST /consent-credentials, POST /consent-credentials/search, POST /consent-credentials/{id}/revoke, \
          POST /consent-credentials/{id}/unlock",
     ),
+    (
+        "researcher",
+        "POST /research/counts, GET /research/projects, POST /research/projects, DELETE /research/projects/{id}, \
+         GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
+         POST /research/projects/{id}/acknowledgement",
+    ),
+    ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /statistics"),
     ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
     (

@@ -30,6 +30,7 @@ pub mod recognition;
 pub mod reconciliation;
 pub mod registration;
 pub mod reports;
+pub mod research;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

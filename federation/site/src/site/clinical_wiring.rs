@@ -20,6 +20,7 @@ use crate::features::recalls::{RecallNotices, Recalls};
 use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
 use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::Registrations;
+use crate::features::research::Research;
 use crate::store::Prefix;
 
 pub struct QualityServices {
@@ -133,6 +134,7 @@ impl RecognitionServices {
 /// The workflows that run over site-to-site messages.
 pub struct ExchangeServices {
     pub messages: Arc<Messages>,
+    pub research: Arc<Research>,
     pub inbox: Inbox,
     pub copies: Arc<Copies>,
     pub peer_review: Arc<PeerReview>,
@@ -189,6 +191,7 @@ impl ExchangeServices {
             clock: base.clock.clone(),
             runtime: base.ports.runtime.clone(),
         });
+        let research = Research::new(&copies, &users.accounts);
         let (holder, audit) = (disclosure.holder.clone(), users.audit.clone());
         let recalls = Arc::new(Recalls {
             started_ms: base.clock.wall().0,
@@ -218,7 +221,7 @@ impl ExchangeServices {
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, copies, peer_review, consultations, committee, recalls, recall_notices })
+        Ok(Self { messages, inbox, copies, research, peer_review, consultations, committee, recalls, recall_notices })
     }
 }
 

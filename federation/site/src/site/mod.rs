@@ -44,6 +44,8 @@ use crate::features::recognition::Alerts;
 use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::reports::Reports;
+use crate::features::research::Research;
+use crate::features::research::wire::RESEARCH;
 use crate::features::results::Results;
 use crate::features::retention::Retention;
 use crate::features::sensitivity::Sensitivity;
@@ -236,6 +238,7 @@ impl Site {
             supervisor.spawn("identity doubt", &self.identity.reconciler, Reconciler::watch_doubts);
             supervisor.spawn("retention", &self.retention, Retention::run);
             supervisor.spawn("dispute hold", &self.retention, Retention::run_disputes);
+            supervisor.spawn("research", &self.exchange.research, Research::run);
             supervisor.spawn("quality report", &self.exchange.committee, Committee::run);
             supervisor.spawn("de-identification", &self.exchange.copies, Copies::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
@@ -269,6 +272,9 @@ impl Site {
     pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
         match request {
             SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
+            SiteRequest::Deliver(it) if it.topic == RESEARCH => {
+                self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.research.answer(&it))).await
+            }
             SiteRequest::Deliver(it) if it.topic == COPY_QUESTION => {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
             }

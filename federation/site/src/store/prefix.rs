@@ -184,7 +184,7 @@ pub enum Prefix {
     DeidentifiedCopies = 161,
     /// The same at its holder: its original, grounds, review and recipients.
     DeidentifiedOrigins = 162,
-    /// A device and image size: the masks that a person approved.
+    /// A device and image size: the masks that a person approved. A series: that it needs its own review.
     DeviceMasks = 163,
     /// A disclosure's ID: who received a research copy.
     DeidentifiedDisclosures = 164,
@@ -328,6 +328,12 @@ pub enum Prefix {
     PlannedItems = 184,
     /// Identifier and whether as an inpatient: the time of the patient's last visit.
     LastVisits = 185,
+    /// A research project's ID and a site: the project as that site knows it.
+    ResearchProjects = 186,
+    /// An identifier that was given a research code or grant here: the same.
+    ResearchPatients = 187,
+    /// A site: its studies, counted by what research criteria can ask.
+    ResearchTallies = 188,
     /// Site, program and patient ID: the program's latest events about the patient's visits.
     VisitEvents = 166,
     /// Order: its program's time of the last message that placed it.
@@ -512,6 +518,9 @@ impl Prefix {
             | Self::Hl7KeptMessages
             | Self::StudyAccesses
             | Self::DisclosedPatients
+            | Self::ResearchProjects
+            | Self::ResearchPatients
+            | Self::ResearchTallies
             | Self::DeidentifiedCopies
             | Self::DeidentifiedOrigins
             | Self::DeviceMasks

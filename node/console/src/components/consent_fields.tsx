@@ -10,11 +10,11 @@ export const DEFAULT_TERMS = { purpose: 'treatment', days: 30 };
 
 export const DaysField = () => <Field name="days" label="days" required><NumberInput min={1} precision={0} /></Field>;
 
-export function TermsFields() {
+export function TermsFields({ allowsResearch = false }) {
   const { options } = useText();
   return (
     <div className="tiles">
-      <Field name="purpose" label="purpose" required><Select options={options('purpose', CARE_PURPOSES)} /></Field>
+      <Field name="purpose" label="purpose" required><Select options={options('purpose', allowsResearch ? [...CARE_PURPOSES, 'research'] : CARE_PURPOSES)} /></Field>
       <DaysField />
     </div>
   );

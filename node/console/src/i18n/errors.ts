@@ -11,6 +11,7 @@ import { GENERAL_ERRORS } from './general_errors';
 import { HL7_ERRORS } from './hl7';
 import { MERGE_ERRORS } from './merges';
 import { RESULT_ERRORS } from './results';
+import { RESEARCH_ERRORS } from './research';
 import { COPY_ERRORS } from './deidentified';
 import { RETENTION_ERRORS } from './retention';
 import { SECURITY_ERRORS } from './security';
@@ -203,6 +204,7 @@ export const ERRORS = {
   ...HL7_ERRORS,
   ...MERGE_ERRORS,
   ...COPY_ERRORS,
+  ...RESEARCH_ERRORS,
   ...RESULT_ERRORS,
   ...RETENTION_ERRORS,
   ...SECURITY_ERRORS,

@@ -19,6 +19,18 @@ export const COLUMNS: Record<string, string> = {
   requester_name: '申请医院',
   title: '职称',
   purpose: '用途',
+  holder: '来源医院',
+  pseudonym: '受试者代号',
+  sex: '性别',
+  shifted_date: '检查日期（已偏移）',
+  modalities: '检查类型',
+  description: '检查描述',
+  images: '图像数',
+  left_out: '未提供图像数',
+  bytes: '字节数',
+  copy_state: '状态',
+  recall: '召回原因',
+  recalled: '召回时间',
   basis: '依据',
   rules: '规则',
   policies: '策略版本',
@@ -63,7 +75,7 @@ export const COLUMNS: Record<string, string> = {
 };
 
 const { role, action, title, purpose, basis, service, duty } = TERMS;
-const CODED: Record<string, Record<string, Entry>> = { role, action, title, purpose, basis, service, duty };
+const CODED: Record<string, Record<string, Entry>> = { role, action, title, purpose, basis, service, duty, copy_state: TERMS.deidentifiedState, recall: TERMS.copyClosure };
 const CELL = /("(?:[^"]|"")*"|[^,\r\n]*)(,|\r?\n)/g;
 
 export function tableInChinese(table: string): string {

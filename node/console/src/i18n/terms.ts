@@ -14,6 +14,7 @@ import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
 import { SETUP_TERMS } from './setup_terms';
 import { RESULT_TERMS } from './results';
+import { RESEARCH_TERMS } from './research';
 import { COPY_TERMS } from './deidentified';
 import { RETENTION_TERMS } from './retention';
 import { SECURITY_TERMS } from './security';
@@ -30,6 +31,7 @@ export const TERMS = {
   ...STORAGE_TERMS,
   ...SETUP_TERMS,
   ...COPY_TERMS,
+  ...RESEARCH_TERMS,
   ...RESULT_TERMS,
   ...RETENTION_TERMS,
   ...SECURITY_TERMS,

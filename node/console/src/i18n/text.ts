@@ -17,6 +17,7 @@ import { OUTCOME_TEXT } from './reading_quality';
 import { MERGE_TEXT } from './merges';
 import { PATIENT_TEXT } from './patient_text';
 import { RESULT_TEXT } from './results';
+import { RESEARCH_TEXT } from './research';
 import { COPY_TEXT } from './deidentified';
 import { RETENTION_TEXT } from './retention';
 import { SECURITY_TEXT } from './security';
@@ -338,6 +339,7 @@ export const TEXT = {
   ...HL7_TEXT,
   ...MERGE_TEXT,
   ...COPY_TEXT,
+  ...RESEARCH_TEXT,
   ...RESULT_TEXT,
   ...OUTCOME_TEXT,
   ...LAB_TEXT,

@@ -16,6 +16,7 @@ mod oidc;
 mod operation;
 mod paging;
 mod reading_quality;
+mod research;
 mod session;
 
 use std::sync::Arc;
@@ -73,6 +74,7 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(consultations::report_pdf),
         routes!(consultations::report_signature),
         routes!(consultations::export_settlement),
+        routes!(research::export_manifest),
         routes!(reading_quality::export_statement),
         routes!(reading_quality::export_dispute),
     ]

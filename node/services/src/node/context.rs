@@ -61,6 +61,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::recognition::CatalogueApi>::operations(),
         <Operations as api::recognition::MappingApi>::operations(),
         <Operations as api::recognition::IndicatorApi>::operations(),
+        <Operations as api::research::ResearchApi>::operations(),
         <Context as api::restrictions::RestrictionApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
         <Context as api::security::SecurityApi>::operations(),

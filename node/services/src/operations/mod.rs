@@ -32,6 +32,7 @@ mod reception;
 mod recognition;
 mod registration;
 mod reports;
+mod research;
 mod results;
 mod retrieval;
 mod sensitivity;

@@ -76,6 +76,7 @@ impl Codes {
         if scope.to_site == caller.site {
             return Err(ConsentError::OwnSite(scope.to_site).into());
         }
+        crate::features::research::note_consent(&self.store, &identifier, &scope.terms(until)?)?;
         let code = PatientCode::from_bytes(self.runtime.random());
         let ticket = {
             let _changing = self.last_redemption.lock().await;

@@ -84,6 +84,7 @@ impl Recorder {
             recorded_at,
         };
         details.validate()?;
+        crate::features::research::note_consent(&self.store, &identifier, &details.terms)?;
         let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await?;
         let pending = PendingConsent { identifier, details, state: PendingState::Queued, is_revoked: false };
         let ticket = {

@@ -29,11 +29,9 @@ impl Copies {
         for site in self.origin(key)?.map(|it| it.recipients).unwrap_or_default() {
             self.tell(&mut batch, &copy, site, cause)?;
         }
-        self.save(
-            &DeidentifiedCopy { state: State::Closed(cause), since: self.holder.clock.now(), ..copy },
-            None,
-            batch,
-        )
+        let since = self.holder.clock.now();
+        let recall = (copy.study.is_some() && !copy.is_at_holder()).then_some((since, cause));
+        self.save(&DeidentifiedCopy { state: State::Closed(cause), since, recall, ..copy }, None, batch)
     }
 
     /// Closes the holder's copy at one recipient only.

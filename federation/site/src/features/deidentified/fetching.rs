@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future;
-use tessera_consensus::SiteId;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ledger_site;
 use tessera_federation::wire::Format;
 use tessera_policy::{Uid, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, PIECE_BYTES, Question, Wanted};
-use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
+use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
 use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
 use crate::retry::{Round, retry_on_error};
 use crate::{DAY_MS, Result, SiteError, lock};
@@ -39,11 +39,21 @@ impl Copies {
             Some(known) if known.is_at_holder() || !known.is_closed() => Ok(known),
             None if key.site == *holder => Err(CopyError::NotFound.into()),
             closed => {
-                let study = closed.and_then(|it| it.study);
-                let copy = DeidentifiedCopy { study, ..self.new_record(key, holder, set, user.clone()) };
+                let (study, recall) = closed.map(|it| (it.study, it.recall)).unwrap_or_default();
+                let copy = DeidentifiedCopy { study, recall, ..self.new_record(key, holder, set, user.clone()) };
                 self.save(&copy, None, Batch::new()).map(|()| copy)
             }
         }
+    }
+
+    /// Hides a received copy until its holder has confirmed or closed it.
+    pub(crate) fn suspend(&self, key: &CopyKey) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let Some(copy) = self.get(key)?.filter(|it| it.state == State::Ready) else { return Ok(()) };
+        let trigger = &self.to_fetch[copy.set.usage as usize];
+        self.save(&DeidentifiedCopy { confirmed: UnixMillis(0), ..copy }, None, Batch::new())?;
+        trigger.fire();
+        Ok(())
     }
 
     pub(super) fn is_confirmed_within(&self, copy: &DeidentifiedCopy, ms: u64) -> bool {
@@ -121,7 +131,8 @@ impl Copies {
         let (listed, here) = (BTreeSet::from_iter(missing.iter().map(|it| it.hash)), self.stored_hashes(&copy.key)?);
         let next = DeidentifiedCopy { confirmed, restore, left_out, ..copy.clone() };
         if copy.state == State::Ready {
-            return Ok(DeidentifiedCopy { state: if listed == here { State::Ready } else { State::Arriving }, ..next });
+            let recall = Some((confirmed, Cause::Corrected));
+            return Ok(if listed == here { next } else { DeidentifiedCopy { state: State::Arriving, recall, ..next } });
         }
         self.keep_only(&copy.key, &listed)?;
         missing.retain(|it| !here.contains(&it.hash));

@@ -201,7 +201,7 @@ impl Copies {
                 Outcome::Unsupported => {}
             }
         }
-        group.may_have_text |= group.is_capture;
+        group.may_have_text |= group.is_capture || self.device_masks(group.series.as_bytes())?.is_some();
         if !group.is_waiting() {
             group.instances.clear();
         }

@@ -206,6 +206,7 @@ impl Copies {
             restore: None,
             study: None,
             left_out: 0,
+            recall: None,
         }
     }
 }

@@ -100,7 +100,7 @@ pub(super) fn is_reviewer(caller: &Caller) -> bool {
 }
 
 impl Copies {
-    pub(super) fn device_masks(&self, device: &[u8; 32]) -> Result<Option<Vec<Mask>>> {
+    pub(super) fn device_masks(&self, device: &[u8]) -> Result<Option<Vec<Mask>>> {
         self.store.get(Prefix::DeviceMasks, device)
     }
 
@@ -163,6 +163,10 @@ impl Copies {
                 Approval::Release(masks)
             }
         });
+        if remembered.is_none() {
+            // If the copy is made again, a device's masks must not replace this decision.
+            self.store.put(&mut batch, Prefix::DeviceMasks, group.series.as_bytes(), &Vec::<Mask>::new());
+        }
         if !origin.groups.iter().any(Group::is_waiting) {
             copy.state = State::Making;
         }

@@ -35,6 +35,8 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Assessments | Doses | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
         // About no patient.
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest => &[],
+        // They only lead to studies, each of which is then decided.
+        ResearchProjects | ResearchPatients | ResearchTallies => &[],
         // Checked against their grounds at each use; `research` tests each event.
         DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
         // Counts only while its token does.

@@ -47,7 +47,7 @@ export function ConsentDialog({ task, patient, onRecorded, onClose }: Props) {
           {task === 'enterCode'
             ? <Field name="code" label="code" extra={t('codeTerms')} required><Input autoFocus /></Field>
             : <OtherSiteField name="to_site" label="toSite" extra={task === 'attest' && t('attestHelp')} required />}
-          <TermsFields />
+          <TermsFields allowsResearch={task !== 'attest'} />
           <Field name="study" label="study"><StudyPicker allowClear patient={patient} isElsewhere={task === 'enterCode'} placeholder={t('allStudies')} /></Field>
         </ActionForm>
       )}

@@ -66,7 +66,7 @@ function Proposal({ onClose }: { onClose: () => void }) {
     <FormDialog title={t('setupPropose')} submit="save" action={propose} initial={{ purposes: CARE_PURPOSES, hours: 24, days: 365 }} onCancel={onClose}>
       <Failure error={status.error} retry={status.refetch} />
       <Field name="with" label="site" required><Select mode="multiple" showSearch={false} options={others} /></Field>
-      <Field name="purposes" label="purpose" required><Select mode="multiple" showSearch={false} options={options('purpose', [...CARE_PURPOSES, 'quality-review'])} /></Field>
+      <Field name="purposes" label="purpose" required><Select mode="multiple" showSearch={false} options={options('purpose', [...CARE_PURPOSES, 'quality-review', 'research'])} /></Field>
       <Field name="hours" label="setupOfflineHours" extra={t('setupOfflineHelp')} required><NumberInput min={1} max={336} precision={0} /></Field>
       <DaysField />
     </FormDialog>

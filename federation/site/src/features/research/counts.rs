@@ -1,0 +1,167 @@
+//! Rounded counts of each hospital's studies. A holder answers from a tally, which it renews in the background when asked.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future;
+use serde::{Deserialize, Serialize};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::wire::Format;
+
+use super::criteria::Profile;
+use super::wire::{Answer, Question, RESEARCH};
+use super::{Criteria, Research, ResearchError};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::messages::Unanswered;
+use crate::features::sensitivity::Class;
+use crate::retry::retry_on_error;
+use crate::store::Prefix;
+use crate::{Caller, DAY_MS, Result, lock};
+
+/// Counts are rounded down to a multiple of this, which suppresses smaller ones.
+const STEP: u64 = 10;
+/// What one site may ask one holder in a day.
+const COUNTS_MAX: u32 = 200;
+const ANSWER_WAIT: Duration = Duration::from_secs(5);
+const TALLY_WAIT: Duration = Duration::from_secs(1);
+/// A tally stands this long for each of its studies, from a minute to a day.
+const VALID_MS_PER_STUDY: u64 = 100;
+const PAGE: usize = 4096;
+
+/// One hospital's answer. It is postcard: append variants only.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Count {
+    /// 0 stands for fewer than 10.
+    AtLeast {
+        studies: u64,
+        as_of: UnixMillis,
+    },
+    /// Its first tally is being made.
+    Counting,
+    NoContract,
+    LimitReached,
+    Unreachable,
+    OldRelease,
+}
+
+/// The number of a site's studies for each combination of what criteria can ask.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Tally {
+    made: UnixMillis,
+    studies: BTreeMap<Profile, u64>,
+}
+
+impl Tally {
+    pub fn add(&mut self, study: &StudyRecord) {
+        *self.studies.entry(Profile::of(study)).or_default() += 1;
+    }
+
+    pub fn rounded_count(&self, criteria: &Criteria) -> u64 {
+        self.studies.iter().filter(|(it, _)| criteria.matches(it)).map(|(_, count)| count).sum::<u64>() / STEP * STEP
+    }
+}
+
+impl Research {
+    /// Asks all other hospitals at once.
+    pub async fn count(&self, caller: &Caller, criteria: Criteria) -> Result<Vec<(SiteId, Count)>> {
+        if let Some(field) = criteria.invalid_field() {
+            return Err(ResearchError::Invalid(field).into());
+        }
+        self.record(caller, "counted studies for research".into()).await?;
+        let (question, mut asked) = (Question::Count(criteria).to_bytes(), Vec::new());
+        for hospital in self.holder.ledger.hospitals()?.into_iter().filter(|it| it.id != caller.site) {
+            asked.push(self.ask_count(&caller.site, hospital.id, question.clone()));
+        }
+        future::try_join_all(asked).await
+    }
+
+    async fn ask_count(&self, own: &SiteId, holder: SiteId, question: Vec<u8>) -> Result<(SiteId, Count)> {
+        if !self.has_contract(&holder, own)? {
+            return Ok((holder, Count::NoContract));
+        }
+        let (runtime, lane) = (&self.holder.runtime, (own.clone(), holder.clone(), RESEARCH));
+        // A node with many sites answers only some of them at once.
+        let ask = async {
+            loop {
+                match self.copies.messages.ask::<Answer>(lane.clone(), question.clone()).await {
+                    Ok(Answer::Count(count)) => return count,
+                    Err(Unanswered::OldRelease) => return Count::OldRelease,
+                    _ => runtime.sleep(crate::retry::ROUND_PAUSE).await,
+                }
+            }
+        };
+        let count = runtime.timeout(ANSWER_WAIT, ask).await;
+        Ok((holder, count.unwrap_or(Count::Unreachable)))
+    }
+
+    fn tally_of(&self, site: &SiteId) -> Result<Option<Tally>> {
+        self.holder.store.get(Prefix::ResearchTallies, site.as_str().as_bytes())
+    }
+
+    fn is_recent(&self, tally: &Tally) -> Result<bool> {
+        let valid_ms = catalogue::totals(self.holder.catalogue.view())?.studies.saturating_mul(VALID_MS_PER_STUDY);
+        Ok(self.holder.clock.now().0.abs_diff(tally.made.0) < valid_ms.clamp(60_000, DAY_MS))
+    }
+
+    fn admits_count(&self, own: &SiteId, asker: &SiteId) -> bool {
+        let (today, mut asked) = (self.holder.clock.now().0 / DAY_MS, lock(&self.asked));
+        asked.retain(|_, it| it.0 == today);
+        let (_, count) = asked.entry((own.clone(), asker.clone())).or_insert((today, 0));
+        *count = count.saturating_add(1);
+        *count <= COUNTS_MAX
+    }
+
+    pub(super) async fn count_here(&self, own: &SiteId, asker: &SiteId, criteria: &Criteria) -> Result<Count> {
+        if !self.has_contract(own, asker)? {
+            return Ok(Count::NoContract);
+        }
+        if !self.admits_count(own, asker) {
+            return Ok(Count::LimitReached);
+        }
+        let (tallied, mut tally) = (self.tallied.listen(), self.tally_of(own)?);
+        if !tally.as_ref().map_or(Ok(false), |it| self.is_recent(it))? {
+            self.to_tally.fire();
+            self.holder.runtime.timeout(TALLY_WAIT, tallied).await;
+            tally = self.tally_of(own)?;
+        }
+        Ok(tally.map_or(Count::Counting, |it| Count::AtLeast { studies: it.rounded_count(criteria), as_of: it.made }))
+    }
+
+    pub(super) async fn run_tallies(self: &Arc<Self>) -> Result<()> {
+        loop {
+            self.to_tally.fired().await;
+            let this = self.clone();
+            retry_on_error(self.holder.runtime.offload(move || this.tally()).await, "a tally")?;
+        }
+    }
+
+    /// Reads the whole catalogue. Sensitive, withdrawn and erased studies are not counted.
+    pub(crate) fn tally(&self) -> Result<()> {
+        let (authoriser, made) = (&self.holder.authoriser, self.holder.clock.now());
+        let (mut tallies, mut after) = (BTreeMap::<String, Tally>::new(), String::new());
+        for site in authoriser.config.site_ids() {
+            if !self.tally_of(&site)?.map_or(Ok(false), |it| self.is_recent(&it))? {
+                tallies.insert(site.as_str().to_owned(), Tally { made, ..Tally::default() });
+            }
+        }
+        while !tallies.is_empty() {
+            let page = catalogue::studies_after(self.holder.catalogue.view(), &after, PAGE)?;
+            let Some(last) = page.last() else { break };
+            after.clone_from(&last.description.study);
+            for study in page.iter().filter(|it| it.fetched_from.is_none() && (it.objects > 0 || it.is_declared())) {
+                if let Some(tally) = tallies.get_mut(&study.site)
+                    && authoriser.classifier.classify(study)?.class == Class::default()
+                    && !authoriser.registrations.is_retracted(&study.description.study)?
+                {
+                    tally.add(study);
+                }
+            }
+        }
+        for (site, tally) in tallies {
+            self.holder.store.write(Prefix::ResearchTallies, site.as_bytes(), &tally)?;
+        }
+        self.tallied.notify(usize::MAX);
+        Ok(())
+    }
+}

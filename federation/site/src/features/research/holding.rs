@@ -1,0 +1,180 @@
+//! A project at a holder: the privacy officer's decision, and the selection of studies.
+//!
+//! A research consent counts only with this site's own code or form. Selection therefore starts from the patients who
+//! were given one, and spends no index keys on anybody else.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_federation::wire::Format;
+use tessera_policy::{ConsentDecision, ConsentTerms, Identifier, Purpose, Role, Uid};
+
+use super::criteria::Profile;
+use super::wire::{Answer, NOTE_CHARS_MAX, Question, RESEARCH, STUDIES_MAX};
+use super::{Project, Research, ResearchError, Stage, Standing, Terms, name_of};
+use crate::catalogue::Phase;
+use crate::features::deidentified::{Cause, CopyKey, NewCopy, State};
+use crate::retry::{Round, retry_on_error, run_checks};
+use crate::store::{Prefix, Store};
+use crate::{Caller, Result, lock};
+
+const CERTIFICATE_WAIT: Duration = Duration::from_secs(5);
+
+/// Notes the patient of a code or a grant, if it is for research.
+pub(crate) fn note_consent(store: &Store, patient: &Identifier, terms: &ConsentTerms) -> Result<()> {
+    if terms.decision() == ConsentDecision::Grant && terms.purposes().covers(Purpose::Research) {
+        store.write(Prefix::ResearchPatients, &patient.canonical_bytes(), patient)?;
+    }
+    Ok(())
+}
+
+impl Research {
+    /// Other hospitals' projects that ask for the caller's site's studies, newest first.
+    pub fn applications(&self, caller: &Caller) -> Result<Vec<Project>> {
+        Ok(self.all()?.into_iter().filter(|it| it.site == caller.site && it.is_at_holder()).collect())
+    }
+
+    /// Approves or declines a project. Declining an approved one ends it, and closes its copies.
+    pub async fn decide(&self, caller: &Caller, id: &[u8; 16], approves: bool, note: String) -> Result<()> {
+        let project = self.get(id, &caller.site)?.filter(|it| it.is_at_holder() && caller.role == Role::LegalOfficer);
+        let (project, id) = (project.ok_or(ResearchError::NotFound)?, hex::encode(id));
+        if note.chars().count() > NOTE_CHARS_MAX {
+            return Err(ResearchError::Invalid("note").into());
+        }
+        let (stage, detail) = match self.stage(&project, &caller.site) {
+            Stage::Declined | Stage::Ended => return Err(ResearchError::Ended.into()),
+            _ if approves => (Stage::Approved, format!("approved the research project {id}")),
+            Stage::Approved => (Stage::Ended, format!("ended the research project {id}")),
+            _ => (Stage::Declined, format!("declined the research project {id}")),
+        };
+        self.set_standing(&project, &caller.site, Standing { note, ..Standing::at(stage) })?;
+        self.decided.notify(usize::MAX);
+        self.record(caller, detail).await
+    }
+
+    pub(super) fn report(&self, own: &SiteId, asker: &SiteId, terms: Terms, is_ended: bool) -> Result<Answer> {
+        let only = |stage| Ok(Answer::Project { standing: Standing::at(stage), ready: Vec::new() });
+        let mut project = match self.get(&terms.id, own)? {
+            _ if terms.site() != *asker => return only(Stage::Declined),
+            Some(known) => known,
+            None if is_ended || terms.expires <= self.holder.clock.now() => return only(Stage::Ended),
+            None if !self.has_contract(own, asker)? => return only(Stage::NoContract),
+            None => self.add(own, terms.clone(), BTreeSet::from([own.clone()]), Stage::Pending)?,
+        };
+        if project.terms != terms {
+            return only(Stage::Declined);
+        }
+        if is_ended {
+            project = self.update(&project, |it| it.is_ended = true)?;
+            self.decided.notify(usize::MAX);
+        }
+        let (stage, mut open) = (self.stage(&project, own), self.copies_of(&project)?);
+        if !stage.is_final() && !self.has_contract(own, asker)? {
+            return only(Stage::NoContract);
+        }
+        open.retain(|it| stage == Stage::Approved && !it.is_closed());
+        let ready = Vec::from_iter(
+            open.iter().filter(|it| it.state == State::Ready).filter_map(|it| Uid::parse(&it.key.uid).ok()),
+        );
+        let (preparing, is_full) = ((open.len() - ready.len()) as u32, open.len() >= STUDIES_MAX);
+        let note = project.holders.remove(own).map(|it| it.note).unwrap_or_default();
+        Ok(Answer::Project { standing: Standing { stage, note, preparing, is_full }, ready })
+    }
+
+    pub(super) async fn run_holding(self: &Arc<Self>) -> Result<()> {
+        let (changes, catalogue) = (&self.holder.validity.changes, &self.holder.catalogue);
+        let wake = |is_idle: bool| match is_idle {
+            true => vec![self.decided.listen()],
+            false => {
+                vec![self.decided.listen(), self.copies.on_change(), changes.on_change(), catalogue.on_study_closed()]
+            }
+        };
+        run_checks(&*self.holder.runtime, wake, || self.serve_projects()).await
+    }
+
+    /// Returns whether any project is approved, or has news for its researchers.
+    pub(crate) async fn serve_projects(self: &Arc<Self>) -> Result<bool> {
+        let (mut projects, mut has_work) = (self.all()?, false);
+        projects.retain(|it| it.is_at_holder() && !it.is_ended && !self.has_expired(it));
+        self.close_ended()?;
+        for project in projects {
+            if self.stage(&project, &project.site) == Stage::Approved {
+                has_work = true;
+                retry_on_error(self.add_studies(&project).await, "a project")?;
+            }
+            has_work |= self.prompt(&project).await? == Round::Retry;
+        }
+        Ok(has_work)
+    }
+
+    async fn add_studies(self: &Arc<Self>, project: &Project) -> Result<()> {
+        // A new consent counts only once it is certified, which wakes nobody.
+        let (ledger, runtime) = (&self.holder.ledger, &self.holder.runtime);
+        let applied = ledger.replica().size();
+        runtime
+            .timeout(CERTIFICATE_WAIT, ledger.wait_for(|| (ledger.replica().certified_size() >= applied).then_some(())))
+            .await;
+        let mut open = self.copies_of(project)?.iter().filter(|it| !it.is_closed()).count();
+        let (this, wanted) = (self.clone(), project.clone());
+        for study in runtime.offload(move || this.candidates(&wanted)).await? {
+            if open >= STUDIES_MAX {
+                break;
+            }
+            let new = NewCopy {
+                set: project.terms.set(),
+                holder: project.site.clone(),
+                study,
+                user: project.terms.lead.clone(),
+            };
+            open += usize::from(retry_on_error(self.copies.prepare(new).await.map(drop), "a study")? == Round::Done);
+        }
+        Ok(())
+    }
+
+    /// The matching studies without a copy, whose patients may have consented.
+    fn candidates(&self, project: &Project) -> Result<BTreeSet<String>> {
+        let (store, mut patients, mut found) = (&self.holder.store, Vec::<Identifier>::new(), BTreeSet::new());
+        store.vault().for_each(&**store.engine(), Prefix::ResearchPatients, |_, it| patients.push(it))?;
+        let secret = self.copies.secret(&project.site, project.terms.set());
+        for patient in patients {
+            for study in self.holder.authoriser.identities.studies_under(&[patient])? {
+                let is_whole = study.site == project.site.as_str() && matches!(study.phase, Phase::Complete { .. });
+                if !is_whole || !project.terms.criteria.matches(&Profile::of(&study)) {
+                    continue;
+                }
+                let is_wanted =
+                    match self.copies.get(&CopyKey::new(&secret.uid(&study.description.study), &project.site))? {
+                        Some(it) if it.state == State::Closed(Cause::Empty) => it.since.0 < study.last_received_ms,
+                        earlier => earlier.is_none_or(|it| it.is_closed()),
+                    };
+                found.extend(is_wanted.then_some(study.description.study));
+            }
+        }
+        Ok(found)
+    }
+
+    /// Tells the researchers' site to ask, if anything has changed since it was last told.
+    async fn prompt(&self, project: &Project) -> Result<Round> {
+        let states = self.copies.select(|it| project.includes(&it).then_some((it.state, it.since)))?;
+        let digest: [u8; 32] = blake3::hash(&encode(&(&project.holders, states))).into();
+        let name = name_of(&project.terms.id, &project.site);
+        if lock(&self.prompted).get(&name) == Some(&digest) {
+            return Ok(Round::Done);
+        }
+        let (lane, question) =
+            ((project.site.clone(), project.terms.site(), RESEARCH), Question::Prompt(project.terms.id));
+        let Ok(Answer::Prompted { is_ended }) = self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await
+        else {
+            return Ok(Round::Retry);
+        };
+        if is_ended {
+            self.update(project, |it| it.is_ended = true)?;
+            self.close_ended()?;
+        }
+        lock(&self.prompted).insert(name, digest);
+        Ok(Round::Done)
+    }
+}

@@ -1,0 +1,247 @@
+//! Research projects: counts, each holder's approval, and the delivery of de-identified copies.
+//!
+//! The researcher's site asks each holder for the project's whole state, and a holder only prompts it to ask. A lost
+//! answer or a restore therefore heals at the next question.
+
+mod counts;
+mod criteria;
+mod holding;
+mod projects;
+pub(crate) mod wire;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use event_listener::Event;
+use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::deciding::Agreed;
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Message;
+use tessera_policy::{Purpose, UserAssertion};
+
+pub use counts::{Count, Tally};
+pub use criteria::{Criteria, Region};
+pub(crate) use holding::note_consent;
+pub use projects::NewProject;
+pub use wire::{Stage, Standing, Terms};
+
+use self::wire::{Answer, Question};
+use crate::features::accounts::Accounts;
+use crate::features::audit::{Action, Concerning};
+use crate::features::deidentified::{Cause, Copies, DeidentifiedCopy, Owner, Usage, run_queue};
+use crate::features::disclosure::Holder;
+use crate::retry::Trigger;
+use crate::store::Prefix;
+use crate::{Caller, Result, lock};
+
+/// The running projects of one researchers' site, at any one site.
+const RUNNING_MAX: usize = 100;
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "research.", serialize_all = "snake_case")]
+pub enum ResearchError {
+    #[error("the project has ended")]
+    Ended,
+    #[error("the field {0} is missing or invalid")]
+    Invalid(&'static str),
+    #[error("the project was not found")]
+    NotFound,
+    #[error("this hospital has 100 running projects; end one first")]
+    TooMany,
+    #[error("each researcher needs an enabled account with that role at this hospital")]
+    UnknownResearcher,
+}
+
+/// A project as one site knows it. It is stored as postcard.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Project {
+    pub site: SiteId,
+    pub terms: Terms,
+    /// A holder knows only its own.
+    pub holders: BTreeMap<SiteId, Standing>,
+    /// Its researchers have ended it.
+    pub is_ended: bool,
+    /// The researchers have confirmed the recalls up to this time.
+    pub acknowledged: UnixMillis,
+}
+
+impl Project {
+    pub fn is_at_holder(&self) -> bool {
+        self.site != self.terms.site()
+    }
+
+    fn has_researcher(&self, caller: &Caller) -> bool {
+        let is_named = self.terms.researchers.iter().any(|it| it.to_lowercase() == caller.user.to_lowercase());
+        is_named && caller.site == self.site && !self.is_at_holder()
+    }
+
+    fn includes(&self, copy: &DeidentifiedCopy) -> bool {
+        copy.set == self.terms.set() && copy.key.site == self.site
+    }
+}
+
+pub struct Research {
+    copies: Arc<Copies>,
+    holder: Arc<Holder>,
+    accounts: Arc<Accounts>,
+    updating: Mutex<()>,
+    /// A digest of what each project's researchers were last prompted to ask for.
+    prompted: Mutex<BTreeMap<Vec<u8>, [u8; 32]>>,
+    /// By holder and asking site: the day, and its number of counts.
+    asked: Mutex<BTreeMap<(SiteId, SiteId), (u64, u32)>>,
+    to_ask: Trigger,
+    to_tally: Trigger,
+    tallied: Event,
+    decided: Event,
+}
+
+fn name_of(id: &[u8; 16], site: &SiteId) -> Vec<u8> {
+    [id.as_slice(), site.as_str().as_bytes()].concat()
+}
+
+impl Research {
+    pub(crate) fn new(copies: &Arc<Copies>, accounts: &Arc<Accounts>) -> Arc<Self> {
+        let this = Arc::new(Self {
+            copies: copies.clone(),
+            holder: copies.holder.clone(),
+            accounts: accounts.clone(),
+            updating: Mutex::default(),
+            prompted: Mutex::default(),
+            asked: Mutex::default(),
+            to_ask: Trigger::default(),
+            to_tally: Trigger::default(),
+            tallied: Event::new(),
+            decided: Event::new(),
+        });
+        copies.set_owner(Usage::Research, &this);
+        this
+    }
+
+    pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
+        self.holder.ledger.caught_up().await;
+        let has_own = || self.all().map(|all| all.iter().any(|it| !it.is_at_holder()));
+        let asking = run_queue(&*self.holder.runtime, &self.to_ask, has_own, || self.ask_holders());
+        futures::future::try_join3(asking, self.run_holding(), self.run_tallies()).await.map(drop)
+    }
+
+    pub(crate) async fn answer(&self, message: &Message) -> Result<Answer> {
+        let (from, to) = (&message.from, &message.to);
+        Ok(match Question::from_bytes(&message.body)? {
+            Question::Count(criteria) => Answer::Count(self.count_here(to, from, &criteria).await?),
+            Question::Project { terms, is_ended } => {
+                let answer = self.report(to, from, *terms, is_ended)?;
+                self.holder.store.sync().await?;
+                answer
+            }
+            Question::Prompt(id) => {
+                self.to_ask.fire();
+                Answer::Prompted { is_ended: self.get(&id, to)?.is_none_or(|it| self.stage(&it, from).is_final()) }
+            }
+        })
+    }
+
+    fn get(&self, id: &[u8; 16], site: &SiteId) -> Result<Option<Project>> {
+        self.holder.store.get(Prefix::ResearchProjects, &name_of(id, site))
+    }
+
+    /// Newest first.
+    fn all(&self) -> Result<Vec<Project>> {
+        let (store, mut all) = (&self.holder.store, Vec::<Project>::new());
+        store.vault().for_each(&**store.engine(), Prefix::ResearchProjects, |_, it| all.push(it))?;
+        all.sort_by_key(|it| std::cmp::Reverse(it.terms.created));
+        Ok(all)
+    }
+
+    /// Stores a project, unless the site has one with its ID.
+    fn add(&self, site: &SiteId, terms: Terms, holders: BTreeSet<SiteId>, stage: Stage) -> Result<Project> {
+        let _updating = lock(&self.updating);
+        if let Some(known) = self.get(&terms.id, site)? {
+            return Ok(known);
+        }
+        let counts = |it: &&Project| it.site == *site && it.terms.site() == terms.site() && self.is_running(it);
+        if self.all()?.iter().filter(counts).count() >= RUNNING_MAX {
+            return Err(ResearchError::TooMany.into());
+        }
+        let holders = holders.into_iter().map(|it| (it, Standing::at(stage))).collect();
+        let project = Project { site: site.clone(), terms, holders, is_ended: false, acknowledged: UnixMillis(0) };
+        self.holder.store.write(Prefix::ResearchProjects, &name_of(&project.terms.id, site), &project)?;
+        Ok(project)
+    }
+
+    fn update(&self, project: &Project, change: impl FnOnce(&mut Project)) -> Result<Project> {
+        let (_updating, id, site) = (lock(&self.updating), &project.terms.id, &project.site);
+        let mut present = self.get(id, site)?.ok_or(ResearchError::NotFound)?;
+        change(&mut present);
+        self.holder.store.write(Prefix::ResearchProjects, &name_of(id, site), &present)?;
+        Ok(present)
+    }
+
+    /// A final stage never changes.
+    fn set_standing(&self, project: &Project, holder: &SiteId, new: Standing) -> Result<Project> {
+        self.update(project, |it| {
+            if let Some(standing) = it.holders.get_mut(holder).filter(|it| !it.stage.is_final()) {
+                *standing = new;
+            }
+        })
+    }
+
+    fn has_expired(&self, project: &Project) -> bool {
+        project.terms.expires <= self.holder.clock.now()
+    }
+
+    /// A holder's stage now.
+    pub fn stage(&self, project: &Project, holder: &SiteId) -> Stage {
+        let is_over = project.is_ended || self.has_expired(project);
+        project.holders.get(holder).map(|it| it.stage).filter(|it| it.is_final() || !is_over).unwrap_or(Stage::Ended)
+    }
+
+    pub fn is_running(&self, project: &Project) -> bool {
+        project.holders.keys().any(|it| !self.stage(project, it).is_final())
+    }
+
+    /// The project's copies at this site. Blocks for the disk.
+    pub fn copies_of(&self, project: &Project) -> Result<Vec<DeidentifiedCopy>> {
+        self.copies.select(|it| project.includes(&it).then_some(it))
+    }
+
+    /// Closes the copies of the holders for which their project is over.
+    fn close_ended(&self) -> Result<()> {
+        let open = |it: DeidentifiedCopy| {
+            (it.set.usage == Usage::Research && !it.is_closed()).then_some((it.set.id, it.holder, it.key))
+        };
+        for (id, holder, key) in self.copies.select(open)? {
+            if self.get(&id, &key.site)?.is_some_and(|it| self.stage(&it, &holder).is_final()) {
+                self.copies.close(&key, Cause::Ended)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn has_contract(&self, holder: &SiteId, other: &SiteId) -> Result<bool> {
+        let agreed =
+            Agreed::if_covered(self.holder.ledger.replica(), holder, other, Purpose::Research, self.holder.now())?;
+        Ok(agreed.is_some() || self.holder.authoriser.config.are_siblings(holder, other))
+    }
+
+    async fn record(&self, caller: &Caller, detail: String) -> Result<()> {
+        self.holder.audit.record_change(caller, Action::Research, Concerning::Nobody, detail).await;
+        self.holder.store.sync().await
+    }
+
+    fn approved(&self, copy: &DeidentifiedCopy) -> Result<Option<Project>> {
+        Ok(self.get(&copy.set.id, &copy.key.site)?.filter(|it| self.stage(it, &copy.holder) == Stage::Approved))
+    }
+}
+
+impl Owner for Research {
+    fn may_read(&self, caller: &Caller, copy: &DeidentifiedCopy) -> Result<bool> {
+        Ok(self.approved(copy)?.is_some_and(|it| it.has_researcher(caller))
+            && self.is_researcher(&caller.site, &caller.user)?)
+    }
+
+    fn may_send(&self, user: &UserAssertion, copy: &DeidentifiedCopy) -> Result<bool> {
+        Ok(self.approved(copy)?.is_some_and(|it| it.terms.lead == *user))
+    }
+}

@@ -1,0 +1,120 @@
+//! A project at its researchers' site.
+
+use std::collections::BTreeSet;
+
+use futures::future;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::wire::Format;
+use tessera_policy::{Role, Uid};
+
+use super::wire::{Answer, Question, RESEARCH};
+use super::{Criteria, Project, Research, ResearchError, Stage, Standing, Terms};
+use crate::features::messages::Unanswered;
+use crate::retry::{Round, retry_on_error};
+use crate::{Caller, DAY_MS, Result};
+
+#[derive(Clone)]
+pub struct NewProject {
+    pub title: String,
+    pub aim: String,
+    pub ethics_approval: String,
+    /// Besides the caller.
+    pub researchers: Vec<String>,
+    pub criteria: Criteria,
+    pub holders: BTreeSet<SiteId>,
+    pub days: u32,
+}
+
+impl Research {
+    pub(super) fn is_researcher(&self, site: &SiteId, user: &str) -> Result<bool> {
+        Ok(self.accounts.enabled(user)?.is_some_and(|it| it.site == *site && it.roles.contains(&Role::Researcher)))
+    }
+
+    pub async fn apply(&self, caller: &Caller, new: NewProject) -> Result<Project> {
+        let NewProject { title, aim, ethics_approval, mut researchers, criteria, holders, days } = new;
+        researchers.push(caller.user.clone());
+        researchers.sort();
+        researchers.dedup();
+        let (id, lead, created) = (self.holder.runtime.random::<16>(), caller.assertion()?, self.holder.clock.now());
+        let expires = created.plus_ms(u64::from(days) * DAY_MS);
+        let terms = Terms { id, lead, researchers, title, aim, ethics_approval, criteria, created, expires };
+        let others = BTreeSet::from_iter(
+            self.holder.ledger.hospitals()?.into_iter().map(|it| it.id).filter(|it| *it != caller.site),
+        );
+        let are_holders_wrong = holders.is_empty() || !holders.is_subset(&others);
+        if let Some(field) = terms.invalid_field().or(are_holders_wrong.then_some("holders")) {
+            return Err(ResearchError::Invalid(field).into());
+        }
+        for name in &terms.researchers {
+            if !self.is_researcher(&caller.site, name)? {
+                return Err(ResearchError::UnknownResearcher.into());
+            }
+        }
+        let project = self.add(&caller.site, terms, holders, Stage::Sending)?;
+        self.record(caller, format!("applied for the research project {}", hex::encode(id))).await?;
+        self.to_ask.fire();
+        Ok(project)
+    }
+
+    /// The projects that name the caller, newest first.
+    pub fn projects(&self, caller: &Caller) -> Result<Vec<Project>> {
+        Ok(self.all()?.into_iter().filter(|it| it.has_researcher(caller)).collect())
+    }
+
+    pub fn project(&self, caller: &Caller, id: &[u8; 16]) -> Result<Project> {
+        Ok(self.get(id, &caller.site)?.filter(|it| it.has_researcher(caller)).ok_or(ResearchError::NotFound)?)
+    }
+
+    /// Ends a project. Its copies can no longer be read, and are deleted everywhere.
+    pub async fn end(&self, caller: &Caller, id: &[u8; 16]) -> Result<()> {
+        self.update(&self.project(caller, id)?, |it| it.is_ended = true)?;
+        self.to_ask.fire();
+        self.record(caller, format!("ended the research project {}", hex::encode(id))).await
+    }
+
+    /// Confirms that the downloads of the studies that were recalled up to this time are deleted.
+    pub async fn acknowledge(&self, caller: &Caller, id: &[u8; 16], until: UnixMillis) -> Result<()> {
+        let until = until.min(self.holder.clock.now());
+        self.update(&self.project(caller, id)?, |it| it.acknowledged = it.acknowledged.max(until))?;
+        self.record(caller, format!("confirmed the recalls of the research project {}", hex::encode(id))).await
+    }
+
+    pub(crate) async fn ask_holders(&self) -> Result<Round> {
+        let mut round = Round::Done;
+        for project in self.all()? {
+            if project.is_at_holder() || self.has_expired(&project) {
+                continue;
+            }
+            let mut asked = Vec::new();
+            for (holder, _) in project.holders.iter().filter(|(_, it)| !it.stage.is_final()) {
+                asked.push(self.ask_holder(&project, holder));
+            }
+            for result in future::join_all(asked).await {
+                round = round.and(result.or_else(|error| retry_on_error(Err(error), "a project"))?);
+            }
+        }
+        self.close_ended().map(|()| round)
+    }
+
+    async fn ask_holder(&self, project: &Project, holder: &SiteId) -> Result<Round> {
+        let question = Question::Project { terms: Box::new(project.terms.clone()), is_ended: project.is_ended };
+        let lane = (project.site.clone(), holder.clone(), RESEARCH);
+        let (standing, ready) = match self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await {
+            Ok(Answer::Project { standing, ready }) => (standing, ready),
+            Err(Unanswered::OldRelease) => (Standing::at(Stage::OldRelease), Vec::new()),
+            _ => return Ok(Round::Retry),
+        };
+        let stage = self.stage(&self.set_standing(project, holder, standing)?, holder);
+        let ready = BTreeSet::from_iter(ready.iter().map(Uid::as_str).filter(|_| stage == Stage::Approved));
+        for uid in &ready {
+            self.copies.request(&project.terms.lead, holder, project.terms.set(), uid)?;
+        }
+        // A restored holder may not know that it gave them.
+        for copy in
+            self.copies_of(project)?.iter().filter(|it| it.holder == *holder && !ready.contains(it.key.uid.as_str()))
+        {
+            self.copies.suspend(&copy.key)?;
+        }
+        Ok(if stage == Stage::NoContract { Round::Retry } else { Round::Done })
+    }
+}

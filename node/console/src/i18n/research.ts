@@ -1,0 +1,70 @@
+// Labels and errors for research projects.
+import type { Entry } from '.';
+
+export const RESEARCH_TEXT = {
+  research: ['Research', '科研项目'],
+  'research-approval': ['Research approval', '科研审批'],
+  researchProjects: ['My projects', '我的项目'],
+  researchNew: ['Count and apply', '查询与申请'],
+  researchPersonal: ['De-identified images are still personal data. Do not pass them on or try to identify anybody.', '去标识化影像仍属于个人信息，不得转交他人，也不得尝试识别患者身份。'],
+  researchCountHelp: ['Counts are rounded down to tens, and include patients who have not consented. A person seen at two hospitals counts at both.', '数量向下取整到十，包含尚未同意科研使用的患者；同一人在两家医院检查的，分别计数。'],
+  researchCount: ['Count', '查询数量'],
+  researchStudies: ['Studies', '检查'],
+  researchAtLeast: ['{count} or more', '{count} 例以上'],
+  researchRegion: ['Body region', '检查部位'],
+  researchAgeFrom: ['Age from', '年龄下限'],
+  researchAgeUntil: ['Age up to', '年龄上限'],
+  researchYearFrom: ['Year from', '起始年份'],
+  researchYearUntil: ['Year up to', '截止年份'],
+  researchAny: ['Any', '不限'],
+  researchCriteria: ['Criteria', '纳入条件'],
+  researchApply: ['Apply', '申请项目'],
+  researchTitle: ['Title', '项目名称'],
+  researchAim: ['Aim', '研究目的'],
+  researchEthics: ['Ethics approval', '伦理批件'],
+  researchEthicsHelp: ['The committee, and the number of its approval', '伦理委员会名称和批件号'],
+  researchPeople: ['Researchers', '研究人员'],
+  researchPeopleHelp: ['Your colleagues’ user names, separated by spaces', '本院其他研究人员的用户名，用空格分隔'],
+  researchProgress: ['Ready: {ready}; in preparation or review: {preparing}', '可用 {ready} 例，处理或审核中 {preparing} 例'],
+  researchFull: ['The limit of 10,000 studies is reached.', '已达 10000 例上限，不再新增。'],
+  researchManifest: ['Manifest (CSV)', '导出清单'],
+  researchEnd: ['End the project', '终止项目'],
+  researchEndHelp: ['The copies are deleted. This cannot be undone.', '终止后副本将被删除，且无法恢复。'],
+  researchRecalled: ['Recalled studies: {count}. Delete your downloads of them; they are listed first under Studies.', '有 {count} 例检查已被召回（排在检查列表最前），请删除已下载的文件。'],
+  researchAcknowledge: ['I have deleted them', '我已删除'],
+  researchPseudonym: ['Pseudonym', '受试者代号'],
+  researchDate: ['Shifted date', '检查日期（已偏移）'],
+  researchImages: ['Images: {images}; left out: {left_out}', '图像 {images} 幅，未提供 {left_out} 幅'],
+  researchDownload: ['Download', '下载'],
+  researchApprove: ['Approve', '批准'],
+  researchDecline: ['Decline', '不予批准'],
+  researchApproveHelp: ['Check the ethics approval first. Until the project expires, matching studies of patients with a research consent are sent, new ones too.', '请先核实伦理批件。批准后至项目到期前，已同意科研使用的患者中符合条件的检查（含新增检查）将自动提供给对方。'],
+} satisfies Record<string, Entry>;
+
+const NO_CONTRACT: Entry = ['No research contract', '未签订科研协议'];
+const OLD_RELEASE: Entry = ['Its node needs an upgrade', '对方节点需要升级'];
+
+export const RESEARCH_TERMS = {
+  researchRegion: {
+    head: ['Head', '头部'], neck: ['Neck', '颈部'], chest: ['Chest', '胸部'], breast: ['Breast', '乳腺'],
+    abdomen: ['Abdomen', '腹部'], pelvis: ['Pelvis', '盆腔'], spine: ['Spine', '脊柱'], limbs: ['Limbs', '四肢'],
+  },
+  researchStage: {
+    sending: ['Not reached yet', '尚未送达'], 'old-release': OLD_RELEASE, 'no-contract': NO_CONTRACT,
+    pending: ['Awaits approval', '待审批'], approved: ['Approved', '已批准'], declined: ['Declined', '未获批准'], ended: ['Ended', '已结束'],
+  },
+  researchCount: {
+    suppressed: ['Fewer than 10', '少于 10 例'], counting: ['Still counting; ask again shortly', '正在统计，请稍后再查'],
+    'limit-reached': ['Today’s limit is reached', '今日查询次数已用完'], unreachable: ['No answer', '未应答'],
+    'old-release': OLD_RELEASE, 'no-contract': NO_CONTRACT,
+  },
+} satisfies Record<string, Record<string, Entry>>;
+
+export const RESEARCH_ERRORS: Record<string, Entry> = {
+  'research.ended': ['The project has ended.', '该项目已结束。'],
+  'research.invalid': ['This is missing, too long or out of range.', '此项未填写、过长或超出范围。'],
+  'research.not_found': ['The project was not found.', '未找到该项目。'],
+  'research.too_many': ['This hospital has 100 running projects. End one first.', '本院进行中的项目已达 100 个，请先终止不再需要的项目。'],
+  'research.unknown_researcher': ['Each researcher needs an enabled account with that role at this hospital.', '每位研究人员都须有本院已启用的科研账号。'],
+  'research.download_refused': ['The study was recalled, or further downloads need an officer’s approval.', '该检查已被召回，或继续下载需经批量导出审批。'],
+};
