@@ -40,7 +40,7 @@ DATA ?=
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
-	bench-wan bench-console bench-corrections bench-scale test-upgrade package test-package test-git-install fuzz \
+	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks screenshots bench-keys
 
@@ -194,6 +194,10 @@ bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-f
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
+bench-research: release ## De-identification, compared with gdcmanon; counts of 20 hospitals
+	@tests/bootstrap.sh $@
+	$(RELEASE) bench research
+
 bench-scale: release ## Start, memory and audit searches with 450,000 and 4.5 million studies (ARGS="--studies 450000"); the off-site copy
 	$(RELEASE) bench scale $(ARGS)
 	tests/bench-off-site.sh $(RELEASE)
@@ -226,7 +230,7 @@ bench-console: $(if $(filter dev,$(PROFILE)),build,release) ## A doctor's and a 
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_console
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_reading $(ARGS)
 
-bench: bench-keys bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench: bench-research bench-keys bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

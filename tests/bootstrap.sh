@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-research|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -127,6 +127,7 @@ small_tools() {
     local missing=()
     have openssl || missing+=(openssl)
     have pdftotext || missing+=(poppler-utils)
+    have dciodvfy || missing+=(dicom3tools)
     have curl || missing+=(curl)
     have tinyproxy || missing+=(tinyproxy-bin)
     have faketime || missing+=(faketime)
@@ -414,6 +415,7 @@ orthanc | bench-gateway) orthanc_server ;;
 # pydicom's sample files are seeds.
 fuzz) toolchain && python_clients ;;
 bench) dcmtk ;;
+bench-research) { have gdcmanon && have openssl; } || install_packages libgdcm-tools openssl || fail "gdcmanon or openssl is missing. Install with: $advice" ;;
 bench-ledger) etcd_server ;;
 bench-followers) socket_statistics ;;
 *) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql" ;;

@@ -123,7 +123,9 @@ def check_copy(original, content):
     before, after = pydicom.dcmread(original), pydicom.dcmread(io.BytesIO(content))
     assert not any(it.is_private for it in after.iterall()), original.name
     assert after.PatientIdentityRemoved == "YES"
-    if after.InstanceNumber != HOSTILE and (earlier := errors(original.read_bytes())) is not None:
+    # dciodvfy aborts on uncompressed samples of 32 bits.
+    is_verifiable = after.InstanceNumber != HOSTILE and after.BitsAllocated <= 16
+    if is_verifiable and (earlier := errors(original.read_bytes())) is not None:
         new = errors(content) - earlier
         assert not new, f"{original.name}: {new}"
     if before.file_meta.TransferSyntaxUID == pydicom.uid.ExplicitVRLittleEndian:

@@ -21,7 +21,8 @@ const VOCABULARY: &str = "ct cta mr mri mra mrv mrcp pet us dx dr cr mg nm xa rf
     delayed phase thin thick low dose standard std sharp smooth routine helical mpr mip vr flair dwi adc swi dti tof \
     stir pd fs se tse fse gre epi mprage dixon perfusion diffusion dynamic cine doppler fdg iohexol iodixanol iopromide \
     gadolinium ge siemens philips canon toshiba uih neusoft mindray hitachi fujifilm carestream hologic medical systems \
-    healthcare healthineers 头 头部 头颅 颅脑 脑 颈 颈部 眼眶 鼻窦 鼻咽 颞骨 垂体 颌面 甲状腺 胸 胸部 肺 肺部 纵隔 心脏 冠脉 \
+    healthcare healthineers mgml z eff ed edw mod pct \
+    头 头部 头颅 颅脑 脑 颈 颈部 眼眶 鼻窦 鼻咽 颞骨 垂体 颌面 甲状腺 胸 胸部 肺 肺部 纵隔 心脏 冠脉 \
     主动脉 乳腺 肋骨 腹 腹部 上腹 上腹部 下腹 下腹部 全腹 肝 肝脏 胆 胰 脾 肾 肾上腺 胃 肠 盆腔 骨盆 膀胱 前列腺 子宫 泌尿系 脊柱 \
     颈椎 胸椎 腰椎 肩 肘 腕 手 髋 膝 踝 足 关节 骨 软组织 全身 左侧 右侧 双侧 左肩 右肩 左膝 右膝 左手 右手 左足 右足 左髋 右髋 \
     平扫 增强 动脉 静脉 动脉期 静脉期 门脉期 延迟期 薄层 低剂量 重建 三维 定位 定位像 轴位 横断位 矢状位 冠状位 正位 侧位 斜位 \

@@ -11,7 +11,9 @@ fn the_demo_tells_its_whole_story_and_leaks_nothing_to_other_disks() {
     let kept = scratch.path().join("kept");
     let outcome = tessera(&["demo", "--once", "--keep", &kept.display().to_string()]).success();
     let index = ["refused by", "every byte verified", "revision 2", "is back and has", "its state digest equals"];
-    for step in index.into_iter().chain(["signed by 测试副主任医师", "can no longer open or fetch"]) {
+    for step in
+        index.into_iter().chain(["signed by 测试副主任医师", "can no longer open or fetch", "under the pseudonym"])
+    {
         assert!(outcome.stdout.contains(step), "the story lacks {step:?}:\n{}", outcome.stdout);
     }
     // Hospital A's patients: their numbers stand in A's crosswalk file, and in A's images.

@@ -65,6 +65,7 @@ mod recognition;
 mod recovery;
 mod repair;
 mod reports;
+mod research;
 mod restore;
 mod retention;
 mod search;

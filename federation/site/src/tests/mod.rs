@@ -44,6 +44,7 @@ mod receipts;
 mod recognition;
 mod registrar;
 mod reports;
+mod research;
 mod retention;
 mod retries;
 mod sensitive;

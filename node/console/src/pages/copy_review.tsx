@@ -1,7 +1,7 @@
 // The review of de-identified series for burned-in text and faces.
 import { Button, Checkbox, Form, Radio, Slider } from 'antd';
-import { type PointerEvent, useState } from 'react';
-import { api, call, type Schema } from '../api/client';
+import { type PointerEvent, useEffect, useState } from 'react';
+import { api, BACKGROUND, call, type Schema } from '../api/client';
 import { Notice } from '../components/feedback';
 import { Field, FormDialog } from '../components/form';
 import { PagedTable, usePages } from '../components/table';
@@ -11,13 +11,20 @@ import { useText } from '../i18n';
 type Series = Schema['HeldSeries'];
 type Mask = Schema['PixelMask'];
 
+const POLL_MS = 3000;
+
 export function CopyReview() {
   const { t, term } = useText();
   const [shown, setShown] = useState<Series>();
-  const pages = usePages(['held-series'], params => call(api.GET('/deidentified/reviews', { params })));
+  const pages = usePages(['held-series'], params => call(api.GET('/deidentified/reviews', { params, ...BACKGROUND })));
+  const { refetch } = pages.query;
+  useEffect(() => {
+    const timer = setInterval(refetch, POLL_MS);
+    return () => clearInterval(timer);
+  }, [refetch]);
   function close() {
     setShown(undefined);
-    void pages.query.refetch();
+    void refetch();
   }
   return (
     <div className="stack">

@@ -19,9 +19,10 @@ RETAINED = {
     "ContrastBolusAgent", "ProtocolName", "ReferencedPerformedProcedureStepSequence",
 }
 DROPPED = re.compile(
-    "SpecificCharacterSet|Identification(Code)?Sequence|Issuer|Institution|Observer|Operator|Physician.*Sequence|UDI"
+    "SpecificCharacterSet|PersonIdentification|CreatorIdentification|Issuer|Institution|Observer|Operator|UDI"
     "|Private|ContributingEquipment|Specimen|Container|HL7|Retrieve|StorageMedia|GPS|Expir|Calibration(Date|Time)"
-    "|OfLast|ProtocolContext|Unassigned|Overlay|Instance.*(Status|Authorization)|Stereo"
+    "|Physician.*Sequence|OfLast|ProtocolContext|Overlay|Instance.*(Status|Authorization)|Stereo"
+    "|ReferencedStudySequence"
     # It would hide burned-in text from the reviewer.
     "|Shutter"
 )
@@ -37,7 +38,7 @@ def action(tag: str, keyword: str, vr: str, profile: str) -> str:
     if vr in {"DA", "DT", "TM"} or "U" in profile:
         return "keep"
     if profile:
-        return "dummy" if "D" in profile and vr in {"LO", "SH"} else "empty" if "Z" in profile else "drop"
+        return "dummy" if "D" in profile and vr in {"LO", "SH", "UC"} else "empty" if "Z" in profile else "drop"
     if vr in {"AE", "UR", "UN", "OB", "OB or OW"}:
         return "drop"
     return "empty" if vr == "PN" else "keep"

@@ -59,6 +59,8 @@ pub enum Bench {
     Decision,
     /// Measure the check of a working copy, and how soon a correction closes one
     Corrections,
+    /// Measure de-identification beside gdcmanon, and counts for research
+    Research,
     /// Measure order checks, the quality check of a large CT and a regulator's statistics
     Recognition {
         /// Study records in the ledger

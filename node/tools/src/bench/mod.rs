@@ -26,6 +26,7 @@ mod off_site;
 mod parts;
 mod query;
 mod recognition;
+mod research;
 mod scale;
 mod spread;
 mod study;
@@ -67,6 +68,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
         Bench::OffSite { megabytes, target } => off_site::run(megabytes, target).await,
         Bench::Corrections => corrections::run().await,
         Bench::Decision => decision::run(),
+        Bench::Research => research::run(),
         Bench::Query { records } => query::run(records).await,
         Bench::Recognition { records, decisions, slices, patients } => {
             recognition::run(records, decisions, slices, patients).await

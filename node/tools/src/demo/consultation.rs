@@ -93,7 +93,7 @@ async fn enrol(federation: &mut Federation) -> anyhow::Result<Vec<Account>> {
     Ok(accounts)
 }
 
-async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow::Result<Patient> {
+pub async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow::Result<Patient> {
     let (patient, directory) = (Patient::new(seed, federation.members[C].issuer), root.join(format!("scans-{seed}")));
     patient.write(SCAN, &directory)?;
     let call = CrosswalkCall { csv: patient.crosswalk_row(), ..CrosswalkCall::default() };

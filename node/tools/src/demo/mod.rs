@@ -15,6 +15,7 @@ pub(crate) mod federation;
 mod film;
 mod his;
 mod recognition;
+mod research;
 pub(crate) mod scans;
 mod sign_ins;
 mod story;

@@ -83,6 +83,7 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     println!("     The finding may take a minute to be counted. Outside the demo, hospitals report findings daily.");
     super::film::print_samples(federation, &patient).await?;
     super::county::print_steps();
+    println!("\nAs researcher at hospital-b, open the de-identified CT. As privacy at hospital-c, end that project.");
     Ok(())
 }
 

@@ -68,7 +68,9 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     steps.title("The regulator sees volumes, but no patients");
     regulator(federation, &patient).await?;
     super::recognition::tell(federation, root, &mut steps).await?;
-    super::consultation::tell(federation, root, &mut steps).await
+    let mut accounts = super::consultation::tell(federation, root, &mut steps).await?;
+    accounts.extend(super::research::tell(federation, root, &mut steps).await?);
+    Ok(accounts)
 }
 
 async fn introduce(federation: &Federation) -> anyhow::Result<()> {

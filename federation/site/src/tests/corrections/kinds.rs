@@ -37,7 +37,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest => &[],
         // They only lead to studies, each of which is then decided.
         ResearchProjects | ResearchPatients | ResearchTallies => &[],
-        // Checked against their grounds at each use; `research` tests each event.
+        // Checked against their grounds at each use; `deidentified` tests each event.
         DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
         // Counts only while its token does.
         LaunchTokens => &[],

@@ -3,6 +3,7 @@
 mod aftermath;
 mod citations;
 mod copies;
+mod deidentified;
 mod doubt;
 mod kinds;
 mod reconciled;

@@ -20,7 +20,7 @@ use crate::tests::films;
 use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, World, error_code, ok, ready};
 use crate::tests::shared_node::{agree_at, can_view, doctor_at, fetch_of};
 
-const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
+pub(super) const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
 const NO_DISCLOSURE: &str = r#"@id("rest") permit (principal, action, resource);
     @id("nobody") forbid (principal, action in Action::"disclose", resource);"#;
 
@@ -169,7 +169,7 @@ fn disable_accounts(scene: &Scene) {
     }
 }
 
-fn happen(scene: &Scene, event: &str, consent: ConsentId) {
+pub(super) fn happen(scene: &Scene, event: &str, consent: ConsentId) {
     let (node, operator) = (&scene[A], &scene[A].caller());
     match event {
         "Move" => scene.move_away(EXAMINED),

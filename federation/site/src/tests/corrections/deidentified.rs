@@ -1,0 +1,54 @@
+//! The manual's row for a research copy.
+
+use super::table::{MANUAL, happen};
+use super::{PERSON, ROW, Scene, scan};
+use crate::catalogue::Description;
+use crate::tests::harness::{A, B, EXAMINED};
+use crate::tests::research::{Trial, agree_on_research};
+
+fn outcome_of(event: &str) -> &'static str {
+    let mut scene = Scene::new();
+    scene[A].store_quiet(Description {
+        sop_instance: "1.2.4.1.2".into(),
+        rows: 64,
+        columns: 64,
+        ..scan(EXAMINED, "X")
+    });
+    if event == "Undone merge" {
+        scene.merge()
+    } else {
+        drop(scene[A].load_rows(&[ROW]))
+    }
+    scene.publish(A);
+    agree_on_research(&scene);
+    let trial = Trial::apply(&scene, B, "hospital-b", "chen");
+    let consent = trial.consent(&scene, PERSON);
+    trial.deliver(&scene);
+    assert_eq!(trial.readable(&scene), 1, "before {event}");
+    if event == "Restore" {
+        let backup = scene.backup_of(A);
+        scene.0.restore_from(A, &backup);
+        scene.journal(A);
+    }
+    happen(&scene, event, consent);
+    scene.replicate();
+    trial.run(&scene);
+    match (trial.readable(&scene), trial.copies(&scene)[0].recall) {
+        (0, Some(_)) => "ends !",
+        (0, None) => "ends",
+        _ => "stays",
+    }
+}
+
+#[test]
+fn every_event_does_to_a_research_copy_what_the_manual_states() {
+    let tables = Vec::from_iter(MANUAL.split("\n\n").filter(|it| it.starts_with("| De-identified thing |")));
+    assert_eq!(tables.len(), 2);
+    for table in tables {
+        let lines =
+            Vec::from_iter(table.lines().map(|line| Vec::from_iter(line.trim_matches('|').split('|').map(str::trim))));
+        for (event, stated) in lines[0].iter().zip(&lines[2]).skip(1) {
+            assert_eq!(outcome_of(event), *stated, "{event}");
+        }
+    }
+}

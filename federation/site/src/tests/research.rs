@@ -1,0 +1,256 @@
+//! Research projects of hospital B at hospital A.
+
+use tessera_clinical::deidentification::Mask;
+use tessera_policy::{ConsentId, Purpose, Role, VisibilityClass};
+
+use super::harness::{A, B, C, World, error_code, examined, ok, ready, site_id};
+use crate::catalogue::{self, Description, deidentified};
+use crate::features::consent::GrantScope;
+use crate::features::contracts::ProposeContract;
+use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State};
+use crate::features::research::{Count, Criteria, NewProject, Region, Stage};
+use crate::{Caller, DAY_MS, lock};
+
+const PATIENT: &str = "hospital:TRIAL/1";
+const FIRST: &str = "1.2.50";
+const MASK: Mask = Mask { x: 0, y: 0, width: 64, height: 8 };
+
+fn slice(study: &str, number: u32) -> Description {
+    let (manufacturer, body_part) = ("Maker".into(), "CHEST".into());
+    Description { rows: 64, columns: 64, manufacturer, body_part, ..examined(study, number, "胸部CT平扫") }
+}
+
+fn chests() -> Criteria {
+    Criteria { region: Some(Region::Chest), ..Criteria::default() }
+}
+
+fn application() -> NewProject {
+    let [title, aim, ethics_approval] = ["肺结节", "随访", "2026-7"].map(String::from);
+    let holders = [site_id("hospital-a")].into();
+    NewProject { title, aim, ethics_approval, researchers: Vec::new(), criteria: chests(), holders, days: 30 }
+}
+
+fn officer(world: &World) -> Caller {
+    world[A].signed_in("privacy", Role::LegalOfficer)
+}
+
+pub(super) fn agree_on_research(world: &World) {
+    let request =
+        ProposeContract { with: vec![world[B].site_id()], purposes: vec![Purpose::Research], offline_ms: 0, days: 365 };
+    let id = world.while_committing(world[A].contracts.propose(&world[A].caller(), request)).unwrap().terms.contract;
+    world.while_committing(world[B].contracts.agree(&world[B].caller(), id)).unwrap();
+}
+
+pub(super) struct Trial {
+    at: usize,
+    researcher: Caller,
+    id: [u8; 16],
+}
+
+impl Trial {
+    pub fn apply(world: &World, at: usize, site: &str, name: &str) -> Self {
+        let researcher = world[at].new_user_at(site, name, Role::Researcher);
+        let id = ok(world[at].exchange.research.apply(&researcher, application())).terms.id;
+        ok(world[at].exchange.research.ask_holders());
+        Self { at, researcher, id }
+    }
+
+    pub fn consent(&self, world: &World, patient: &str) -> ConsentId {
+        let scope =
+            GrantScope { to_site: self.researcher.site.clone(), purpose: Purpose::Research, study: None, days: 300 };
+        world
+            .while_committing(world[A].consent.consents.record_form(&world[A].caller(), patient, scope, "7"))
+            .unwrap()
+            .consent
+    }
+
+    fn decide(&self, world: &World, approves: bool) {
+        ok(world[A].exchange.research.decide(&officer(world), &self.id, approves, String::new()));
+        self.run(world);
+    }
+
+    /// Approves the project, and the device of the first held series.
+    pub fn deliver(&self, world: &World) {
+        self.decide(world, true);
+        let copies = &world[A].exchange.copies;
+        if let Some((held, _)) = copies.held(&officer(world)).unwrap().first() {
+            ok(copies.review(&officer(world), &held.key.uid, 0, Approval::Release(vec![MASK]), true));
+        }
+        self.run(world);
+    }
+
+    pub fn run(&self, world: &World) {
+        world.commit();
+        world.run_copies();
+        ok(world[A].exchange.research.serve_projects());
+        world.run_copies();
+        ok(world[self.at].exchange.research.ask_holders());
+        world.run_copies();
+    }
+
+    pub fn copies(&self, world: &World) -> Vec<DeidentifiedCopy> {
+        let research = &world[self.at].exchange.research;
+        research.copies_of(&research.project(&self.researcher, &self.id).unwrap()).unwrap()
+    }
+
+    pub fn readable(&self, world: &World) -> usize {
+        world[self.at].exchange.copies.searchable(&self.researcher).unwrap().len()
+    }
+
+    fn stage(&self, world: &World) -> Stage {
+        let research = &world[self.at].exchange.research;
+        research.stage(&research.project(&self.researcher, &self.id).unwrap(), &world[A].site_id())
+    }
+}
+
+fn applied() -> (World, Trial) {
+    let world = World::with_study();
+    agree_on_research(&world);
+    world[A].store_quiet(slice(FIRST, 1));
+    world[A].store_quiet(Description { patient_id: "2".into(), ..slice("1.2.51", 1) });
+    world.register(A);
+    let trial = Trial::apply(&world, B, "hospital-b", "chen");
+    trial.consent(&world, PATIENT);
+    (world, trial)
+}
+
+fn delivered() -> (World, Trial) {
+    let (world, trial) = applied();
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 1);
+    (world, trial)
+}
+
+fn objects_at_b(world: &World, copy: &DeidentifiedCopy) -> usize {
+    deidentified::objects(world[B].base.catalogue.view(), &copy.key, None, None).unwrap().len()
+}
+
+#[test]
+fn only_approved_reviewed_and_consented_studies_arrive_and_each_is_a_disclosure() {
+    let (world, trial) = applied();
+    trial.run(&world);
+    assert_eq!((trial.stage(&world), trial.copies(&world).len()), (Stage::Pending, 0));
+    trial.decide(&world, true);
+    assert_eq!((trial.stage(&world), trial.copies(&world).len()), (Stage::Approved, 0));
+    trial.deliver(&world);
+    world[A].store_quiet(slice("1.2.52", 1));
+    world.register(A);
+    trial.run(&world);
+    assert_eq!(trial.readable(&world), 2);
+    let shown = Vec::from_iter(trial.copies(&world).into_iter().map(|it| it.study.unwrap().description));
+    assert!(shown.iter().all(|it| it.series_description == "1" && it.patient_id == shown[0].patient_id));
+    let disclosed = ok(world[A].users.audit.disclosures(&world[A].caller(), Some(PATIENT.into()))).0;
+    assert_eq!(Vec::from_iter(disclosed.iter().map(|it| it.purpose)), [Purpose::Research; 2]);
+    assert_eq!(catalogue::totals(world[B].base.catalogue.view()).unwrap().studies, 0);
+
+    let other = Trial::apply(&world, B, "hospital-b", "zhou");
+    assert_eq!(other.readable(&world), 0);
+    other.deliver(&world);
+    assert_eq!(other.readable(&world), 2);
+    for it in other.copies(&world).into_iter().map(|it| it.study.unwrap().description) {
+        assert!(shown.iter().all(|first| first.study != it.study && first.patient_id != it.patient_id));
+    }
+}
+
+#[test]
+fn a_head_volume_of_a_known_device_is_held_and_can_be_excluded() {
+    let (world, trial) = delivered();
+    (1..=8)
+        .for_each(|number| world[A].store_quiet(Description { body_part: "HEAD".into(), ..slice("1.2.53", number) }));
+    world.register(A);
+    trial.run(&world);
+    let (copies, officer) = (&world[A].exchange.copies, officer(&world));
+    let (held, origin) = copies.held(&officer).unwrap().remove(0);
+    assert!(origin.groups[0].may_show_face && !origin.groups[0].may_have_text);
+    let review = |approval| error_code(ready(copies.review(&officer, &held.key.uid, 0, approval, false)));
+    assert_eq!(review(Approval::Release(vec![Mask { x: 1, ..MASK }])), Some("deidentified.invalid_mask"));
+    assert_eq!(review(Approval::Exclude), None);
+    trial.run(&world);
+    assert_eq!(
+        (trial.readable(&world), copies.get(&held.key).unwrap().unwrap().state),
+        (1, State::Closed(Cause::Empty))
+    );
+}
+
+#[test]
+fn a_site_that_knows_the_uid_gets_nothing() {
+    let (world, trial) = delivered();
+    let (copy, user) =
+        (trial.copies(&world).remove(0), world[C].signed_in("chen", Role::Researcher).assertion().unwrap());
+    let key = world[C].exchange.copies.request(&user, &copy.holder, copy.set, &copy.key.uid).unwrap().key;
+    world.run_copies();
+    assert_eq!(world[C].exchange.copies.get(&key).unwrap().unwrap().state, State::Closed(Cause::Ended));
+}
+
+#[test]
+fn later_images_replace_the_copy_and_the_researcher_is_told() {
+    let (world, trial) = delivered();
+    world[A].store_quiet(slice(FIRST, 2));
+    world.register(A);
+    trial.run(&world);
+    let copy = trial.copies(&world).remove(0);
+    assert_eq!(
+        (copy.state, copy.recall.map(|it| it.1), objects_at_b(&world, &copy)),
+        (State::Ready, Some(Cause::Corrected), 2)
+    );
+}
+
+#[test]
+fn the_end_of_a_project_deletes_its_copies_at_both_sites() {
+    for by in ["holder", "researcher", "expiry"] {
+        let (world, trial) = delivered();
+        match by {
+            "holder" => trial.decide(&world, false),
+            "researcher" => ok(world[B].exchange.research.end(&trial.researcher, &trial.id)),
+            _ => world.executor.advance(31 * DAY_MS),
+        }
+        (0..2).for_each(|_| trial.run(&world));
+        assert_eq!((trial.stage(&world), objects_at_b(&world, &trial.copies(&world)[0])), (Stage::Ended, 0), "{by}");
+        assert_eq!(world[A].exchange.copies.select(|it| Some(it.is_closed())).unwrap(), [true], "{by}");
+    }
+}
+
+#[test]
+fn a_restored_recipient_does_not_reopen_a_closed_copy() {
+    let (mut world, trial) = delivered();
+    let backup = world.backup_of(B);
+    world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+    trial.run(&world);
+    world.restore_from(B, &backup);
+    assert_eq!(trial.readable(&world), 0);
+    world.journal(B);
+    trial.run(&world);
+    assert_eq!(trial.copies(&world)[0].state, State::Closed(Cause::NotPermitted));
+}
+
+#[test]
+fn sites_of_one_node_need_no_contract() {
+    let world = World::with_shared_node();
+    world[A].store_quiet(slice(FIRST, 1));
+    world.register(A);
+    let trial = Trial::apply(&world, A, "township", "chen");
+    trial.consent(&world, PATIENT);
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 1);
+    assert_eq!(Trial::apply(&world, C, "hospital-c", "zhou").stage(&world), Stage::NoContract);
+}
+
+#[test]
+fn counts_are_rounded_suppressed_and_limited() {
+    let (world, trial) = applied();
+    (60..78).for_each(|number| {
+        world[A].store_quiet(Description { patient_id: number.to_string(), ..slice(&format!("1.2.{number}"), 1) })
+    });
+    world.conceal("1.2.60", VisibilityClass::Hidden);
+    world[A].exchange.research.tally().unwrap();
+    let ask = |criteria| ready(world[B].exchange.research.count(&trial.researcher, criteria));
+    let at =
+        |node: usize, criteria| ask(criteria).unwrap().into_iter().find(|it| it.0 == world[node].site_id()).unwrap().1;
+    assert!(matches!(at(A, chests()), Count::AtLeast { studies: 10, .. }));
+    assert!(matches!(at(A, Criteria { year_until: Some(2025), ..chests() }), Count::AtLeast { studies: 0, .. }));
+    assert_eq!(at(C, chests()), Count::NoContract);
+    assert_eq!(error_code(ask(Criteria { age_from: Some(47), ..chests() })), Some("research.invalid"));
+    assert!((0..200).any(|_| at(A, chests()) == Count::LimitReached));
+    lock(&world.network.old_release).insert(world[A].id());
+    assert_eq!(at(A, chests()), Count::OldRelease);
+}

@@ -1,0 +1,55 @@
+// A research project from counts to recall: `node console_research.mjs SCREENSHOT_DIR URL PASSWORD OFFICERS_URL OFFICERS_PASSWORD`.
+
+import assert from 'node:assert/strict';
+import { button, closeDialog, dialog, field, go, see, startDriver, submit, tab } from './console_driver.mjs';
+
+const [shots, url, password, officersUrl, officersPassword] = process.argv.slice(2);
+const driver = await startDriver(shots, ['77340912']);
+
+async function apply(page) {
+  await tab(page, 'Count and apply');
+  await button(page, 'Count').click();
+  await see(page, /Fewer than 10|Still counting/);
+  await driver.captureBoth(page, 'research-counts');
+  await button(page, 'Apply').click();
+  for (const [label, text] of [['Title', '肺结节'], ['Aim', '随访'], ['Ethics approval', '伦审第7号']]) await field(dialog(page), label).fill(text);
+  await submit(page, 'Confirm');
+}
+
+async function approve(page) {
+  await go(page, 'Research approval');
+  await button(page, 'Approve').click();
+  await submit(page, 'Confirm');
+  await go(page, 'De-identification');
+  const picture = page.waitForResponse(answer => answer.url().endsWith('/rendered'));
+  await button(page, 'Review').click();
+  assert((await picture).ok());
+  const image = dialog(page).getByRole('img', { name: 'Series' });
+  await image.dragTo(image, { sourcePosition: { x: 5, y: 5 }, targetPosition: { x: 150, y: 40 } });
+  await image.locator('rect').waitFor();
+  await driver.captureBoth(page, 'research-mask');
+  await submit(page, 'Confirm');
+}
+
+async function research() {
+  const researcher = await driver.signIn({ url, name: 'researcher', password }, 'en-GB');
+  await apply(researcher);
+  const officer = await driver.signIn({ url: officersUrl, name: 'privacy-officer', password: officersPassword }, 'en-GB');
+  await approve(officer);
+  await see(researcher, 'Ready: 1');
+  await button(researcher, 'Studies').click();
+  const frame = researcher.context().waitForEvent('response', answer => answer.url().includes('/frames/') && answer.ok());
+  await dialog(researcher).getByRole('link', { name: 'View' }).click();
+  await (await frame).frame().page().close();
+  await closeDialog(researcher);
+
+  await go(officer, 'Research approval');
+  await button(officer, 'End the project').click();
+  await submit(officer, 'Confirm');
+  await see(researcher, 'Recalled studies: 1');
+  await driver.captureBoth(researcher, 'research-recall');
+  await button(researcher, 'I have deleted them').click();
+  await button(researcher, 'I have deleted them').waitFor({ state: 'hidden' });
+}
+
+await driver.run([research]);

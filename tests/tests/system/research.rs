@@ -1,0 +1,96 @@
+//! Research between real nodes: what reaches the researcher, and the console's pages.
+
+use std::ffi::OsStr;
+use std::path::PathBuf;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tessera_tests::{A, B, Client, Federation, files_with, python, run, tests_folder};
+
+use crate::recognition::SEATS;
+use crate::recognition::studies::{await_value, list, text};
+
+/// The patient of `tests/py/deidentified.py`.
+const RESIDENT: &str = "000000198001010021";
+const PROJECTS: &str = "/api/v1/research/projects";
+const REVIEWS: &str = "/api/v1/deidentified/reviews";
+
+/// The hospitals have a contract, and A has the files of a consenting patient: all, or one. Also returns A's desk.
+fn alliance(only: Option<&str>) -> (Federation, Client, PathBuf) {
+    let federation = Federation::found(&SEATS[..2], &[]);
+    let (a, b, sent) = (&federation.nodes[A], &federation.nodes[B], federation.scratch.folder("sent"));
+    a.run(&["contract", "propose", "--with", "hospital-b", "--purpose", "research", "--hours", "24"]).success();
+    python("deidentified.py", &[OsStr::new("make"), sent.as_os_str()]).success();
+    let row = federation.scratch.file("crosswalk.csv", format!("SITEA,77340912,resident,{RESIDENT}\n"));
+    a.run(&["crosswalk", &row.display().to_string()]).success();
+    a.run(&["import", &only.map_or_else(|| sent.clone(), |it| sent.join(it)).display().to_string()]).success();
+    federation.settle();
+    b.run(&["contract", "agree", text(&b.ask(&["contract", "list"])[0]["contract"])]).success();
+    let desk = Client::new_user(a, "desk", &["--role", "registrar"]);
+    let terms =
+        json!({"patient": format!("resident:{RESIDENT}"), "to_site": "hospital-b", "purpose": "research", "days": 30});
+    assert_eq!(desk.post("/api/v1/consents/forms", &json!({"terms": terms, "form": "7"})).status, 200);
+    federation.settle();
+    (federation, desk, sent)
+}
+
+#[test]
+fn planted_identifiers_reach_no_researcher_and_an_opt_out_closes_the_copies() {
+    let (federation, desk, sent) = alliance(None);
+    let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
+    let [chen, stranger] = ["chen", "zhou"].map(|name| Client::new_user(b, name, &["--role", "researcher"]));
+    let officer = Client::new_user(a, "privacy", &["--role", "privacy-officer"]);
+    let new = json!({"title": "肝脏", "aim": "分割", "ethics_approval": "7", "criteria": {}, "holders": ["hospital-a"], "days": 30});
+    let id = text(&chen.post(PROJECTS, &new).json()["id"]).to_owned();
+    await_value("the application", || chen.get(PROJECTS).json(), |it| it[0]["holders"][0]["stage"] == "pending");
+    assert_eq!(
+        officer.post(&format!("/api/v1/research/applications/{id}/decision"), &json!({"approve": true})).status,
+        204
+    );
+    let review = || {
+        for it in list(&officer.get(REVIEWS).json()["items"]) {
+            assert_eq!(
+                officer.post(REVIEWS, &json!({"study": it["study"], "group": it["group"], "release": true})).status,
+                204
+            );
+        }
+        chen.get(PROJECTS).json()
+    };
+    await_value("both studies", review, |it| it[0]["holders"][0]["ready"] == 2);
+
+    let (found, manifest) =
+        (chen.get("/dicom-web/studies").json(), chen.get(&format!("{PROJECTS}/{id}/manifest")).text);
+    let uids = Vec::from_iter(list(&found).iter().map(|it| text(&it["0020000D"]["Value"][0])));
+    let mut arguments = vec![PathBuf::from("check"), sent];
+    for uid in &uids {
+        let (mut saving, file) = (chen.clone(), federation.scratch.path().join(format!("{uid}.zip")));
+        saving.options.extend(["--output".to_owned(), file.display().to_string()]);
+        assert_eq!(saving.get(&format!("/dicom-web/studies/{uid}?accept=application/zip")).status, 200);
+        assert_eq!(stranger.get(&format!("/dicom-web/studies/{uid}/metadata")).status, 403);
+        assert!(manifest.contains(*uid), "{manifest}");
+        arguments.push(file);
+    }
+    let checked: u32 = python("deidentified.py", &arguments).success().stdout.trim().parse().expect("a count");
+    assert!(checked > 100, "only {checked} objects arrived");
+    assert!(files_with(&b.directory, RESIDENT.as_bytes()).is_empty());
+    assert_eq!(Client::new_user(b, "li", &["--role", "physician"]).get("/dicom-web/studies").json(), json!([]));
+    assert_eq!(officer.get("/dicom-web/studies/1.2.826.0.1.3680043.8.498.7734.1.1/metadata").status, 403);
+
+    assert_eq!(desk.post("/api/v1/consents/opt-outs", &json!({"patient": format!("resident:{RESIDENT}")})).status, 200);
+    await_value("the recall", || chen.get(PROJECTS).json(), |it: &Value| it[0]["recalled"] == 2);
+    assert_eq!(chen.get(&format!("/dicom-web/studies/{}/metadata", uids[0])).status, 403);
+}
+
+#[test]
+fn the_console_takes_a_project_from_its_counts_to_the_viewer_and_a_recall() {
+    let (federation, ..) = alliance(Some("1.dcm"));
+    let mut walk = Command::new("node");
+    walk.arg(tests_folder().join("js/console_research.mjs"));
+    walk.arg(std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), Into::into));
+    for (node, role) in [(&federation.nodes[B], "researcher"), (&federation.nodes[A], "privacy-officer")] {
+        let added = node.run(&["user", "add", role, "--role", role]).success().stdout;
+        walk.arg(node.url("/console/"))
+            .arg(added.lines().find_map(|it| it.strip_prefix("password: ")).expect("a password"));
+    }
+    run(walk).success();
+}
