@@ -20,7 +20,6 @@ import numpy
 import pydicom
 from pydicom.data import get_testdata_file
 from pydicom.datadict import DicomDictionary
-
 from store_all import carried_files
 
 NAME, PATIENT_ID, RESIDENT, BIRTH = "曾^建国", "77340912", "000000198001010021", "19800101"

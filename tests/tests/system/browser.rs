@@ -15,6 +15,7 @@ mod level_3;
 mod oidc;
 mod reading_room;
 mod recognition;
+mod research;
 mod storage;
 mod viewer;
 

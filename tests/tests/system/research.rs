@@ -1,11 +1,10 @@
-//! Research between real nodes: what reaches the researcher, and the console's pages.
+//! Research between real nodes: what reaches the researcher.
 
 use std::ffi::OsStr;
 use std::path::PathBuf;
-use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{A, B, Client, Federation, files_with, python, run, tests_folder};
+use tessera_tests::{A, B, Client, Federation, files_with, python};
 
 use crate::recognition::SEATS;
 use crate::recognition::studies::{await_value, list, text};
@@ -16,7 +15,7 @@ const PROJECTS: &str = "/api/v1/research/projects";
 const REVIEWS: &str = "/api/v1/deidentified/reviews";
 
 /// The hospitals have a contract, and A has the files of a consenting patient: all, or one. Also returns A's desk.
-fn alliance(only: Option<&str>) -> (Federation, Client, PathBuf) {
+pub fn alliance(only: Option<&str>) -> (Federation, Client, PathBuf) {
     let federation = Federation::found(&SEATS[..2], &[]);
     let (a, b, sent) = (&federation.nodes[A], &federation.nodes[B], federation.scratch.folder("sent"));
     a.run(&["contract", "propose", "--with", "hospital-b", "--purpose", "research", "--hours", "24"]).success();
@@ -79,18 +78,4 @@ fn planted_identifiers_reach_no_researcher_and_an_opt_out_closes_the_copies() {
     assert_eq!(desk.post("/api/v1/consents/opt-outs", &json!({"patient": format!("resident:{RESIDENT}")})).status, 200);
     await_value("the recall", || chen.get(PROJECTS).json(), |it: &Value| it[0]["recalled"] == 2);
     assert_eq!(chen.get(&format!("/dicom-web/studies/{}/metadata", uids[0])).status, 403);
-}
-
-#[test]
-fn the_console_takes_a_project_from_its_counts_to_the_viewer_and_a_recall() {
-    let (federation, ..) = alliance(Some("1.dcm"));
-    let mut walk = Command::new("node");
-    walk.arg(tests_folder().join("js/console_research.mjs"));
-    walk.arg(std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), Into::into));
-    for (node, role) in [(&federation.nodes[B], "researcher"), (&federation.nodes[A], "privacy-officer")] {
-        let added = node.run(&["user", "add", role, "--role", role]).success().stdout;
-        walk.arg(node.url("/console/"))
-            .arg(added.lines().find_map(|it| it.strip_prefix("password: ")).expect("a password"));
-    }
-    run(walk).success();
 }

@@ -107,6 +107,10 @@ impl Sends {
         let (access, typed) = (access.for_caller(&caller), self.site.identity.input.qualify(&caller, &patient));
         let context = RequestContext { patient, purpose, user: caller.user.clone(), holder };
         let proof = access.open(&study, &context).await.map_err(ExportError::from)?;
+        // A PACS would keep a de-identified copy after it is closed.
+        if proof.deidentified().is_some() {
+            require_care(Purpose::Research).map_err(ExportError::from)?;
+        }
         self.site.users.accounts.admit_study_export(&caller, proof.study_uid()).await.map_err(ExportError::from)?;
         let about = proof.concerning();
         let (services, site) = (self.site.clone(), caller.site.clone());
