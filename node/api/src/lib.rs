@@ -46,6 +46,7 @@ pub mod reading_quality;
 pub mod reception;
 pub mod recognition;
 pub mod referrals;
+pub mod research;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

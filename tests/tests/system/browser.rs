@@ -19,6 +19,7 @@ mod oidc;
 mod patient_archive;
 mod reading_room;
 mod recognition;
+mod research;
 mod storage;
 mod viewer;
 

@@ -18,6 +18,7 @@ mod oidc;
 mod operation;
 mod paging;
 mod reading_quality;
+mod research;
 mod session;
 
 use std::sync::Arc;
@@ -80,6 +81,7 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
         routes!(consultations::report_pdf),
         routes!(consultations::report_signature),
         routes!(consultations::export_settlement),
+        routes!(research::export_manifest),
         routes!(reading_quality::export_statement),
         routes!(reading_quality::export_dispute),
     ]

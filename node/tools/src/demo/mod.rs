@@ -18,6 +18,7 @@ mod his;
 mod meeting;
 mod recognition;
 mod referral;
+mod research;
 pub(crate) mod scans;
 mod sign_ins;
 mod story;

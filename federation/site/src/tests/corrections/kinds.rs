@@ -37,7 +37,9 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Withdrawals | Accounts | Tokens | ExternalAccounts | SensitivityRules | SensitivityOverrides | Encounters
         | Assessments | Doses | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
         // About no patient.
-        // Checked against their grounds at each use; `research` tests each event.
+        // They only lead to studies, each of which is then decided.
+        ResearchProjects | ResearchPatients | ResearchTallies => &[],
+        // Checked against their grounds at each use; `deidentified` tests each event.
         DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest | SecurityProfile | AuditGaps => &[],
         // Counts only while its token does.

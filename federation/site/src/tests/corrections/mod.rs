@@ -4,6 +4,7 @@ mod aftermath;
 mod archives;
 mod citations;
 mod copies;
+mod deidentified;
 mod doubt;
 mod kinds;
 mod reconciled;
