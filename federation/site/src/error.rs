@@ -38,6 +38,7 @@ use crate::features::registration::RegistrationError;
 use crate::features::reports::ReportError;
 use crate::features::retention::RetentionError;
 use crate::features::sensitivity::SensitivityError;
+use crate::features::teaching::TeachingError;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
 use crate::store::VaultError;
@@ -66,6 +67,8 @@ pub enum SiteError {
     Export(#[from] ExportError),
     #[error(transparent)]
     Film(#[from] FilmError),
+    #[error(transparent)]
+    Teaching(#[from] TeachingError),
     #[error(transparent)]
     Contract(#[from] ContractError),
     #[error(transparent)]
@@ -174,6 +177,7 @@ impl SiteError {
             Self::Disclosure(error) => error.into(),
             Self::Export(error) => error.into(),
             Self::Film(error) => error.into(),
+            Self::Teaching(error) => error.into(),
             Self::Contract(error) => error.into(),
             Self::Deidentified(error) => error.into(),
             Self::Account(error) => error.into(),
@@ -207,6 +211,7 @@ impl SiteError {
             DisclosureError::VARIANTS,
             ExportError::VARIANTS,
             FilmError::VARIANTS,
+            TeachingError::VARIANTS,
             ContractError::VARIANTS,
             CopyError::VARIANTS,
             AccountError::VARIANTS,

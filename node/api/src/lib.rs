@@ -60,6 +60,7 @@ mod states;
 pub mod statistics;
 pub mod status;
 pub mod storage;
+pub mod teaching;
 pub mod transfers;
 pub mod users;
 

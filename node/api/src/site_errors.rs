@@ -21,6 +21,7 @@ use tessera_site::features::peer_review::PeerReviewError;
 use tessera_site::features::policy::PolicyError;
 use tessera_site::features::recognition::RecognitionError;
 use tessera_site::features::sensitivity::SensitivityError;
+use tessera_site::features::teaching::TeachingError;
 use tessera_site::patient_keys::KeyError;
 use tessera_site::store::VaultError;
 use tessera_site::{InputError, SiteError, StorageError};
@@ -57,10 +58,21 @@ macro_rules! from_storage {
 
 from_storage!(EngineError, CatalogueError, ReplicaError, VaultError);
 
+const fn kind_of_teaching(error: &TeachingError) -> Kind {
+    match error {
+        TeachingError::Changed | TeachingError::Proposed => Kind::Conflict,
+        TeachingError::NotAllowed => Kind::Forbidden,
+        TeachingError::NotFound => Kind::NotFound,
+        TeachingError::Unreachable => Kind::Unavailable,
+        _ => Kind::Refused,
+    }
+}
+
 fn kind_of(error: &SiteError) -> Kind {
     use SiteError as E;
     match error {
         E::Account(error) => kind_of_account(error),
+        E::Teaching(error) => kind_of_teaching(error),
         E::Algorithm(AlgorithmError::Changed | AlgorithmError::DeviceInUse) => Kind::Conflict,
         E::Algorithm(AlgorithmError::NotFound) => Kind::NotFound,
         E::Keys(KeyError::BudgetExhausted { .. }) => Kind::TooMany,

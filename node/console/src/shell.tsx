@@ -55,6 +55,7 @@ import { Setup } from './pages/setup/page';
 import { Statistics } from './pages/statistics/overview';
 import { Storage } from './pages/storage/page';
 import { Transfers } from './pages/transfers';
+import { Teaching } from './pages/teaching/page';
 import { Captures } from './pages/upload/captures';
 import { Upload } from './pages/upload/page';
 import { useRoute } from './route';
@@ -96,6 +97,7 @@ const PAGES: Page[] = [
   { id: 'captures', permission: 'upload', View: Captures, showsPatients: true, needsHospital: true },
   { id: 'transfers', permission: 'images', View: Transfers, showsPatients: true, needsHospital: true },
   { id: 'algorithm-results', permission: 'readings', View: AlgorithmResults, showsPatients: true, needsHospital: true },
+  { id: 'teaching', permission: 'readings', View: Teaching, showsPatients: true, needsHospital: true },
   { id: 'health', permission: 'administration', View: Health },
   { id: 'setup', permission: 'administration', View: Setup },
   { id: 'storage', permission: 'administration', View: Storage },

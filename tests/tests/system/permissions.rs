@@ -158,7 +158,15 @@ const API: [(&str, &str); 33] = [
     ),
     (
         "physician radiologist",
-        "POST /consultations/{id}/take, POST /consultations/next, \
+        "POST /teaching/form, POST /teaching/cases, POST /teaching/search, GET /teaching/cases/{id}, \
+         POST /teaching/cases/{id}, DELETE /teaching/cases/{id}, POST /teaching/cases/{id}/publication, \
+         POST /teaching/cases/{id}/attempt, GET /teaching/courses, POST /teaching/courses, \
+         GET /teaching/courses/{id}, DELETE /teaching/courses/{id}, POST /teaching/courses/{id}/enrolment, \
+         GET /teaching/courses/{id}/progress, POST /teaching/courses/{id}/recordings, \
+         DELETE /teaching/courses/{id}/recordings/{recording}, \
+         POST /teaching/courses/{id}/recordings/{recording}/{part}, \
+         GET /teaching/courses/{id}/recordings/{recording}/{part}, \
+         POST /consultations/{id}/take, POST /consultations/next, \
          POST /consultations/{id}/meeting, GET /consultations/{id}/meeting/live, POST /consultations/{id}/meeting/live, \
          GET /consultations/{id}/marks, POST /consultations/{id}/marks, POST /consultations/{id}/signatures, \
          POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",

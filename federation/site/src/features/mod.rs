@@ -37,5 +37,6 @@ pub mod results;
 pub mod retention;
 pub mod sensitivity;
 pub mod statistics;
+pub mod teaching;
 pub mod transfers;
 pub mod validity;

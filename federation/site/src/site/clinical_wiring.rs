@@ -22,6 +22,7 @@ use crate::features::recalls::{RecallNotices, Recalls};
 use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, StudyChanges};
 use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::Registrations;
+use crate::features::teaching::Teaching;
 use crate::store::Prefix;
 
 pub struct QualityServices {
@@ -141,6 +142,7 @@ pub struct ExchangeServices {
     pub consultations: Arc<Consultations>,
     pub committee: Arc<Committee>,
     pub referrals: Arc<Referrals>,
+    pub teaching: Arc<Teaching>,
     pub recalls: Arc<Recalls>,
     pub recall_notices: Arc<RecallNotices>,
 }
@@ -205,6 +207,7 @@ impl ExchangeServices {
         let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
         let reconciliation = Reconciliation::new(base, &consultations, &peer_review, &recalls);
         let referrals = Referrals::new(&consultations);
+        let teaching = Teaching::new(&copies, &consultations, orders);
         let committee = Committee::new(&consultations, &base.assignments);
         let inbox = Inbox {
             reconciliation: reconciliation.clone(),
@@ -225,7 +228,18 @@ impl ExchangeServices {
             ledger: base.ledger.clone(),
             receiving: Default::default(),
         };
-        Ok(Self { messages, inbox, copies, peer_review, consultations, committee, referrals, recalls, recall_notices })
+        Ok(Self {
+            messages,
+            inbox,
+            copies,
+            peer_review,
+            consultations,
+            committee,
+            referrals,
+            teaching,
+            recalls,
+            recall_notices,
+        })
     }
 }
 

@@ -51,6 +51,8 @@ use crate::features::results::Results;
 use crate::features::retention::Retention;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
+use crate::features::teaching::Teaching;
+use crate::features::teaching::wire::TEACHING;
 use crate::features::transfers::Queue;
 use crate::patient_keys::KeyDealer;
 use crate::ports::{Images, Peers, Runtime, Transfers};
@@ -243,6 +245,7 @@ impl Site {
             supervisor.spawn("referral", &self.exchange.referrals, Referrals::run);
             supervisor.spawn("de-identification", &self.exchange.copies, Copies::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
+            supervisor.spawn("teaching", &self.exchange.teaching, Teaching::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {
                 supervisor.spawn("result delivery", &self.results(), Results::run);
@@ -278,6 +281,9 @@ impl Site {
     pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
         match request {
             SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
+            SiteRequest::Deliver(it) if it.topic == TEACHING => {
+                self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.teaching.answer(&it))).await
+            }
             SiteRequest::Deliver(it) if it.topic == COPY_QUESTION => {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
             }

@@ -96,6 +96,18 @@ pub enum Prefix {
     Tokens = 61,
     /// A token's hash: that it has the launch permission.
     LaunchTokens = 211,
+    /// A teaching case's key: its text, author and check.
+    TeachingCases = 212,
+    /// A teaching case and a learner: the learner's report.
+    TeachingAttempts = 213,
+    /// A learner: the completed teaching cases.
+    SolvedCases = 214,
+    /// A course's key: its plan and recordings.
+    Courses = 215,
+    /// A course's key: its learners at this node.
+    Enrolments = 216,
+    /// Course, recording and part: its bytes.
+    RecordingParts = 217,
     /// Issuer and subject at an identity provider: the account's user name in lower case.
     ExternalAccounts = 62,
     /// Case and report version: the request for its certificate signature.
@@ -528,6 +540,12 @@ impl Prefix {
             | Self::StudyAccesses
             | Self::DisclosedPatients
             | Self::DeidentifiedCopies
+            | Self::TeachingCases
+            | Self::TeachingAttempts
+            | Self::SolvedCases
+            | Self::Courses
+            | Self::Enrolments
+            | Self::RecordingParts
             | Self::DeidentifiedOrigins
             | Self::DeviceMasks
             | Self::DeidentifiedDisclosures

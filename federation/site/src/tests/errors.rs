@@ -310,6 +310,15 @@ const CODES: &[&str] = &[
     "storage.outbox",
     "storage.outbox_full",
     "storage.vault",
+    "teaching.changed",
+    "teaching.identifying",
+    "teaching.invalid",
+    "teaching.narrow_case",
+    "teaching.not_allowed",
+    "teaching.not_found",
+    "teaching.proposed",
+    "teaching.reveals_answer",
+    "teaching.unreachable",
 ];
 
 #[test]

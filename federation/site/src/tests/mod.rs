@@ -51,6 +51,7 @@ mod sensitive;
 mod shared_node;
 mod statistics;
 mod supervisor;
+mod teaching;
 mod unreadable;
 mod workers;
 mod working_copies;

@@ -11,6 +11,7 @@ import { CROSSWALK_TERMS } from './crosswalk';
 import { LAB_TERMS } from './laboratory';
 import { RECEPTION_TERMS } from './reception';
 import { REFERRAL_TERMS } from './referrals';
+import { TEACHING_TERMS } from './teaching';
 import { FILM_TERMS } from './films';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
@@ -39,6 +40,7 @@ export const TERMS = {
   ...LAB_TERMS,
   ...RECEPTION_TERMS,
   ...REFERRAL_TERMS,
+  ...TEACHING_TERMS,
   ...FILM_TERMS,
   ...HARVEST_TERMS,
   ...TRANSFER_TERMS,
@@ -173,6 +175,7 @@ export const TERMS = {
     quarantine_decided: ['Quarantine decision', '处理隔离对象'],
     copy_reviewed: ['Review of a de-identified copy', '去标识化审核'],
     research: ['Research project', '科研项目'],
+    teaching: ['Teaching case', '教学病例'],
     export_approval: ['Approval of a bulk export', '批量导出审批'],
     warning_acknowledged: ['Warning acknowledged', '确认敏感信息提示'],
     order_changed: ['Examination registered or changed', '检查登记与变更'],

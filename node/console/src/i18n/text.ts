@@ -25,6 +25,7 @@ import { SECURITY_TEXT } from './security';
 import { QUALITY_TEXT } from './quality_text';
 import { RECEPTION_TEXT } from './reception';
 import { REFERRAL_TEXT } from './referrals';
+import { TEACHING_TEXT } from './teaching';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
 import { STORAGE_TEXT } from './storage';
@@ -39,6 +40,7 @@ export const TEXT = {
   ...UPLOAD_TEXT,
   ...RECEPTION_TEXT,
   ...REFERRAL_TEXT,
+  ...TEACHING_TEXT,
   ...VIEWING_TEXT,
   ...FORM_TEXT,
   ...STAFF_TEXT,

@@ -53,7 +53,7 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         | EncounterOpened | EncounterClosed | ActedForClinician | RecognitionDecided | AlertAcknowledged
         | Consultation | MergeUndone | PacsCorrection | OrderChanged => (PATIENT_RECORD, "U", None),
         BreakGlass | BreakGlassReceived => (SECURITY_ALERT, "E", Some(("110127", "Emergency Override Started"))),
-        CopyReviewed | Research => (SECURITY_ALERT, "E", None),
+        CopyReviewed | Research | Teaching => (SECURITY_ALERT, "E", None),
         BreakGlassReviewed | RestoreConfirmed | ExportApproval | WarningAcknowledged => (SECURITY_ALERT, "E", None),
         PolicyChanged | ContractChanged | MembershipChanged | SettingsChanged => {
             (SECURITY_ALERT, "E", Some(("110129", "Security Configuration")))

@@ -66,6 +66,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::recognition::MappingApi>::operations(),
         <Operations as api::recognition::IndicatorApi>::operations(),
         <Operations as api::referrals::ReferralApi>::operations(),
+        <Operations as api::teaching::TeachingApi>::operations(),
         <Context as api::restrictions::RestrictionApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
         <Context as api::security::SecurityApi>::operations(),

@@ -37,6 +37,7 @@ mod retrieval;
 mod sensitivity;
 mod spreadsheet;
 mod staff;
+mod teaching;
 mod transfers;
 mod users;
 mod warnings;

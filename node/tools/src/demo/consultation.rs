@@ -71,6 +71,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -
     await_closed(&resident, &id).await?;
     show_figures(federation).await?;
     super::referral::tell(federation, steps, &id, &senior).await?;
+    super::teaching::tell(federation, steps, &id, &senior).await?;
     Ok(experts)
 }
 

@@ -21,6 +21,7 @@ mod referral;
 pub(crate) mod scans;
 mod sign_ins;
 mod story;
+mod teaching;
 
 use std::path::{Path, PathBuf};
 

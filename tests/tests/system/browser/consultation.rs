@@ -133,3 +133,16 @@ fn the_console_takes_a_referral_to_the_county_and_its_result_back() {
     node.arg(tests_folder().join("js/console_referral.mjs")).args([write_setup(&federation), shots]);
     run(node).success();
 }
+
+#[test]
+fn a_resident_at_another_hospital_completes_a_teaching_exercise() {
+    let federation = Federation::found(&SEATS, &[]);
+    prepare(&federation);
+    let added = federation.nodes[TOWNSHIP].run(&["user", "add", "checker", "--role", "radiologist"]).success().stdout;
+    let password = added.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
+    let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
+    let mut node = Command::new("node");
+    node.arg(tests_folder().join("js/console_teaching.mjs")).args([write_setup(&federation), shots]).arg(password);
+    run(node).success();
+    assert_eq!(federation.nodes[COUNTY].status().expect("a status")["objects"], 0, "a teaching copy counts nowhere");
+}

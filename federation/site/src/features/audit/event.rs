@@ -88,6 +88,7 @@ pub enum Action {
     AlgorithmDecided,
     CopyReviewed,
     Research,
+    Teaching,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -42,6 +42,8 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
         // Counts only while its token does.
         LaunchTokens => &[],
+        // They follow their de-identified copy, or are about no patient; see `teaching`.
+        TeachingCases | TeachingAttempts | SolvedCases | Courses | Enrolments | RecordingParts => &[],
         // Times, which only decide what a late message may still change.
         PatientEvents | OrderChanges => &[],
         // Matched with their patient at each use; `consultations::results` tests that.

@@ -17,6 +17,7 @@ import { MEETINGS } from './meetings';
 import { PATIENT_ARCHIVE } from './patient_archive';
 import { REQUESTS } from './requests';
 import { SETUP } from './setup';
+import { TEACHING } from './teaching';
 import { WORDS } from './words';
 
 export const MESSAGES: Record<string, Entry> = {
@@ -37,5 +38,6 @@ export const MESSAGES: Record<string, Entry> = {
   ...PATIENT_ARCHIVE,
   ...REQUESTS,
   ...SETUP,
+  ...TEACHING,
   ...WORDS,
 };

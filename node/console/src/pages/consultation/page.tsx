@@ -11,6 +11,7 @@ import { useRoute } from '../../route';
 import { useSession } from '../../session/state';
 import { ReferFromCase } from '../referrals/request';
 import { AlgorithmCard } from '../algorithms/results';
+import { TeachFromCase } from '../teaching/adding';
 import { Interruption } from './banner';
 import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
@@ -80,6 +81,7 @@ function CaseView({ of }: { of: Case }) {
           <Writing of={of} onSigned={next?.open} />
           <Reports of={of} />
           <ReferFromCase of={of} />
+          <TeachFromCase of={of} />
         </div>
         <div className="stack">
           {of.outgoing && <AlgorithmCard task="diagnosis" study={of.studies[0]!.study_uid} />}

@@ -18,6 +18,7 @@ import { WriteReport } from '../consultation/own_reading';
 import { isUsable, RequestDialog } from '../consultation/request';
 import { FilmDialog } from '../films/film_dialog';
 import { AttachDialog } from '../reports/attaching';
+import { AddToTeaching } from '../teaching/adding';
 import { useCare } from './care';
 import { FilmSheets } from './film_sheets';
 import { Opening } from './opening';
@@ -45,6 +46,8 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [current, setCurrent] = useState<Study>();
   const [opening, setOpening] = useState<Study[]>();
   const [printing, setPrinting] = useState<Study>();
+  const [teaching, setTeaching] = useState<Study>();
+  const care = useCare();
   const [saving, setSaving] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
@@ -66,6 +69,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
         {!!destinations.length && action('sendToPacs', () => setSending(study))}
         {!isLaunch && action('downloadStudy', () => setSaving(study))}
         {!isLaunch && may('films') && study.here && action('filmSheets', () => setPrinting(study))}
+        {!isLaunch && may('readings') && study.here && isUsable(study) && action('teachAdd', () => setTeaching(study))}
         {action('open', () => setOpening([study]), true)}
         {openable.size > 1 && action('compare', () => setCurrent(study))}
       </>
@@ -110,6 +114,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
       {sending && <Sending target={targetOf(sending)} destinations={destinations} onClose={() => setSending(undefined)} />}
       {printing && <FilmSheets study={printing} onClose={() => setPrinting(undefined)} />}
+      {teaching && <AddToTeaching study={teaching.study_uid} care={hasReport(teaching) ? care : undefined} onClose={() => setTeaching(undefined)} />}
       {saving && <Opening targets={[targetOf(saving)]} isDownload onClose={() => setSaving(undefined)} />}
       {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}

@@ -1,0 +1,93 @@
+//! A course's recordings. They are stored encrypted at the teacher's site, in parts that each fit an answer.
+
+use serde_bytes::ByteBuf;
+use tessera_consensus::wire::encode;
+use tessera_storage::engine::Batch;
+
+use super::wire::{Answer, Key, Recording, Wanted};
+use super::{Teaching, TeachingError, is_filled, require};
+use crate::store::Prefix;
+use crate::{Caller, Result, lock};
+
+const PART_BYTES_MAX: usize = 400 << 10;
+/// That is 200 MiB.
+const PARTS_MAX: u32 = 512;
+const RECORDINGS_MAX: usize = 10;
+
+fn part_name(course: &Key, recording: u32, part: u32) -> Vec<u8> {
+    encode(&(course, recording, part))
+}
+
+impl Teaching {
+    fn change_recordings(
+        &self,
+        caller: &Caller,
+        key: &Key,
+        change: impl FnOnce(&mut Vec<Recording>, &mut Batch) -> Result<()>,
+    ) -> Result<()> {
+        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
+        let mut course = self.taught(caller, key)?;
+        change(&mut course.recordings, &mut batch)?;
+        self.store.put(&mut batch, Prefix::Courses, &key.bytes(), &course);
+        self.store.submit(batch).map(drop)
+    }
+
+    /// Announces a recording, whose parts follow in order. Returns its number.
+    pub async fn add_recording(&self, caller: &Caller, course: &Key, name: String, parts: u32) -> Result<u32> {
+        require(is_filled(&name, 120) && (1..=PARTS_MAX).contains(&parts), TeachingError::Invalid)?;
+        let number = u32::from_le_bytes(self.copies.holder.runtime.random()) >> 1;
+        self.change_recordings(caller, course, |all, _| {
+            all.push(Recording { number, name, parts, stored: 0 });
+            require(all.len() <= RECORDINGS_MAX, TeachingError::Invalid)
+        })?;
+        self.store.sync().await.map(|()| number)
+    }
+
+    pub async fn add_part(
+        &self,
+        caller: &Caller,
+        course: &Key,
+        recording: u32,
+        part: u32,
+        bytes: Vec<u8>,
+    ) -> Result<()> {
+        require(bytes.len() <= PART_BYTES_MAX, TeachingError::Invalid)?;
+        self.change_recordings(caller, course, |all, batch| {
+            let next = all.iter_mut().find(|it| it.number == recording && it.stored == part && part < it.parts);
+            next.ok_or(TeachingError::Changed)?.stored += 1;
+            self.store.put(batch, Prefix::RecordingParts, &part_name(course, recording, part), &ByteBuf::from(bytes));
+            Ok(())
+        })?;
+        self.store.sync().await
+    }
+
+    pub async fn delete_recording(&self, caller: &Caller, course: &Key, recording: u32) -> Result<()> {
+        self.change_recordings(caller, course, |all, batch| {
+            let position = all.iter().position(|it| it.number == recording).ok_or(TeachingError::NotFound)?;
+            self.delete_parts(batch, course, &all.remove(position));
+            Ok(())
+        })?;
+        self.store.sync().await
+    }
+
+    pub(super) fn delete_parts(&self, batch: &mut Batch, course: &Key, recording: &Recording) {
+        for part in 0..recording.stored {
+            self.store.delete(batch, Prefix::RecordingParts, &part_name(course, recording.number, part));
+        }
+    }
+
+    pub(super) fn own_part(&self, caller: &Caller, course: &Key, recording: u32, part: u32) -> Result<ByteBuf> {
+        self.find_course(caller, course)?;
+        Ok(self
+            .store
+            .get(Prefix::RecordingParts, &part_name(course, recording, part))?
+            .ok_or(TeachingError::NotFound)?)
+    }
+
+    pub async fn part(&self, caller: &Caller, course: &Key, recording: u32, part: u32) -> Result<Vec<u8>> {
+        match self.ask(caller, &course.site, Wanted::Part { course: course.clone(), recording, part }).await? {
+            Answer::Part(bytes) => Ok(bytes.into_vec()),
+            _ => Err(TeachingError::Unreachable.into()),
+        }
+    }
+}

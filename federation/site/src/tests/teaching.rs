@@ -1,0 +1,182 @@
+//! Teaching cases, exercises and courses across sites.
+
+use tessera_policy::Role;
+
+use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
+use crate::catalogue::Description;
+use crate::features::deidentified::{Approval, State};
+use crate::features::registration::EraseStudy;
+use crate::features::teaching::wire::{Audience, Content, Filter, Heading, Key, Plan, Solution, Stage};
+use crate::features::teaching::{Source, Teaching};
+use crate::{Caller, lock};
+
+const STUDY: &str = "1.2.77";
+const NOT_FOUND: Option<&str> = Some("teaching.not_found");
+const NOT_ALLOWED: Option<&str> = Some("teaching.not_allowed");
+
+pub(super) fn exercise(audience: Audience) -> Content {
+    let [title, specialty, body_part] = ["咳嗽一例", "chest", "胸部"].map(String::from);
+    Content {
+        heading: Heading { title, specialty, body_part, difficulty: 2, is_exercise: true, audience },
+        history: "咳嗽两周".into(),
+        solution: Solution { diagnosis: "肺错构瘤".into(), confirmation: "病理".into(), ..Solution::default() },
+    }
+}
+
+fn doctor<'a>(world: &'a World, at: usize, name: &str) -> (&'a Teaching, Caller) {
+    (&*world[at].exchange.teaching, world[at].signed_in(name, Role::Radiologist))
+}
+
+/// A case of hospital A whose images are ready.
+fn added(audience: Audience) -> (World, Key) {
+    let world = World::with_shared_node();
+    let (patient_id, patient_name) = ("77001234".into(), "张^建国".into());
+    world[A].store_quiet(Description { rows: 8, columns: 8, patient_id, patient_name, ..image(STUDY, 1) });
+    world.register(A);
+    let (holder, author) = doctor(&world, A, "author");
+    let key = ok(holder.add(&author, &Source::Study(STUDY.into()), exercise(audience)));
+    world.run_copies();
+    assert!(publish(&world, &key, "checker", 0).is_some(), "its images are held");
+    let uid = ok(holder.open(&author, &key)).case.study;
+    ok(world[A].exchange.copies.review(&author, &uid, 0, Approval::Release(Vec::new()), false));
+    world.run_copies();
+    (world, key)
+}
+
+fn publish(world: &World, key: &Key, user: &str, revision: u32) -> Option<&'static str> {
+    let (holder, checker) = doctor(world, A, user);
+    error_code(ready(holder.publish(&checker, key, revision, "consent form")))
+}
+
+fn published() -> (World, Key) {
+    let (world, key) = added(Audience::Alliance);
+    assert_eq!(publish(&world, &key, "checker", 0), None);
+    (world, key)
+}
+
+fn refusal(world: &World, at: usize, key: &Key) -> Option<&'static str> {
+    let (site, learner) = doctor(world, at, "learner");
+    error_code(ready(site.open(&learner, key)))
+}
+
+#[test]
+fn an_answer_is_withheld_from_each_learner_until_the_report() {
+    let (world, key) = published();
+    for (at, name) in [(B, "hospital-b"), (A, "township"), (A, "hospital-a")] {
+        let (site, learner) = doctor(&world, at, "learner");
+        let learner = Caller { site: site_id(name), ..learner };
+        let count = |filter: Filter| ok(site.search(&learner, &filter)).items.len();
+        let found = |words: &str| count(Filter { words: words.into(), ..Filter::default() });
+        let submit = |text: &str| error_code(ready(site.submit(&learner, &key, String::new(), text.into())));
+        assert_eq!(["胸部 ct", "腹部", "错构"].map(found), [1, 0, 0], "{name}");
+        assert_eq!([1, 2].map(|it| count(Filter { difficulty: Some(it), ..Filter::default() })), [0, 1]);
+        assert_eq!(["neuro", "chest"].map(|it| count(Filter { specialty: it.into(), ..Filter::default() })), [0, 1]);
+        assert_eq!(submit(""), Some("teaching.invalid"));
+        world.run_copies();
+        let before = ok(site.open(&learner, &key));
+        assert!(before.case.solution.is_none() && before.case.card.diagnosis.is_none());
+        assert_eq!(before.images.state, State::Ready);
+        assert_eq!(["结核", "肺错构瘤"].map(submit), [None, Some("teaching.changed")]);
+        assert_eq!(ok(site.open(&learner, &key)).case.solution.unwrap().diagnosis, "肺错构瘤");
+        assert_eq!(found("错构"), 1);
+        assert!(ok(site.open(&Caller { user: "other".into(), ..learner.clone() }, &key)).case.solution.is_none());
+    }
+}
+
+#[test]
+fn a_second_person_publishes_the_checked_revision_to_its_audience() {
+    let (world, key) = added(Audience::Private);
+    let (holder, author) = doctor(&world, A, "author");
+    assert_eq!(refusal(&world, A, &key), NOT_FOUND);
+    ok(holder.edit(&author, &key, 0, exercise(Audience::Hospital)));
+    assert_eq!(publish(&world, &key, "Author", 1), NOT_ALLOWED);
+    assert_eq!(publish(&world, &key, "checker", 0), Some("teaching.changed"));
+    assert_eq!(publish(&world, &key, "checker", 1), None);
+    assert_eq!([A, B].map(|at| refusal(&world, at, &key)), [None, NOT_FOUND]);
+    assert_eq!(error_code(ready(holder.withdraw(&doctor(&world, A, "learner").1, &key))), NOT_ALLOWED);
+    for (history, code) in [
+        ("患者张建国", "teaching.identifying"),
+        ("门诊号 77001234", "teaching.identifying"),
+        ("肺错构瘤复查", "teaching.reveals_answer"),
+    ] {
+        let content = Content { history: history.into(), ..exercise(Audience::Alliance) };
+        assert_eq!(error_code(ready(holder.edit(&author, &key, 2, content))), Some(code), "{history}");
+    }
+    ok(holder.edit(&author, &key, 2, exercise(Audience::Alliance)));
+    assert_eq!(refusal(&world, B, &key), NOT_FOUND);
+}
+
+#[test]
+fn a_withdrawal_opt_out_or_erasure_closes_the_case_and_deletes_its_texts() {
+    for event in ["withdrawal", "opt-out", "erasure"] {
+        let (world, key) = published();
+        let ((holder, checker), (site, learner)) = (doctor(&world, A, "checker"), doctor(&world, B, "learner"));
+        let copy = ok(site.submit(&learner, &key, String::new(), "结核".into())).images.key;
+        world.run_copies();
+        assert_eq!([holder, site].map(|it| it.purge().unwrap()), [true; 2]);
+        let desk = world[A].caller();
+        match event {
+            "withdrawal" => ok(holder.withdraw(&checker, &key)),
+            "opt-out" => {
+                world
+                    .while_committing(world[A].consent.consents.opt_out(&desk, "hospital:TRIAL/77001234", None))
+                    .unwrap();
+            }
+            _ => {
+                ok(world[A]
+                    .registration
+                    .erasure
+                    .erase(&desk, EraseStudy { study: STUDY.into(), reason: "asked".into() }));
+            }
+        }
+        assert_eq!(refusal(&world, B, &key), NOT_FOUND, "{event}");
+        assert!(ok(site.search(&learner, &Filter::default())).items.is_empty(), "{event}");
+        world.run_copies();
+        assert!(world[B].exchange.copies.get(&copy).unwrap().unwrap().is_closed(), "{event}");
+        assert!(!site.purge().unwrap(), "{event}");
+        // An opt-out concerns other hospitals, and need not close the case at its holder.
+        if event != "opt-out" {
+            assert!(!holder.purge().unwrap(), "{event}");
+            let note = ok(holder.open(&doctor(&world, A, "author").1, &key)).case;
+            assert_eq!((note.card.stage, note.history.as_str()), (Stage::Closed, ""));
+        }
+    }
+}
+
+#[test]
+fn a_restore_does_not_publish_a_withdrawn_case_again() {
+    let (mut world, key) = published();
+    let backup = world.backup_of(A);
+    let (holder, author) = doctor(&world, A, "author");
+    ok(holder.withdraw(&author, &key));
+    world.restore_from(A, &backup);
+    world.journal(A);
+    assert_eq!(refusal(&world, B, &key), NOT_FOUND);
+}
+
+#[test]
+fn a_course_shares_its_recording_and_shows_only_its_teacher_the_progress() {
+    let (world, case) = published();
+    let ((school, teacher), (site, learner)) = (doctor(&world, C, "teacher"), doctor(&world, B, "learner"));
+    let cases = vec![(case.clone(), None)];
+    let plan = Plan { title: "读片".into(), description: String::new(), audience: Audience::Alliance, cases };
+    let course = ok(school.save_course(&teacher, None, plan.clone()));
+    let recording = ok(school.add_recording(&teacher, &course, "a.mp4".into(), 1));
+    let upload = |part: u32| ready(school.add_part(&teacher, &course, recording, part, vec![7; 9])).is_ok();
+    assert_eq!([1, 0, 1].map(upload), [false, true, false]);
+    assert_eq!(ok(site.part(&learner, &course, recording, 0)), [7; 9]);
+
+    let done =
+        || Vec::from_iter(ok(school.progress(&teacher, &course)).items.iter().map(|it| it.completed[0].is_some()));
+    assert!(done().is_empty());
+    ok(site.enrol(&learner, &course, true));
+    assert_eq!(done(), [false]);
+    ok(site.submit(&learner, &case, String::new(), "结核".into()));
+    assert_eq!(done(), [true]);
+    assert_eq!(error_code(ready(school.progress(&doctor(&world, C, "other").1, &course))), NOT_ALLOWED);
+
+    ok(school.save_course(&teacher, Some(course.clone()), Plan { audience: Audience::Hospital, ..plan }));
+    assert_eq!(error_code(ready(site.part(&learner, &course, recording, 0))), NOT_FOUND);
+    lock(&world.network.old_release).insert(world[C].id());
+    assert_eq!(ok(site.courses(&learner)).missing, [world[C].site_id()]);
+}
