@@ -134,12 +134,9 @@ fn a_withdrawal_opt_out_or_erasure_closes_the_case_and_deletes_its_texts() {
         world.run_copies();
         assert!(world[B].exchange.copies.get(&copy).unwrap().unwrap().is_closed(), "{event}");
         assert!(!site.purge().unwrap(), "{event}");
-        // An opt-out concerns other hospitals, and need not close the case at its holder.
-        if event != "opt-out" {
-            assert!(!holder.purge().unwrap(), "{event}");
-            let note = ok(holder.open(&doctor(&world, A, "author").1, &key)).case;
-            assert_eq!((note.card.stage, note.history.as_str()), (Stage::Closed, ""));
-        }
+        assert!(!holder.purge().unwrap(), "{event}");
+        let note = ok(holder.open(&doctor(&world, A, "author").1, &key)).case;
+        assert_eq!((note.card.stage, note.history.as_str()), (Stage::Closed, ""));
     }
 }
 

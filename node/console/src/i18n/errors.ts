@@ -14,6 +14,7 @@ import { MERGE_ERRORS } from './merges';
 import { RESULT_ERRORS } from './results';
 import { COPY_ERRORS } from './deidentified';
 import { RETENTION_ERRORS } from './retention';
+import { TEACHING_ERRORS } from './teaching';
 import { SECURITY_ERRORS } from './security';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 import { TRANSFER_ERRORS } from './transfers';
@@ -207,6 +208,7 @@ export const ERRORS = {
   ...COPY_ERRORS,
   ...RESULT_ERRORS,
   ...RETENTION_ERRORS,
+  ...TEACHING_ERRORS,
   ...SECURITY_ERRORS,
   ...DEVICE_ERRORS,
   ...STORAGE_ERRORS,

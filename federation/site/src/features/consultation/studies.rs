@@ -91,7 +91,7 @@ impl Consultations {
         })
     }
 
-    pub(crate) fn cases_of(&self, uid: &str) -> Result<Vec<Arc<Case>>> {
+    pub(super) fn cases_of(&self, uid: &str) -> Result<Vec<Arc<Case>>> {
         self.book.with_study(uid)
     }
 

@@ -138,7 +138,7 @@ impl Teaching {
     }
 
     fn reported_case(&self, caller: &Caller, study: &str) -> Result<Option<String>> {
-        let mut cases = self.consultations.cases_of(study)?;
+        let mut cases = self.consultations.book.with_study(study)?;
         cases.retain(|it| it.is_requested_by(caller) && it.state.study().uid.as_str() == study);
         let newest = cases.iter().filter_map(|it| Some((report_of(it)?.at, it.id()))).max_by_key(|it| it.0);
         Ok(newest.map(|it| it.1.to_string()))

@@ -3,6 +3,8 @@
 use super::*;
 use crate::features::consultation::wire::KeyImage;
 use crate::features::consultation::{Draft, Mark, SeenImage};
+use crate::features::teaching::Source;
+use crate::features::teaching::wire::Audience;
 use crate::tests::harness::error_code;
 
 fn key_image(id: &str, study: &str, frame: u32) -> Mark {
@@ -184,4 +186,27 @@ fn a_return_that_is_too_long_is_refused_and_loses_nothing() {
     let seen = alliance.seen_by("doctor", &id);
     let comment = seen.entries().find_map(|it| seen.state.return_comment(&it.event)).unwrap();
     assert_eq!(['𬌗', '长'].map(|it| comment.matches(it).count()), [12_000, 16_000]);
+}
+
+#[test]
+fn an_expert_proposes_a_teaching_case_with_the_report_and_its_key_images() {
+    let alliance = Alliance::new();
+    let id = marked_case(&alliance);
+    alliance.read("resident", &id);
+    alliance.read("auditor", &id);
+    let (teaching, expert, source) =
+        (&alliance[B].exchange.teaching, alliance.user("auditor").1, Source::Consultation(id));
+    let prefilled = ok(teaching.prefill(&expert, &source)).solution;
+    assert!(!prefilled.diagnosis.is_empty());
+    let mut content = crate::tests::teaching::exercise(Audience::Alliance);
+    content.solution.key_images = prefilled.key_images;
+    let key = ok(teaching.add(&expert, &source, content.clone()));
+    assert_eq!(error_code(ready(teaching.add(&expert, &source, content))), Some("teaching.proposed"));
+    assert_eq!(error_code(ready(teaching.open(&expert, &key))), Some("teaching.not_found"));
+
+    let (holder, doctor) = (&alliance[CLINIC].exchange.teaching, alliance.user("doctor").1);
+    let case = ok(holder.open(&doctor, &key)).case;
+    let seen = case.solution.unwrap().key_images.remove(0);
+    assert!(case.may_publish && seen.text == "12 mm" && seen.image.instance.as_str() != "1.9.1");
+    assert_eq!(ok(holder.prefill(&doctor, &Source::Study(CHEST.into()))).solution.key_images.len(), 1);
 }

@@ -36,7 +36,7 @@ function Action({ label, isPrimary, onClick }: { label: TextKey; isPrimary?: boo
 export function Timeline({ history }: { history: Schema['History'] }) {
   const { t, options } = useText();
   const targetOf = useTargets();
-  const { isLaunch, purpose, setPurpose } = useCare();
+  const { isLaunch, patient, purpose, setPurpose } = useCare();
   const { may } = useAbilities();
   const mayOpen = may('images');
   const transferOf = useTransferOf();
@@ -47,7 +47,6 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [opening, setOpening] = useState<Study[]>();
   const [printing, setPrinting] = useState<Study>();
   const [teaching, setTeaching] = useState<Study>();
-  const care = useCare();
   const [saving, setSaving] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
@@ -114,7 +113,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
       {sending && <Sending target={targetOf(sending)} destinations={destinations} onClose={() => setSending(undefined)} />}
       {printing && <FilmSheets study={printing} onClose={() => setPrinting(undefined)} />}
-      {teaching && <AddToTeaching study={teaching.study_uid} care={hasReport(teaching) ? care : undefined} onClose={() => setTeaching(undefined)} />}
+      {teaching && <AddToTeaching study={teaching.study_uid} care={{ patient, purpose }} onClose={() => setTeaching(undefined)} />}
       {saving && <Opening targets={[targetOf(saving)]} isDownload onClose={() => setSaving(undefined)} />}
       {consulting && <RequestDialog study={consulting} history={studies} onClose={() => setConsulting(undefined)} />}
       {asking && <RestrictedStudies holder={asking.holder} onClose={() => setAsking(undefined)} />}

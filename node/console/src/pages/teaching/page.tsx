@@ -6,6 +6,7 @@ import { useText } from '../../i18n';
 import { CoursePage, Courses } from './courses';
 import { Lesson } from './lesson';
 import { Library, type Search } from './library';
+import './page.css';
 
 export function Teaching() {
   const { t } = useText();
