@@ -157,23 +157,7 @@ impl ExchangeServices {
     ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
         let copies = Copies::new(base, &disclosure.holder, &messages);
-        let peer_review = Arc::new(PeerReview {
-            watched: Default::default(),
-            holder: disclosure.holder.clone(),
-            assignments: base.assignments.clone(),
-            config: base.config.clone(),
-            messages: messages.clone(),
-            retrieval: disclosure.retrieval.clone(),
-            registrations: disclosure.authoriser.registrations.clone(),
-            classifier: base.classifier.clone(),
-            accounts: users.accounts.clone(),
-            audit: users.audit.clone(),
-            catalogue: base.catalogue.clone(),
-            ledger: base.ledger.clone(),
-            changes: base.changes.clone(),
-            clock: base.clock.clone(),
-            runtime: base.ports.runtime.clone(),
-        });
+        let peer_review = peer_review(base, disclosure, users, &messages);
         let consultations = Arc::new(Consultations {
             book: base.consultations.clone(),
             writer: case_writer(base, &messages),
@@ -259,4 +243,29 @@ fn case_writer(base: &Base, messages: &Arc<Messages>) -> CaseWriter {
         clock: base.clock.clone(),
         runtime: base.ports.runtime.clone(),
     }
+}
+
+fn peer_review(
+    base: &Base,
+    disclosure: &DisclosureServices,
+    users: &UserServices,
+    messages: &Arc<Messages>,
+) -> Arc<PeerReview> {
+    Arc::new(PeerReview {
+        watched: Default::default(),
+        holder: disclosure.holder.clone(),
+        assignments: base.assignments.clone(),
+        config: base.config.clone(),
+        messages: messages.clone(),
+        retrieval: disclosure.retrieval.clone(),
+        registrations: disclosure.authoriser.registrations.clone(),
+        classifier: base.classifier.clone(),
+        accounts: users.accounts.clone(),
+        audit: users.audit.clone(),
+        catalogue: base.catalogue.clone(),
+        ledger: base.ledger.clone(),
+        changes: base.changes.clone(),
+        clock: base.clock.clone(),
+        runtime: base.ports.runtime.clone(),
+    })
 }

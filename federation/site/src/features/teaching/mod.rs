@@ -1,7 +1,7 @@
 //! The teaching library: cases on de-identified copies, exercises and courses.
 //!
-//! A case's text is stored only at its holder, a course at its teacher's site, and a report at its learner's. Other sites
-//! ask each time, so nothing outlives a withdrawal, and an exercise's answer does not leave its holder before a submission.
+//! A case's text is stored only at its holder, a course at its teacher's site, and a report at its learner's. Other
+//! sites ask each time, so no text outlives a withdrawal, and an exercise's answer leaves only after a submission.
 
 mod authoring;
 mod courses;

@@ -67,6 +67,29 @@ fn marked_case(alliance: &Alliance) -> String {
 const KEY_IMAGE: &str = "1 (1500, -600) 12 mm";
 
 #[test]
+fn an_expert_proposes_a_teaching_case_with_the_report_and_its_key_images() {
+    let alliance = Alliance::new();
+    let id = marked_case(&alliance);
+    alliance.read("resident", &id);
+    alliance.read("auditor", &id);
+    let (teaching, expert, source) =
+        (&alliance[B].exchange.teaching, alliance.user("auditor").1, Source::Consultation(id));
+    let prefilled = ok(teaching.prefill(&expert, &source)).solution;
+    assert!(!prefilled.diagnosis.is_empty());
+    let mut content = crate::tests::teaching::exercise(Audience::Alliance);
+    content.solution.key_images = prefilled.key_images;
+    let key = ok(teaching.add(&expert, &source, content.clone()));
+    assert_eq!(error_code(ready(teaching.add(&expert, &source, content))), Some("teaching.proposed"));
+    assert_eq!(error_code(ready(teaching.open(&expert, &key))), Some("teaching.not_found"));
+
+    let (holder, doctor) = (&alliance[CLINIC].exchange.teaching, alliance.user("doctor").1);
+    let case = ok(holder.open(&doctor, &key)).case;
+    let seen = case.solution.unwrap().key_images.remove(0);
+    assert!(case.may_publish && seen.text == "12 mm" && seen.image.instance.as_str() != "1.9.1");
+    assert_eq!(ok(holder.prefill(&doctor, &Source::Study(CHEST.into()))).solution.key_images.len(), 1);
+}
+
+#[test]
 fn marks_outlast_a_restart_and_each_version_keeps_its_key_images() {
     let mut alliance = Alliance::new();
     let id = marked_case(&alliance);
@@ -186,27 +209,4 @@ fn a_return_that_is_too_long_is_refused_and_loses_nothing() {
     let seen = alliance.seen_by("doctor", &id);
     let comment = seen.entries().find_map(|it| seen.state.return_comment(&it.event)).unwrap();
     assert_eq!(['𬌗', '长'].map(|it| comment.matches(it).count()), [12_000, 16_000]);
-}
-
-#[test]
-fn an_expert_proposes_a_teaching_case_with_the_report_and_its_key_images() {
-    let alliance = Alliance::new();
-    let id = marked_case(&alliance);
-    alliance.read("resident", &id);
-    alliance.read("auditor", &id);
-    let (teaching, expert, source) =
-        (&alliance[B].exchange.teaching, alliance.user("auditor").1, Source::Consultation(id));
-    let prefilled = ok(teaching.prefill(&expert, &source)).solution;
-    assert!(!prefilled.diagnosis.is_empty());
-    let mut content = crate::tests::teaching::exercise(Audience::Alliance);
-    content.solution.key_images = prefilled.key_images;
-    let key = ok(teaching.add(&expert, &source, content.clone()));
-    assert_eq!(error_code(ready(teaching.add(&expert, &source, content))), Some("teaching.proposed"));
-    assert_eq!(error_code(ready(teaching.open(&expert, &key))), Some("teaching.not_found"));
-
-    let (holder, doctor) = (&alliance[CLINIC].exchange.teaching, alliance.user("doctor").1);
-    let case = ok(holder.open(&doctor, &key)).case;
-    let seen = case.solution.unwrap().key_images.remove(0);
-    assert!(case.may_publish && seen.text == "12 mm" && seen.image.instance.as_str() != "1.9.1");
-    assert_eq!(ok(holder.prefill(&doctor, &Source::Study(CHEST.into()))).solution.key_images.len(), 1);
 }
