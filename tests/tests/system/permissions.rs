@@ -17,7 +17,7 @@ const CONSENTS: &str = "physician radiologist technologist nurse registrar";
 const AUDIT: &str = "privacy-officer administrator";
 
 /// Who may use which routes below `/api/v1`. Signing out comes last.
-const API: [(&str, &str); 36] = [
+const API: &[(&str, &str)] = &[
     (PUBLIC, "GET /session, POST /session, GET /session/oidc, GET /session/oidc/callback, POST /setup/account"),
     (PATIENTS, "GET /sites, POST /patients/search, POST /patients/history"),
     (
@@ -166,7 +166,15 @@ const API: [(&str, &str); 36] = [
     ),
     (
         "physician radiologist",
-        "POST /consultations/{id}/take, POST /consultations/next, \
+        "POST /teaching/form, POST /teaching/cases, POST /teaching/search, GET /teaching/cases/{id}, \
+         POST /teaching/cases/{id}, DELETE /teaching/cases/{id}, POST /teaching/cases/{id}/publication, \
+         POST /teaching/cases/{id}/attempt, GET /teaching/courses, POST /teaching/courses, \
+         GET /teaching/courses/{id}, DELETE /teaching/courses/{id}, POST /teaching/courses/{id}/enrolment, \
+         GET /teaching/courses/{id}/progress, POST /teaching/courses/{id}/recordings, \
+         DELETE /teaching/courses/{id}/recordings/{recording}, \
+         POST /teaching/courses/{id}/recordings/{recording}/{part}, \
+         GET /teaching/courses/{id}/recordings/{recording}/{part}, \
+         POST /consultations/{id}/take, POST /consultations/next, \
          POST /consultations/{id}/meeting, GET /consultations/{id}/meeting/live, POST /consultations/{id}/meeting/live, \
          GET /consultations/{id}/marks, POST /consultations/{id}/marks, POST /consultations/{id}/signatures, \
          POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",
@@ -214,7 +222,7 @@ fn every_route_admits_exactly_its_roles() {
     clients.push(("token", Client::anonymous(&node).with_header(&format!("Authorization: Bearer {}", token.trim()))));
     clients.push(("anonymous", Client::anonymous(&node).with_header("Tessera-User: physician")));
 
-    let api = below("/api/v1", &API);
+    let api = below("/api/v1", API);
     assert_eq!(described_routes(&clients[0].1), api.iter().map(|(_, route)| route.clone()).collect());
     // A researcher's search finds only de-identified copies.
     let readers = |path: &str| if path == "/studies" { STUDY_SEARCH } else { IMAGES };

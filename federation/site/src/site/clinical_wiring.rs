@@ -23,6 +23,7 @@ use crate::features::recognition::{Alerts, Decisions, OrderChecks, PromptBook, S
 use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::Registrations;
 use crate::features::research::Research;
+use crate::features::teaching::Teaching;
 use crate::store::Prefix;
 
 pub struct QualityServices {
@@ -143,6 +144,7 @@ pub struct ExchangeServices {
     pub consultations: Arc<Consultations>,
     pub committee: Arc<Committee>,
     pub referrals: Arc<Referrals>,
+    pub teaching: Arc<Teaching>,
     pub recalls: Arc<Recalls>,
     pub recall_notices: Arc<RecallNotices>,
 }
@@ -157,45 +159,8 @@ impl ExchangeServices {
     ) -> Result<Self> {
         let messages = Arc::new(Messages::open(base)?);
         let copies = Copies::new(base, &disclosure.holder, &messages);
-        let peer_review = Arc::new(PeerReview {
-            watched: Default::default(),
-            holder: disclosure.holder.clone(),
-            assignments: base.assignments.clone(),
-            config: base.config.clone(),
-            messages: messages.clone(),
-            retrieval: disclosure.retrieval.clone(),
-            registrations: disclosure.authoriser.registrations.clone(),
-            classifier: base.classifier.clone(),
-            accounts: users.accounts.clone(),
-            audit: users.audit.clone(),
-            catalogue: base.catalogue.clone(),
-            ledger: base.ledger.clone(),
-            changes: base.changes.clone(),
-            clock: base.clock.clone(),
-            runtime: base.ports.runtime.clone(),
-        });
-        let consultations = Arc::new(Consultations {
-            book: base.consultations.clone(),
-            writer: case_writer(base, &messages),
-            laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
-            queue: Default::default(),
-            tally_interval_ms: Default::default(),
-            signer: Default::default(),
-            rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
-            triage: Default::default(),
-            config: base.config.clone(),
-            standards: quality.standards.clone(),
-            messages: messages.clone(),
-            holder: disclosure.holder.clone(),
-            retrieval: disclosure.retrieval.clone(),
-            accounts: users.accounts.clone(),
-            audit: users.audit.clone(),
-            catalogue: base.catalogue.clone(),
-            store: base.store.clone(),
-            ledger: base.ledger.clone(),
-            clock: base.clock.clone(),
-            runtime: base.ports.runtime.clone(),
-        });
+        let peer_review = peer_review(base, disclosure, users, &messages);
+        let consultations = consultations(base, disclosure, users, quality, orders, &messages);
         let research = Research::new(&copies, &users.accounts);
         let (holder, audit) = (disclosure.holder.clone(), users.audit.clone());
         let recalls = Arc::new(Recalls {
@@ -209,6 +174,7 @@ impl ExchangeServices {
         let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
         let reconciliation = Reconciliation::new(base, &consultations, &peer_review, &recalls);
         let referrals = Referrals::new(&consultations);
+        let teaching = Teaching::new(&copies, &consultations, orders);
         let committee = Committee::new(&consultations, &base.assignments);
         let inbox = Inbox {
             reconciliation: reconciliation.clone(),
@@ -238,10 +204,43 @@ impl ExchangeServices {
             consultations,
             committee,
             referrals,
+            teaching,
             recalls,
             recall_notices,
         })
     }
+}
+
+fn consultations(
+    base: &Base,
+    disclosure: &DisclosureServices,
+    users: &UserServices,
+    quality: &QualityServices,
+    orders: &Arc<Orders>,
+    messages: &Arc<Messages>,
+) -> Arc<Consultations> {
+    Arc::new(Consultations {
+        book: base.consultations.clone(),
+        writer: case_writer(base, messages),
+        laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
+        queue: Default::default(),
+        tally_interval_ms: Default::default(),
+        signer: Default::default(),
+        rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
+        triage: Default::default(),
+        config: base.config.clone(),
+        standards: quality.standards.clone(),
+        messages: messages.clone(),
+        holder: disclosure.holder.clone(),
+        retrieval: disclosure.retrieval.clone(),
+        accounts: users.accounts.clone(),
+        audit: users.audit.clone(),
+        catalogue: base.catalogue.clone(),
+        store: base.store.clone(),
+        ledger: base.ledger.clone(),
+        clock: base.clock.clone(),
+        runtime: base.ports.runtime.clone(),
+    })
 }
 
 fn case_writer(base: &Base, messages: &Arc<Messages>) -> CaseWriter {
@@ -260,4 +259,29 @@ fn case_writer(base: &Base, messages: &Arc<Messages>) -> CaseWriter {
         clock: base.clock.clone(),
         runtime: base.ports.runtime.clone(),
     }
+}
+
+fn peer_review(
+    base: &Base,
+    disclosure: &DisclosureServices,
+    users: &UserServices,
+    messages: &Arc<Messages>,
+) -> Arc<PeerReview> {
+    Arc::new(PeerReview {
+        watched: Default::default(),
+        holder: disclosure.holder.clone(),
+        assignments: base.assignments.clone(),
+        config: base.config.clone(),
+        messages: messages.clone(),
+        retrieval: disclosure.retrieval.clone(),
+        registrations: disclosure.authoriser.registrations.clone(),
+        classifier: base.classifier.clone(),
+        accounts: users.accounts.clone(),
+        audit: users.audit.clone(),
+        catalogue: base.catalogue.clone(),
+        ledger: base.ledger.clone(),
+        changes: base.changes.clone(),
+        clock: base.clock.clone(),
+        runtime: base.ports.runtime.clone(),
+    })
 }

@@ -52,6 +52,7 @@ mod sensitive;
 mod shared_node;
 mod statistics;
 mod supervisor;
+mod teaching;
 mod unreadable;
 mod workers;
 mod working_copies;

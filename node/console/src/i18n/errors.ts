@@ -15,6 +15,7 @@ import { RESULT_ERRORS } from './results';
 import { RESEARCH_ERRORS } from './research';
 import { COPY_ERRORS } from './deidentified';
 import { RETENTION_ERRORS } from './retention';
+import { TEACHING_ERRORS } from './teaching';
 import { SECURITY_ERRORS } from './security';
 import { RECOGNITION_ERRORS } from './recognition_errors';
 import { TRANSFER_ERRORS } from './transfers';
@@ -209,6 +210,7 @@ export const ERRORS = {
   ...RESEARCH_ERRORS,
   ...RESULT_ERRORS,
   ...RETENTION_ERRORS,
+  ...TEACHING_ERRORS,
   ...SECURITY_ERRORS,
   ...DEVICE_ERRORS,
   ...STORAGE_ERRORS,

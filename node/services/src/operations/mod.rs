@@ -38,6 +38,7 @@ mod retrieval;
 mod sensitivity;
 mod spreadsheet;
 mod staff;
+mod teaching;
 mod transfers;
 mod users;
 mod warnings;

@@ -22,6 +22,7 @@ mod research;
 pub(crate) mod scans;
 mod sign_ins;
 mod story;
+mod teaching;
 
 use std::path::{Path, PathBuf};
 

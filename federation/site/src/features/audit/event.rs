@@ -89,6 +89,7 @@ pub enum Action {
     CopyReviewed,
     Research,
     CaptureWithdrawn,
+    Teaching,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
