@@ -87,7 +87,7 @@ impl NewCase {
 
 impl Consultations {
     /// The caller as a case's log names them.
-    pub(super) fn person(&self, caller: &Caller, site: &SiteId) -> Result<Person> {
+    pub(crate) fn person(&self, caller: &Caller, site: &SiteId) -> Result<Person> {
         let user = caller.assertion()?.user().to_string();
         let name = self.accounts.display_name(&user)?.filter(|it| !it.is_empty()).unwrap_or_else(|| user.clone());
         Ok(Person { site: site.clone(), user, name, title: caller.title.and_then(|it| it.to_string().parse().ok()) })

@@ -135,9 +135,7 @@ impl Teaching {
     }
 
     fn person(&self, caller: &Caller) -> Result<Person> {
-        let account = self.consultations.accounts.list(caller)?.into_iter().find(|it| it.principal.name == caller.user);
-        let name = account.map(|it| it.display_name).filter(|it| !it.is_empty()).unwrap_or_else(|| caller.user.clone());
-        Ok(Person { site: caller.site.clone(), user: caller.user.clone(), name, title: caller.title })
+        self.consultations.person(caller, &caller.site)
     }
 
     async fn ask(&self, caller: &Caller, site: &SiteId, wanted: Wanted) -> Result<Answer> {
