@@ -20,15 +20,22 @@ async function signIn({ url, name, password }) {
   return page;
 }
 
+function slowestRequest() {
+  const requests = performance.getEntriesByType('resource').filter(it => it.startTime >= window.began);
+  return Math.round(Math.max(0, ...requests.map(it => it.duration)));
+}
+
 /** `act` sets `window.began` in the page, and returns when its outcome is there. */
 async function measure(page, label, act) {
-  const times = [];
+  const [times, requests] = [[], []];
   while (times.length < rounds) {
+    await page.evaluate(() => performance.clearResourceTimings());
     await act();
     times.push(await page.evaluate(() => Math.round(performance.now() - window.began)));
+    requests.push(await page.evaluate(slowestRequest));
   }
-  times.sort((one, other) => one - other);
-  console.log(`${label.padEnd(74)} ${times[Math.floor(rounds / 2)]} ms [${times[0]} to ${times.at(-1)}]`);
+  const [time, request] = [times, requests].map(all => all.sort((one, other) => one - other)[Math.floor(rounds / 2)]);
+  console.log(`${label.padEnd(74)} ${time} ms [${times[0]} to ${times.at(-1)}], slowest request ${request} ms`);
 }
 
 const timePage = (page, label, route, content) => measure(page, `${label} (target 100 ms)`, async () => {
