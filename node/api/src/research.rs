@@ -11,7 +11,7 @@ use crate::states::states;
 operations! {
     /// Research, for researchers and for the holders' privacy officers.
     pub trait ResearchApi {
-        /// Ask every other hospital for a rounded count of its matching studies, whether or not their patients consented.
+        /// Ask every hospital for a rounded count of its matching studies, without those of patients who opted out.
         #[http(Post "/research/counts", Research)]
         async fn count_research_studies(body: ResearchCriteria) -> Vec<ResearchCount>;
 

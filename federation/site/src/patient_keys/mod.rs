@@ -187,6 +187,16 @@ impl PatientKeys {
         self.of_years(identifier, years, caching, priority).await
     }
 
+    /// [`Self::for_reading_as`] for a pass over the archive. Without the core, all keys must be cached.
+    pub(crate) async fn for_survey(&self, identifier: &Identifier, may_ask_core: bool) -> Result<Vec<IdentifierKey>> {
+        for year in self.ledger.domain().founding_year..=self.last_year_in_ledger()? {
+            if !may_ask_core && self.cached(identifier, year)?.is_none() {
+                return Err(KeyError::not_known().into());
+            }
+        }
+        self.for_reading_as(identifier, Caching::Store, Priority::Backfill).boxed().await
+    }
+
     /// [`Self::for_writing_as`] for live work.
     pub async fn for_writing(&self, identifier: &Identifier) -> Result<IdentifierKey> {
         self.for_writing_as(identifier, Priority::Live).await

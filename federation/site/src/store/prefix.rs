@@ -358,7 +358,7 @@ pub enum Prefix {
     LastVisits = 185,
     /// A research project's ID and a site: the project as that site knows it.
     ResearchProjects = 186,
-    /// An identifier that was given a research code or grant here: the same.
+    /// An identifier with a research code or grant: the same.
     ResearchPatients = 187,
     /// A site: its studies, counted by what research criteria can ask.
     ResearchTallies = 188,

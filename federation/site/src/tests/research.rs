@@ -1,14 +1,15 @@
 //! Research projects of hospital B at hospital A.
 
 use tessera_clinical::deidentification::Mask;
-use tessera_policy::{ConsentId, Purpose, Role, VisibilityClass};
+use tessera_policy::{ConsentId, Identifier, Purpose, Role, VisibilityClass};
 
-use super::harness::{A, B, C, World, error_code, examined, ok, ready, site_id};
+use super::harness::{A, B, C, World, error_code, examined, ok, patient, ready, site_id};
 use crate::catalogue::{self, Description, deidentified};
 use crate::features::consent::GrantScope;
 use crate::features::contracts::ProposeContract;
 use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State};
 use crate::features::research::{Count, Criteria, NewProject, Region, Stage};
+use crate::store::Prefix;
 use crate::{Caller, DAY_MS, lock};
 
 const PATIENT: &str = "hospital:TRIAL/1";
@@ -242,7 +243,7 @@ fn counts_are_rounded_suppressed_and_limited() {
         world[A].store_quiet(Description { patient_id: number.to_string(), ..slice(&format!("1.2.{number}"), 1) })
     });
     world.conceal("1.2.60", VisibilityClass::Hidden);
-    world[A].exchange.research.tally().unwrap();
+    [A, B].into_iter().for_each(|node| ok(world[node].exchange.research.tally()));
     let ask = |criteria| ready(world[B].exchange.research.count(&trial.researcher, criteria));
     let at =
         |node: usize, criteria| ask(criteria).unwrap().into_iter().find(|it| it.0 == world[node].site_id()).unwrap().1;
@@ -253,4 +254,36 @@ fn counts_are_rounded_suppressed_and_limited() {
     assert!((0..200).any(|_| at(A, chests()) == Count::LimitReached));
     lock(&world.network.old_release).insert(world[A].id());
     assert_eq!(at(A, chests()), Count::OldRelease);
+}
+
+#[test]
+fn counts_leave_out_a_patient_who_opted_out_at_any_hospital() {
+    for (desk, expected) in [(None, 10), (Some(A), 0), (Some(C), 0)] {
+        let (world, trial) = applied();
+        (60..68).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+        world.register(A);
+        if let Some(desk) = desk {
+            let (node, typed) = (&world[desk], patient(1).reveal_command_form());
+            world.while_committing(node.consent.consents.opt_out(&node.caller(), &typed, None)).unwrap();
+        }
+        [A, B].into_iter().for_each(|node| ok(world[node].exchange.research.tally()));
+        let counts = ok(world[B].exchange.research.count(&trial.researcher, chests()));
+        let count = counts.into_iter().find(|it| it.0 == world[A].site_id()).unwrap().1;
+        assert!(matches!(count, Count::AtLeast { studies, .. } if studies == expected), "{desk:?}: {count:?}");
+    }
+}
+
+#[test]
+fn a_consent_that_only_the_ledger_has_is_found() {
+    let (world, trial) = applied();
+    // Release 35aa1ad kept no such notes.
+    let store = &world[A].base.store;
+    for it in store.all::<Identifier>(Prefix::ResearchPatients, 10).unwrap() {
+        store.remove(Prefix::ResearchPatients, &it.canonical_bytes()).map(drop).unwrap();
+    }
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 0);
+    ok(world[A].exchange.research.tally());
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 1);
 }

@@ -108,6 +108,8 @@ pub(super) enum Need {
     Consultation { is_emergency: bool },
     /// Only cached keys are used.
     Cached,
+    /// A pass over the archive. It redeems no code, spends only backfill keys, and fails if a key is missing.
+    Survey { may_ask_core: bool },
 }
 
 #[derive(Default)]
@@ -324,6 +326,7 @@ impl Authoriser {
         let is_older = |limit_ms| age_ms.is_none_or(|age_ms| age_ms > limit_ms);
         match need {
             Need::Cached => {}
+            Need::Survey { may_ask_core } => return self.keys.for_survey(identifier, may_ask_core).await,
             Need::Consultation { is_emergency } if is_emergency || is_older(CUT_OFF_MS) => {
                 let is_stale = is_older(self.ledger.domain().freshness_limit_ms);
                 let wait = if is_stale { CUT_OFF_KEY_WAIT } else { EMERGENCY_KEY_WAIT };
@@ -357,7 +360,7 @@ impl Authoriser {
         let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
         let certified = self.ledger.replica().certified_size();
         let confirmed = match need {
-            Need::Explanation => self.codes.would_confirm(&identifiers, &found)?,
+            Need::Explanation | Need::Survey { .. } => self.codes.would_confirm(&identifiers, &found)?,
             _ => self.codes.redeem(&identifiers, &found).await?,
         };
         let mut revoked_here = BTreeSet::new();

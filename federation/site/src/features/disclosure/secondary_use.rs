@@ -1,7 +1,7 @@
 //! Decides whether a study may serve research or teaching.
 
 use tessera_federation::{ledger_site, policy_time};
-use tessera_policy::{Action, ConsentDecision, Decision, Purpose, Standing, UserAssertion};
+use tessera_policy::{Action, ConsentDecision, ConsentTerms, Decision, Purpose, Standing, UserAssertion};
 
 use super::authoriser::{ConsentCache, Need};
 use super::case_access::is_lasting;
@@ -12,6 +12,20 @@ use crate::features::deidentified::{CopyError, Usage};
 use crate::features::sensitivity::Class;
 
 impl Authoriser {
+    /// The standing grants and denials of research on a study, for any site and whatever their evidence.
+    pub(crate) async fn research_terms(&self, study: &StudyRecord, may_ask_core: bool) -> Result<Vec<ConsentTerms>> {
+        let evidence =
+            self.evidence(&self.held(study)?, Need::Survey { may_ask_core }, &mut ConsentCache::new()).await?;
+        let now = policy_time(self.clock.lower_bound());
+        let standing = evidence.consents.judged.iter().filter(|it| {
+            it.revocation != Some(Standing::Certified)
+                && !it.terms.is_expired(now)
+                && it.terms.purposes().covers(Purpose::Research)
+                && it.terms.studies().covers(&evidence.facts.study)
+        });
+        Ok(standing.map(|it| it.terms.clone()).collect())
+    }
+
     /// `None` for a refusal. Knowledge that is too old to allow anything is an error.
     ///
     /// Research is decided by the rules. Teaching is no purpose of a consent, so every denial counts against it.

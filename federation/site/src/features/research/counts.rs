@@ -1,23 +1,23 @@
 //! Rounded counts of each hospital's studies. A holder answers from a tally, which it renews in the background when asked.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::wire::Format;
+use tessera_policy::ConsentDecision;
 
 use super::criteria::Profile;
 use super::wire::{Answer, Question, RESEARCH};
-use super::{Criteria, Research, ResearchError};
+use super::{Criteria, Research, ResearchError, note_consent};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::messages::Unanswered;
 use crate::features::sensitivity::Class;
 use crate::retry::retry_on_error;
 use crate::store::Prefix;
-use crate::{Caller, DAY_MS, Result, lock};
+use crate::{Caller, DAY_MS, Result, SiteError, lock};
 
 /// Counts are rounded down to a multiple of this, which suppresses smaller ones.
 const STEP: u64 = 10;
@@ -27,7 +27,9 @@ const ANSWER_WAIT: Duration = Duration::from_secs(5);
 const TALLY_WAIT: Duration = Duration::from_secs(1);
 /// A tally stands this long for each of its studies, from a minute to a day.
 const VALID_MS_PER_STUDY: u64 = 100;
-const PAGE: usize = 4096;
+/// An older tally may include too many patients who have opted out since.
+const SHOWN_MS_MAX: u64 = 2 * DAY_MS;
+const PAGE: usize = 256;
 
 /// One hospital's answer. It is postcard: append variants only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +39,7 @@ pub enum Count {
         studies: u64,
         as_of: UnixMillis,
     },
-    /// Its first tally is being made.
+    /// It has no recent tally, and is making one.
     Counting,
     NoContract,
     LimitReached,
@@ -125,20 +127,46 @@ impl Research {
             self.holder.runtime.timeout(TALLY_WAIT, tallied).await;
             tally = self.tally_of(own)?;
         }
+        let (now, is_restoring) = (self.holder.clock.now(), self.holder.store.may_lack_restrictions());
+        let tally = tally.filter(|it| now.0.abs_diff(it.made.0) < SHOWN_MS_MAX && !is_restoring);
         Ok(tally.map_or(Count::Counting, |it| Count::AtLeast { studies: it.rounded_count(criteria), as_of: it.made }))
     }
 
-    pub(super) async fn run_tallies(self: &Arc<Self>) -> Result<()> {
+    /// A tally also finds the research consents that were not noted when they were recorded.
+    pub(super) fn tally_daily(&self, site: &SiteId) -> Result<()> {
+        if self.tally_of(site)?.is_none_or(|it| self.holder.clock.now().0.abs_diff(it.made.0) >= DAY_MS) {
+            self.to_tally.fire();
+        }
+        Ok(())
+    }
+
+    pub(super) async fn run_tallies(&self) -> Result<()> {
         loop {
             self.to_tally.fired().await;
-            let this = self.clone();
-            retry_on_error(self.holder.runtime.offload(move || this.tally()).await, "a tally")?;
+            retry_on_error(self.tally().await, "a tally")?;
         }
     }
 
-    /// Reads the whole catalogue. Sensitive, withdrawn and erased studies are not counted.
-    pub(crate) fn tally(&self) -> Result<()> {
-        let (authoriser, made) = (&self.holder.authoriser, self.holder.clock.now());
+    /// Notes a study's research consents, and returns whether it is counted.
+    async fn survey(&self, study: &StudyRecord, may_ask_core: bool) -> Result<bool> {
+        let authoriser = &self.holder.authoriser;
+        if authoriser.registrations.is_retracted(&study.description.study)? {
+            return Ok(false);
+        }
+        let all = authoriser.research_terms(study, may_ask_core).await?;
+        for terms in &all {
+            note_consent(&self.holder.store, &authoriser.identities.resolve(study)?.local, terms)?;
+        }
+        Ok(all.iter().all(|it| it.decision() != ConsentDecision::Deny)
+            && authoriser.classifier.classify(study)?.class == Class::default())
+    }
+
+    /// Reads the whole catalogue. A study whose consents cannot be read is left out, because they may hold an opt-out.
+    pub(crate) async fn tally(&self) -> Result<()> {
+        if self.holder.store.may_lack_restrictions() {
+            return Ok(());
+        }
+        let (authoriser, made, mut may_ask_core) = (&self.holder.authoriser, self.holder.clock.now(), true);
         let (mut tallies, mut after) = (BTreeMap::<String, Tally>::new(), String::new());
         for site in authoriser.config.site_ids() {
             if !self.tally_of(&site)?.map_or(Ok(false), |it| self.is_recent(&it))? {
@@ -149,17 +177,21 @@ impl Research {
             let page = catalogue::studies_after(self.holder.catalogue.view(), &after, PAGE)?;
             let Some(last) = page.last() else { break };
             after.clone_from(&last.description.study);
-            for study in page.iter().filter(|it| it.fetched_from.is_none() && (it.objects > 0 || it.is_declared())) {
-                if let Some(tally) = tallies.get_mut(&study.site)
-                    && authoriser.classifier.classify(study)?.class == Class::default()
-                    && !authoriser.registrations.is_retracted(&study.description.study)?
-                {
-                    tally.add(study);
+            for study in &page {
+                // Lets other tasks run.
+                self.holder.runtime.offload(|| ()).await;
+                let is_held = study.fetched_from.is_none() && (study.objects > 0 || study.is_declared());
+                let Some(tally) = tallies.get_mut(&study.site).filter(|_| is_held) else { continue };
+                match self.survey(study, may_ask_core).await {
+                    Ok(true) => tally.add(study),
+                    Err(SiteError::Keys(_)) => may_ask_core = false,
+                    other => _ = retry_on_error(other.map(drop), "a study")?,
                 }
             }
         }
         for (site, tally) in tallies {
             self.holder.store.write(Prefix::ResearchTallies, site.as_bytes(), &tally)?;
+            self.decided.notify(usize::MAX);
         }
         self.tallied.notify(usize::MAX);
         Ok(())

@@ -1,7 +1,7 @@
 //! A project at a holder: the privacy officer's decision, and the selection of studies.
 //!
-//! A research consent counts only with this site's own code or form. Selection therefore starts from the patients who
-//! were given one, and spends no index keys on anybody else.
+//! Selection starts from the patients whose research consent was noted: when this site issued the code or recorded the
+//! grant, or when a tally found it in the ledger.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -103,6 +103,7 @@ impl Research {
         for project in projects {
             if self.stage(&project, &project.site) == Stage::Approved {
                 has_work = true;
+                self.tally_daily(&project.site)?;
                 retry_on_error(self.add_studies(&project).await, "a project")?;
             }
             has_work |= self.prompt(&project).await? == Round::Retry;
