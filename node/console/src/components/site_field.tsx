@@ -5,9 +5,9 @@ import { useSites } from '../api/sites';
 import { Failure } from './feedback';
 import { Field } from './form';
 
-export function OtherSiteField({ placeholder, ...field }: ComponentProps<typeof Field> & { placeholder?: string }) {
+export function OtherSiteField({ placeholder, allowsOwn, ...field }: ComponentProps<typeof Field> & { placeholder?: string; allowsOwn?: boolean }) {
   const { query, sites } = useSites();
-  const options = sites.filter(site => !site.is_own).map(({ id, name }) => ({ value: id, label: name }));
+  const options = sites.filter(site => allowsOwn || !site.is_own).map(({ id, name }) => ({ value: id, label: name }));
   return (
     <>
       <Failure error={query.error} retry={query.refetch} />

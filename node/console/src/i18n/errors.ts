@@ -107,7 +107,7 @@ export const ERRORS = {
     '联盟尚未确认，请稍后查看。',
   ],
   'consent.not_found': ['There is no such consent.', '未找到该授权。'],
-  'consent.own_site': ['Choose another hospital than your own.', '请选择本院以外的医院。'],
+  'consent.own_site': ['Choose another hospital than your own. Only a signed form for research can name your own.', '请选择本院以外的医院。只有科研用途的书面同意可以授权给本院。'],
   'consent.records_unavailable': [
     "The patient's consents cannot be read now. Retry shortly.",
     '暂时无法读取患者的授权记录，请稍后重试。',

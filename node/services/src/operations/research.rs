@@ -134,6 +134,7 @@ impl ResearchApi for Operations {
 
     fn list_research_studies(&self, id: String) -> Result<Vec<ResearchStudy>> {
         let mut copies = self.research().copies_of(&self.research().project(&self.caller(), &project_id(&id)?)?)?;
+        copies.retain(|it| it.recall.is_some() || matches!(self.site.exchange.copies.awaits_disclosure(it), Ok(false)));
         copies.sort_by_key(|it| Reverse((it.recall.map(|(time, _)| time), it.since)));
         Ok(copies.into_iter().map(study_shown).collect())
     }

@@ -3,7 +3,9 @@
 use tessera_consensus::{Hash, SiteId};
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_federation::{history, policy_site};
-use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, PurposeScope, StudyScope};
+use tessera_policy::{
+    ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, Purpose, PurposeScope, StudyScope,
+};
 
 use super::grant::Awaited;
 use super::terms::validity_start;
@@ -37,7 +39,10 @@ impl Consents {
         if !(1..=FORM_CHARS_MAX).contains(&form.chars().count()) || form.chars().any(char::is_control) {
             return Err(ConsentError::InvalidForm.into());
         }
-        self.require_other_site(site, &scope.to_site)?;
+        if scope.to_site == *site && scope.purpose != Purpose::Research {
+            return Err(ConsentError::OwnSite(scope.to_site).into());
+        }
+        self.ledger.require_site(&scope.to_site)?;
         let terms = scope.terms(scope.end(validity_start(&self.clock)?)?)?;
         let hash = Hash::blake3(&[b"tessera/v1/consent-form\0", site.as_str().as_bytes(), b"\0", form.as_bytes()]);
         let consent = self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Form(hash)).await?;
@@ -87,10 +92,6 @@ impl Consents {
         let denial = self.recorder.record(site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
         self.changes.local_change();
         Ok(denial)
-    }
-
-    fn require_other_site(&self, own: &SiteId, other: &SiteId) -> Result<()> {
-        if own == other { Err(ConsentError::OwnSite(own.clone()).into()) } else { self.ledger.require_site(other) }
     }
 
     pub(super) async fn earlier_opt_out(

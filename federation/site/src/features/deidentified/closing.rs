@@ -26,11 +26,13 @@ impl Copies {
     pub fn close(&self, key: &CopyKey, cause: Cause) -> Result<()> {
         let (_updating, mut batch) = (lock(&self.updating), Batch::new());
         let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else { return Ok(()) };
-        for site in self.origin(key)?.map(|it| it.recipients).unwrap_or_default() {
+        let recipients = self.origin(key)?.map(|it| it.recipients).unwrap_or_default();
+        let was_delivered = recipients.contains(&key.site) || (copy.study.is_some() && !copy.is_at_holder());
+        for site in recipients {
             self.tell(&mut batch, &copy, site, cause)?;
         }
         let since = self.holder.clock.now();
-        let recall = (copy.study.is_some() && !copy.is_at_holder()).then_some((since, cause));
+        let recall = was_delivered.then_some((since, cause)).or(copy.recall);
         self.save(&DeidentifiedCopy { state: State::Closed(cause), since, recall, ..copy }, None, batch)
     }
 
@@ -45,6 +47,9 @@ impl Copies {
 
     fn tell(&self, batch: &mut Batch, copy: &DeidentifiedCopy, to: SiteId, cause: Cause) -> Result<()> {
         lock(&self.allowed).remove(&CopyKey::new(&copy.key.uid, &to));
+        if to == copy.holder {
+            return Ok(());
+        }
         let closure = Closure { uid: Uid::parse(&copy.key.uid)?, cause };
         self.messages.put(batch, (copy.holder.clone(), to, COPY_CLOSED), copy.set.id, &closure)
     }

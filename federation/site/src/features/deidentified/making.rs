@@ -104,8 +104,11 @@ impl Copies {
         let origin =
             Origin { source: study, grounds, images, compared: [0; 32], groups: Vec::new(), withheld: 0, recipients };
         let _updating = lock(&self.updating);
-        if self.get(&key)?.is_none_or(|it| it.is_closed()) {
-            self.save(&self.new_record(key.clone(), &holder, set, user), Some(&origin), Batch::new())?;
+        let earlier = self.get(&key)?;
+        if earlier.as_ref().is_none_or(DeidentifiedCopy::is_closed) {
+            let recall = earlier.and_then(|it| it.recall);
+            let copy = DeidentifiedCopy { recall, ..self.new_record(key.clone(), &holder, set, user) };
+            self.save(&copy, Some(&origin), Batch::new())?;
         }
         Ok(key)
     }

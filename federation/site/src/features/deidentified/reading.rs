@@ -17,7 +17,8 @@ impl Copies {
     /// The research copies that the caller may see, in a stable order. Blocks for the disk.
     pub fn searchable(&self, caller: &Caller) -> Result<Vec<DeidentifiedCopy>> {
         self.select(|it| {
-            let is_delivered = it.key.site == caller.site && it.set.usage == Usage::Research && !it.is_at_holder();
+            let is_delivered =
+                it.key.site == caller.site && it.set.usage == Usage::Research && it.state == State::Ready;
             (is_delivered && matches!(self.why_closed(caller, &it), Ok(None))).then_some(it)
         })
     }
@@ -27,6 +28,7 @@ impl Copies {
             State::Closed(cause) => return Ok(Some(cause.into())),
             State::Making | State::Arriving => return Ok(Some(Closed::Incomplete)),
             State::Held => is_reviewer(caller),
+            State::Ready if self.awaits_disclosure(copy)? => false,
             State::Ready => self.owner(copy.set.usage).map_or(Ok(false), |it| it.may_read(caller, copy))?,
         };
         if !is_reader {

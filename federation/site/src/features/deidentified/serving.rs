@@ -68,6 +68,22 @@ impl Copies {
         }
     }
 
+    /// Discloses a ready copy to the researchers of its own holder, once.
+    pub(crate) async fn disclose_here(&self, copy: &DeidentifiedCopy) -> Result<()> {
+        let is_due = copy.state == State::Ready && !self.store.may_lack_restrictions();
+        if is_due && self.awaits_disclosure(copy)? {
+            self.admit(copy, &copy.user).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether this is a holder's research copy that its own researchers have not been given.
+    pub fn awaits_disclosure(&self, copy: &DeidentifiedCopy) -> Result<bool> {
+        Ok(copy.set.usage == Usage::Research
+            && copy.is_at_holder()
+            && self.origin(&copy.key)?.is_none_or(|it| !it.recipients.contains(&copy.holder)))
+    }
+
     /// Why the user's site is refused the copy, if it is.
     async fn admit(&self, copy: &DeidentifiedCopy, user: &UserAssertion) -> Result<Option<Cause>> {
         let recipient = CopyKey::new(&copy.key.uid, &ledger_site(user.site()));
@@ -99,13 +115,13 @@ impl Copies {
         Ok(None)
     }
 
-    /// The ledger has no purpose for teaching, so only research is recorded there.
+    /// The ledger has no purpose for teaching, so only research at another site is recorded there.
     fn add_recipient(&self, copy: &DeidentifiedCopy, user: &UserAssertion, grounds: Grounds) -> Result<()> {
         let (_updating, mut batch, requester) = (lock(&self.updating), Batch::new(), ledger_site(user.site()));
         let mut origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
         let is_new = origin.recipients.insert(requester.clone());
         self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &copy.key.bytes(), &origin);
-        if !is_new || copy.set.usage == Usage::Teaching {
+        if !is_new || copy.set.usage == Usage::Teaching || requester == copy.holder {
             return self.store.submit(batch).map(drop);
         }
         let (nonce, at, purpose) = (self.runtime.random::<16>(), self.holder.now(), Purpose::Research);

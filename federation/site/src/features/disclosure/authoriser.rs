@@ -252,6 +252,7 @@ impl Authoriser {
         // A contract counts only together with an assignment, because alone it would open the whole archive.
         let has_contract = matches!(claim, Claim::Assignment | Claim::Consultation(_))
             && (self.config.are_siblings(&evidence.site, requester)
+                || (*purpose == Purpose::Research && evidence.site == *requester)
                 || Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some());
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);

@@ -1,7 +1,9 @@
 //! Decides whether a study may serve research or teaching.
 
 use tessera_federation::{ledger_site, policy_time};
-use tessera_policy::{Action, ConsentDecision, ConsentTerms, Decision, Purpose, Standing, UserAssertion};
+use tessera_policy::{
+    Action, ConsentDecision, ConsentTerms, Decision, Purpose, Standing, UserAssertion, VisibilityClass,
+};
 
 use super::authoriser::{ConsentCache, Need};
 use super::case_access::is_lasting;
@@ -52,18 +54,18 @@ impl Authoriser {
         }
         let (requester, age_ms) = (ledger_site(user.site()), self.clock.freshness_ms());
         let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
+        let is_own = requester.as_str() == study.site;
         if usage == Usage::Teaching {
             let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
-            return if is_fresh || requester.as_str() == study.site {
-                Ok(Some(grounds))
-            } else {
-                Err(CopyError::Undecided.into())
-            };
+            return if is_fresh || is_own { Ok(Some(grounds)) } else { Err(CopyError::Undecided.into()) };
         }
         let (action, claim) = (Action::FetchDeidentified, Claim::Assignment);
         let verdict =
             self.evaluate(&AccessRequest { user: user.clone(), requester, purpose, action, claim }, &evidence)?;
         match verdict.decision {
+            // The rules waive these two checks for the holder's own staff, which is meant for care.
+            Decision::Allow { .. } if is_own && evidence.facts.visibility == VisibilityClass::Hidden => Ok(None),
+            Decision::Allow { .. } if is_own && !is_fresh => Err(CopyError::Undecided.into()),
             Decision::Allow { basis } => Ok(Some(Grounds { basis, versions: verdict.versions })),
             Decision::Deny { reasons } if age_ms.is_some() && is_lasting(&reasons) => Ok(None),
             Decision::Deny { .. } => Err(CopyError::Undecided.into()),

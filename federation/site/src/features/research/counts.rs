@@ -65,24 +65,28 @@ impl Tally {
 }
 
 impl Research {
-    /// Asks all other hospitals at once.
+    /// Asks all hospitals at once.
     pub async fn count(&self, caller: &Caller, criteria: Criteria) -> Result<Vec<(SiteId, Count)>> {
         if let Some(field) = criteria.invalid_field() {
             return Err(ResearchError::Invalid(field).into());
         }
         self.record(caller, "counted studies for research".into()).await?;
-        let (question, mut asked) = (Question::Count(criteria).to_bytes(), Vec::new());
-        for hospital in self.holder.ledger.hospitals()?.into_iter().filter(|it| it.id != caller.site) {
-            asked.push(self.ask_count(&caller.site, hospital.id, question.clone()));
+        let mut asked = Vec::new();
+        for hospital in self.holder.ledger.hospitals()? {
+            asked.push(self.ask_count(&caller.site, hospital.id, &criteria));
         }
         future::try_join_all(asked).await
     }
 
-    async fn ask_count(&self, own: &SiteId, holder: SiteId, question: Vec<u8>) -> Result<(SiteId, Count)> {
+    async fn ask_count(&self, own: &SiteId, holder: SiteId, criteria: &Criteria) -> Result<(SiteId, Count)> {
+        if holder == *own {
+            return Ok((holder, self.count_here(own, own, criteria).await?));
+        }
         if !self.has_contract(&holder, own)? {
             return Ok((holder, Count::NoContract));
         }
         let (runtime, lane) = (&self.holder.runtime, (own.clone(), holder.clone(), RESEARCH));
+        let question = Question::Count(criteria.clone()).to_bytes();
         // A node with many sites answers only some of them at once.
         let ask = async {
             loop {

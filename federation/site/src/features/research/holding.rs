@@ -32,14 +32,18 @@ pub(crate) fn note_consent(store: &Store, patient: &Identifier, terms: &ConsentT
 }
 
 impl Research {
-    /// Other hospitals' projects that ask for the caller's site's studies, newest first.
+    /// The projects that ask for the caller's site's studies, newest first.
     pub fn applications(&self, caller: &Caller) -> Result<Vec<Project>> {
-        Ok(self.all()?.into_iter().filter(|it| it.site == caller.site && it.is_at_holder()).collect())
+        let mut all = self.all()?;
+        all.retain(|it| it.is_decided_by(caller));
+        all.iter_mut().for_each(|it| it.holders.retain(|site, _| *site == caller.site));
+        Ok(all)
     }
 
     /// Approves or declines a project. Declining an approved one ends it, and closes its copies.
     pub async fn decide(&self, caller: &Caller, id: &[u8; 16], approves: bool, note: String) -> Result<()> {
-        let project = self.get(id, &caller.site)?.filter(|it| it.is_at_holder() && caller.role == Role::LegalOfficer);
+        let project =
+            self.get(id, &caller.site)?.filter(|it| it.is_decided_by(caller) && caller.role == Role::LegalOfficer);
         let (project, id) = (project.ok_or(ResearchError::NotFound)?, hex::encode(id));
         if note.chars().count() > NOTE_CHARS_MAX {
             return Err(ResearchError::Invalid("note").into());
@@ -62,7 +66,7 @@ impl Research {
             Some(known) => known,
             None if is_ended || terms.expires <= self.holder.clock.now() => return only(Stage::Ended),
             None if !self.has_contract(own, asker)? => return only(Stage::NoContract),
-            None => self.add(own, terms.clone(), BTreeSet::from([own.clone()]), Stage::Pending)?,
+            None => self.add(own, terms.clone(), &BTreeSet::from([own.clone()]))?,
         };
         if project.terms != terms {
             return only(Stage::Declined);
@@ -98,7 +102,7 @@ impl Research {
     /// Returns whether any project is approved, or has news for its researchers.
     pub(crate) async fn serve_projects(self: &Arc<Self>) -> Result<bool> {
         let (mut projects, mut has_work) = (self.all()?, false);
-        projects.retain(|it| it.is_at_holder() && !it.is_ended && !self.has_expired(it));
+        projects.retain(|it| it.wants_own_studies() && !it.is_ended && !self.has_expired(it));
         self.close_ended()?;
         for project in projects {
             if self.stage(&project, &project.site) == Stage::Approved {
@@ -106,9 +110,27 @@ impl Research {
                 self.tally_daily(&project.site)?;
                 retry_on_error(self.add_studies(&project).await, "a project")?;
             }
-            has_work |= self.prompt(&project).await? == Round::Retry;
+            if project.is_at_holder() {
+                has_work |= self.prompt(&project).await? == Round::Retry;
+            } else {
+                self.deliver_here(&project).await?;
+            }
         }
         Ok(has_work)
+    }
+
+    /// Gives this site's researchers its own copies, which need no download.
+    async fn deliver_here(&self, project: &Project) -> Result<()> {
+        let mut open = self.copies_of(project)?;
+        open.retain(|it| it.is_at_holder() && !it.is_closed());
+        for copy in &open {
+            retry_on_error(self.copies.disclose_here(copy).await, "a study")?;
+        }
+        let is_full = open.len() >= STUDIES_MAX;
+        if let Some(standing) = project.holders.get(&project.site).filter(|it| it.is_full != is_full) {
+            self.set_standing(project, &project.site, Standing { is_full, ..standing.clone() })?;
+        }
+        Ok(())
     }
 
     async fn add_studies(self: &Arc<Self>, project: &Project) -> Result<()> {
@@ -118,7 +140,7 @@ impl Research {
         runtime
             .timeout(CERTIFICATE_WAIT, ledger.wait_for(|| (ledger.replica().certified_size() >= applied).then_some(())))
             .await;
-        let mut open = self.copies_of(project)?.iter().filter(|it| !it.is_closed()).count();
+        let mut open = self.copies_of(project)?.iter().filter(|it| it.is_at_holder() && !it.is_closed()).count();
         let (this, wanted) = (self.clone(), project.clone());
         for study in runtime.offload(move || this.candidates(&wanted)).await? {
             if open >= STUDIES_MAX {

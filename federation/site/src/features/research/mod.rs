@@ -68,8 +68,18 @@ pub struct Project {
 }
 
 impl Project {
+    /// Whether its researchers are at another site.
     pub fn is_at_holder(&self) -> bool {
         self.site != self.terms.site()
+    }
+
+    fn wants_own_studies(&self) -> bool {
+        self.holders.contains_key(&self.site)
+    }
+
+    /// Nobody approves their own project.
+    fn is_decided_by(&self, caller: &Caller) -> bool {
+        self.site == caller.site && self.wants_own_studies() && !self.has_researcher(caller)
     }
 
     fn has_researcher(&self, caller: &Caller) -> bool {
@@ -155,7 +165,7 @@ impl Research {
     }
 
     /// Stores a project, unless the site has one with its ID.
-    fn add(&self, site: &SiteId, terms: Terms, holders: BTreeSet<SiteId>, stage: Stage) -> Result<Project> {
+    fn add(&self, site: &SiteId, terms: Terms, holders: &BTreeSet<SiteId>) -> Result<Project> {
         let _updating = lock(&self.updating);
         if let Some(known) = self.get(&terms.id, site)? {
             return Ok(known);
@@ -164,7 +174,8 @@ impl Research {
         if self.all()?.iter().filter(counts).count() >= RUNNING_MAX {
             return Err(ResearchError::TooMany.into());
         }
-        let holders = holders.into_iter().map(|it| (it, Standing::at(stage))).collect();
+        let first = |it: &SiteId| Standing::at(if it == site { Stage::Pending } else { Stage::Sending });
+        let holders = holders.iter().map(|it| (it.clone(), first(it))).collect();
         let project = Project { site: site.clone(), terms, holders, is_ended: false, acknowledged: UnixMillis(0) };
         self.holder.store.write(Prefix::ResearchProjects, &name_of(&project.terms.id, site), &project)?;
         Ok(project)
@@ -222,7 +233,7 @@ impl Research {
     fn has_contract(&self, holder: &SiteId, other: &SiteId) -> Result<bool> {
         let agreed =
             Agreed::if_covered(self.holder.ledger.replica(), holder, other, Purpose::Research, self.holder.now())?;
-        Ok(agreed.is_some() || self.holder.authoriser.config.are_siblings(holder, other))
+        Ok(agreed.is_some() || holder == other || self.holder.authoriser.config.are_siblings(holder, other))
     }
 
     async fn record(&self, caller: &Caller, detail: String) -> Result<()> {

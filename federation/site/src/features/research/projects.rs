@@ -38,10 +38,8 @@ impl Research {
         let (id, lead, created) = (self.holder.runtime.random::<16>(), caller.assertion()?, self.holder.clock.now());
         let expires = created.plus_ms(u64::from(days) * DAY_MS);
         let terms = Terms { id, lead, researchers, title, aim, ethics_approval, criteria, created, expires };
-        let others = BTreeSet::from_iter(
-            self.holder.ledger.hospitals()?.into_iter().map(|it| it.id).filter(|it| *it != caller.site),
-        );
-        let are_holders_wrong = holders.is_empty() || !holders.is_subset(&others);
+        let hospitals = BTreeSet::from_iter(self.holder.ledger.hospitals()?.into_iter().map(|it| it.id));
+        let are_holders_wrong = holders.is_empty() || !holders.is_subset(&hospitals);
         if let Some(field) = terms.invalid_field().or(are_holders_wrong.then_some("holders")) {
             return Err(ResearchError::Invalid(field).into());
         }
@@ -50,7 +48,7 @@ impl Research {
                 return Err(ResearchError::UnknownResearcher.into());
             }
         }
-        let project = self.add(&caller.site, terms, holders, Stage::Sending)?;
+        let project = self.add(&caller.site, terms, &holders)?;
         self.record(caller, format!("applied for the research project {}", hex::encode(id))).await?;
         self.to_ask.fire();
         Ok(project)
@@ -86,7 +84,9 @@ impl Research {
                 continue;
             }
             let mut asked = Vec::new();
-            for (holder, _) in project.holders.iter().filter(|(_, it)| !it.stage.is_final()) {
+            for (holder, _) in
+                project.holders.iter().filter(|(site, it)| **site != project.site && !it.stage.is_final())
+            {
                 asked.push(self.ask_holder(&project, holder));
             }
             for result in future::join_all(asked).await {

@@ -46,7 +46,7 @@ export function ConsentDialog({ task, patient, onRecorded, onClose }: Props) {
           {task === 'signedForm' && <Field name="form" label="formNumber" extra={t('signedFormHelp')} required><Input autoFocus /></Field>}
           {task === 'enterCode'
             ? <Field name="code" label="code" extra={t('codeTerms')} required><Input autoFocus /></Field>
-            : <OtherSiteField name="to_site" label="toSite" extra={task === 'attest' && t('attestHelp')} required />}
+            : <OtherSiteField name="to_site" label="toSite" allowsOwn={task === 'signedForm'} extra={task === 'attest' && t('attestHelp')} required />}
           <TermsFields allowsResearch={task !== 'attest'} />
           <Field name="study" label="study"><StudyPicker allowClear patient={patient} isElsewhere={task === 'enterCode'} placeholder={t('allStudies')} /></Field>
         </ActionForm>
