@@ -232,6 +232,17 @@ pub trait Transfers: Send + Sync + 'static {
     /// Gives a copy's running transfer a reader's priority.
     fn hurry(&self, _copy: &CopyId) {}
 
+    /// Whether bulk data may use the link now: no transfer does, and the bandwidth limit has room. It is then charged.
+    fn take_spare(&self, _direction: Direction, _bytes: usize) -> bool {
+        true
+    }
+
     /// Tells the transfers that this node serves to ask for a new decision. It must not block or call the site.
     fn access_changed(&self, changes: Changes);
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Direction {
+    Download,
+    Upload,
 }

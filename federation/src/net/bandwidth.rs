@@ -25,14 +25,27 @@ impl BandwidthLimit {
         Self { bytes_per_second, paid_at: Arc::new(Mutex::new(Instant::now())) }
     }
 
+    /// Returns when `bytes` will have been paid for.
+    fn charge(&self, paid_at: &mut Instant, now: Instant, bytes: usize) -> Instant {
+        let cost = Duration::from_secs_f64(bytes as f64 / self.bytes_per_second.get() as f64);
+        *paid_at = (*paid_at).max(now.checked_sub(BURST).unwrap_or(now)) + cost;
+        *paid_at
+    }
+
+    /// Grants `bytes` at once, unless earlier ones are still being paid for.
+    pub(super) fn try_take(&self, bytes: usize) -> bool {
+        let (mut paid_at, now) = (self.paid_at.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let is_free = *paid_at <= now;
+        if is_free {
+            self.charge(&mut paid_at, now, bytes);
+        }
+        is_free
+    }
+
     /// Waits until `bytes` may pass.
     pub(super) async fn take(&self, bytes: usize) {
-        let (now, cost) = (Instant::now(), Duration::from_secs_f64(bytes as f64 / self.bytes_per_second.get() as f64));
-        let due = {
-            let mut paid_at = self.paid_at.lock().unwrap_or_else(PoisonError::into_inner);
-            *paid_at = (*paid_at).max(now.checked_sub(BURST).unwrap_or(now)) + cost;
-            *paid_at
-        };
+        let now = Instant::now();
+        let due = self.charge(&mut self.paid_at.lock().unwrap_or_else(PoisonError::into_inner), now, bytes);
         if due > now {
             tokio::time::sleep_until(due).await;
         }

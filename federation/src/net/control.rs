@@ -45,6 +45,11 @@ impl Downloads {
     pub fn new(limit: Option<BandwidthLimit>, compression: Compression) -> Arc<Self> {
         Arc::new(Self { limit, compression, sessions: watch::Sender::default() })
     }
+
+    /// Grants bytes of the limit to other traffic, unless a download is running.
+    pub fn take_spare(&self, bytes: usize) -> bool {
+        *self.sessions.borrow() == [0; 3] && self.limit.as_ref().is_none_or(|it| it.try_take(bytes))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -226,5 +231,19 @@ impl TransferControl {
                 state.headers.insert(object, is_kept.then(|| header.into()));
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nothing_is_spare_during_a_download_or_beyond_the_limit() {
+        let downloads = Downloads::new(Some(BandwidthLimit::new(std::num::NonZeroU64::MIN)), Compression::Never);
+        for (sessions, expected) in [([1, 0, 0], false), ([0, 1, 0], false), ([0; 3], true), ([0; 3], false)] {
+            downloads.sessions.send_replace(sessions);
+            assert_eq!(downloads.take_spare(100_000), expected);
+        }
     }
 }

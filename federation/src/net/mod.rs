@@ -47,7 +47,7 @@ pub use fetch::{Fetch, ObjectSink, fetch, fetch_controlled, fetch_through};
 pub use handle::{GossipVerdict, Net, NetError, NetEvent, NetHandle, ReplySender, StartError, Verdict};
 pub use relay::RelayBudget;
 pub use reservations::Reservation;
-pub use serve::{Changes, HolderHost, Server};
+pub use serve::{Changes, HolderHost, Server, Uploads};
 pub use streams::PeerStream;
 pub use wire::{PeerReply, PeerRequest, RequestRefusal};
 

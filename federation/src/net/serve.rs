@@ -80,6 +80,20 @@ pub struct Server {
     limit: Option<BandwidthLimit>,
 }
 
+/// What all sessions of a [`Server`] share. It does not keep the host alive.
+pub struct Uploads {
+    desk: Arc<Mutex<Desk>>,
+    limit: Option<BandwidthLimit>,
+}
+
+impl Uploads {
+    /// Grants bytes of the limit to other traffic, unless a retrieval is being served.
+    pub fn take_spare(&self, bytes: usize) -> bool {
+        self.desk.lock().unwrap_or_else(PoisonError::into_inner).is_idle()
+            && self.limit.as_ref().is_none_or(|it| it.try_take(bytes))
+    }
+}
+
 /// Gives a session's place back however the session ends.
 struct Place {
     desk: Arc<Mutex<Desk>>,
@@ -111,6 +125,10 @@ impl Server {
     #[must_use]
     pub fn with_limit(self, limit: Option<BandwidthLimit>) -> Self {
         Self { limit, ..self }
+    }
+
+    pub fn uploads(&self) -> Uploads {
+        Uploads { desk: Arc::clone(&self.desk), limit: self.limit.clone() }
     }
 
     /// Serves one stream to its end. [`Busy`] closes it, and the requester comes back later.

@@ -41,6 +41,10 @@ struct Visitor {
 }
 
 impl Desk {
+    pub const fn is_idle(&self) -> bool {
+        self.total == 0
+    }
+
     /// Takes a place for `peer`.
     pub fn admit(&mut self, peer: NodeId) -> Result<(), Busy> {
         if self.total >= SESSIONS_MAX {

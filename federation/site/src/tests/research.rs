@@ -1,5 +1,6 @@
 //! Research projects of hospital B at hospital A.
 
+use futures::FutureExt;
 use tessera_clinical::deidentification::Mask;
 use tessera_policy::{ConsentId, Identifier, Purpose, Role, VisibilityClass};
 
@@ -7,7 +8,7 @@ use super::harness::{A, B, C, World, error_code, examined, ok, patient, ready, s
 use crate::catalogue::{self, Description, deidentified};
 use crate::features::consent::GrantScope;
 use crate::features::contracts::ProposeContract;
-use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State};
+use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State, Usage};
 use crate::features::research::{Count, Criteria, NewProject, Region, Stage};
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, lock};
@@ -303,4 +304,21 @@ fn the_own_hospital_needs_approval_and_consent_and_recalls_like_any_other() {
     world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
     trial.run(&world);
     assert_eq!((trial.readable(&world), trial.copies(&world)[0].recall.map(|it| it.1)), (0, Some(Cause::NotPermitted)));
+}
+
+#[test]
+fn a_delivery_waits_while_either_link_is_busy() {
+    for node in [A, B] {
+        let (world, trial) = delivered();
+        world[B].exchange.copies.close(&trial.copies(&world)[0].key, Cause::Corrected).unwrap();
+        ok(world[B].exchange.research.ask_holders());
+        lock(&world.network.busy).insert(world[node].id());
+        let mut fetching = Box::pin(world[B].exchange.copies.fetch_pending(Usage::Research));
+        assert!(fetching.as_mut().now_or_never().is_none());
+        assert_eq!(objects_at_b(&world, &trial.copies(&world)[0]), 0);
+        lock(&world.network.busy).clear();
+        world.executor.advance(1_000);
+        ok(fetching);
+        assert_eq!(trial.readable(&world), 1);
+    }
 }

@@ -155,6 +155,7 @@ impl Member {
         let settings = config.transfers.clone().unwrap_or_default();
         let transfers = Arc::new(NetTransfers {
             downloads: Downloads::new(settings.download_limit(), settings.compression()),
+            uploads: Default::default(),
             network: network.clone(),
             archive: archive.clone(),
             identity: Identity { federation, node, sites, command_key: secrets.command.clone() },

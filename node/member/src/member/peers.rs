@@ -183,6 +183,7 @@ pub async fn start(
     let (host, transfers) = (Arc::new(Host::new(member.clone())), &member.transfers);
     let limit = member.config.transfers.as_ref().and_then(|settings| settings.upload_limit());
     let server = Server::new(transfers.identity.clone(), host, transfers.changes.subscribe()).with_limit(limit);
+    transfers.uploads.get_or_init(|| server.uploads());
     let (site, member) = (member.site.clone(), member.clone());
     let answer_site = move |from, request| {
         let (site, runtime) = (site.clone(), tokio::runtime::Handle::current());

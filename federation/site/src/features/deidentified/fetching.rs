@@ -4,6 +4,7 @@
 //! only while a recent confirmation stands.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use futures::future;
 use tessera_consensus::{SiteId, UnixMillis};
@@ -15,11 +16,13 @@ use tessera_storage::engine::Batch;
 use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, PIECE_BYTES, Question, Wanted};
 use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
 use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
+use crate::ports::Direction;
 use crate::retry::{Round, retry_on_error};
 use crate::{DAY_MS, Result, SiteError, lock};
 
 pub(super) const CONFIRMATION_VALID_MS: u64 = 7 * DAY_MS;
-/// A node answers eight requests of one member at a time, and care needs the rest.
+const BUSY_PAUSE: Duration = Duration::from_millis(200);
+/// Some are stored while another arrives.
 const OBJECTS_AT_ONCE: usize = 3;
 const OBJECT_BYTES_MAX: u64 = 5 << 30;
 /// After so many failures in a round, a holder's other copies wait for the next.
@@ -147,11 +150,31 @@ impl Copies {
         Ok(DeidentifiedCopy { state: State::Ready, since: self.holder.clock.now(), study, ..next })
     }
 
+    /// Waits until both nodes' links have room for it.
+    async fn piece(&self, copy: &DeidentifiedCopy, object: &Listed, offset: u64) -> Result<Vec<u8>> {
+        let size = PIECE_BYTES.min(object.size - offset) as usize;
+        let mut unpaid = size;
+        loop {
+            let turn = self.receiving[copy.set.usage as usize].lock().await;
+            if self.holder.authoriser.config.is_own(&copy.holder)
+                || self.transfers.take_spare(Direction::Download, unpaid)
+            {
+                let wanted = Wanted::Piece { series: object.series.clone(), instance: object.instance.clone(), offset };
+                match self.ask(copy, wanted).await? {
+                    Answer::Piece(bytes) if bytes.len() == size => return Ok(bytes.into_vec()),
+                    Answer::Busy => unpaid = 0,
+                    _ => return Err(mismatch()),
+                }
+            }
+            drop(turn);
+            self.runtime.sleep(BUSY_PAUSE).await;
+        }
+    }
+
     async fn download(&self, copy: &DeidentifiedCopy, object: &Listed) -> Result<()> {
         let (mut incoming, mut hasher) = (self.pixels()?.receive(&copy.key)?, blake3::Hasher::new());
         for offset in (0..object.size.min(OBJECT_BYTES_MAX)).step_by(PIECE_BYTES as usize) {
-            let wanted = Wanted::Piece { series: object.series.clone(), instance: object.instance.clone(), offset };
-            let Answer::Piece(bytes) = self.ask(copy, wanted).await? else { return Err(mismatch()) };
+            let bytes = self.piece(copy, object, offset).await?;
             hasher.update(&bytes);
             incoming = self.runtime.offload(move || incoming.write(&bytes).map(|()| incoming)).await?;
         }

@@ -32,7 +32,7 @@ pub use review::{Approval, Group};
 use crate::catalogue::deidentified;
 use crate::features::disclosure::Holder;
 use crate::features::messages::Messages;
-use crate::ports::{Images, Runtime};
+use crate::ports::{Images, Runtime, Transfers};
 use crate::retry::{Backoff, Round, Trigger, retry_on_error};
 use crate::store::{Prefix, Store};
 use crate::{Base, Caller, Result, lock};
@@ -64,6 +64,9 @@ pub struct Copies {
     store: Arc<Store>,
     images: Arc<dyn Images>,
     runtime: Arc<dyn Runtime>,
+    transfers: Arc<dyn Transfers>,
+    /// For each usage: held while a piece is on its way here.
+    receiving: [futures::lock::Mutex<()>; 2],
     owners: Mutex<BTreeMap<Usage, Weak<dyn Owner>>>,
     /// Held from reading a record until its change is submitted.
     updating: Mutex<()>,
@@ -106,6 +109,8 @@ impl Copies {
             store: base.store.clone(),
             images: base.ports.images.clone(),
             runtime: base.ports.runtime.clone(),
+            transfers: base.ports.transfers.clone(),
+            receiving: Default::default(),
             owners: Mutex::default(),
             updating: Mutex::default(),
             allowed: Mutex::default(),

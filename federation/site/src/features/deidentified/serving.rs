@@ -14,6 +14,7 @@ use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, State, Usage};
 use crate::catalogue::deidentified;
 use crate::features::audit::{Action, Concerning, Disclosed};
 use crate::features::disclosure::Grounds;
+use crate::ports::Direction;
 use crate::store::Prefix;
 use crate::submission::CommandContext;
 use crate::{Caller, Result, lock};
@@ -37,12 +38,12 @@ impl Copies {
         if let Some(cause) = self.admit(&copy, &user).await? {
             return Ok(Answer::Closed(cause));
         }
-        let answer = self.read(&copy, wanted)?;
+        let answer = self.read(&copy, wanted, self.holder.authoriser.config.is_own(&message.from))?;
         // It may have been closed meanwhile, and its successor is not reviewed yet.
         if self.get(&key)? == Some(copy) { Ok(answer) } else { Err(CopyError::Undecided.into()) }
     }
 
-    fn read(&self, copy: &DeidentifiedCopy, wanted: Wanted) -> Result<Answer> {
+    fn read(&self, copy: &DeidentifiedCopy, wanted: Wanted, is_local: bool) -> Result<Answer> {
         let view = self.holder.catalogue.view();
         match wanted {
             Wanted::List(from) => {
@@ -59,11 +60,11 @@ impl Copies {
             Wanted::Piece { series, instance, offset } => {
                 let found = deidentified::objects(view, &copy.key, Some(series.as_str()), Some(instance.as_str()))?;
                 let object = found.first().filter(|it| offset < it.size).ok_or(CopyError::NotFound)?;
-                Ok(Answer::Piece(ByteBuf::from(self.pixels()?.read(
-                    object,
-                    offset,
-                    PIECE_BYTES.min(object.size - offset),
-                )?)))
+                let bytes = PIECE_BYTES.min(object.size - offset);
+                if !is_local && !self.transfers.take_spare(Direction::Upload, bytes as usize) {
+                    return Ok(Answer::Busy);
+                }
+                Ok(Answer::Piece(ByteBuf::from(self.pixels()?.read(object, offset, bytes)?)))
             }
         }
     }

@@ -15,7 +15,8 @@ pub const COPY_QUESTION: Topic = Topic(30);
 /// A [`Closure`].
 pub const COPY_CLOSED: Topic = Topic(31);
 
-pub const PIECE_BYTES: u64 = 448 << 10;
+/// A tenth of a second at 10 Mbit/s, so that no message waits long behind one.
+pub const PIECE_BYTES: u64 = 128 << 10;
 pub const LISTED_MAX: usize = 2_000;
 
 #[derive(Serialize, Deserialize)]
@@ -54,6 +55,8 @@ pub enum Answer {
     },
     Piece(ByteBuf),
     Closed(Cause),
+    /// The holder's link has no room for the piece now.
+    Busy,
 }
 
 #[derive(Serialize, Deserialize)]

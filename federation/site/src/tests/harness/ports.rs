@@ -38,6 +38,8 @@ pub struct Network {
     pub old_release: Mutex<BTreeSet<NodeId>>,
     /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
     pub paused_transfer: Mutex<Option<oneshot::Receiver<Option<RefusalCode>>>>,
+    /// Nodes whose link has no room for bulk data.
+    pub busy: Mutex<BTreeSet<NodeId>>,
     pub hurried: Mutex<BTreeSet<CopyId>>,
     /// The meetings' signals that a test has yet to deliver, with sender and recipient.
     pub signals: Mutex<Vec<(NodeId, NodeId, Vec<u8>)>>,

@@ -11,7 +11,7 @@ use super::founding::Credentials;
 use super::ports::Network;
 use crate::catalogue::copies::CopyId;
 use crate::ledger::Changes;
-use crate::ports::{Transfer, Transfers};
+use crate::ports::{Direction, Transfer, Transfers};
 use crate::{catalogue, lock};
 
 pub struct TestTransfers {
@@ -114,6 +114,10 @@ impl Transfers for TestTransfers {
 
     fn hurry(&self, copy: &CopyId) {
         lock(&self.network.hurried).insert(copy.clone());
+    }
+
+    fn take_spare(&self, _: Direction, _: usize) -> bool {
+        !lock(&self.network.busy).contains(&self.own.node)
     }
 
     fn access_changed(&self, changes: Changes) {

@@ -1,6 +1,6 @@
 //! Both ends of an image transfer over libp2p, or within this node.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 use tessera_archive::arrivals::Arrival;
@@ -8,7 +8,7 @@ use tessera_archive::{Archive, pixel_layout};
 use tessera_codec::PixelLayout;
 use tessera_consensus::{Hash, NodeId, UnixMillis, follow};
 use tessera_federation::DisclosureId;
-use tessera_federation::net::{Changes, Downloads, Fetch, HolderHost, TransferControl, fetch_controlled};
+use tessera_federation::net::{Changes, Downloads, Fetch, HolderHost, TransferControl, Uploads, fetch_controlled};
 use tessera_federation::retrieve::groups::GroupHash;
 use tessera_federation::retrieve::wire::v1::{RetrievalRequest, Seen, SignedReceipt};
 use tessera_federation::retrieve::{
@@ -16,7 +16,7 @@ use tessera_federation::retrieve::{
 };
 use tessera_site::catalogue::copies::CopyId;
 use tessera_site::features::disclosure::{Holder, PinStage};
-use tessera_site::ports::{Priority, Transfer, Transfers};
+use tessera_site::ports::{Direction, Priority, Transfer, Transfers};
 use tessera_site::{DisclosureServices, ledger};
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, StoreError, group_bytes};
 use tokio::runtime::Handle;
@@ -34,6 +34,8 @@ pub struct NetTransfers {
     pub archive: Arc<Archive>,
     pub identity: Identity,
     pub downloads: Arc<Downloads>,
+    /// Set when the network starts.
+    pub uploads: OnceLock<Uploads>,
     /// The transfers that this node serves watch it.
     pub changes: watch::Sender<Changes>,
 }
@@ -71,6 +73,13 @@ impl Transfers for NetTransfers {
     fn hurry(&self, copy: &CopyId) {
         if let Some(arrival) = self.archive.arrivals().of(copy) {
             arrival.hurry();
+        }
+    }
+
+    fn take_spare(&self, direction: Direction, bytes: usize) -> bool {
+        match direction {
+            Direction::Download => self.downloads.take_spare(bytes),
+            Direction::Upload => self.uploads.get().is_some_and(|it| it.take_spare(bytes)),
         }
     }
 
