@@ -17,6 +17,14 @@ operations! {
         /// Release a series with masks, or exclude it.
         #[http(Post "/deidentified/reviews", CopyReview, NoContent)]
         async fn review_held_series(body: SeriesReview) -> ();
+
+        /// List the devices whose images need no review, newest first.
+        #[http(Get "/deidentified/devices", CopyReview)]
+        blocking fn list_released_devices() -> Vec<ReleasedDevice>;
+
+        /// Withdraw a device's release, and close the copies that have unreviewed images of it.
+        #[http(Delete "/deidentified/devices/{id}", CopyReview, NoContent)]
+        async fn withdraw_released_device(id: String) -> ();
     }
 }
 
@@ -79,4 +87,13 @@ pub struct SeriesReview {
     /// Also release this device's other images of this size with these masks, except captures and head volumes.
     #[serde(default)]
     pub remember: bool,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ReleasedDevice {
+    pub id: String,
+    /// The modality, maker, model and image size.
+    pub name: String,
+    pub by: String,
+    pub since: String,
 }

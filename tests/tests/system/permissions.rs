@@ -108,6 +108,7 @@ const API: &[(&str, &str)] = &[
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /statistics"),
     ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
+    ("physician radiologist privacy-officer", "GET /deidentified/devices, DELETE /deidentified/devices/{id}"),
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \

@@ -206,7 +206,7 @@ pub enum Prefix {
     DeidentifiedCopies = 161,
     /// The same at its holder: its original, grounds, review and recipients.
     DeidentifiedOrigins = 162,
-    /// A device and image size: the masks that a person approved. A series: that it needs its own review.
+    /// A de-identified series: that it needs its own review.
     DeviceMasks = 163,
     /// A disclosure's ID: who received a research copy.
     DeidentifiedDisclosures = 164,
@@ -362,6 +362,8 @@ pub enum Prefix {
     ResearchPatients = 187,
     /// A site: its studies, counted by what research criteria can ask.
     ResearchTallies = 188,
+    /// A device and image size: the masks with which a person released it from review.
+    ReleasedDevices = 189,
     /// Site, program and patient ID: the program's latest events about the patient's visits.
     VisitEvents = 166,
     /// Order: its program's time of the last message that placed it.
@@ -563,6 +565,7 @@ impl Prefix {
             | Self::RecordingParts
             | Self::DeidentifiedOrigins
             | Self::DeviceMasks
+            | Self::ReleasedDevices
             | Self::DeidentifiedDisclosures
             | Self::PortalLinks
             | Self::Merges

@@ -322,3 +322,23 @@ fn a_delivery_waits_while_either_link_is_busy() {
         assert_eq!(trial.readable(&world), 1);
     }
 }
+
+#[test]
+fn withdrawing_a_device_recalls_what_nobody_saw_and_outlasts_a_restore() {
+    let (mut world, trial) = delivered();
+    world[A].store_quiet(slice("1.2.52", 1));
+    world.register(A);
+    trial.run(&world);
+    assert_eq!(trial.readable(&world), 2);
+    let (backup, officer) = (world.backup_of(A), officer(&world));
+    let copies = &world[A].exchange.copies;
+    let id = hex::encode(copies.released_devices(&officer).unwrap()[0].id);
+    let stranger = Caller { site: site_id("township"), ..officer.clone() };
+    assert_eq!(error_code(ready(copies.withdraw_device(&stranger, &id))), Some("deidentified.not_found"));
+    ok(copies.withdraw_device(&officer, &id));
+    trial.run(&world);
+    assert_eq!((trial.readable(&world), copies.held(&officer).unwrap().len()), (1, 1));
+    world.restore_from(A, &backup);
+    world.journal(A);
+    assert!(world[A].exchange.copies.released_devices(&officer).unwrap().is_empty());
+}

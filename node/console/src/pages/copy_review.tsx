@@ -1,10 +1,11 @@
 // The review of de-identified series for burned-in text and faces.
+import { useQuery } from '@tanstack/react-query';
 import { Button, Checkbox, Form, Radio, Slider } from 'antd';
 import { type PointerEvent, useEffect, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../api/client';
-import { Notice } from '../components/feedback';
+import { Failure, Notice } from '../components/feedback';
 import { Field, FormDialog } from '../components/form';
-import { PagedTable, usePages } from '../components/table';
+import { DataTable, PagedTable, usePages } from '../components/table';
 import { formatTime } from '../format';
 import { useText } from '../i18n';
 
@@ -43,7 +44,39 @@ export function CopyReview() {
         ]}
       />
       {shown && <SeriesReview series={shown} onClose={close} />}
+      <ReleasedDevices />
     </div>
+  );
+}
+
+function ReleasedDevices() {
+  const { t } = useText();
+  const [chosen, setChosen] = useState<Schema['ReleasedDevice']>();
+  const query = useQuery({ queryKey: ['released-devices'], queryFn: () => call(api.GET('/deidentified/devices', BACKGROUND)), refetchInterval: POLL_MS });
+  function close() {
+    setChosen(undefined);
+    void query.refetch();
+  }
+  const withdraw = (id: string) => call(api.DELETE('/deidentified/devices/{id}', { params: { path: { id } } })).then(close);
+  if (!query.data?.length) return <Failure error={query.error} />;
+  return (
+    <>
+      <DataTable
+        rows={query.data}
+        columns={[
+          ['releasedDevices', row => <code>{row.name}</code>],
+          ['releasedBy', row => <code>{row.by}</code>],
+          ['time', row => formatTime(row.since)],
+          ['actions', row => <Button size="small" danger onClick={() => setChosen(row)}>{t('releasedWithdraw')}</Button>],
+        ]}
+      />
+      {chosen && (
+        <FormDialog title={t('releasedWithdraw')} submit="confirm" danger action={() => withdraw(chosen.id)} onCancel={close}>
+          <p><code>{chosen.name}</code></p>
+          <p>{t('releasedWithdrawHelp')}</p>
+        </FormDialog>
+      )}
+    </>
   );
 }
 

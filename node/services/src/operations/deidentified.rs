@@ -1,7 +1,7 @@
 //! The review of de-identified copies.
 
 use tessera_api::Result;
-use tessera_api::deidentified::{CopyReviewApi, HeldSeries, PixelMask, SeriesReview};
+use tessera_api::deidentified::{CopyReviewApi, HeldSeries, PixelMask, ReleasedDevice, SeriesReview};
 use tessera_base::time::rfc3339;
 use tessera_clinical::deidentification::Mask;
 use tessera_site::features::deidentified::Approval;
@@ -29,6 +29,17 @@ impl CopyReviewApi for Operations {
             }));
         }
         Ok(all)
+    }
+
+    fn list_released_devices(&self) -> Result<Vec<ReleasedDevice>> {
+        let all = self.site.exchange.copies.released_devices(&self.caller())?.into_iter();
+        Ok(all
+            .map(|it| ReleasedDevice { id: hex::encode(it.id), name: it.name, by: it.by, since: rfc3339(it.since.0) })
+            .collect())
+    }
+
+    async fn withdraw_released_device(&self, id: String) -> Result<()> {
+        Ok(self.site.exchange.copies.withdraw_device(&self.caller(), &id).await?)
     }
 
     async fn review_held_series(&self, body: SeriesReview) -> Result<()> {

@@ -60,6 +60,9 @@ impl Copies {
         if let Some(why) = self.holder.validity.check(Viewer::Node, &origin.grounds)? {
             return Ok(Err(why.into()));
         }
+        if self.lacks_release(origin)? {
+            return Ok(Err(Cause::Corrected));
+        }
         let compared: [u8; 32] = blake3::hash(&encode(&study)).into();
         if origin.images.is_empty() || origin.compared == compared {
             return Ok(Ok(study));

@@ -187,7 +187,7 @@ impl Copies {
 
     /// Returns how many images were withheld.
     fn write_group(&self, job: &Job, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
-        let (remembered, mut withheld) = (self.device_masks(&group.device)?, 0);
+        let (remembered, mut withheld) = (self.released_device(&group.device)?.map(|it| it.masks), 0);
         group.may_have_text = remembered.is_none() && group.modality != "SEG";
         group.masks = match &group.approval {
             Some(Approval::Exclude) => return Ok(0),
@@ -204,7 +204,7 @@ impl Copies {
                 Outcome::Unsupported => {}
             }
         }
-        group.may_have_text |= group.is_capture || self.device_masks(group.series.as_bytes())?.is_some();
+        group.may_have_text |= group.is_capture || self.needs_own_review(&group.series)?;
         if !group.is_waiting() {
             group.instances.clear();
         }

@@ -5,6 +5,7 @@
 //! are deleted, when the patient or the holder takes the study back. The feature that owns the set says who may read it.
 
 mod closing;
+mod devices;
 mod fetching;
 mod making;
 pub mod port;
@@ -25,6 +26,7 @@ use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
 pub use crate::catalogue::deidentified::CopyKey;
+pub use devices::ReleasedDevice;
 pub use making::NewCopy;
 pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
 pub use review::{Approval, Group};

@@ -6,7 +6,7 @@ use tessera_consensus::wire::encode;
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
-use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Origin, State};
+use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Origin, ReleasedDevice, State};
 use crate::catalogue::{Description, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::store::Prefix;
@@ -100,8 +100,8 @@ pub(super) fn is_reviewer(caller: &Caller) -> bool {
 }
 
 impl Copies {
-    pub(super) fn device_masks(&self, device: &[u8]) -> Result<Option<Vec<Mask>>> {
-        self.store.get(Prefix::DeviceMasks, device)
+    pub(super) fn needs_own_review(&self, series: &str) -> Result<bool> {
+        Ok(self.store.get::<Vec<Mask>>(Prefix::DeviceMasks, series.as_bytes())?.is_some())
     }
 
     /// The oldest copies of the caller's site that wait for review. Blocks for the disk.
@@ -157,7 +157,8 @@ impl Copies {
                     return Err(CopyError::InvalidMask.into());
                 }
                 if remember && group.can_remember() {
-                    self.store.put(&mut batch, Prefix::DeviceMasks, &group.device, &masks);
+                    let device = ReleasedDevice::new(caller, group, masks.clone(), self.holder.clock.now());
+                    self.store.put(&mut batch, Prefix::ReleasedDevices, &group.device, &device);
                     remembered = Some(group.device);
                 }
                 Approval::Release(masks)

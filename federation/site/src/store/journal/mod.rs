@@ -39,6 +39,7 @@ const JOURNALLED: &[Prefix] = &[
     Prefix::CopyRecalls,
     Prefix::LegalHolds,
     Prefix::Deletions,
+    Prefix::ReleasedDevices,
 ];
 /// Entries in one file or one write.
 pub(crate) const PAGE: usize = 256;

@@ -40,7 +40,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         // They only lead to studies, each of which is then decided.
         ResearchProjects | ResearchPatients | ResearchTallies => &[],
         // Checked against their grounds at each use; `deidentified` tests each event.
-        DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | DeidentifiedDisclosures => &[],
+        DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | ReleasedDevices | DeidentifiedDisclosures => &[],
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest | SecurityProfile | AuditGaps => &[],
         // Counts only while its token does.
         LaunchTokens => &[],

@@ -1,0 +1,70 @@
+//! The devices whose images need no review, and the withdrawal of such a release.
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::deidentification::Mask;
+use tessera_consensus::{SiteId, UnixMillis};
+
+use super::review::is_reviewer;
+use super::{Cause, Copies, CopyError, Group, Origin};
+use crate::features::audit::{Action, Concerning};
+use crate::store::Prefix;
+use crate::{Caller, Result};
+
+/// One device and image size. It is stored as postcard.
+#[derive(Serialize, Deserialize)]
+pub struct ReleasedDevice {
+    pub id: [u8; 32],
+    site: SiteId,
+    /// The modality, maker, model and image size.
+    pub name: String,
+    pub(super) masks: Vec<Mask>,
+    pub by: String,
+    pub since: UnixMillis,
+}
+
+impl ReleasedDevice {
+    pub(super) fn new(caller: &Caller, it: &Group, masks: Vec<Mask>, since: UnixMillis) -> Self {
+        let name = format!("{} {} {}×{}", it.modality, it.device_name, it.columns, it.rows);
+        Self { id: it.device, site: caller.site.clone(), name, masks, by: caller.user.clone(), since }
+    }
+}
+
+impl Copies {
+    pub(super) fn released_device(&self, id: &[u8; 32]) -> Result<Option<ReleasedDevice>> {
+        self.store.get(Prefix::ReleasedDevices, id)
+    }
+
+    /// Those of the caller's site, newest first. Blocks for the disk.
+    pub fn released_devices(&self, caller: &Caller) -> Result<Vec<ReleasedDevice>> {
+        let mut all: Vec<ReleasedDevice> = self.store.all(Prefix::ReleasedDevices, usize::MAX)?;
+        all.retain(|it| it.site == caller.site);
+        all.sort_by_key(|it| std::cmp::Reverse(it.since));
+        Ok(all)
+    }
+
+    /// Whether a copy has images that nobody has seen, of a device that is no longer released.
+    pub(super) fn lacks_release(&self, origin: &Origin) -> Result<bool> {
+        for group in origin.groups.iter().filter(|it| it.approval.is_none() && !it.may_have_text) {
+            if group.modality != "SEG" && self.released_device(&group.device)?.is_none() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Has a device's images reviewed again, and closes the copies that rest on its release. `id` is hexadecimal.
+    pub async fn withdraw_device(&self, caller: &Caller, id: &str) -> Result<()> {
+        let device = self.released_devices(caller)?.into_iter().find(|it| hex::encode(it.id) == id);
+        let device = device.filter(|_| is_reviewer(caller)).ok_or(CopyError::NotFound)?;
+        self.store.remove(Prefix::ReleasedDevices, &device.id)?;
+        self.holder.validity.changes.local_change();
+        let detail = format!("withdrew the release of the device {}", device.name);
+        self.holder.audit.record_change(caller, Action::CopyReviewed, Concerning::Nobody, detail).await;
+        for key in self.select(|it| (it.is_at_holder() && !it.is_closed()).then_some(it.key))? {
+            if self.origin(&key)?.map_or(Ok(false), |it| self.lacks_release(&it))? {
+                self.close(&key, Cause::Corrected)?;
+            }
+        }
+        self.store.sync().await
+    }
+}
