@@ -47,7 +47,7 @@ pub(crate) enum Kind {
     Algorithm,
     /// Study UID, algorithm and input: the decision on the results.
     AlgorithmVerdict,
-    /// A referral's ID and side: the ID, and the entry that cancelled or declined it.
+    /// A referral's ID and side: the ID, and the entry that ended it, without any result.
     EndedReferral,
 }
 

@@ -231,6 +231,7 @@ fn a_restore_does_not_reopen_a_referral_within_one_node() {
     for (site, step, expected) in [
         ("township", Act::Cancel { reason: "好转".into() }, State::Cancelled),
         ("hospital-a", Act::Decline { reason: "设备检修".into() }, State::Declined),
+        ("hospital-a", complete("", &[]), State::Completed),
     ] {
         let mut world = county();
         let (sender, receiver) = (doctor_at(&world, "township"), doctor_at(&world, "hospital-a"));
@@ -238,6 +239,7 @@ fn a_restore_does_not_reopen_a_referral_within_one_node() {
         let fetch =
             |world: &World| ready(world[A].exchange.consultations.fetch(&receiver, &id, EXAMINED, Arc::new(drop)));
         assert!(fetch(&world).is_ok() && can_view(&world, &receiver));
+        ok(world[A].exchange.referrals.act(&receiver, &id, accept(), None));
         let backup = world.backup_of(A);
         ok(world[A].exchange.referrals.act(if site == "township" { &sender } else { &receiver }, &id, step, None));
         world.restore_from(A, &backup);

@@ -1,4 +1,4 @@
-//! Keeps a cancelled or declined referral closed across a restore, and deletes one after its retention period.
+//! Keeps an ended referral closed across a restore, and deletes one after its retention period.
 
 use std::sync::atomic::Ordering;
 
@@ -6,7 +6,7 @@ use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
-use super::wire::{Entry, Event, Referral, Tagged};
+use super::wire::{Entry, Event, Listing, Referral, Tagged};
 use super::{Referrals, Side};
 use crate::store::Prefix;
 use crate::store::journal::wire::Kind;
@@ -19,11 +19,21 @@ fn subject_of(referral: &Referral, side: Side) -> Vec<u8> {
 }
 
 impl Referrals {
-    /// Journals the cancellation or refusal that a site of this node has made.
+    /// Journals the ending that a site of this node has made. A completion is journalled only if no other node can
+    /// return it, and without its result, because nothing is ever deleted from the journal.
     pub(super) fn journal_endings(&self, batch: &mut Batch, referral: &Referral) {
-        let ends = |it: &&Tagged<Entry>| matches!(it.value.event, Event::Cancelled { .. } | Event::Declined { .. });
+        let is_local = Side::BOTH.into_iter().all(|it| self.cases.config.is_own(referral.site(it)));
+        let ends = |it: &&Tagged<Entry>| match it.value.event {
+            Event::Cancelled { .. } | Event::Declined { .. } => true,
+            Event::Completed { .. } => is_local,
+            Event::Accepted { .. } | Event::Seen => false,
+        };
         for side in Side::BOTH.into_iter().filter(|it| self.cases.config.is_own(referral.site(*it))) {
-            if let Some(entry) = referral.parts[side as usize].entries.iter().find(ends) {
+            if let Some(mut entry) = referral.parts[side as usize].entries.iter().rfind(ends).cloned() {
+                if matches!(entry.value.event, Event::Completed { .. }) {
+                    entry.value.event =
+                        Event::Completed { result: String::new(), advice: String::new(), enclosure: None };
+                }
                 let subject = subject_of(referral, side);
                 self.cases.store.restrict(batch, Kind::EndedReferral, &subject, &(referral.id(), entry));
             }
@@ -37,10 +47,13 @@ impl Referrals {
             let ending = self.cases.store.restriction::<Ending>(Kind::EndedReferral, &subject_of(referral, side))?;
             let entries = &mut referral.parts[side as usize].entries;
             if let Some((_, entry)) = ending
-                && !entries.contains(&entry)
+                && entries.iter().all(|it| it.tag != entry.tag)
             {
                 entries.push(entry);
                 entries.sort_by_key(|it| (it.value.at, it.tag));
+                if referral.enclosure(side).is_none() && !referral.listing(side).studies.is_empty() {
+                    self.set_listing(referral, side, Listing::default());
+                }
                 has_changed = true;
             }
         }
