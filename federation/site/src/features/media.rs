@@ -8,13 +8,14 @@ use std::sync::Arc;
 
 use data_encoding::BASE64URL_NOPAD;
 use serde::{Deserialize, Serialize};
+use tessera_clinical::capture::MODEL;
 use tessera_consensus::SiteId;
 use tessera_consensus::keys::{KeyAlgorithm, PublicKey, Signature, SigningKey};
 use tessera_consensus::wire::{decode, encode};
 use zeroize::Zeroizing;
 
 use crate::Result;
-use crate::catalogue::{self, Description, ObjectRecord, retired};
+use crate::catalogue::{self, Description, ObjectRecord, Retirement, retired};
 use crate::features::reports;
 use crate::features::validity::{Ground, Validity, Viewer};
 use crate::ports::Images;
@@ -34,6 +35,9 @@ struct Ticket {
     study: Option<String>,
     patient: Mark,
     reports: BTreeSet<Mark>,
+    /// When the newest capture on the media was received, and how many up to then were withdrawn already. A mark for
+    /// each would not fit a QR code.
+    captures: Option<(u64, usize)>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -43,6 +47,8 @@ pub enum MediaState {
     /// A report on the media was corrected or withdrawn.
     ReportCorrected,
     ReportAdded,
+    /// A picture, video or document that the study had at the export was withdrawn.
+    FileWithdrawn,
     /// The study has another patient or other details, or its identity is under review.
     PatientCorrected,
     /// Only the study's holder can tell.
@@ -73,6 +79,10 @@ pub fn is_signed(key: &str, statement: &[u8], signature: &str) -> bool {
             .is_ok()
 }
 
+fn newest_capture(objects: &[ObjectRecord]) -> Option<u64> {
+    objects.iter().filter(|it| it.description.device_model == MODEL).map(|it| it.receipt.received_ms).max()
+}
+
 impl MediaSigner {
     fn key(&self, site: &SiteId) -> SigningKey {
         SigningKey::from_seed(*blake3::keyed_hash(&self.secret, site.as_str().as_bytes()).as_bytes())
@@ -99,15 +109,26 @@ impl MediaSigner {
         objects.into_iter().map(|it| self.mark(&it.description.sop_instance)).collect()
     }
 
+    fn withdrawn_captures(&self, study: &str, until_ms: u64) -> Result<BTreeSet<Mark>> {
+        let mut all = retired::of_study(self.validity.catalogue.view(), study)?;
+        all.retain(|it| it.why == Retirement::Withdrawn && !it.is_withdrawn_report());
+        Ok(self.marks(all.iter().map(|it| &it.object).filter(|it| it.receipt.received_ms <= until_ms)))
+    }
+
     /// The ticket of media with these objects, and its time. `study` is `None` for a working copy. It may block.
     pub fn issue(&self, site: &SiteId, study: Option<&Description>, objects: &[ObjectRecord]) -> Result<(String, u64)> {
         let issued_ms = self.validity.clock.now().0;
+        let mut captures = None;
+        if let Some((it, ms)) = study.zip(newest_capture(objects)) {
+            captures = Some((ms, self.withdrawn_captures(&it.study, ms)?.difference(&self.marks(objects)).count()));
+        }
         let ticket = encode(&Ticket {
             site: site.clone(),
             issued_ms,
             study: study.map(|it| it.study.clone()),
             patient: study.map(|it| self.patient_mark(it)).unwrap_or_default(),
             reports: self.marks(reports::current(&*self.images, objects)?),
+            captures,
         });
         let signature = self.key(site).sign_raw(&[TICKET_CONTEXT, ticket.as_slice()].concat());
         Ok((BASE64URL_NOPAD.encode(&[signature.as_bytes().as_slice(), ticket.as_slice()].concat()), issued_ms))
@@ -136,6 +157,11 @@ impl MediaSigner {
         if self.validity.awaits_restrictions()? {
             return Ok(MediaState::Unknown);
         }
+        if let Some((ms, known)) = ticket.captures
+            && self.withdrawn_captures(uid, ms)?.len() > known
+        {
+            return Ok(MediaState::FileWithdrawn);
+        }
         if self.patient_mark(&study.description) != ticket.patient || is_void(Ground::Undoubted(uid.clone()))? {
             return Ok(MediaState::PatientCorrected);
         }
@@ -143,6 +169,12 @@ impl MediaSigner {
             return Ok(MediaState::Unknown);
         }
         let (objects, left) = (catalogue::objects_of(view, uid, None)?, retired::of_study(view, uid)?);
+        // A restore has lost a capture, which may have been withdrawn.
+        if let Some((ms, _)) = ticket.captures
+            && objects.iter().chain(left.iter().map(|it| &it.object)).all(|it| it.receipt.received_ms != ms)
+        {
+            return Ok(MediaState::Unknown);
+        }
         let current = self.marks(reports::current(&*self.images, &objects)?);
         Ok(if current == ticket.reports {
             MediaState::Current

@@ -32,6 +32,7 @@ mod links;
 mod lookup_budget;
 mod lookup_log;
 mod mapping_sharing;
+mod media;
 mod merges;
 mod pacs;
 mod patient_details;

@@ -32,6 +32,7 @@ const TEXT = {
   incomplete: ['Some images were already missing at the hospital.', '签发时该检查的影像已不完整。', 'caution'],
   current: ['No report has been corrected, withdrawn or added since.', '签发后没有更正、撤回或新增报告。', 'good'],
   'report-corrected': ['A report has since been corrected or withdrawn. Ask for the current one.', '签发后报告已更正或撤回，请索取最新报告。', 'alarm'],
+  'file-withdrawn': ['A picture or file of this examination has since been withdrawn. Ask for new media.', '签发后该检查有图片或文件被撤回，请重新索取资料。', 'alarm'],
   'report-added': ['A report has since been added. Ask for new media.', '签发后有新增报告，请重新索取资料。', 'caution'],
   'patient-corrected': ["The patient's details were corrected or are under review. Ask the hospital.", '该检查的患者信息已更正或正在核实，请联系医院。', 'alarm'],
   copy: ["This is a copy of another hospital's examination. Ask that hospital about corrections.", '这是外院检查的副本，报告是否更正请向检查医院核实。', 'caution'],
