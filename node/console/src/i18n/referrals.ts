@@ -5,6 +5,7 @@ export const REFERRAL_TEXT = {
   referrals: ['Referrals', '双向转诊'],
   referral: ['Referral', '转诊单'],
   referralNew: ['Refer a patient', '发起转诊'],
+  referralResultLost: ['The result was lost in a restore from backup. The receiving hospital must enter it again.', '诊疗结果在备份恢复时丢失，请接诊医院重新填写。'],
   referralPatient: ['Resident ID number or patient ID', '身份证号或患者号'],
   referralSearch: ['Find earlier referrals by name or number', '按姓名或号码查找历史转诊'],
   referralNoHospital: ['No hospital has a consultation contract with this one. Ask the administrator.', '尚无医院与本院签订会诊协议，请联系管理员。'],

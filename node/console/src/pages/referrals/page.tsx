@@ -61,6 +61,7 @@ function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced: bo
     <Card size="small" title={<>{term('referralState', of.state)} {isReplaced && <span className="tag alarm">{t('referralReplaced')}</span>}</>}>
       <div className={isReplaced ? 'stack tight muted' : 'stack tight'}>
         <p className="written">{of.appointment ? appointmentOf(of.appointment) : of.text}</p>
+        {of.state === 'completed' && !of.text && <p>{t('referralResultLost')}</p>}
         {of.advice && <><strong>{t('referralAdvice')}</strong><p className="written">{of.advice}</p></>}
         <p className="muted">{of.by.name} · {of.by.site_name} · {formatMinute(of.time)}</p>
       </div>
