@@ -206,7 +206,7 @@ pub enum Prefix {
     DeidentifiedCopies = 161,
     /// The same at its holder: its original, grounds, review and recipients.
     DeidentifiedOrigins = 162,
-    /// A device and image size: the masks that a person approved. A series: that it needs its own review.
+    /// A de-identified series: that it needs its own review.
     DeviceMasks = 163,
     /// A disclosure's ID: who received a research copy.
     DeidentifiedDisclosures = 164,
@@ -358,10 +358,12 @@ pub enum Prefix {
     LastVisits = 185,
     /// A research project's ID and a site: the project as that site knows it.
     ResearchProjects = 186,
-    /// An identifier that was given a research code or grant here: the same.
+    /// An identifier with a research code or grant: the same.
     ResearchPatients = 187,
     /// A site: its studies, counted by what research criteria can ask.
     ResearchTallies = 188,
+    /// A device and image size: the masks with which a person released it from review.
+    ReleasedDevices = 189,
     /// Site, program and patient ID: the program's latest events about the patient's visits.
     VisitEvents = 166,
     /// Order: its program's time of the last message that placed it.
@@ -563,6 +565,7 @@ impl Prefix {
             | Self::RecordingParts
             | Self::DeidentifiedOrigins
             | Self::DeviceMasks
+            | Self::ReleasedDevices
             | Self::DeidentifiedDisclosures
             | Self::PortalLinks
             | Self::Merges

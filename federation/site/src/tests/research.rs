@@ -1,14 +1,16 @@
 //! Research projects of hospital B at hospital A.
 
+use futures::FutureExt;
 use tessera_clinical::deidentification::Mask;
-use tessera_policy::{ConsentId, Purpose, Role, VisibilityClass};
+use tessera_policy::{ConsentId, Identifier, Purpose, Role, VisibilityClass};
 
-use super::harness::{A, B, C, World, error_code, examined, ok, ready, site_id};
+use super::harness::{A, B, C, World, error_code, examined, ok, patient, ready, site_id};
 use crate::catalogue::{self, Description, deidentified};
 use crate::features::consent::GrantScope;
 use crate::features::contracts::ProposeContract;
-use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State};
+use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State, Usage};
 use crate::features::research::{Count, Criteria, NewProject, Region, Stage};
+use crate::store::Prefix;
 use crate::{Caller, DAY_MS, lock};
 
 const PATIENT: &str = "hospital:TRIAL/1";
@@ -242,7 +244,7 @@ fn counts_are_rounded_suppressed_and_limited() {
         world[A].store_quiet(Description { patient_id: number.to_string(), ..slice(&format!("1.2.{number}"), 1) })
     });
     world.conceal("1.2.60", VisibilityClass::Hidden);
-    world[A].exchange.research.tally().unwrap();
+    [A, B].into_iter().for_each(|node| ok(world[node].exchange.research.tally()));
     let ask = |criteria| ready(world[B].exchange.research.count(&trial.researcher, criteria));
     let at =
         |node: usize, criteria| ask(criteria).unwrap().into_iter().find(|it| it.0 == world[node].site_id()).unwrap().1;
@@ -253,4 +255,90 @@ fn counts_are_rounded_suppressed_and_limited() {
     assert!((0..200).any(|_| at(A, chests()) == Count::LimitReached));
     lock(&world.network.old_release).insert(world[A].id());
     assert_eq!(at(A, chests()), Count::OldRelease);
+}
+
+#[test]
+fn counts_leave_out_a_patient_who_opted_out_at_any_hospital() {
+    for (desk, expected) in [(None, 10), (Some(A), 0), (Some(C), 0)] {
+        let (world, trial) = applied();
+        (60..68).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+        world.register(A);
+        if let Some(desk) = desk {
+            let (node, typed) = (&world[desk], patient(1).reveal_command_form());
+            world.while_committing(node.consent.consents.opt_out(&node.caller(), &typed, None)).unwrap();
+        }
+        [A, B].into_iter().for_each(|node| ok(world[node].exchange.research.tally()));
+        let counts = ok(world[B].exchange.research.count(&trial.researcher, chests()));
+        let count = counts.into_iter().find(|it| it.0 == world[A].site_id()).unwrap().1;
+        assert!(matches!(count, Count::AtLeast { studies, .. } if studies == expected), "{desk:?}: {count:?}");
+    }
+}
+
+#[test]
+fn a_consent_that_only_the_ledger_has_is_found() {
+    let (world, trial) = applied();
+    // Release 35aa1ad kept no such notes.
+    let store = &world[A].base.store;
+    for it in store.all::<Identifier>(Prefix::ResearchPatients, 10).unwrap() {
+        store.remove(Prefix::ResearchPatients, &it.canonical_bytes()).map(drop).unwrap();
+    }
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 0);
+    ok(world[A].exchange.research.tally());
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 1);
+}
+
+#[test]
+fn the_own_hospital_needs_approval_and_consent_and_recalls_like_any_other() {
+    let (world, _) = applied();
+    let trial = Trial::apply(&world, A, "hospital-a", "wang");
+    let applicant = Caller { role: Role::LegalOfficer, ..trial.researcher.clone() };
+    let decided = ready(world[A].exchange.research.decide(&applicant, &trial.id, true, String::new()));
+    assert_eq!((error_code(decided), trial.stage(&world)), (Some("research.not_found"), Stage::Pending));
+    trial.deliver(&world);
+    assert!(trial.copies(&world).is_empty(), "the consent names hospital B");
+    trial.consent(&world, PATIENT);
+    trial.deliver(&world);
+    assert_eq!(trial.readable(&world), 1);
+    world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+    trial.run(&world);
+    assert_eq!((trial.readable(&world), trial.copies(&world)[0].recall.map(|it| it.1)), (0, Some(Cause::NotPermitted)));
+}
+
+#[test]
+fn a_delivery_waits_while_either_link_is_busy() {
+    for node in [A, B] {
+        let (world, trial) = delivered();
+        world[B].exchange.copies.close(&trial.copies(&world)[0].key, Cause::Corrected).unwrap();
+        ok(world[B].exchange.research.ask_holders());
+        lock(&world.network.busy).insert(world[node].id());
+        let mut fetching = Box::pin(world[B].exchange.copies.fetch_pending(Usage::Research));
+        assert!(fetching.as_mut().now_or_never().is_none());
+        assert_eq!(objects_at_b(&world, &trial.copies(&world)[0]), 0);
+        lock(&world.network.busy).clear();
+        world.executor.advance(1_000);
+        ok(fetching);
+        assert_eq!(trial.readable(&world), 1);
+    }
+}
+
+#[test]
+fn withdrawing_a_device_recalls_what_nobody_saw_and_outlasts_a_restore() {
+    let (mut world, trial) = delivered();
+    world[A].store_quiet(slice("1.2.52", 1));
+    world.register(A);
+    trial.run(&world);
+    assert_eq!(trial.readable(&world), 2);
+    let (backup, officer) = (world.backup_of(A), officer(&world));
+    let copies = &world[A].exchange.copies;
+    let id = hex::encode(copies.released_devices(&officer).unwrap()[0].id);
+    let stranger = Caller { site: site_id("township"), ..officer.clone() };
+    assert_eq!(error_code(ready(copies.withdraw_device(&stranger, &id))), Some("deidentified.not_found"));
+    ok(copies.withdraw_device(&officer, &id));
+    trial.run(&world);
+    assert_eq!((trial.readable(&world), copies.held(&officer).unwrap().len()), (1, 1));
+    world.restore_from(A, &backup);
+    world.journal(A);
+    assert!(world[A].exchange.copies.released_devices(&officer).unwrap().is_empty());
 }

@@ -104,8 +104,11 @@ impl Copies {
         let origin =
             Origin { source: study, grounds, images, compared: [0; 32], groups: Vec::new(), withheld: 0, recipients };
         let _updating = lock(&self.updating);
-        if self.get(&key)?.is_none_or(|it| it.is_closed()) {
-            self.save(&self.new_record(key.clone(), &holder, set, user), Some(&origin), Batch::new())?;
+        let earlier = self.get(&key)?;
+        if earlier.as_ref().is_none_or(DeidentifiedCopy::is_closed) {
+            let recall = earlier.and_then(|it| it.recall);
+            let copy = DeidentifiedCopy { recall, ..self.new_record(key.clone(), &holder, set, user) };
+            self.save(&copy, Some(&origin), Batch::new())?;
         }
         Ok(key)
     }
@@ -184,7 +187,7 @@ impl Copies {
 
     /// Returns how many images were withheld.
     fn write_group(&self, job: &Job, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
-        let (remembered, mut withheld) = (self.device_masks(&group.device)?, 0);
+        let (remembered, mut withheld) = (self.released_device(&group.device)?.map(|it| it.masks), 0);
         group.may_have_text = remembered.is_none() && group.modality != "SEG";
         group.masks = match &group.approval {
             Some(Approval::Exclude) => return Ok(0),
@@ -201,7 +204,7 @@ impl Copies {
                 Outcome::Unsupported => {}
             }
         }
-        group.may_have_text |= group.is_capture || self.device_masks(group.series.as_bytes())?.is_some();
+        group.may_have_text |= group.is_capture || self.needs_own_review(&group.series)?;
         if !group.is_waiting() {
             group.instances.clear();
         }

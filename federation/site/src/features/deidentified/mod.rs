@@ -5,6 +5,7 @@
 //! are deleted, when the patient or the holder takes the study back. The feature that owns the set says who may read it.
 
 mod closing;
+mod devices;
 mod fetching;
 mod making;
 pub mod port;
@@ -25,6 +26,7 @@ use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
 pub use crate::catalogue::deidentified::CopyKey;
+pub use devices::ReleasedDevice;
 pub use making::NewCopy;
 pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
 pub use review::{Approval, Group};
@@ -32,7 +34,7 @@ pub use review::{Approval, Group};
 use crate::catalogue::deidentified;
 use crate::features::disclosure::Holder;
 use crate::features::messages::Messages;
-use crate::ports::{Images, Runtime};
+use crate::ports::{Images, Runtime, Transfers};
 use crate::retry::{Backoff, Round, Trigger, retry_on_error};
 use crate::store::{Prefix, Store};
 use crate::{Base, Caller, Result, lock};
@@ -64,6 +66,9 @@ pub struct Copies {
     store: Arc<Store>,
     images: Arc<dyn Images>,
     runtime: Arc<dyn Runtime>,
+    transfers: Arc<dyn Transfers>,
+    /// For each usage: held while a piece is on its way here.
+    receiving: [futures::lock::Mutex<()>; 2],
     owners: Mutex<BTreeMap<Usage, Weak<dyn Owner>>>,
     /// Held from reading a record until its change is submitted.
     updating: Mutex<()>,
@@ -106,6 +111,8 @@ impl Copies {
             store: base.store.clone(),
             images: base.ports.images.clone(),
             runtime: base.ports.runtime.clone(),
+            transfers: base.ports.transfers.clone(),
+            receiving: Default::default(),
             owners: Mutex::default(),
             updating: Mutex::default(),
             allowed: Mutex::default(),

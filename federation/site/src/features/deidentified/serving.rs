@@ -14,6 +14,7 @@ use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, State, Usage};
 use crate::catalogue::deidentified;
 use crate::features::audit::{Action, Concerning, Disclosed};
 use crate::features::disclosure::Grounds;
+use crate::ports::Direction;
 use crate::store::Prefix;
 use crate::submission::CommandContext;
 use crate::{Caller, Result, lock};
@@ -37,12 +38,12 @@ impl Copies {
         if let Some(cause) = self.admit(&copy, &user).await? {
             return Ok(Answer::Closed(cause));
         }
-        let answer = self.read(&copy, wanted)?;
+        let answer = self.read(&copy, wanted, self.holder.authoriser.config.is_own(&message.from))?;
         // It may have been closed meanwhile, and its successor is not reviewed yet.
         if self.get(&key)? == Some(copy) { Ok(answer) } else { Err(CopyError::Undecided.into()) }
     }
 
-    fn read(&self, copy: &DeidentifiedCopy, wanted: Wanted) -> Result<Answer> {
+    fn read(&self, copy: &DeidentifiedCopy, wanted: Wanted, is_local: bool) -> Result<Answer> {
         let view = self.holder.catalogue.view();
         match wanted {
             Wanted::List(from) => {
@@ -59,13 +60,29 @@ impl Copies {
             Wanted::Piece { series, instance, offset } => {
                 let found = deidentified::objects(view, &copy.key, Some(series.as_str()), Some(instance.as_str()))?;
                 let object = found.first().filter(|it| offset < it.size).ok_or(CopyError::NotFound)?;
-                Ok(Answer::Piece(ByteBuf::from(self.pixels()?.read(
-                    object,
-                    offset,
-                    PIECE_BYTES.min(object.size - offset),
-                )?)))
+                let bytes = PIECE_BYTES.min(object.size - offset);
+                if !is_local && !self.transfers.take_spare(Direction::Upload, bytes as usize) {
+                    return Ok(Answer::Busy);
+                }
+                Ok(Answer::Piece(ByteBuf::from(self.pixels()?.read(object, offset, bytes)?)))
             }
         }
+    }
+
+    /// Discloses a ready copy to the researchers of its own holder, once.
+    pub(crate) async fn disclose_here(&self, copy: &DeidentifiedCopy) -> Result<()> {
+        let is_due = copy.state == State::Ready && !self.store.may_lack_restrictions();
+        if is_due && self.awaits_disclosure(copy)? {
+            self.admit(copy, &copy.user).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether this is a holder's research copy that its own researchers have not been given.
+    pub fn awaits_disclosure(&self, copy: &DeidentifiedCopy) -> Result<bool> {
+        Ok(copy.set.usage == Usage::Research
+            && copy.is_at_holder()
+            && self.origin(&copy.key)?.is_none_or(|it| !it.recipients.contains(&copy.holder)))
     }
 
     /// Why the user's site is refused the copy, if it is.
@@ -99,13 +116,13 @@ impl Copies {
         Ok(None)
     }
 
-    /// The ledger has no purpose for teaching, so only research is recorded there.
+    /// The ledger has no purpose for teaching, so only research at another site is recorded there.
     fn add_recipient(&self, copy: &DeidentifiedCopy, user: &UserAssertion, grounds: Grounds) -> Result<()> {
         let (_updating, mut batch, requester) = (lock(&self.updating), Batch::new(), ledger_site(user.site()));
         let mut origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
         let is_new = origin.recipients.insert(requester.clone());
         self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &copy.key.bytes(), &origin);
-        if !is_new || copy.set.usage == Usage::Teaching {
+        if !is_new || copy.set.usage == Usage::Teaching || requester == copy.holder {
             return self.store.submit(batch).map(drop);
         }
         let (nonce, at, purpose) = (self.runtime.random::<16>(), self.holder.now(), Purpose::Research);

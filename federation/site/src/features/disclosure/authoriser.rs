@@ -108,6 +108,8 @@ pub(super) enum Need {
     Consultation { is_emergency: bool },
     /// Only cached keys are used.
     Cached,
+    /// A pass over the archive. It redeems no code, spends only backfill keys, and fails if a key is missing.
+    Survey { may_ask_core: bool },
 }
 
 #[derive(Default)]
@@ -250,6 +252,7 @@ impl Authoriser {
         // A contract counts only together with an assignment, because alone it would open the whole archive.
         let has_contract = matches!(claim, Claim::Assignment | Claim::Consultation(_))
             && (self.config.are_siblings(&evidence.site, requester)
+                || (*purpose == Purpose::Research && evidence.site == *requester)
                 || Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some());
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
@@ -324,6 +327,7 @@ impl Authoriser {
         let is_older = |limit_ms| age_ms.is_none_or(|age_ms| age_ms > limit_ms);
         match need {
             Need::Cached => {}
+            Need::Survey { may_ask_core } => return self.keys.for_survey(identifier, may_ask_core).await,
             Need::Consultation { is_emergency } if is_emergency || is_older(CUT_OFF_MS) => {
                 let is_stale = is_older(self.ledger.domain().freshness_limit_ms);
                 let wait = if is_stale { CUT_OFF_KEY_WAIT } else { EMERGENCY_KEY_WAIT };
@@ -357,7 +361,7 @@ impl Authoriser {
         let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
         let certified = self.ledger.replica().certified_size();
         let confirmed = match need {
-            Need::Explanation => self.codes.would_confirm(&identifiers, &found)?,
+            Need::Explanation | Need::Survey { .. } => self.codes.would_confirm(&identifiers, &found)?,
             _ => self.codes.redeem(&identifiers, &found).await?,
         };
         let mut revoked_here = BTreeSet::new();

@@ -1,7 +1,9 @@
 //! Decides whether a study may serve research or teaching.
 
 use tessera_federation::{ledger_site, policy_time};
-use tessera_policy::{Action, ConsentDecision, Decision, Purpose, Standing, UserAssertion};
+use tessera_policy::{
+    Action, ConsentDecision, ConsentTerms, Decision, Purpose, Standing, UserAssertion, VisibilityClass,
+};
 
 use super::authoriser::{ConsentCache, Need};
 use super::case_access::is_lasting;
@@ -12,6 +14,20 @@ use crate::features::deidentified::{CopyError, Usage};
 use crate::features::sensitivity::Class;
 
 impl Authoriser {
+    /// The standing grants and denials of research on a study, for any site and whatever their evidence.
+    pub(crate) async fn research_terms(&self, study: &StudyRecord, may_ask_core: bool) -> Result<Vec<ConsentTerms>> {
+        let evidence =
+            self.evidence(&self.held(study)?, Need::Survey { may_ask_core }, &mut ConsentCache::new()).await?;
+        let now = policy_time(self.clock.lower_bound());
+        let standing = evidence.consents.judged.iter().filter(|it| {
+            it.revocation != Some(Standing::Certified)
+                && !it.terms.is_expired(now)
+                && it.terms.purposes().covers(Purpose::Research)
+                && it.terms.studies().covers(&evidence.facts.study)
+        });
+        Ok(standing.map(|it| it.terms.clone()).collect())
+    }
+
     /// `None` for a refusal. Knowledge that is too old to allow anything is an error.
     ///
     /// Research is decided by the rules. Teaching is no purpose of a consent, so every denial counts against it.
@@ -38,18 +54,18 @@ impl Authoriser {
         }
         let (requester, age_ms) = (ledger_site(user.site()), self.clock.freshness_ms());
         let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
+        let is_own = requester.as_str() == study.site;
         if usage == Usage::Teaching {
             let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
-            return if is_fresh || requester.as_str() == study.site {
-                Ok(Some(grounds))
-            } else {
-                Err(CopyError::Undecided.into())
-            };
+            return if is_fresh || is_own { Ok(Some(grounds)) } else { Err(CopyError::Undecided.into()) };
         }
         let (action, claim) = (Action::FetchDeidentified, Claim::Assignment);
         let verdict =
             self.evaluate(&AccessRequest { user: user.clone(), requester, purpose, action, claim }, &evidence)?;
         match verdict.decision {
+            // The rules waive these two checks for the holder's own staff, which is meant for care.
+            Decision::Allow { .. } if is_own && evidence.facts.visibility == VisibilityClass::Hidden => Ok(None),
+            Decision::Allow { .. } if is_own && !is_fresh => Err(CopyError::Undecided.into()),
             Decision::Allow { basis } => Ok(Some(Grounds { basis, versions: verdict.versions })),
             Decision::Deny { reasons } if age_ms.is_some() && is_lasting(&reasons) => Ok(None),
             Decision::Deny { .. } => Err(CopyError::Undecided.into()),
