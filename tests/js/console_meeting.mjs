@@ -67,6 +67,10 @@ async function gather() {
     await open(page);
   }
   for (const page of pages) await button(page, /^(Join the meeting|加入会议)$/).click();
+  // The list of participants moves the button until it is complete.
+  await member(reader, 'surgeon').getByText('Online').waitFor();
+  // The first request to present is lost.
+  await reader.route('**/meeting/live', route => route.fulfill({ status: 204 }), { times: 1 });
   await button(reader, 'Present').click();
   for (const page of pages) {
     await nextImage(page);

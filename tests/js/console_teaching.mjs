@@ -17,7 +17,7 @@ async function add() {
   const page = await driver.signIn(account('doctor'), 'zh-CN');
   const { session } = await (await page.request.get(new URL('/api/v1/session', page.url()).href)).json();
   const data = { study: '2.25.401', text: `影像所见：\n${FINDINGS}\n诊断意见：\n${DIAGNOSIS}` };
-  const attached = await page.request.post(new URL('/api/v1/reports', page.url()).href, { data, headers: { 'X-CSRF-Token': session.csrf_token } });
+  const attached = await page.request.post(new URL('/api/v1/reports', page.url()).href, { data, headers: { 'X-CSRF-Token': session.csrf_token, Origin: new URL(page.url()).origin } });
   assert.ok(attached.ok(), await attached.text());
   await search(page, patient);
   await button(page.getByRole('listitem').filter({ hasText: '胸部CT平扫' }), '加入教学库').click();

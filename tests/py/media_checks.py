@@ -101,8 +101,8 @@ def wrapping():
         assert (ds.NumberOfFrames, ds.FrameTime, ds.Rows) == (5, 40, 32) and video in ds.PixelData
     for file, kind in [(picture(turn=6), "request-form"), (picture(), "laboratory-result"), (pdf, "report")]:
         ds = wrapped(file, kind, study="TEST-37")
-        [standing] = [it["standing"] for it in reports() if it["sop_instance_uid"] == ds.SOPInstanceUID]
-        assert standing == ("current" if kind == "report" else "not-a-report")
+        listed = [it["standing"] for it in reports() if it["sop_instance_uid"] == ds.SOPInstanceUID]
+        assert listed == (["current"] if kind == "report" else [])
     ordered = {"patient": order["patient_id"], "study": order["accession"]}
     for file, kind, more, remedy in [
         (picture("GIF"), "photograph", {}, "save it as JPEG"),

@@ -22,8 +22,7 @@
 //! | `Z` | Emptied studies: [`super::removal`]; senders that are algorithms; studies that may be annotations |
 //! | `ZA` | Algorithms, their jobs and results: [`super::algorithms`] |
 //! | `H` | The harvests' settings and progress, what each PACS last said of a study, and [`super::cache`] |
-//! | `I` | The node's search index |
-//! | `n`, `u` | Totals, quarantined bytes from unlisted senders |
+//! | `I`, `n`, `u` | The node's search index; totals; quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |
 //! | `m` | Log of corrections: [`super::corrections`] |

@@ -19,6 +19,7 @@ export class Live {
   isAway = false;
   onView = () => {};
   private matchedAt = 0;
+  private meansToPresent = false;
   private sent = { state: '', at: 0, isPending: false };
   private listeners = new Set<() => void>();
 
@@ -60,6 +61,7 @@ export class Live {
 
   /** Only the presenter's own actions keep their session open. */
   steer(body: Schema['MeetingCommand']) {
+    if (body.command !== 'show') this.meansToPresent = body.command === 'ask';
     return call(api.POST('/consultations/{id}/meeting/live', { params: { path: { id: this.id } }, body, signal: AbortSignal.timeout(TIMEOUT_MS), ...BACKGROUND }));
   }
 
@@ -72,6 +74,12 @@ export class Live {
     this.steer({ command: 'show', view }).then(done, done);
   }
 
+  /** A request can be lost, and a stalled presenter is dropped. Both ask again, unless somebody else presents by then. */
+  private resumePresenting() {
+    if (this.scene.present.some(it => it.presents)) this.meansToPresent = this.isPresenting;
+    else if (this.meansToPresent && this.scene.connected) this.steer({ command: 'ask' }).catch(() => {});
+  }
+
   /** Returns what stops it. Following a presenter who is moving counts as activity. */
   start() {
     let isStopped = false;
@@ -82,6 +90,7 @@ export class Live {
       if (isStopped) return;
       this.scene = scene ?? NONE;
       this.isAway &&= !this.isPresenting;
+      this.resumePresenting();
       this.onView();
       this.tell();
       if (scene) void poll(scene.revision, !document.hidden && this.followed?.state !== before);
