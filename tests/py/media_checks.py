@@ -19,7 +19,7 @@ import requests
 from PIL import Image, ImageOps
 from pydicom import uid
 from pydicom.fileset import FileSet
-from web_samples import box, clip, file_of, image
+from web_samples import box, clip, file_of, image, words
 
 SETUP = json.loads(sys.argv[1])
 FOLDER, STUDY, NAME, PLACE = Path(SETUP["folder"]), "2.25.37", "张试一", b"+39.9042+116.4074"
@@ -89,13 +89,40 @@ def fill_watched_folder():
         os.utime(watched / name, (number, number))
         if patient:
             instructions = {"patient": patient, "kind": "film", "date": "2020-02-02"}
-            (watched / f"{name}.json").write_text(json.dumps(instructions))
+            (watched / f"{name}.json").write_text(json.dumps(instructions), "utf-16")
+    (watched / "Thumbs.db").write_bytes(b"Windows")
+
+
+def phone_video(turn):
+    """A clip with this matrix, and a track of four locations in three chunks."""
+    plain, size = clip(2, 5), len(PLACE)
+    end = plain.rindex(b"moov") - 4
+    before, _, after = plain[end + 8 :].rpartition(words(1 << 16, 0, 0, 0, 1 << 16))
+    table = box(
+        "stbl",
+        box("stsc", words(0, 2, 1, 2, 1, 2, 1, 1)),
+        box("stsz", words(0, 0, 4, *[size] * 4)),
+        box("stco", words(0, 3, *[end + 8 + it * size for it in (0, 2, 3)])),
+    )
+    track = box("trak", box("mdia", box("hdlr", words(0, 0), b"meta", bytes(13)), box("minf", table)))
+    return plain[:end] + box("mdat", PLACE * 4) + box("moov", before, turn, after, track)
+
+
+def phones_and_scanners(pdf):
+    portrait = phone_video(words(0, 1 << 16, 0, 0xFFFF0000, 0))
+    kept = portrait[: portrait.rindex(b"trak")].replace(PLACE, bytes(len(PLACE)))
+    assert kept + b"free" in wrapped(portrait, "endoscopy").PixelData
+    assert "mirrored" in store(phone_video(words(0xFFFF0000, 0, 0, 0, 1 << 16)), "endoscopy", status=422)["message"]
+    assert wrapped(picture(mode="L", size=(5712, 4284)), "photograph").pixel_array.shape == (3213, 4284)
+    scans = [wrapped(it, "request-form") for it in (b"\xef\xbb\xbf\r\n" + pdf, pdf + bytes(4096))]
+    assert [it.InstanceNumber for it in scans] == [1, 2]
 
 
 def wrapping():
     fill_watched_folder()
     pictures_keep_their_look()
     video, pdf, order = clip(2, 5), picture("PDF").replace(PLACE, bytes(len(PLACE))), SETUP["more"]
+    phones_and_scanners(pdf)
     for kind in ("endoscopy", "ultrasound"):
         ds = wrapped(video + box("udta", PLACE), kind)
         assert (ds.NumberOfFrames, ds.FrameTime, ds.Rows) == (5, 40, 32) and video in ds.PixelData
@@ -107,7 +134,7 @@ def wrapping():
     for file, kind, more, remedy in [
         (picture("GIF"), "photograph", {}, "save it as JPEG"),
         (picture()[:-40], "photograph", {}, "damaged"),
-        (picture(mode="L", size=(6000, 4000)), "photograph", {}, "22 megapixels"),
+        (picture(mode="L", size=(7000, 6000)), "photograph", {}, "36 megapixels"),
         (video.replace(b"avc1", b"hvc1"), "endoscopy", {}, "convert it"),
         (video[:-9], "endoscopy", {}, "convert it"),
         (pdf[:-20], "report", {}, "scan it again"),

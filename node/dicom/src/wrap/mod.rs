@@ -33,12 +33,12 @@ pub enum WrapError {
     Dicom,
     #[error("the file exceeds 128 MiB; split the video, or lower its resolution")]
     TooLarge,
-    #[error("the picture is damaged, unusual or over 22 megapixels; save it as a smaller RGB JPEG or PNG")]
+    #[error("the picture is damaged, unusual or over 36 megapixels; save it as a smaller RGB JPEG or PNG")]
     Picture,
     #[error("the document is incomplete or exceeds 16 MiB; scan it again at a lower resolution")]
     Document,
     #[error(
-        "the video is damaged, rotated or not plain H.264 up to level 4.2; convert it to an H.264 MP4 of at most 1080p"
+        "the video is damaged, mirrored or not plain H.264 up to level 4.2; convert it to an H.264 MP4 of at most 1080p"
     )]
     Video,
     #[error(
@@ -74,7 +74,13 @@ pub struct Instance {
 }
 
 fn document(file: Vec<u8>) -> Result<Content, WrapError> {
-    let is_whole = file.windows(5).rev().take(2048).any(|it| it == b"%%EOF");
+    // Some scanners pad the file to a whole block.
+    let is_whole = file
+        .windows(5)
+        .rev()
+        .skip_while(|it| it[4] == 0 || it[4].is_ascii_whitespace())
+        .take(2048)
+        .any(|it| it == b"%%EOF");
     if is_whole && file.len() <= DOCUMENT_BYTES_MAX { Ok(Content::Pdf(file)) } else { Err(WrapError::Document) }
 }
 
@@ -86,7 +92,7 @@ impl Capture {
             return Err(WrapError::TooLarge);
         } else if has(128, "DICM") {
             return Err(WrapError::Dicom);
-        } else if has(0, "%PDF-") {
+        } else if file.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&file).trim_ascii_start().starts_with(b"%PDF-") {
             document(file)?
         } else if has(4, "ftyp") && !["hei", "mif1", "avif"].into_iter().any(|brand| has(8, brand)) {
             Content::Video(Video::read(file).ok_or(WrapError::Video)?)

@@ -17,6 +17,7 @@ use tessera_dicom::wrap::FILE_BYTES_MAX;
 use tessera_policy::Role;
 use tessera_site::Caller;
 use tessera_site::features::orders::NewCapture;
+use tessera_table::decode_text;
 use tokio::task::spawn_blocking;
 
 use super::Captures;
@@ -68,6 +69,12 @@ impl Version {
         Self { path: path.to_owned(), id: hex::encode(&blake3::hash(facts.as_bytes()).as_bytes()[..16]), modified }
     }
 
+    /// Scanners that write by FTP name their files in GBK.
+    fn name(&self) -> String {
+        let name = self.path.file_name().unwrap_or_default();
+        decode_text(name.as_encoded_bytes()).unwrap_or_else(|_| name.to_string_lossy().into_owned())
+    }
+
     fn is_unchanged(&self, now: io::Result<Metadata>) -> bool {
         now.is_ok_and(|it| Self::of(&self.path, &it).id == self.id)
     }
@@ -93,7 +100,7 @@ impl Waiting {
     /// Instructions that are older than the file may be for an earlier patient's file of the same name.
     fn instructed(&self, by: &Version) -> Result<NewCapture> {
         let bytes = by.read(INSTRUCTIONS_BYTES_MAX)?;
-        let parsed = serde_json::from_slice::<Instructions>(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes));
+        let parsed = serde_json::from_str::<Instructions>(&decode_text(&bytes).unwrap_or_default());
         let it = parsed.ok().filter(|_| by.modified >= self.file.modified).ok_or_else(|| {
             Error::refused(
                 "the instructions are invalid or older than the file; write them again, with the patient and the kind",
@@ -110,7 +117,9 @@ fn list(folder: &Path) -> io::Result<Vec<Waiting>> {
         let entry = entry?;
         // Escaping keeps names in other encodings apart.
         let name = entry.file_name().as_encoded_bytes().escape_ascii().to_string();
-        if let Some(metadata) = entry.metadata().ok().filter(|it| it.is_file() && !name.starts_with('.')) {
+        let is_hidden =
+            name.starts_with('.') || ["Thumbs.db", "desktop.ini"].iter().any(|it| name.eq_ignore_ascii_case(it));
+        if let Some(metadata) = entry.metadata().ok().filter(|it| it.is_file() && !is_hidden) {
             all.insert(name, Version::of(&entry.path(), &metadata));
         }
     }
@@ -137,7 +146,7 @@ impl Captures {
         let all = self.in_folders(site).await?;
         let refusals = self.refusals.lock().await;
         let shown = |Waiting { file, .. }: Waiting| WaitingCapture {
-            name: file.path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            name: file.name(),
             modified: rfc3339(u64::from(u32::try_from(file.modified.0).unwrap_or_default()) * 1000),
             refusal: refusals.get(&file.id).map(|it| it.1.clone()),
             id: file.id,

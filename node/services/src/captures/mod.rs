@@ -97,8 +97,14 @@ impl Captures {
             return Ok((stored, Received::Repeated));
         }
         let series_uid = if capture.is_picture() { group } else { derived_uid(&[uid.as_bytes()]) };
-        let series = catalogue::objects_of(view, &study.study, Some(&series_uid))?;
-        let numbers = series.iter().filter_map(|it| it.description.instance_number.parse::<i32>().ok());
+        // Each video and document has its own series, but users tell the files of a kind apart by their numbers.
+        let mut filed = Vec::<catalogue::ObjectRecord>::new();
+        for it in catalogue::series_of(view, &study.study)?.into_iter().map(|it| it.description) {
+            if it.series_description == new.kind.title() {
+                filed.extend(catalogue::objects_of(view, &study.study, Some(&it.series))?);
+            }
+        }
+        let numbers = filed.iter().filter_map(|it| it.description.instance_number.parse::<i32>().ok());
         let number = i64::from(numbers.max().unwrap_or(0)) + 1;
         let offset_ms = i64::from(self.site.orders.utc_offset_hours()?) * 3_600_000;
         let now = rfc3339(now_ms().saturating_add_signed(offset_ms)).replace(|it: char| !it.is_ascii_digit(), "");
