@@ -38,6 +38,7 @@ async function review() {
   const page = await driver.signIn({ url, name: 'doctor', password: doctor }, 'zh-CN');
   await go(page, '算法结果');
   for (const text of ['疑似危急值', '气胸', '未经医生确认']) await see(page, text);
+  assert.deepEqual(await page.locator('.algorithm .written').allInnerTexts(), ['所见: 气胸']);
   await driver.captureBoth(page, 'algorithm-results');
   const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: '查看 AI lungs' }).click()]);
   await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();

@@ -28,7 +28,8 @@ image.decode()
 for name, patient in [("finding", image.PatientID), ("stranger", "OTHER")]:
     root = hd.sr.ContainerContentItem(Code("126000", "DCM", "Imaging Measurement Report"))
     finding = hd.sr.CodeContentItem(Code("121071", "DCM", "所见"), Code("36118008", "SCT", "气胸"), "CONTAINS")
-    root.ContentSequence = hd.sr.ContentSequence([finding])
+    language = hd.sr.LanguageOfContentItemAndDescendants(hd.sr.CodedConcept("en", "RFC5646", "English"))
+    root.ContentSequence = hd.sr.ContentSequence([*language, finding])
     report = hd.sr.ComprehensiveSR([image], root, hd.UID(), 901, hd.UID(), 1, specific_character_set="ISO_IR 192")
     report.PatientID = patient
     report.save_as(out / f"{name}.dcm")

@@ -131,7 +131,7 @@ impl Link {
         // Another node knows only the bytes, and not who has sent them.
         let source = tessera_dicom::source::in_file(pixels.reader(&hash)?, result.size, &syntax);
         content.resembles_report &= report::appraise(source, &syntax).ok().is_none_or(|it| it.is_doctors);
-        let document = report::read(&bytes, &syntax, &charset_policy(result.receipt.character_set.as_deref()));
+        let document = report::read_findings(&bytes, &syntax, &charset_policy(result.receipt.character_set.as_deref()));
         if let Ok(report::Content::Text(text)) = document.map(|it| it.content) {
             content.text = text;
         }

@@ -143,6 +143,20 @@ fn a_matching_study_is_sent_once_and_again_only_with_new_images() {
 }
 
 #[test]
+fn a_rule_takes_several_modalities_and_refuses_what_is_no_code() {
+    let with =
+        |modality: &str| Algorithm { rule: Rule { modality: modality.into(), ..Rule::default() }, ..algorithm("AI") };
+    let world = World::new();
+    let (sent, _) = start(&world, vec![with("MR, CT")]);
+    scan(&world, &[1]);
+    assert_eq!(sent.to("AI"), [1]);
+    assert_eq!(["DX", "CR", "MR", "CT"].map(|it| with("DR、MRI").rule.takes(it)), [true, true, true, false]);
+    for wrong in ["胸部CT", ","] {
+        assert!(ready(world[A].algorithms().save(&world[A].caller(), with(wrong))).is_err(), "{wrong}");
+    }
+}
+
+#[test]
 fn only_an_accepted_diagnostic_result_joins_its_study() {
     for (task, code, is_accepted, expected) in [
         (Task::Diagnosis, "", true, (2, 0)),

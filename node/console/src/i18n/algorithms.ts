@@ -28,6 +28,7 @@ export const AI_TEXT = {
   aiToken: ['Name of its token for results', '回传结果的令牌名称'],
   aiStoreOtherwise: ['Empty for C-STORE', '使用 C-STORE 时留空'],
   aiModality: ['Modality', '检查类型'],
+  aiModalityHelp: ['DICOM codes, such as CT or DX,CR', '填 DICOM 代码，如 CT 或 DX,CR'],
   aiDeadline: ['Deadline (s)', '时限（秒）'],
   aiStudyWords: ['Study description or body part contains one of', '检查描述或部位包含任一关键词'],
   aiSeriesWords: ['Series description contains one of', '序列描述包含任一关键词'],

@@ -13,7 +13,7 @@ pub(crate) mod writer;
 
 pub use codes::coded_values;
 pub use picture::{PictureError, Pictures};
-pub use reader::read;
+pub use reader::{read, read_findings};
 pub use signed::{Signed, write_signed, write_signed_pdf};
 pub use standing::{Appraisal, Standing, appraise, standing};
 pub use writer::{write, write_replacing};

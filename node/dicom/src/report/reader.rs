@@ -17,10 +17,36 @@ const PDF_HEAD_BYTES: usize = 1024;
 const CUT_NOTICE: &str = "\n[报告过长，其余部分未显示。The report is too long; the rest is not shown.]";
 /// The concept "Person Observer Name" (PS3.16 TID 1003).
 const OBSERVER_NAME: &str = "121008";
+/// What precedes the findings of PS3.16 TID 1500: language, observing device, procedure and image library.
+const PREAMBLE: [&str; 10] =
+    ["121049", "121005", "121012", "121013", "121014", "121015", "121016", "121017", "121058", "111028"];
 
 /// Reads a report from a data set without file meta information.
 pub fn read(data_set: &[u8], syntax: &TransferSyntax, policy: &CharsetPolicy) -> Result<Document, ReportError> {
+    document(Tree::parse(&mut Walker::new(source::in_memory(data_set, syntax), syntax.encoding()))?, policy)
+}
+
+/// As [`read`], but an algorithm's text begins with what it has found.
+pub fn read_findings(
+    data_set: &[u8],
+    syntax: &TransferSyntax,
+    policy: &CharsetPolicy,
+) -> Result<Document, ReportError> {
     let mut tree = Tree::parse(&mut Walker::new(source::in_memory(data_set, syntax), syntax.encoding()))?;
+    let is_preamble = |name: &Item| {
+        name.bytes(tags::CODING_SCHEME_DESIGNATOR).starts_with(b"DCM")
+            && PREAMBLE.iter().any(|it| it.as_bytes() == name.bytes(tags::CODE_VALUE))
+    };
+    let is_finding = |it: &Item| !it.items(tags::CONCEPT_NAME_CODE_SEQUENCE).iter().any(is_preamble);
+    // A lone text would be shown without its concept name.
+    let mut findings = tree.root.items(tags::CONTENT_SEQUENCE).iter().filter(|&it| is_finding(it));
+    if findings.next().is_some_and(|it| it.bytes(tags::VALUE_TYPE) != b"TEXT") || findings.next().is_some() {
+        tree.root.retain_items(tags::CONTENT_SEQUENCE, is_finding);
+    }
+    document(tree, policy)
+}
+
+fn document(mut tree: Tree, policy: &CharsetPolicy) -> Result<Document, ReportError> {
     let verdict = CharsetVerdict::of(tree.root.bytes(tags::SPECIFIC_CHARACTER_SET), policy, &tree.samples);
     let root = Node { item: &tree.root, sets: verdict.used().clone(), verdict: &verdict };
     let content = match tree.document.take() {

@@ -27,6 +27,10 @@ impl Item {
         self.values.get(&tag).map_or(&[], Vec::as_slice)
     }
 
+    pub fn retain_items(&mut self, tag: Tag, is_kept: impl FnMut(&Item) -> bool) {
+        self.sequences.entry(tag).or_default().retain(is_kept);
+    }
+
     pub fn items(&self, tag: Tag) -> &[Item] {
         self.sequences.get(&tag).map_or(&[], Vec::as_slice)
     }

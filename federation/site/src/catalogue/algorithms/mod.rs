@@ -172,7 +172,7 @@ pub(crate) fn is_suspected(view: &dyn View, site: &SiteId, study: &str) -> Resul
 /// Queues a study whose image has arrived or was replaced, unless it comes from a PACS's archive.
 pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Description, batch: &mut Batch) -> Result<()> {
     let is_running = |it: &Algorithm| it.mode != Mode::Stopped && it.site.as_str() == study.site;
-    if all(view)?.iter().any(|it| is_running(it) && it.rule.modality == image.modality)
+    if all(view)?.iter().any(|it| is_running(it) && it.rule.takes(&image.modality))
         && !study.is_declared()
         && !super::cache::was_requested(view, &image.study)?
         && is_input(view, image)?

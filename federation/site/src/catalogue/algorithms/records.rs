@@ -23,12 +23,24 @@ pub enum Mode {
 /// Which series an algorithm gets. An empty list of words matches everything.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Rule {
+    /// One or several, in upper case.
     pub modality: String,
     /// One of them is in the study's description or the body part.
     pub study_words: Vec<String>,
     pub series_words: Vec<String>,
     pub images_min: u32,
     pub thickness_max_um: Option<u32>,
+}
+
+impl Rule {
+    pub fn modalities(&self) -> impl Iterator<Item = &str> {
+        self.modality.split([',', '，', '、', ';', '/', '\\', ' ']).filter(|it| !it.is_empty())
+    }
+
+    /// Hospitals say DR and MRI, which devices do not send.
+    pub fn takes(&self, modality: &str) -> bool {
+        self.modalities().any(|it| it == modality || matches!((it, modality), ("DR", "DX" | "CR") | ("MRI", "MR")))
+    }
 }
 
 /// One version of an algorithm at one site.

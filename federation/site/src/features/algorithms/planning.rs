@@ -75,7 +75,7 @@ impl Algorithms {
         let (view, mut inputs) = (self.catalogue.view(), Vec::new());
         for series in catalogue::series_of(view, &study.description.study)?.into_iter().map(|it| it.description) {
             let examination = [study.description.study_description.as_str(), series.body_part.as_str()].join("\n");
-            if series.modality != rule.modality
+            if !rule.takes(&series.modality)
                 || !mentions(&examination, &rule.study_words)
                 || !mentions(&series.series_description, &rule.series_words)
             {

@@ -89,11 +89,11 @@ function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: (
       <Field name="mode" label="aiMode"><Radio.Group options={options('aiMode')} /></Field>
       <Field name="device" label="aeTitle" extra={t('aiDeviceHelp')} required><Input maxLength={16} /></Field>
       <div className="pair">
-        <Field name="stow_path" label="aiStowPath" extra={t('aiStoreOtherwise')}><Input maxLength={64} /></Field>
+        <Field name="stow_path" label="aiStowPath" extra={t('aiStoreOtherwise')}><Input placeholder="/studies" maxLength={64} /></Field>
         <Field name="token" label="aiToken" extra={t('aiStoreOtherwise')}><Input /></Field>
       </div>
       <div className="pair">
-        <Field name="modality" label="aiModality" required><Input maxLength={16} /></Field>
+        <Field name="modality" label="aiModality" extra={t('aiModalityHelp')} required><Input maxLength={16} /></Field>
         <Field name="deadline_s" label="aiDeadline"><NumberInput min={1} max={86400} precision={0} /></Field>
       </div>
       <Field name="study_words" label="aiStudyWords">{words}</Field>
