@@ -35,7 +35,7 @@ async function fileAndPrint() {
   await page.goto(`${user.url}#/patients`);
   await page.getByText('Filed: turned.jpg').waitFor({ state: 'detached' });
   await search(page, 'A-100');
-  await button(page.getByRole('listitem').filter({ hasText: 'CT chest' }), 'Film sheets').click();
+  await button(page.getByRole('listitem').filter({ hasText: '胸部 CT 平扫' }), 'Film sheets').click();
   assert((await downloaded(page, button(page, 'Save as PDF'))).startsWith('%PDF'));
 }
 

@@ -45,6 +45,12 @@ def picture(form="JPEG", turn=1, mode="RGB", size=(48, 32), **options):
     return out.getvalue()
 
 
+def deep_png():
+    out = io.BytesIO()
+    Image.fromarray(np.full((8, 8), 4095, np.uint16)).save(out, "PNG")
+    return out.getvalue()
+
+
 def store(file, kind, patient="A-100", status=200, **more):
     headers = {"Tessera-Patient": patient, "Content-Type": "application/octet-stream"}
     return ask("/api/v1/captures", status, headers, data=file, params={"kind": kind, **more}).json()
@@ -113,7 +119,6 @@ def phones_and_scanners(pdf):
     kept = portrait[: portrait.rindex(b"trak")].replace(PLACE, bytes(len(PLACE)))
     assert kept + b"free" in wrapped(portrait, "endoscopy").PixelData
     assert "mirrored" in store(phone_video(words(0xFFFF0000, 0, 0, 0, 1 << 16)), "endoscopy", status=422)["message"]
-    assert wrapped(picture(mode="L", size=(5712, 4284)), "photograph").pixel_array.shape == (3213, 4284)
     scans = [wrapped(it, "request-form") for it in (b"\xef\xbb\xbf\r\n" + pdf, pdf + bytes(4096))]
     assert [it.InstanceNumber for it in scans] == [1, 2]
 
@@ -134,7 +139,8 @@ def wrapping():
     for file, kind, more, remedy in [
         (picture("GIF"), "photograph", {}, "save it as JPEG"),
         (picture()[:-40], "photograph", {}, "damaged"),
-        (picture(mode="L", size=(7000, 6000)), "photograph", {}, "36 megapixels"),
+        (picture(mode="L", size=(6000, 4000)), "photograph", {}, "22 megapixels"),
+        (deep_png(), "photograph", {}, "unusual"),
         (video.replace(b"avc1", b"hvc1"), "endoscopy", {}, "convert it"),
         (video[:-9], "endoscopy", {}, "convert it"),
         (pdf[:-20], "report", {}, "scan it again"),

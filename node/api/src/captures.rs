@@ -20,7 +20,7 @@ operations! {
         async fn waiting_captures() -> Vec<WaitingCapture>;
 
         /// Take a file out of the study in which it was filed by mistake. It cannot be filed there again.
-        #[http(Post "/captures/withdrawals", Upload)]
+        #[http(Post "/captures/withdrawals", Upload, NoContent)]
         async fn withdraw_capture(body: CaptureWithdrawal) -> ();
     }
 }

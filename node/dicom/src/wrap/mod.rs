@@ -33,7 +33,7 @@ pub enum WrapError {
     Dicom,
     #[error("the file exceeds 128 MiB; split the video, or lower its resolution")]
     TooLarge,
-    #[error("the picture is damaged, unusual or over 36 megapixels; save it as a smaller RGB JPEG or PNG")]
+    #[error("the picture is damaged, unusual or over 22 megapixels; save it as a smaller RGB JPEG or PNG")]
     Picture,
     #[error("the document is incomplete or exceeds 16 MiB; scan it again at a lower resolution")]
     Document,

@@ -8,6 +8,7 @@ use crate::report::Pictures;
 use crate::report::picture::jpeg;
 
 const JPEG_QUALITY: u8 = 90;
+const PNG_DEPTH_AT: usize = 24;
 
 pub(super) struct Picture {
     /// Width and height.
@@ -19,13 +20,10 @@ pub(super) struct Picture {
     pub bytes: Vec<u8>,
 }
 
-fn is_renderable([width, height]: [u16; 2]) -> bool {
-    3 * usize::from(width) * usize::from(height) <= FRAME_BYTES_MAX
-}
-
+/// A larger picture could not be rendered.
 fn checked_size(width: usize, height: usize) -> Result<[u16; 2], WrapError> {
     match (u16::try_from(width), u16::try_from(height)) {
-        (Ok(columns), Ok(rows)) => Ok([columns, rows]),
+        (Ok(columns), Ok(rows)) if 3 * width * height <= FRAME_BYTES_MAX => Ok([columns, rows]),
         _ => Err(WrapError::Picture),
     }
 }
@@ -57,13 +55,11 @@ fn stripped(file: &[u8]) -> Option<Vec<u8>> {
 
 impl Picture {
     pub fn read(file: &[u8]) -> Result<Self, WrapError> {
-        Self::read_whole(file).map(|it| if is_renderable(it.size) { it } else { it.reduced() })
-    }
-
-    fn read_whole(file: &[u8]) -> Result<Self, WrapError> {
         let raster = match file {
             [0xff, 0xd8, ..] => return Self::read_jpeg(file),
             [b'B', b'M', ..] => Pictures::default().bmp(file),
+            // Keeping the upper byte would leave a 12-bit radiograph nearly black.
+            [0x89, b'P', b'N', b'G', ..] if file.get(PNG_DEPTH_AT) == Some(&16) => None,
             [0x89, b'P', b'N', b'G', ..] => Pictures::default().png(file),
             _ => return Err(WrapError::Format),
         };
@@ -77,7 +73,6 @@ impl Picture {
         let (size, is_grey) = (checked_size(page.width, page.height)?, page.colours == "Gray");
         let decode = |file: Vec<u8>| decode_jpeg(file, size[1], size[0], if is_grey { 1 } else { 3 });
         if !matches!(page.orientation, Some(2..=8))
-            && is_renderable(size)
             && let Some(bytes) = stripped(file)
             && decode(bytes.clone()).is_ok()
         {
@@ -111,25 +106,6 @@ impl Picture {
         Ok(Self { size, bytes, ..self })
     }
 
-    /// Averages the samples to three quarters of each side, which makes the largest picture that is read renderable.
-    fn reduced(self) -> Self {
-        let samples: usize = if self.is_grey { 1 } else { 3 };
-        let (width, size) = (usize::from(self.size[0]), self.size.map(|it| it - it.div_ceil(4)));
-        // The two rows or columns that a new one covers, with their weights in quarters.
-        let covered = |at: usize| [(at + at / 3, 3 - at % 3), (at + at / 3 + 1, 1 + at % 3)];
-        let mut bytes = Vec::<u8>::with_capacity(usize::from(size[0]) * usize::from(size[1]) * samples);
-        for [(top, upper), (bottom, lower)] in (0..usize::from(size[1])).map(covered) {
-            for [(left, first), (right, second)] in (0..usize::from(size[0])).map(covered) {
-                for sample in 0..samples {
-                    let value = |x: usize, y: usize| usize::from(self.bytes[(y * width + x) * samples + sample]);
-                    let row = |y: usize| first * value(left, y) + second * value(right, y);
-                    bytes.push(((upper * row(top) + lower * row(bottom) + 8) / 16) as u8);
-                }
-            }
-        }
-        Self { size, bytes, ..self }
-    }
-
     pub fn into_jpeg(self) -> Result<Vec<u8>, WrapError> {
         if self.is_coded {
             return Ok(self.bytes);
@@ -138,20 +114,5 @@ impl Picture {
         let encoded = Encoder::new(&mut out, JPEG_QUALITY).encode(&self.bytes, self.size[0], self.size[1], colour);
         encoded.map_err(|_| WrapError::Picture)?;
         Ok(out)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_reduced_picture_averages_what_each_pixel_covers() {
-        let ramp: [u8; 7] = [0, 40, 80, 120, 160, 200, 240];
-        for (side, kept) in [(4_usize, 3_usize), (5, 3), (6, 4), (7, 5)] {
-            let (size, bytes) = ([side as u16; 2], ramp[..side].repeat(side));
-            let reduced = Picture { size, is_grey: true, is_lossy: false, is_coded: false, bytes }.reduced();
-            assert_eq!(reduced.bytes, [10_u8, 60, 110, 170, 220][..kept].repeat(kept));
-        }
     }
 }

@@ -6,7 +6,7 @@ export const CAPTURES = {
   'captures.dicom': ['this is already a DICOM file; send it with the image upload', '这已是 DICOM 文件，请在“上传影像”页上传'],
   'captures.too_large': ['the file exceeds 128 MiB; split the video, or lower its resolution', '文件超过 128 MiB，请分段或降低分辨率'],
   'captures.interrupted': ['the file exceeds 128 MiB or did not arrive in time; send a smaller one', '文件超过 128 MiB 或上传超时，请缩小后重试'],
-  'captures.picture': ['the picture is damaged, unusual or over 36 megapixels; save it as a smaller RGB JPEG or PNG', '图片已损坏、格式特殊或超过 3600 万像素，请缩小并另存为普通的 JPEG 或 PNG'],
+  'captures.picture': ['the picture is damaged, unusual or over 22 megapixels; save it as a smaller RGB JPEG or PNG', '图片已损坏、格式特殊或超过 2200 万像素，请缩小并另存为普通的 JPEG 或 PNG'],
   'captures.document': ['the document is incomplete or exceeds 16 MiB; scan it again at a lower resolution', '文档不完整或超过 16 MiB，请降低分辨率重新扫描'],
   'captures.video': ['the video is damaged, mirrored or not plain H.264 up to level 4.2; convert it to an H.264 MP4 of at most 1080p', '视频已损坏、带镜像标记或编码不受支持，请转换为 H.264 编码、不超过 1080p 的 MP4'],
   'captures.kind': ['the kind does not suit the file; a PDF is a request form, laboratory result or report, and a video is none of these nor a film', '资料类型与文件不符：PDF 只能是申请单、检验结果或诊断报告；视频只能是临床照片、超声或内镜'],
