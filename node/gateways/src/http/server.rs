@@ -149,6 +149,12 @@ fn cut_off_after(stream: &TcpStream, patience: Duration) -> std::io::Result<()> 
     socket.set_tcp_notsent_lowat(UNSENT_BYTES)
 }
 
+fn matches_route(route: &str, path: &str) -> bool {
+    let (wanted, given) = (route.split('/'), path.split('/'));
+    wanted.clone().count() == given.clone().count()
+        && wanted.zip(given).all(|(wanted, given)| wanted == given || wanted.starts_with('{'))
+}
+
 /// Takes the whole body before anything is done for the request, unless it is an upload.
 async fn whole_request(
     axum::extract::State(limits): axum::extract::State<Limits>,
@@ -156,7 +162,7 @@ async fn whole_request(
     next: Next,
 ) -> Response {
     let path = request.uri().path();
-    if UPLOAD_PATHS.iter().any(|it| it == path)
+    if UPLOAD_PATHS.iter().any(|it| matches_route(it, path))
         || (request.method() == Method::POST && path.starts_with("/dicom-web/studies"))
     {
         return next.run(request).await;
