@@ -41,10 +41,13 @@ pub(super) struct Holder {
     pub phone: Option<String>,
     /// By study.
     pub announced: BTreeMap<String, Announced>,
+    /// The setting at the identity check.
+    pub guardian_until_age: u32,
+    pub was_child: bool,
 }
 
 /// A study must belong under one of these. A person-wide number also compares the demographics in the images.
-fn strongest(checked: &[Identifier]) -> Vec<Identifier> {
+pub(super) fn strongest(checked: &[Identifier]) -> Vec<Identifier> {
     let numbers = Vec::from_iter(checked.iter().filter(|it| it.kind().is_person_wide()).cloned());
     if numbers.is_empty() { checked.to_vec() } else { numbers }
 }
@@ -57,6 +60,10 @@ fn birthday_ms(born: &str, age: u32) -> Option<u64> {
     let on = |day: u8| Date::from_calendar_date(year, month, day).ok();
     let birthday = on((date % 100) as u8).or_else(|| on(28))?;
     Some(u64::try_from(birthday.midnight().assume_utc().unix_timestamp()).unwrap_or(0) * 1_000)
+}
+
+fn coming_of_age_ms(studies: &[StudyRecord], age: u32) -> Option<u64> {
+    studies.iter().filter_map(|it| birthday_ms(&it.description.birth_date, age)).min()
 }
 
 impl Links {
@@ -102,6 +109,18 @@ impl Links {
         Ok(studies)
     }
 
+    /// Whether a link is the archive credential of a child who is now of age. Its expiry does not cover a birth date
+    /// that was wrong or missing at issue.
+    pub(super) fn is_outgrown(&self, link: &Link) -> Result<bool> {
+        let Some(holder) = self.store.get::<Holder>(Prefix::ArchiveHolders, link.id.as_bytes())? else {
+            return Ok(false);
+        };
+        let mut studies = self.validity.identities.studies_under(&strongest(&holder.checked))?;
+        studies.retain(|it| self.config.site_or_default(&it.site).id == link.site);
+        let birthday = coming_of_age_ms(&studies, holder.guardian_until_age);
+        Ok(birthday.is_some_and(|at_ms| at_ms <= self.now_ms() && (holder.was_child || link.issued_ms < at_ms)))
+    }
+
     /// Whether a link is an old archive credential whose patient has no study left at its site.
     pub(super) fn has_outlived_studies(&self, link: &Link, now_ms: u64) -> Result<bool> {
         let Subject::Archive(patient) = &link.subject else { return Ok(false) };
@@ -132,7 +151,7 @@ impl Links {
 impl Desk {
     /// Revokes the patient's earlier archive credentials at the caller's site.
     pub async fn issue_archive(&self, caller: &Caller, new: IssueArchive) -> Result<Issued> {
-        self.settings()?;
+        let guardian_until_age = self.settings()?.guardian_until_age;
         if !is_registrar(caller) {
             return Err(FilmError::Forbidden.into());
         }
@@ -155,7 +174,7 @@ impl Desk {
         let draft = Draft { site: caller.site.clone(), subject: Subject::Archive(patient), days, note, replaced };
         let issued = self.issue(caller, draft).await?;
         let (store, link) = (&self.links.store, issued.status.link.id.clone());
-        let holder = Holder { link, checked, phone, announced };
+        let holder = Holder { link, checked, phone, announced, guardian_until_age, was_child: days < LIFETIME_DAYS };
         store.durable(store.write(Prefix::ArchiveHolders, holder.link.as_bytes(), &holder)?).await?;
         Ok(Issued { study: Some(catalogue::Description { patient_name, ..Default::default() }), ..issued })
     }
@@ -163,7 +182,7 @@ impl Desk {
     /// A child's credential ends at the configured age, whichever document the desk saw.
     fn days_of_archive(&self, studies: &[StudyRecord], check: IdentityCheck) -> Result<u32> {
         let age = self.settings()?.guardian_until_age;
-        let birthday = studies.iter().filter_map(|it| birthday_ms(&it.description.birth_date, age)).min();
+        let birthday = coming_of_age_ms(studies, age);
         match (birthday.unwrap_or(0).saturating_sub(self.links.now_ms()), check) {
             (0, IdentityCheck::Guardian) => {
                 let why = format!("a guardian holds the archive only if the images show a patient under {age}");

@@ -34,7 +34,7 @@ pub enum LinkState {
     Expired,
     Revoked,
     /// The study has gone to another patient, is withdrawn, erased or under review, or has become more sensitive;
-    /// or a crosswalk row that identified the patient was removed.
+    /// or a crosswalk row that identified the patient was removed; or a child has come of age.
     Closed,
 }
 
@@ -164,7 +164,7 @@ impl Links {
     }
 
     fn is_closed(&self, link: &Link) -> Result<bool> {
-        Ok(self.validity.check(Viewer::Node, &self.grounds(link)?)?.is_some())
+        Ok(self.validity.check(Viewer::Node, &self.grounds(link)?)?.is_some() || self.is_outgrown(link)?)
     }
 
     /// Whether a study is withdrawn for good. One that its PACS has deleted may return.

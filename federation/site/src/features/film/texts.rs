@@ -11,18 +11,21 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tessera_clinical::facts::is_report;
 
-use super::archive::Holder;
+use super::archive::{Holder, strongest};
 use super::{Desk, FilmError, Links, MINUTE_MS, Subject};
 use crate::catalogue::renditions::pdf_uid;
-use crate::catalogue::{self, StudyRecord, retired};
+use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
 use crate::features::reports::{Standing, standings};
+use crate::features::sensitivity::Class;
+use crate::features::validity::{Ground, Viewer};
 use crate::store::Prefix;
 use crate::supervisor::Supervisor;
 use crate::{Result, SiteError};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_MS: u64 = 5 * MINUTE_MS;
-/// A scan of all credentials finds what no change of a study has signalled, such as a new crosswalk row.
+/// A scan of all credentials finds what no change of a study has signalled, such as a new crosswalk row or a
+/// move to another patient.
 const SCAN_MS: u64 = 360 * MINUTE_MS;
 
 /// Of two that are due together, the greater is sent.
@@ -45,6 +48,8 @@ pub(super) struct Announced {
     /// Of all report objects, which need not be read again while these are the same.
     hashes: Vec<[u8; 32]>,
     current: BTreeSet<String>,
+    /// Under whom the study was filed.
+    patient: Option<LocalPatient>,
 }
 
 /// A mainland mobile number's digits; `None` if nothing was typed.
@@ -104,23 +109,34 @@ impl Links {
                 text = Some(Text::ReportCorrected);
             }
         }
-        *known = Announced { hashes, current };
+        (known.hashes, known.current) = (hashes, current);
         Ok(text)
     }
 
     /// A study whose reports cannot be read holds up no other, and waits for the next scan.
-    fn news_of(&self, study: &str, announced: &mut BTreeMap<String, Announced>) -> Option<Text> {
-        let compared = self.compare_reports(study, announced.entry(study.to_owned()).or_default());
+    fn news_of(&self, study: &StudyRecord, announced: &mut BTreeMap<String, Announced>) -> Option<Text> {
+        let known = announced.entry(study.description.study.clone()).or_default();
+        known.patient = Some(study.patient.clone());
+        let compared = self.compare_reports(&study.description.study, known);
         compared.inspect_err(|error| tracing::warn!(%error, "failed to read a report to announce; will retry")).ok()?
     }
 
     /// The reports of which a new credential is not told. It may block.
     pub(super) fn present_reports(&self, studies: &[StudyRecord]) -> BTreeMap<String, Announced> {
         let mut all: BTreeMap<String, Announced> = BTreeMap::new();
-        for uid in studies.iter().map(|it| &it.description.study) {
-            self.news_of(uid, &mut all);
+        for study in studies {
+            self.news_of(study, &mut all);
         }
         all
+    }
+
+    /// Whether a study that the holder could read has gone to another person.
+    fn has_moved_away(&self, holder: &Holder, uid: &str, known: &Announced) -> Result<bool> {
+        let Some(study) = catalogue::study(self.catalogue.view(), uid)? else { return Ok(false) };
+        let ordinary = [Ground::Class { study: uid.to_owned(), accepted: Class::default() }];
+        Ok(known.patient.as_ref() != Some(&study.patient)
+            && !self.validity.identities.belongs_to(&study, &strongest(&holder.checked))
+            && self.validity.check(Viewer::Node, &ordinary)?.is_none())
     }
 
     /// The holder's record as it will be once the message is sent; `None` if nothing has changed. It may block.
@@ -130,9 +146,15 @@ impl Links {
             return Ok(None);
         }
         let (before, mut text) = (holder.announced.clone(), None);
+        for (uid, known) in &before {
+            if !known.current.is_empty() && self.has_moved_away(&holder, uid, known)? {
+                holder.announced.remove(uid);
+                text = Some(Text::ReportCorrected);
+            }
+        }
         holder.announced.retain(|uid, _| !self.is_gone(uid).unwrap_or(false));
         for study in self.archived(&archive)? {
-            text = text.max(self.news_of(&study.description.study, &mut holder.announced));
+            text = text.max(self.news_of(&study, &mut holder.announced));
         }
         Ok((holder.announced != before).then_some((holder, text)))
     }

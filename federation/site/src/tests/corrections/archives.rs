@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 use futures::future::BoxFuture;
 use tessera_policy::{Role, VisibilityClass};
 
-use super::{PERSON, REPORT, ROW, Scene, record, report, scan};
+use super::{Attributes, PERSON, REPORT, ROW, Scene, record, report, scan};
 use crate::catalogue::Description;
 use crate::features::film::{
     Desk, IdentityCheck, IssueArchive, IssueFilm, Issued, LinkKind, Portal, ReadingAnswer, Text, TextGateway, Visit,
 };
+use crate::features::identity::{IdentityAction, IdentityDecision};
 use crate::tests::films::{open, services};
 use crate::tests::harness::{A, B, C, EXAMINED, STUDY, World, error_code, image, ok, ready, site_id};
 use crate::{Caller, DAY_MS, Result, lock};
@@ -130,6 +131,43 @@ fn a_guardian_holds_only_a_childs_archive_and_only_until_the_birthday() {
     assert_eq!(error_code(to_guardian("X")), Some("portal.invalid"));
     for issued in [to_guardian("CHILD").unwrap(), issue(&scene, "CHILD")] {
         assert!((FIRST_OF_2038_MS - DAY_MS..=FIRST_OF_2038_MS).contains(&issued.status.link.expires_ms));
+    }
+}
+
+#[test]
+fn a_childs_archive_ends_by_the_corrected_birth_date() {
+    for (stated, corrected, years, expected) in [
+        ("20200101", "20000101", 0, Some("portal.not_found")),
+        ("", "20200101", 0, None),
+        ("", "20200101", 16, Some("portal.not_found")),
+        ("19900101", "20200101", 16, Some("portal.not_found")),
+        ("19900101", "19910101", 16, None),
+    ] {
+        let scene = Scene::new();
+        scene[A].store_quiet(Description { birth_date: stated.into(), ..scan(LATER, "CHILD") });
+        let issued = issue(&scene, "CHILD");
+        let attributes = Attributes { birth_date: Some(corrected.into()), ..Attributes::default() };
+        let action = IdentityAction::Correct { study: LATER.into(), attributes };
+        let decision = IdentityDecision { action, reason: "birth certificate".into() };
+        ok(scene[A].identity.review.decide(&scene[A].caller(), decision, Arc::new(drop)));
+        scene.executor.advance(years * 366 * DAY_MS);
+        assert_eq!(error_code(open(&services(&scene).1, &issued)), expected, "{stated} {corrected} {years}");
+    }
+}
+
+#[test]
+fn a_patient_is_told_once_that_a_report_has_gone_to_another_person() {
+    for (is_marked, expected) in [(false, vec![Text::ReportCorrected]), (true, Vec::new())] {
+        let scene = Scene::linked();
+        let desk = services(&scene).0;
+        let telephone = telephone(&scene, &desk);
+        if is_marked {
+            scene.mark(EXAMINED);
+        }
+        ok(desk.issue_archive(&scene[A].caller(), IssueArchive { phone: Some(PHONE.into()), ..request("X") }));
+        scene.move_away(EXAMINED);
+        scene.executor.advance(DAY_MS / 2);
+        assert_eq!(*lock(&telephone.texts), expected);
     }
 }
 
