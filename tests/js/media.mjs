@@ -51,6 +51,7 @@ async function verify() {
     ['missing.zip', '缺失：DICOMDIR'],
     ['twice.zip', '已改动：INDEX.HTM'],
     ['added.zip', '不在签名范围内：EXTRA.PDF'],
+    ['stick.zip', '未核验：._DICOMDIR'],
     ['list.zip', '已改动：TESSERA/SHA256.TXT'],
     ['statement.zip', '并非本院签发'],
   ]) {

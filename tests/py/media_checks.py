@@ -129,6 +129,7 @@ def write_altered_copies(files):
         "byte": {**files, IMAGE: files[IMAGE][:-1] + bytes([files[IMAGE][-1] ^ 1])}.items(),
         "missing": [it for it in files.items() if it[0] != "DICOMDIR"],
         "added": [*files.items(), ("EXTRA.PDF", b"")],
+        "stick": [*files.items(), ("System Volume Information/WPSettings.dat", b""), ("._DICOMDIR", b"")],
         "twice": [("INDEX.HTM", b""), *files.items()],
         "list": {**files, HASHES: files[HASHES] + b"\n"}.items(),
         "statement": {**files, STATEMENT: files[STATEMENT].replace(NAME.encode(), "张试二".encode())}.items(),

@@ -8,12 +8,15 @@ use tessera_services::media::verify::{self, Verified};
 use crate::cli;
 
 pub fn run(options: &cli::VerifyMedia) -> anyhow::Result<()> {
-    let Verified { statement: it, files, faults } =
+    let Verified { statement: it, files, faults, ignored } =
         verify::verify(&options.media).with_context(|| format!("cannot verify {}", options.media.display()))?;
     let is_expected = options.key.as_ref().is_none_or(|key| key.trim().eq_ignore_ascii_case(&it.key));
     ensure!(is_expected, "the media are signed with another key, {}; do not rely on them", it.key);
     // A stranger's text must not control the terminal.
     let say = |line: String| writeln!(std::io::stdout(), "{}", line.replace(char::is_control, " "));
+    for path in &ignored {
+        say(format!("unsigned system file, not checked: {path}"))?;
+    }
     for (fault, path) in &faults {
         say(format!("{fault}: {path}"))?;
     }

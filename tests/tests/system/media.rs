@@ -101,6 +101,7 @@ fn other_programs_read_signed_media_and_a_changed_byte_is_named() {
         tessera_tests::tessera(&[["verify-media", path.as_str()].as_slice(), more].concat())
     };
     verify("media.zip", &["--key", &key]).success().says("张试一").says("confirmed by the given key");
+    verify("stick.zip", &[]).success().says("not checked: ._DICOMDIR");
     verify("media", &[]).success().says("issuer NOT confirmed");
     verify("media", &["--key", &"0".repeat(64)]).exits_with(1).says("another key");
     for (name, fault) in [

@@ -15,6 +15,9 @@ use super::{FORMAT, HASHES, Hashing, SIGNATURE, STATEMENT, Statement, sha256};
 const FILES_MAX: usize = 500_000;
 const LIST_BYTES_MAX: u64 = 64 << 20;
 const SEALS: [&str; 3] = [STATEMENT, SIGNATURE, HASHES];
+/// What Windows and macOS write to a USB stick or a folder by themselves. The portal's `verify.js` has the same names.
+const SYSTEM_FILES: [&str; 5] = ["INDEXERVOLUMEGUID", "WPSETTINGS.DAT", "THUMBS.DB", "DESKTOP.INI", ".DS_STORE"];
+const SYSTEM_FOLDERS: [&str; 2] = [".SPOTLIGHT-V100", ".FSEVENTSD"];
 
 pub struct Verified {
     /// It is signed with the key that it names. Whose key that is, the media cannot prove.
@@ -22,6 +25,13 @@ pub struct Verified {
     pub files: usize,
     /// `changed`, `missing` or `added`, and the path.
     pub faults: BTreeSet<(&'static str, String)>,
+    /// Added files that are named like an operating system's.
+    pub ignored: BTreeSet<String>,
+}
+
+fn is_system_file(path: &str) -> bool {
+    let (folders, name) = path.rsplit_once('/').unwrap_or(("", path));
+    name.starts_with("._") || SYSTEM_FILES.contains(&name) || folders.split('/').any(|it| SYSTEM_FOLDERS.contains(&it))
 }
 
 #[derive(Default)]
@@ -113,13 +123,15 @@ pub fn verify(path: &Path) -> anyhow::Result<Verified> {
     ensure!(sha256(hashes) == statement.hashes_sha256, "changed: {HASHES}");
     let lines = std::str::from_utf8(hashes)?.lines().filter_map(|line| line.split_once("  "));
     let mut listed = BTreeMap::from_iter(lines.map(|(hash, name)| (format!("{root}{name}"), hash)));
-    let (files, mut faults) = (listed.len(), BTreeSet::new());
+    let (files, mut faults, mut ignored) = (listed.len(), BTreeSet::new(), BTreeSet::new());
     for (name, found) in &contents.hashes {
         let expected = listed.remove(name);
-        if expected.is_none() || expected != found.as_deref() {
+        if expected.is_none() && is_system_file(name.strip_prefix(root).unwrap_or(name)) {
+            ignored.insert(name.clone());
+        } else if expected.is_none() || expected != found.as_deref() {
             faults.insert((if expected.is_some() { "changed" } else { "added" }, name.clone()));
         }
     }
     faults.extend(listed.into_keys().map(|name| ("missing", name)));
-    Ok(Verified { statement, files, faults })
+    Ok(Verified { statement, files, faults, ignored })
 }

@@ -22,6 +22,7 @@ const TEXT = {
   changed: ['Changed: ', '已改动：'],
   missing: ['Missing: ', '缺失：'],
   added: ['Not signed: ', '不在签名范围内：'],
+  ignored: ['Unsigned system file, not checked: ', '未签名的系统文件，未核验：'],
   intact: ['All files are as the hospital signed them.', '全部文件与医院签发时一致。', 'good'],
   altered: ['The files differ from what the hospital signed. Ask it for new ones.', '文件与医院签发时不一致，请向医院重新索取。', 'alarm'],
   foreign: ['This hospital did not sign this, or the signature was changed.', '该资料并非本院签发，或签名已被改动。', 'alarm'],
@@ -39,6 +40,8 @@ const TEXT = {
   unknown: ['Whether the report still stands cannot be confirmed here. Ask the hospital.', '无法在线确认报告是否仍然有效，请联系医院。', 'caution'],
 };
 const SEALS = ['TESSERA/SIGNED.TXT', 'TESSERA/SIGNED.SIG', 'TESSERA/SHA256.TXT'];
+/** What Windows and macOS write to a USB stick or a folder by themselves. `tessera verify-media` has the same names. */
+const SYSTEM_FILE = /(^|\/)(INDEXERVOLUMEGUID|WPSETTINGS\.DAT|THUMBS\.DB|DESKTOP\.INI|\.DS_STORE|\._[^/]*|\.(SPOTLIGHT-V100|FSEVENTSD)\/.*)$/;
 const IN_ZIP64 = 0xffffffff;
 
 let language = navigator.language.startsWith('zh') ? 1 : 0;
@@ -120,14 +123,15 @@ async function checkFiles(chosen, progress) {
   const faults = [];
   for (const [done, { name, read }] of entries.filter(it => !seals.includes(it)).entries()) {
     progress([['working', `${done} / ${entries.length}`]]);
-    if (!listed.has(name)) faults.push(['added', name]);
+    if (!listed.has(name) && SYSTEM_FILE.test(name.replace(root ?? '', ''))) answer.push(['ignored', name]);
+    else if (!listed.has(name)) faults.push(['added', name]);
     else if ((await read().then(sha256, () => '')) !== listed.get(name)) faults.push(['changed', name]);
     listed.delete(name);
   }
   for (const name of listed.keys()) faults.push(['missing', name]);
   if (faults.length) return [['altered'], ...faults];
   answer.splice(1, 0, ['study', `${signed.patient_name} ${signed.study_date} ${signed.description}`]);
-  if (signed.copy_of) answer.push(['holder', signed.copy_of]);
+  if (signed.copy_of) answer.splice(2, 0, ['holder', signed.copy_of]);
   if (signed.incomplete) answer.unshift(['incomplete']);
   return [['intact'], ...answer];
 }
