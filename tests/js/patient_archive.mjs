@@ -88,14 +88,19 @@ async function readFilm(page) {
 async function compare(page) {
   await button(page, /既往检查/).tap();
   const [upper, lower] = ['2025-06-01', '2024-01-01'].map(hasText => page.locator('.pane').filter({ hasText }));
-  await field(upper, '图像').fill('3');
-  await see(lower, '3 / 4');
+  for (const [chosen, follows] of [['3', '4 / 5'], ['12', '1 / 5'], ['3', '4 / 5']]) {
+    await field(upper, '图像').fill(chosen);
+    await see(lower, follows);
+  }
   await button(page, '同步').tap();
   await field(lower, '图像').fill('2');
   await button(page, '肺窗').tap();
-  for (const [pane, text] of [[lower, '2 / 4'], [lower, '窗宽 1500'], [upper, '窗宽 1500'], [upper, '3 / 12']]) await see(pane, text);
+  for (const [pane, text] of [[lower, '2 / 5'], [lower, '窗宽 1500'], [upper, '窗宽 1500'], [upper, '3 / 12']]) await see(pane, text);
   await capture(page, 'comparison');
-  await button(page, '返回').tap();
+  await button(page, '同步').tap();
+  await field(lower, '图像').fill('1');
+  await see(upper, '5 / 12');
+  await page.goBack();
 }
 
 async function requestReading(page, desk) {

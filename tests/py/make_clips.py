@@ -1,4 +1,4 @@
-"""Writes a prior of make_film.py's patient, with a cine loop and an H.264 video: `make_clips.py FOLDER`."""
+"""Writes a prior of make_film.py's patient, with a cine loop, a video and a CT: `make_clips.py FOLDER`."""
 
 import sys
 from pathlib import Path
@@ -17,10 +17,17 @@ SHARED = {
 }
 
 
+def ct_slice(number: int):
+    """Twice as thick as the later examination's, and in the opposite direction."""
+    series = {"Modality": "CT", "SeriesInstanceUID": f"{STUDY}.3", "SeriesNumber": 3}
+    place = {"InstanceNumber": number, "ImagePositionPatient": [0, 0, -10 * number]}
+    return image(STUDY, SOPInstanceUID=f"{STUDY}.3.{number}", **series, **place, **SHARED)
+
+
 def main() -> None:
     loop = image(STUDY, frames=4, FrameTime=200, **SHARED)
     film = video(STUDY, clip(), SeriesInstanceUID=f"{STUDY}.2", SOPInstanceUID=f"{STUDY}.2.1", **SHARED)
-    for name, dataset in [("loop", loop), ("video", film)]:
+    for name, dataset in [("loop", loop), ("video", film), *((f"slice-{it}", ct_slice(it)) for it in range(1, 6))]:
         (Path(sys.argv[1]) / f"{name}.dcm").write_bytes(file_of(dataset))
 
 

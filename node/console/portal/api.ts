@@ -61,6 +61,7 @@ export interface Legend {
   /** Absent for colour. */
   window?: [centre: number, width: number] | null;
   frame_ms?: number | null;
+  position_mm?: number[] | null;
 }
 
 /** `code` is the portal's, or `offline`. */

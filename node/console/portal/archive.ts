@@ -1,6 +1,6 @@
 // The patient's archive: the list of examinations, the comparison of two, and the request for an expert's reading.
 import { call, type Study } from './api';
-import { actionButton, button, card, type Child, el, fill, loaded, muted, show } from './dom';
+import { actionButton, card, type Child, el, fill, forwardButton, loaded, muted, show } from './dom';
 import { showStudy } from './film';
 import { formatDate, formatExamination, formatName, formatTime, joined } from './format';
 import { discardFrames } from './frames';
@@ -46,7 +46,7 @@ export class Archive {
     discardFrames();
     const draw = (all: Examination[]): Child[] => {
       this.examinations = all;
-      const entries = all.map(it => button(titleOf(it), () => this.open(it), { class: 'entry' }));
+      const entries = all.map(it => forwardButton(titleOf(it), () => this.open(it)));
       return [el('h2', '', joined([formatName(all[0]?.patient_name ?? ''), this.session.hospital])), ...entries, !all.length && muted(t('noExaminations'))];
     };
     show(() => ({
@@ -105,7 +105,7 @@ export class Archive {
         show(() => ({ title: 'comparison', back: () => this.open(examination), isFixed: true, content: [upper.drawAbove(lower)] }));
       });
     const others = this.examinations.filter(it => it.uid !== examination.uid);
-    return !!others.length && card(el('h2', '', t('compareWith')), ...others.map(it => button(titleOf(it), () => compare(it), { class: 'entry' })));
+    return !!others.length && card(el('h2', '', t('compareWith')), ...others.map(it => forwardButton(titleOf(it), () => compare(it))));
   }
 }
 

@@ -64,13 +64,26 @@ export interface Screen {
   /** Fills the display, without scrolling. */
   isFixed?: boolean;
   leave?: () => unknown;
+  /** The screen must have been opened by a `forwardButton`. */
   back?: () => unknown;
   tabs?: HTMLElement;
+}
+
+let goBack: Screen['back'];
+window.addEventListener('popstate', () => goBack?.());
+
+/** Opens a screen from which the phone's own back key returns. That key would otherwise close the page. */
+export function forwardButton(label: string, open: () => void): HTMLElement {
+  return button(label, () => {
+    history.pushState(null, '');
+    open();
+  }, { class: 'entry' });
 }
 
 /** Replaces the page. `draw` runs again when the language changes. */
 export function show(draw: () => Screen): void {
   const { title, content, isFixed, leave, back, tabs } = draw();
+  goBack = back;
   const switcher = button(t('otherLanguage'), () => {
     switchLanguage();
     show(draw);
@@ -78,7 +91,7 @@ export function show(draw: () => Screen): void {
   document.documentElement.lang = language();
   document.title = t(title);
   document.body.className = isFixed ? 'fixed' : '';
-  const header = el('header', '', el('h1', '', t(title)), switcher, leave && button(t('leave'), leave), back && button(t('back'), back));
+  const header = el('header', '', el('h1', '', t(title)), switcher, leave && button(t('leave'), leave), back && button(t('back'), () => history.back()));
   fill(document.body, header, el('main', '', ...content), tabs);
   window.scrollTo(0, 0);
 }

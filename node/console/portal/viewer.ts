@@ -5,6 +5,7 @@ import { formatDate, formatName, joined } from './format';
 import { type Frame, isLoaded, requestFrames } from './frames';
 import { type Point, watchGestures } from './gestures';
 import { markers, scaleBar } from './legend';
+import { paceOf, stepBetween } from './pace';
 import { explain, t, type TextKey } from './text';
 
 const ZOOM_MAX = 8;
@@ -73,6 +74,9 @@ export class Viewer {
   /** The other half of a comparison, and whether it scrolls along. */
   private partner?: Viewer;
   private isLinked = true;
+  /** The image that is level with the partner's anchor, and the partner's images for each of these. */
+  private anchor = 0;
+  private pace = 1;
   private readonly overlay = el('div', 'overlay');
   private readonly tools = el('div', 'choices');
   private readonly image = el('img', { draggable: 'false' });
@@ -106,9 +110,39 @@ export class Viewer {
   /** A comparison. Scrolling apart lets the reader bring both to the same level. */
   drawAbove(lower: Viewer): HTMLElement {
     if (!lower.study.series.length) return card(muted(t('noImages')));
-    [this.partner, lower.partner] = [lower, this];
+    if (!this.partner) this.pairWith(lower);
     const pane = (it: Viewer): HTMLElement => el('div', 'pane', it.stage, el('div', 'scroller', it.prepare(), it.slider));
     return el('div', 'comparison', pane(this), pane(lower), el('div', 'controls', this.presets));
+  }
+
+  /** Begins with the longest series that both have, because the first is usually a scout. */
+  private pairWith(lower: Viewer): void {
+    [this.partner, lower.partner] = [lower, this];
+    const likeness = (one: Series, other: Series): number => (one.modality !== other.modality ? 0 : one.description === other.description ? 2 : 1);
+    const pairs = this.study.series.flatMap((one, upperAt) =>
+      lower.study.series.map((other, lowerAt) => ({ upperAt, lowerAt, score: likeness(one, other) * Math.min(imageCount(one), imageCount(other)) })));
+    const best = pairs.reduce((one, other) => (other.score > one.score ? other : one));
+    [this.series, lower.series] = [best.upperAt, best.lowerAt];
+    void lower.follow(this);
+  }
+
+  /** Assumes that both series begin at the same level, until the reader aligns them. */
+  private async follow(leader: Viewer): Promise<void> {
+    const [own, theirs] = [this.current, leader.current];
+    const stepOf = (it: Viewer): Promise<number[]> => stepBetween([0, 1].map(index => it.framePath(index, true)));
+    const pace = paceOf(...(await Promise.all([stepOf(leader), stepOf(this)])));
+    if (own !== this.current || theirs !== leader.current || !this.stage.isConnected) return;
+    [leader.pace, this.pace] = [pace, 1 / pace];
+    [leader.anchor, this.anchor] = [0, pace < 0 ? imageCount(own) - 1 : 0];
+    leader.lead();
+  }
+
+  private lead(): void {
+    if (this.isLinked) this.partner?.goTo(this.partner.anchor + Math.round((this.index - this.anchor) * this.pace), true);
+  }
+
+  private toggleLink(partner: Viewer): void {
+    for (const it of [this, partner]) [it.isLinked, it.anchor] = [!it.isLinked, it.index];
   }
 
   /** Fills the stage, and returns the choice of series. */
@@ -138,6 +172,7 @@ export class Viewer {
     this.clear();
     this.move(0, CENTRE, CENTRE);
     this.choosePreset(this.partner?.current.modality === this.current.modality ? this.partner.preset : ORIGINAL);
+    if (this.partner) void this.follow(this.partner);
   }
 
   private choosePreset(preset: Preset): void {
@@ -155,7 +190,7 @@ export class Viewer {
       }, { 'aria-pressed': String(isOn) });
     const choose = (preset: Preset) => (): void => [this, partner].forEach(it => it?.current.modality === current.modality && it.choosePreset(preset));
     const presets = (current.modality === 'CT' ? CT_PRESETS : OTHER_PRESETS).map(it => toggle(it.name, it === this.preset && !this.dragged, choose(it)));
-    fill(this.presets, ...presets, partner && toggle('linked', this.isLinked, () => (this.isLinked = partner.isLinked = !this.isLinked)));
+    fill(this.presets, ...presets, partner && toggle('linked', this.isLinked, () => this.toggleLink(partner)));
     const zoomBy = (factor: number) => (): void => this.move(factor, CENTRE, CENTRE);
     const zoom = [icon('−', 'zoomOut', zoomBy(1 / ZOOM_STEP)), button(t('fit'), zoomBy(0)), icon('+', 'zoomIn', zoomBy(ZOOM_STEP))];
     const windowing = toggle('windowing', this.isWindowing, () => (this.isWindowing = !this.isWindowing));
@@ -195,7 +230,7 @@ export class Viewer {
     if (!steps) return;
     [this.direction, this.index] = [Math.sign(steps), this.index + steps];
     this.load(true);
-    if (this.isLinked && !isLed) this.partner?.goTo(this.partner.index + steps, true);
+    if (!isLed) this.lead();
   }
 
   private move(factor: number, from: Point, to: Point): void {

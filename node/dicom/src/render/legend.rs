@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::display::Display;
 use crate::values;
 
-pub const TAGS: [Tag; 8] = [
+pub const TAGS: [Tag; 9] = [
     tags::IMAGE_ORIENTATION_PATIENT,
     tags::PATIENT_ORIENTATION,
     tags::FRAME_LATERALITY,
@@ -16,6 +16,7 @@ pub const TAGS: [Tag; 8] = [
     tags::PIXEL_SPACING,
     tags::IMAGER_PIXEL_SPACING,
     tags::FRAME_TIME,
+    tags::IMAGE_POSITION_PATIENT,
 ];
 /// Each axis of the patient's coordinates, in its positive and its negative direction.
 const AXES: [[char; 2]; 3] = [['L', 'R'], ['P', 'A'], ['H', 'F']];
@@ -33,6 +34,8 @@ pub struct Legend {
     /// The centre and width that a grey frame has, or roughly has, by default.
     pub window: Option<[f64; 2]>,
     pub frame_ms: Option<f64>,
+    /// Of the first pixel, in the patient's coordinates.
+    pub position_mm: Option<[f64; 3]>,
 }
 
 fn numbers<const N: usize>(text: &str) -> Option<[f64; N]> {
@@ -62,7 +65,7 @@ fn edges(cosines: Option<&str>, letters: Option<&str>) -> Option<[String; 4]> {
 
 impl Legend {
     pub(super) fn of(display: &Display, frame: usize, columns: u16, window: Option<[f64; 2]>) -> Self {
-        let [cosines, letters, frame_side, image_side, series_side, spacing, at_detector, time] =
+        let [cosines, letters, frame_side, image_side, series_side, spacing, at_detector, time, position] =
             TAGS.map(|tag| display.stated(frame, tag));
         let across = |text: Option<&str>| text.and_then(numbers::<2>).map(|it| it[1]).filter(|mm| *mm > 0.0);
         Self {
@@ -71,6 +74,7 @@ impl Legend {
             width_mm: across(spacing).or(across(at_detector)).map(|mm| mm * f64::from(columns)),
             window,
             frame_ms: time.and_then(values::decimal).filter(|ms| *ms > 0.0),
+            position_mm: position.and_then(numbers::<3>),
         }
     }
 }
