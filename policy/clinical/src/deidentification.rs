@@ -21,10 +21,11 @@ const VOCABULARY: &str = "ct cta mr mri mra mrv mrcp pet us dx dr cr mg nm xa rf
     delayed phase thin thick low dose standard std sharp smooth routine helical mpr mip vr flair dwi adc swi dti tof \
     stir pd fs se tse fse gre epi mprage dixon perfusion diffusion dynamic cine doppler fdg iohexol iodixanol iopromide \
     gadolinium ge siemens philips canon toshiba uih neusoft mindray hitachi fujifilm carestream hologic medical systems \
-    healthcare healthineers mgml z eff ed edw mod pct \
+    healthcare healthineers mgml z eff ed edw mod pct no non w o wo lt rt middle lobe \
     头 头部 头颅 颅脑 脑 颈 颈部 眼眶 鼻窦 鼻咽 颞骨 垂体 颌面 甲状腺 胸 胸部 肺 肺部 纵隔 心脏 冠脉 \
     主动脉 乳腺 肋骨 腹 腹部 上腹 上腹部 下腹 下腹部 全腹 肝 肝脏 胆 胰 脾 肾 肾上腺 胃 肠 盆腔 骨盆 膀胱 前列腺 子宫 泌尿系 脊柱 \
-    颈椎 胸椎 腰椎 肩 肘 腕 手 髋 膝 踝 足 关节 骨 软组织 全身 左侧 右侧 双侧 左肩 右肩 左膝 右膝 左手 右手 左足 右足 左髋 右髋 \
+    颈椎 胸椎 腰椎 肩 肘 腕 手 髋 膝 踝 足 关节 骨 软组织 全身 左侧 右侧 双侧 双肺 双肾 双膝 双髋 双手 双足 \
+    上叶 中叶 下叶 上肺 下肺 上肢 下肢 股骨 肱骨 心室 心房 乳 非增强 未增强 无增强 \
     平扫 增强 动脉 静脉 动脉期 静脉期 门脉期 延迟期 薄层 低剂量 重建 三维 定位 定位像 轴位 横断位 矢状位 冠状位 正位 侧位 斜位 \
     正侧位 窗 血管 灌注 弥散 超声 彩超 磁共振";
 
@@ -75,6 +76,12 @@ impl KnownValues {
     }
 }
 
+/// The longest Chinese word of the vocabulary with which the text starts.
+fn leading_term(text: &str) -> Option<&str> {
+    let prefixes = text.char_indices().take(TERM_CHARS_MAX).map(|(at, it)| &text[..at + it.len_utf8()]);
+    prefixes.filter(|it| !it.is_ascii() && WORDS.contains(*it)).max_by_key(|it| it.len())
+}
+
 /// What remains of a description: words of the vocabulary, small numbers, and short technical names such as `B30f`.
 pub fn clean_description(text: &str) -> String {
     let has_few_digits = text.bytes().filter(u8::is_ascii_digit).count() < IDENTIFYING_DIGITS;
@@ -83,13 +90,14 @@ pub fn clean_description(text: &str) -> String {
         let term = if first.is_ascii_alphanumeric() {
             rest.split(|it: char| !it.is_ascii_alphanumeric() && it != '.').next()
         } else {
-            let prefixes = rest.char_indices().take(TERM_CHARS_MAX).map(|(at, it)| &rest[..at + it.len_utf8()]);
-            prefixes.filter(|it| WORDS.contains(*it)).max_by_key(|it| it.len())
+            leading_term(rest)
         };
         let term = term.unwrap_or(&rest[..first.len_utf8()]);
         let digits = term.bytes().filter(u8::is_ascii_digit).count();
         let is_technical = has_few_digits && (1..=3).contains(&digits) && term.len() - digits <= 3;
-        let stays = is_technical || WORDS.contains(term.to_ascii_lowercase().as_str());
+        // A side stays only before a listed word, because "left" is also a surname.
+        let is_side = rest.strip_prefix(['左', '右']).and_then(leading_term).is_some();
+        let stays = is_technical || is_side || WORDS.contains(term.to_ascii_lowercase().as_str());
         if stays {
             kept.extend((!is_adjacent && !kept.is_empty()).then_some(' '));
             kept.push_str(term);
@@ -111,6 +119,11 @@ mod tests {
             ("t2_tse_sag", "t2 tse sag"),
             ("chest 138 001 380 00", "chest"),
             ("Wang^Jianguo", ""),
+            ("右肺上叶结节", "右肺上叶"),
+            ("左建国 左踝关节", "左踝关节"),
+            ("右膝非增强", "右膝非增强"),
+            ("RT knee non-contrast", "RT knee non contrast"),
+            ("CHEST W/O CONTRAST", "CHEST W O CONTRAST"),
         ] {
             assert_eq!(clean_description(text), expected);
         }
