@@ -1,7 +1,7 @@
-"""Writes two studies with planted identifiers, and checks what a researcher downloads of them.
+"""Writes two studies with planted identifiers, and checks what a researcher or a learner downloads of them.
 
     deidentified.py make SENT
-    deidentified.py check SENT ZIP...
+    deidentified.py check SENT PSEUDONYMS ZIP...
 
 One study has a CT with its segmentation, and an image with identifiers in every text element. The other has pydicom's
 sample images. A copy is matched with its original by the Instance Number.
@@ -131,7 +131,7 @@ def check_copy(original, content):
         assert numpy.array_equal(before.pixel_array, after.pixel_array), original.name
 
 
-def check(folder, archives):
+def check(folder, pseudonyms, archives):
     copies = {}
     for archive in map(zipfile.ZipFile, archives):
         for content in map(archive.read, archive.namelist()):
@@ -139,7 +139,7 @@ def check(folder, archives):
             check_copy(folder / f"{copy.InstanceNumber}.dcm", content)
             copies[int(copy.InstanceNumber)] = copy
     assert sorted(it for it in copies if it < SAMPLES) == [*CT, SEGMENTATION, HOSTILE]
-    assert len({(it.PatientID, it.StudyDate) for it in copies.values()}) == 1
+    assert len({(it.PatientID, it.StudyDate) for it in copies.values()}) == pseudonyms
     for it in map(pydicom.dcmread, folder.iterdir()):
         if SUPPORTED.fullmatch(it.SOPClassUID) and not it.file_meta.TransferSyntaxUID.is_compressed:
             assert it.InstanceNumber in [*copies, WITHHELD], f"{it.InstanceNumber} is missing"
@@ -160,4 +160,4 @@ warnings.simplefilter("ignore")
 if sys.argv[1] == "make":
     make(Path(sys.argv[2]))
 else:
-    check(Path(sys.argv[2]), sys.argv[3:])
+    check(Path(sys.argv[2]), int(sys.argv[3]), sys.argv[4:])
