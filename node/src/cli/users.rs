@@ -6,7 +6,7 @@ use super::Dir;
 
 const ROLE: &str = "Role; repeat the option or separate several with commas: physician, radiologist, technologist, \
                     nurse, registrar (patient desk), quality-reviewer, administrator, security-officer, \
-                    privacy-officer or regulator";
+                    privacy-officer, researcher or regulator";
 const TITLE: &str = "Professional title: trainee, resident, attending, associate-chief, chief or none";
 const SITE: &str = "Site ID, on a node with several sites [default: the first]";
 
