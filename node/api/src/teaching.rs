@@ -175,6 +175,8 @@ pub struct TeachingCard {
     pub author: String,
     pub stage: TeachingStage,
     pub added: String,
+    /// A report of the original was corrected or withdrawn since the last edit or check.
+    pub is_outdated: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -3,7 +3,7 @@
 use tessera_policy::Role;
 
 use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
-use crate::catalogue::Description;
+use crate::catalogue::{Description, Retirement};
 use crate::features::deidentified::{Approval, State};
 use crate::features::registration::EraseStudy;
 use crate::features::teaching::wire::{Audience, Content, Filter, Heading, Key, Plan, Solution, Stage};
@@ -27,11 +27,15 @@ fn doctor<'a>(world: &'a World, at: usize, name: &str) -> (&'a Teaching, Caller)
     (&*world[at].exchange.teaching, world[at].signed_in(name, Role::Radiologist))
 }
 
+fn scan() -> Description {
+    let (patient_id, patient_name) = ("77001234".into(), "张^建国".into());
+    Description { rows: 8, columns: 8, patient_id, patient_name, ..image(STUDY, 1) }
+}
+
 /// A case of hospital A whose images are ready.
 fn added(audience: Audience) -> (World, Key) {
     let world = World::with_shared_node();
-    let (patient_id, patient_name) = ("77001234".into(), "张^建国".into());
-    world[A].store_quiet(Description { rows: 8, columns: 8, patient_id, patient_name, ..image(STUDY, 1) });
+    world[A].store_quiet(scan());
     world.register(A);
     let (holder, author) = doctor(&world, A, "author");
     let key = ok(holder.add(&author, &Source::Study(STUDY.into()), exercise(audience)));
@@ -137,6 +141,50 @@ fn a_withdrawal_opt_out_or_erasure_closes_the_case_and_deletes_its_texts() {
         assert!(!holder.purge().unwrap(), "{event}");
         let note = ok(holder.open(&doctor(&world, A, "author").1, &key)).case;
         assert_eq!((note.card.stage, note.history.as_str()), (Stage::Closed, ""));
+    }
+}
+
+/// Also registers the study again.
+fn store_report(world: &World, sop: &str, replaces: &str) {
+    world[A].store_quiet(Description {
+        sop_class: "1.2.840.10008.5.1.4.1.1.88.11".into(),
+        modality: "SR".into(),
+        series: format!("{sop}.1"),
+        sop_instance: sop.into(),
+        series_description: replaces.into(),
+        rows: 0,
+        columns: 0,
+        ..scan()
+    });
+    world.publish(A);
+}
+
+#[test]
+fn a_corrected_or_withdrawn_report_unpublishes_the_case_until_its_next_check() {
+    let (world, key) = published();
+    let ((holder, author), (site, learner)) = (doctor(&world, A, "author"), doctor(&world, B, "learner"));
+    let (first, second) = ("1.2.77.8.1", "1.2.77.8.2");
+    store_report(&world, first, "");
+    ok(site.submit(&learner, &key, String::new(), "结核".into()));
+    world.run_copies();
+    for event in ["correction", "withdrawal"] {
+        let before = ok(holder.open(&author, &key)).case.revision;
+        if event == "correction" {
+            store_report(&world, second, first);
+        } else {
+            let catalogue = &world[A].base.catalogue;
+            catalogue.retire_objects(STUDY, &[second.into()], Retirement::Withdrawn, world.now().0).unwrap();
+            world.publish(A);
+        }
+        assert_eq!(refusal(&world, B, &key), NOT_FOUND, "{event}");
+        assert!(ok(site.search(&learner, &Filter::default())).items.is_empty(), "{event}");
+        world.run_copies();
+        assert!(site.purge().unwrap(), "the learner's report outlasts a {event}");
+        let waiting = ok(holder.search(&author, &Filter { is_unpublished: true, ..Filter::default() })).items;
+        assert_eq!((waiting[0].stage, waiting[0].is_outdated), (Stage::Unchecked, true), "{event}");
+        assert_eq!(publish(&world, &key, "checker", before), Some("teaching.changed"), "{event}");
+        assert_eq!(publish(&world, &key, "checker", ok(holder.open(&author, &key)).case.revision), None, "{event}");
+        assert!(!ok(site.open(&learner, &key)).case.card.is_outdated, "{event}");
     }
 }
 

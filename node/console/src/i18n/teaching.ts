@@ -30,6 +30,11 @@ export const TEACHING_TEXT = {
   teachBack: ['Back', '返回'],
   teachImages: ['Images: {state}', '图像：{state}'],
   teachLeftOut: ['{count} images of the study were left out.', '原检查中有 {count} 幅图像未收录。'],
+  teachOutdated: ['The report has changed', '原报告已变更'],
+  teachOutdatedHelp: [
+    'The original report was corrected or withdrawn. Compare the answer with the current report before publishing.',
+    '原报告已更正或撤回。发布前，请对照最新报告核对参考答案。',
+  ],
   teachEdit: ['Edit', '编辑'],
   teachEditCase: ['Edit the case; it then needs a new check', '编辑病例（保存后须重新审核）'],
   teachWithdraw: ['Withdraw', '撤下病例'],

@@ -233,6 +233,7 @@ fn card(it: Card) -> TeachingCard {
         author: it.author,
         stage: it.stage.into(),
         added: rfc3339(it.added.0),
+        is_outdated: it.is_outdated,
     }
 }
 

@@ -1,13 +1,16 @@
 //! Adds, edits, publishes and withdraws cases at their holder.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
+use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_policy::{Title, Uid};
 
 use super::wire::{Answer, Audience, Content, Key, Person, Stage, Wanted};
 use super::{Teaching, TeachingError, fits, is_filled, require};
-use crate::catalogue::{self, StudyRecord};
+use crate::catalogue::{self, StudyRecord, replaced, retired};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::wire::Source as StudySource;
 use crate::features::consultation::{Case, IssuedReport};
@@ -37,6 +40,11 @@ pub(super) struct Record {
     /// Deleted when the copy closes.
     pub content: Option<Content>,
     pub check: Option<Check>,
+    /// The UIDs of the original's reports that were already corrected or withdrawn at this revision.
+    void_reports: BTreeSet<String>,
+    /// Another has joined them since the last edit or check.
+    #[serde(skip)]
+    pub is_outdated: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -108,6 +116,26 @@ impl Teaching {
 
     fn original(&self, record: &Record) -> Result<StudyRecord> {
         self.study(&record.key.site, &self.copies.origin(&record.copy)?.ok_or(TeachingError::NotFound)?.source)
+    }
+
+    fn void_reports(&self, study: &str) -> Result<BTreeSet<String>> {
+        let view = self.copies.holder.catalogue.view();
+        let mut gone = retired::of_study(view, study)?;
+        gone.retain(|it| it.is_withdrawn_report() || is_report(&it.object.description.sop_class));
+        let corrected = replaced::of_study(view, study)?.into_iter().map(|it| it.report);
+        Ok(gone.into_iter().map(|it| it.object.description.sop_instance).chain(corrected).collect())
+    }
+
+    /// A corrected or withdrawn report counts as an edit, so it also voids a check that is under way.
+    pub(super) fn apply_corrections(&self, mut record: Record) -> Result<Record> {
+        let Some(origin) = self.copies.origin(&record.copy)? else { return Ok(record) };
+        for report in self.void_reports(&origin.source)? {
+            if record.void_reports.insert(report) {
+                record.revision += 1;
+                (record.check, record.is_outdated) = (None, true);
+            }
+        }
+        Ok(record)
     }
 
     /// What is known for a new case. Its key images have the original's UIDs.
@@ -197,10 +225,21 @@ impl Teaching {
                 *uid = Uid::parse(&secret.uid(uid.as_str()))?;
             }
         }
+        let void_reports = self.void_reports(&study)?;
         let mut actor = caller.acting_for(&key.site);
         let new = NewCopy { set: key.set(), holder: key.site.clone(), study: study.clone(), user: actor.assertion()? };
         let (copy, added) = (self.copies.prepare(new).await?, self.copies.holder.clock.now());
-        let record = Record { key: key.clone(), copy, author, added, revision: 0, content: Some(content), check: None };
+        let record = Record {
+            key: key.clone(),
+            copy,
+            author,
+            added,
+            revision: 0,
+            content: Some(content),
+            check: None,
+            void_reports,
+            is_outdated: false,
+        };
         self.store.write(Prefix::TeachingCases, &key.bytes(), &record)?;
         if caller.site != key.site {
             actor.user = format!("{}@{}", caller.user, caller.site.as_str());
@@ -299,6 +338,7 @@ impl Teaching {
                 has_open = true;
             } else {
                 (record.content, record.check) = (None, None);
+                record.void_reports.clear();
                 self.store.write(Prefix::TeachingCases, &record.key.bytes(), &record)?;
             }
         }

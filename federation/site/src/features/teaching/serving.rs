@@ -87,9 +87,13 @@ impl Teaching {
         }
     }
 
-    pub(super) fn find(&self, caller: &Caller, key: &Key) -> Result<Record> {
+    fn load_case(&self, key: &Key) -> Result<Option<Record>> {
         let record: Option<Record> = self.store.get(Prefix::TeachingCases, &key.bytes())?;
-        Ok(record.filter(|it| self.may_see(caller, it)).ok_or(TeachingError::NotFound)?)
+        record.map(|it| self.apply_corrections(it)).transpose()
+    }
+
+    pub(super) fn find(&self, caller: &Caller, key: &Key) -> Result<Record> {
+        Ok(self.load_case(key)?.filter(|it| self.may_see(caller, it)).ok_or(TeachingError::NotFound)?)
     }
 
     /// Decided at each use, because the worker that closes copies may be behind.
@@ -119,11 +123,20 @@ impl Teaching {
         let stage = self.stage(&record);
         let (may_publish, may_withdraw) = (self.may_publish(caller, &record), record.may_withdraw(caller, stage));
         let may_edit = stage != Stage::Closed && record.may_edit(caller);
-        let Record { key, author, added, revision, content, .. } = record;
+        let Record { key, author, added, revision, content, is_outdated, .. } = record;
         let content = content.unwrap_or_default();
         let solution = (with_solution && stage != Stage::Closed).then_some(content.solution);
         let (diagnosis, modalities) = (solution.as_ref().map(|it| it.diagnosis.clone()), modalities(&copy));
-        let card = Card { key, heading: content.heading, modalities, diagnosis, author: author.name, stage, added };
+        let card = Card {
+            key,
+            heading: content.heading,
+            modalities,
+            diagnosis,
+            author: author.name,
+            stage,
+            added,
+            is_outdated,
+        };
         let (study, history) = (copy.key.uid, content.history);
         Ok(Some(Shown { card, study, history, solution, revision, may_edit, may_publish, may_withdraw }))
     }
@@ -132,13 +145,15 @@ impl Teaching {
         require(fits(&filter.words, WORDS_CHARS_MAX), TeachingError::Invalid)?;
         let is_listed = |stage: Stage| (stage != Stage::Published) == filter.is_unpublished;
         let mut records = self.select(Prefix::TeachingCases, |it: &Record| {
-            is_listed(self.stage(it))
-                && self.may_see(caller, it)
-                && filter.among.as_ref().is_none_or(|keys| keys.contains(&it.key))
+            filter.among.as_ref().is_none_or(|keys| keys.contains(&it.key))
         })?;
         records.sort_by_key(|it| Reverse(it.added));
         let mut cards = Vec::new();
         for record in records {
+            let record = self.apply_corrections(record)?;
+            if !is_listed(self.stage(&record)) || !self.may_see(caller, &record) {
+                continue;
+            }
             let with_solution = record.shows_solution(caller, solved.contains(&record.key.id));
             let is_match = self.copies.get(&record.copy)?.is_some_and(|it| record.matches(filter, &it, with_solution));
             if is_match {
@@ -153,7 +168,7 @@ impl Teaching {
     }
 
     fn case_of(&self, copy: &DeidentifiedCopy) -> Result<Option<Record>> {
-        self.store.get(Prefix::TeachingCases, &Key { site: copy.holder.clone(), id: copy.set.id }.bytes())
+        self.load_case(&Key { site: copy.holder.clone(), id: copy.set.id })
     }
 }
 

@@ -126,6 +126,8 @@ pub struct Card {
     pub author: String,
     pub stage: Stage,
     pub added: UnixMillis,
+    /// A report of the original was corrected or withdrawn since the last edit or check.
+    pub is_outdated: bool,
 }
 
 /// A case as one user may see it.

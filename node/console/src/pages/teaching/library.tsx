@@ -16,6 +16,7 @@ export function Library({ search, onSearch, onPick }: { search: Search; onSearch
   const { t, term, options } = useText();
   const [{ nameOf }, difficulties] = [useSites(), useDifficulties()];
   const query = useQuery({ queryKey: ['teaching-search', search], queryFn: () => call(api.POST('/teaching/search', { body: search })) });
+  const stageOf = (it: Schema['TeachingCard']) => (it.is_outdated ? t('teachOutdated') : term('teachStage', it.stage));
   return (
     <div className="stack">
       {onSearch && (
@@ -47,7 +48,7 @@ export function Library({ search, onSearch, onPick }: { search: Search; onSearch
                 ['teachDiagnosis', it => <p className="prose">{it.diagnosis ?? (it.heading.is_exercise && t('teachWithheld'))}</p>],
                 ['teachDifficulty', it => term('teachDifficulty', String(it.heading.difficulty), '')],
                 ['teachAuthor', it => `${nameOf(it.site)} ${it.author}`],
-                ['teachAudience', it => (search.unpublished ? term('teachStage', it.stage) : term('teachAudience', it.heading.audience))],
+                ['teachAudience', it => (search.unpublished ? stageOf(it) : term('teachAudience', it.heading.audience))],
               ]}
             />
           </>
