@@ -27,6 +27,16 @@ function viewOf(wanted) {
   return wanted ? view.every((it, at) => Math.abs(it - wanted[at]) < 0.9) : view;
 }
 
+/** Runs in the viewer. Playwright also calls an element visible when the image covers it. */
+function isPointerOnTop() {
+  const dot = document.getElementById('tessera-pointer');
+  const { x, y, width, height } = dot.getBoundingClientRect();
+  dot.style.pointerEvents = 'auto';
+  const top = document.elementFromPoint(x + width / 2, y + height / 2);
+  dot.style.pointerEvents = 'none';
+  return top === dot;
+}
+
 const view = async page => (await frame(page)).evaluate(viewOf);
 const turnTo = async (page, slice) => (await frame(page)).evaluate(async imageIndex => {
   const [{ viewport }, began] = [window.cornerstone.getEnabledElements()[0], Date.now()];
@@ -55,7 +65,7 @@ async function gather() {
   await surgeon.setViewportSize({ width: 1150, height: 700 });
   await open(doctor);
   await button(doctor, '发起会议').click();
-  await field(doctor, '音视频会议链接').fill(LINK);
+  await field(doctor, '音视频会议链接').fill(`邀请您参加会议：${LINK} 会议号：123-456`);
   await submit(doctor, '确认');
   await button(doctor, '邀请医师').click();
   await choose(doctor, '所在医院', 'city');
@@ -86,7 +96,7 @@ async function meeting() {
   const changed = await view(reader);
   assert([0, 1, 3, 6].every(at => Math.abs(first[at] - changed[at]) >= 1), `${first} became ${changed}`);
   await follows(reader, doctor, surgeon);
-  await viewer(surgeon).locator('#tessera-pointer').waitFor();
+  await (await frame(surgeon)).waitForFunction(isPointerOnTop);
 
   // What is drawn without a connection is saved once it is back.
   await viewer(reader).locator('[data-cy=MeasurementTools-split-button-primary]').click();
@@ -95,6 +105,10 @@ async function meeting() {
   await reader.unroute('**/meeting');
   await button(viewer(reader), 'Keep as key image').click();
   for (const page of [doctor, surgeon]) await viewer(page).locator('.svg-layer').getByText(/\d mm/).first().waitFor();
+  for (const [page, mayRemove] of [[doctor, true], [reader, true], [surgeon, false]]) {
+    await button(page, /^[\d.]+ mm$/).waitFor();
+    assert.equal((await page.locator('.marks').getByText('×', { exact: true }).count()) > 0, mayRemove);
+  }
   await screenshot(surgeon, shots, 'meeting');
 
   await button(surgeon, '自行浏览').click();
@@ -108,9 +122,14 @@ async function meeting() {
   await see(reader, 'Asks to present');
   await button(member(reader, 'surgeon'), 'Make presenter').click();
   await see(surgeon, '您正在主讲');
+  await drag(surgeon, [10, 0], 'middle');
+  await surgeon.keyboard.press('ArrowUp');
+  await (await frame(surgeon)).waitForFunction(() => window.cornerstone.getEnabledElements()[0].viewport.getCurrentImageIdIndex() === 2);
   await turnTo(surgeon, 1);
   await follows(surgeon, doctor, reader);
-  await field(surgeon, '会议纪要').fill(MINUTE);
+  await field(surgeon, '会议纪要').click();
+  await drag(surgeon, [10, 0], 'middle');
+  await surgeon.keyboard.insertText(MINUTE);
   await button(surgeon, '记入纪要').click();
   await see(doctor, MINUTE);
 

@@ -85,7 +85,7 @@ function tesseraMeeting() {
   const [ohif, frame] = [window, window.frameElement];
   if (!frame?.hasAttribute('data-reading')) return;
   const dot = document.documentElement.appendChild(Object.assign(document.createElement('div'), { id: 'tessera-pointer', hidden: true }));
-  dot.style.cssText = 'position: fixed; width: 18px; height: 18px; margin: -9px; border: 3px solid #ff4d4f; border-radius: 50%; pointer-events: none';
+  dot.style.cssText = 'position: fixed; z-index: 9998; width: 18px; height: 18px; margin: -9px; border: 3px solid #ff4d4f; border-radius: 50%; pointer-events: none';
   /** @type {PointerEvent | undefined} */
   let mouse;
   let [matched, isBusy, arranged] = ['', false, 0];

@@ -68,6 +68,11 @@ function tesseraShortcuts() {
 }
 tesseraShortcuts();
 
+// OHIF cancels a click on an image, so its frame would not get the keyboard. Somebody who is writing keeps their cursor.
+window.addEventListener('pointerdown', () => {
+  if (window.frameElement?.ownerDocument.activeElement?.matches('textarea') === false) window.focus();
+}, true);
+
 // A comparison starts side by side. OHIF would take its first layout, of four panes, and an address cannot name another.
 Object.defineProperty(window, 'services', {
   configurable: true,

@@ -43,7 +43,7 @@ export function MarkList({ marks, show }: { marks: Marks; show: (uids: string[],
   const item = (it: Mark, name: string) => (
     <Space.Compact key={it.id} size="small">
       <Button onClick={() => show([it.image.study_uid], it.image)}>{name}</Button>
-      <Button aria-label={t('removeMark', { name })} onClick={() => marks.remove(it.id)}>×</Button>
+      {marks.mayRemove(it.id) && <Button aria-label={t('removeMark', { name })} onClick={() => marks.remove(it.id)}>×</Button>}
     </Space.Compact>
   );
   const measured = (it: Mark) => `${it.image.study_uid === marks.studies[0] ? '' : t('prior')} ${it.text || t('plainMark')}`.trim();

@@ -19,6 +19,7 @@ export class Marks {
   hint?: TextKey;
   revision = 0;
   addToReport: (shown: ShownImage) => void = () => {};
+  mayRemove: (id: string) => boolean = () => true;
   protected saved: Mark[] = [];
   private isLoaded = false;
   /** By ID. Each is sent until the node takes or refuses it. */
@@ -58,7 +59,7 @@ export class Marks {
   }
 
   remove(id: string) {
-    this.change(id, { remove: id });
+    if (this.mayRemove(id)) this.change(id, { remove: id });
   }
 
   private change(id: string, change: Schema['ReadingMarkChange']) {

@@ -24,6 +24,12 @@ interface Props {
   isHost: boolean;
 }
 
+/** Meeting services copy a whole invitation. A text with no address, or with several, is left for the node to refuse. */
+function addressIn(text: string) {
+  const found = text.match(/https?:\/\/[^\s，。；）]+/g);
+  return found?.length === 1 ? found[0] : text;
+}
+
 const useIsHost = (of: Case) => useAbilities().may('readings') && of.outgoing;
 
 /** A button whose failure appears beside it. With a question, it asks first. */
@@ -40,7 +46,7 @@ export function PlanMeeting({ of, meeting: { record, act } }: { of: Case; meetin
   if (!useIsHost(of) || !isOpen(of.summary)) return null;
   const [title, time] = record?.open ? [t('meetingChange'), record.time] : [t('meetingPlan'), new Date().toISOString()];
   const initial = { time: formatMinute(time).replace(' ', 'T'), agenda: record?.agenda ?? of.question, link: record?.link ?? '' };
-  const send = (plan: typeof initial) => act({ action: 'plan', ...plan, time: new Date(plan.time).toISOString() }).then(() => setAsking(false));
+  const send = (plan: typeof initial) => act({ action: 'plan', ...plan, link: addressIn(plan.link), time: new Date(plan.time).toISOString() }).then(() => setAsking(false));
   return (
     <div>
       <Button size="small" onClick={() => setAsking(true)}>{title}</Button>
