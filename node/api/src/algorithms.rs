@@ -20,7 +20,7 @@ operations! {
         #[http(Post "/algorithms", Security, NoContent)]
         async fn save_algorithm(body: AlgorithmSettings) -> ();
 
-        /// Remove a version. What its device sends afterwards is stored like any other device's objects.
+        /// Remove a version. Its device and token become ordinary senders, except for the studies that it was sent.
         #[http(Delete "/algorithms/{id}", Security, NoContent)]
         async fn remove_algorithm(id: String) -> ();
 

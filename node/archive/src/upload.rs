@@ -232,7 +232,7 @@ impl Archive {
         user: String,
         received: Received,
     ) -> Result<Filed, UploadError> {
-        let is_result = catalogue::algorithms::is_token(self.catalogue.view(), &site, &user)?;
+        let is_result = catalogue::algorithms::may_send_results(self.catalogue.view(), &site, &user)?;
         let origin = if is_result { Origin::Algorithm { site, user } } else { Origin::Upload { site } };
         match received {
             Received::Small(syntax, data_set) => Ok(self.take(origin, syntax, None, data_set).await?),

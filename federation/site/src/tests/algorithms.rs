@@ -211,6 +211,27 @@ fn stray_results_are_quarantined_and_unseen_ones_only_counted() {
 }
 
 #[test]
+fn a_late_result_awaits_a_decision_after_its_version_is_removed_or_changed() {
+    for is_removed in [true, false] {
+        let world = World::new();
+        start(&world, vec![Algorithm { token: "ai".into(), ..algorithm("AI") }]);
+        scan(&world, &[1]);
+        let (service, caller) = (world[A].algorithms(), world[A].caller());
+        if is_removed {
+            ok(service.remove(&caller, &algorithm("AI").id()));
+        } else {
+            ok(service.save(&caller, Algorithm { device: "OTHER".into(), ..algorithm("AI") }));
+        }
+        assert!(records::may_send_results(world[A].base.catalogue.view(), &site_id("hospital-a"), "ai@token").unwrap());
+        for (number, sender) in [(1, "AI"), (2, "ai@token")] {
+            assert_eq!(answer(&world, sender, result(image(STUDY, 1), number, "")), Disposition::New);
+        }
+        assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len()), ((1, 2), 1));
+        assert_eq!(answer(&world, "AI", image("1.2.71", 1)), Disposition::New);
+    }
+}
+
+#[test]
 fn failures_are_counted_and_hold_up_no_other_algorithm() {
     let (world, devices) = (World::new(), ["DOWN", "HANGS", "REFUSES", "SILENT"]);
     let (sent, _) = start(&world, devices.map(algorithm).into());

@@ -17,7 +17,7 @@ export const AI_TEXT = {
   aiAskReject: ['Reject these results for good?', '确定不采纳？此操作不能撤销。'],
   aiStaysHere: ["A document that could pass for a doctor's report is not added to the study, even if accepted.", '可能被误认为医生报告的文档，采纳后也不归入该检查。'],
   aiRegister: ['Register an algorithm', '登记算法'],
-  aiAskRemove: ['Remove its device and token first, or what they send will join studies unreviewed. Remove it?', '请先删除其设备并撤销令牌，否则其后续发送的结果将不经审核直接归入检查。是否删除？'],
+  aiAskRemove: ['Its device and token can still upload images until you remove them too. Remove it?', '其设备和令牌仍可上传图像，请一并删除或撤销。是否删除该算法？'],
   aiName: ['Algorithm', '算法名称'],
   aiVersion: ['Version', '版本'],
   aiRegistration: ['Medical device registration number', '医疗器械注册证编号'],

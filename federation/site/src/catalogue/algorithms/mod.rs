@@ -3,7 +3,8 @@
 //!
 //! Catalogue keys, after `ZA`: `l` the algorithms, `f<algorithm>` figures, `j<study>\0<number>` a job,
 //! `r<study>\0<sop>` a result, `a<study>` a study with new images, `w<study>` one with results to read or file.
-//! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided.
+//! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided. `t<site>\0<user>` is a
+//! token from which a job has expected results.
 
 mod records;
 mod replay;
@@ -58,6 +59,24 @@ pub(crate) fn put_all(batch: &mut Batch, all: &[Algorithm]) {
 /// Whether a site's user is an algorithm's token.
 pub fn is_token(view: &dyn View, site: &SiteId, user: &str) -> Result<bool> {
     Ok(all(view)?.iter().any(|it| it.has_token(site.as_str(), user)))
+}
+
+/// Whether a site's user is an algorithm's token, or was one when a job was sent.
+pub fn may_send_results(view: &dyn View, site: &SiteId, user: &str) -> Result<bool> {
+    Ok(is_token(view, site, user)? || view.get(CATALOGUE, &key(b't', site.as_str(), user.as_bytes()))?.is_some())
+}
+
+/// Counts an attempt to send a job, and remembers who may answer it.
+pub(crate) fn note_attempt(job: &mut Job, algorithm: &Algorithm, batch: &mut Batch) {
+    job.attempts += 1;
+    job.senders.push(algorithm.device.clone());
+    if !algorithm.token.is_empty() {
+        let user = format!("{}@token", algorithm.token);
+        store(batch, key(b't', job.site.as_str(), user.as_bytes()), &true);
+        job.senders.push(user);
+    }
+    job.senders.sort();
+    job.senders.dedup();
 }
 
 pub(crate) fn figures(view: &dyn View, algorithm: &str) -> Result<Figures> {
@@ -216,14 +235,20 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
     }
     let mut senders = all(view)?;
     senders.retain(|it| it.device == receipt.calling_ae || it.has_token(&receipt.site, &receipt.calling_ae));
-    if senders.is_empty() {
+    // A result may arrive after its version was removed, or was given another device or token.
+    let expects = |job: &Job| {
+        job.senders.contains(&receipt.calling_ae)
+            && (job.site.as_str() == receipt.site || !receipt.calling_ae.ends_with("@token"))
+    };
+    let known_jobs = if job(view, &it.study, 1)?.is_some() { jobs(view, &it.study)? } else { Vec::new() };
+    if senders.is_empty() && !known_jobs.iter().any(expects) {
         return Ok(Intake::Unrelated);
     }
     if let Some(known) = super::object(view, &it.sop_instance)? {
         return repeat(&known);
     }
-    let was_sent = |job: &Job| job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm);
-    let job = jobs(view, &it.study)?.into_iter().rfind(was_sent);
+    let was_sent = |job: &Job| expects(job) || (job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm));
+    let job = known_jobs.into_iter().rfind(was_sent);
     let job = job.filter(|it| it.verdict.is_none() && it.results < JOB_RESULTS_MAX);
     let Some((job, study)) = job.zip(super::study(view, &it.study)?) else {
         return quarantine(Quarantine::ResultWithoutJob);

@@ -125,6 +125,8 @@ pub struct Job {
     /// A suspected critical finding, or a quality defect.
     pub is_flagged: bool,
     pub verdict: Option<Verdict>,
+    /// The AE titles and token users that the algorithm had at the attempts. They outlast its settings.
+    pub senders: Vec<String>,
 }
 
 impl Job {

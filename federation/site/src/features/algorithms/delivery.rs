@@ -70,7 +70,7 @@ impl Algorithms {
             && let images = self.inputs(&algorithm.rule, &study)?
             && input_hash(&study, &images) == job.input
         {
-            return self.update(job, |job, _| job.attempts += 1).map(|()| Some(images));
+            return self.update(job, |job, batch| records::note_attempt(job, algorithm, batch)).map(|()| Some(images));
         }
         self.update(job, |job, batch| {
             job.is_cancelled = true;

@@ -152,7 +152,7 @@ impl Algorithms {
         self.record(&caller.acting_for(&new.site), detail).await
     }
 
-    /// Its results stay. Its device becomes an ordinary one again.
+    /// Its results stay. Its device becomes an ordinary one again, except for the studies that it was sent.
     pub async fn remove(&self, caller: &Caller, id: &str) -> Result<()> {
         let old = self.change_list(id, |all| {
             let at = all.iter().position(|it| it.id() == id && caller.may_see(it.site.as_str()));

@@ -160,6 +160,7 @@ impl Algorithms {
             failure: None,
             is_flagged: false,
             verdict: None,
+            senders: Vec::new(),
         };
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         if self.catalogue.was_rejected(&job)? {
