@@ -316,8 +316,21 @@ impl Archive {
         Ok(disposition)
     }
 
+    /// Tells the catalogue of a report that may be an algorithm's forwarded result. An unreadable one may be.
+    fn note_author(&self, record: &ObjectRecord) -> Result<(), ArchiveError> {
+        if catalogue::algorithms::needs_author(self.catalogue.view(), record)?
+            && self.report_facts(record).ok().flatten().is_none_or(|it| !it.is_doctors)
+        {
+            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+            catalogue::algorithms::note_generated(&mut batch, record);
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
+    }
+
     /// As `file`, in one write with `batch`; the packs are not told.
     pub(super) fn file_with(&self, record: &ObjectRecord, mut batch: Batch) -> Result<Disposition, ArchiveError> {
+        self.note_author(record)?;
         let _writing = self.catalogue.lock();
         let disposition =
             catalogue::classify_and_record(self.catalogue.view(), record, record.receipt.received_ms, &mut batch)?;

@@ -232,6 +232,42 @@ fn a_late_result_awaits_a_decision_after_its_version_is_removed_or_changed() {
 }
 
 #[test]
+fn a_forwarded_result_awaits_a_decision_but_other_reports_do_not() {
+    for (class, maker, is_generated, expected) in [
+        ("66.4", "Vendor", true, (1, 1)),
+        ("88.22", "Vendor", true, (1, 1)),
+        ("88.22", "Vendor", false, (2, 0)),
+        ("88.22", "Scanner", true, (2, 0)),
+        ("88.67", "Vendor", true, (2, 0)),
+    ] {
+        let world = World::new();
+        start(&world, vec![algorithm("AI")]);
+        world[A].store_quiet(Description { manufacturer: "Scanner".into(), ..image(STUDY, 1) });
+        world.executor.advance(1000);
+        let sop_class = format!("1.2.840.10008.5.1.4.1.1.{class}");
+        let sent = Description { sop_class, manufacturer: maker.into(), ..result(image(STUDY, 1), 1, "") };
+        let (mut record, mut batch) = (object("hospital-a", sent.clone(), world.now().0), Batch::new());
+        record.receipt.calling_ae = "PACS".into();
+        if is_generated && records::needs_author(world[A].base.catalogue.view(), &record).unwrap() {
+            records::note_generated(&mut batch, &record);
+            world[A].base.catalogue.submit(batch).unwrap();
+        }
+        assert_eq!(answer(&world, "PACS", sent), Disposition::New);
+        assert_eq!(counts(&world), expected, "{class} by {maker}");
+    }
+}
+
+#[test]
+fn a_forwarded_result_of_an_uncertain_job_is_quarantined() {
+    let (world, sent) = (World::new(), result(image(STUDY, 1), 1, ""));
+    start(&world, vec![algorithm("AI"), algorithm("OTHER")]);
+    scan(&world, &[1]);
+    let arrivals = ["PACS", "AI"].map(|it| answer(&world, it, sent.clone()));
+    assert_eq!(arrivals, [Disposition::Quarantined(Quarantine::ResultWithoutJob), Disposition::New]);
+    assert_eq!((counts(&world).0, undecided(&world, Task::Diagnosis).len()), (1, 1));
+}
+
+#[test]
 fn failures_are_counted_and_hold_up_no_other_algorithm() {
     let (world, devices) = (World::new(), ["DOWN", "HANGS", "REFUSES", "SILENT"]);
     let (sent, _) = start(&world, devices.map(algorithm).into());

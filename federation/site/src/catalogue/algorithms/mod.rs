@@ -6,12 +6,14 @@
 //! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided. `t<site>\0<user>` is a
 //! token from which a job has expected results.
 
+mod forwarded;
 mod records;
 mod replay;
 
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
 
+pub use forwarded::{needs_author, note_generated};
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
 
 use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
@@ -241,14 +243,16 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
             && (job.site.as_str() == receipt.site || !receipt.calling_ae.ends_with("@token"))
     };
     let known_jobs = if job(view, &it.study, 1)?.is_some() { jobs(view, &it.study)? } else { Vec::new() };
-    if senders.is_empty() && !known_jobs.iter().any(expects) {
+    let is_direct = !senders.is_empty() || known_jobs.iter().any(expects);
+    let candidates = forwarded::candidates(view, arriving)?;
+    if !is_direct && candidates.is_empty() {
         return Ok(Intake::Unrelated);
     }
     if let Some(known) = super::object(view, &it.sop_instance)? {
         return repeat(&known);
     }
     let was_sent = |job: &Job| expects(job) || (job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm));
-    let job = known_jobs.into_iter().rfind(was_sent);
+    let job = if is_direct { known_jobs.into_iter().rfind(was_sent) } else { forwarded::attribute(candidates) };
     let job = job.filter(|it| it.verdict.is_none() && it.results < JOB_RESULTS_MAX);
     let Some((job, study)) = job.zip(super::study(view, &it.study)?) else {
         return quarantine(Quarantine::ResultWithoutJob);
@@ -295,5 +299,5 @@ pub(super) fn delete(view: &dyn View, study: &str, batch: &mut Batch) -> Result<
         batch.delete(CATALOGUE, superseded_key(&object));
         super::removal::free(batch, &object);
     }
-    Ok(())
+    forwarded::delete(view, study, batch)
 }
