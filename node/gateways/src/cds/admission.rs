@@ -96,7 +96,10 @@ impl Admission {
     /// The program behind a request, if its token is valid but lacks the permission.
     pub fn forbidden(&self, headers: &HeaderMap) -> Option<Caller> {
         let program = self.site.users.tokens.authenticate(bearer_token(headers)?).ok()?;
-        Permission::OrderChecks.role_of(&program).is_none().then(|| program.caller())
+        let view = self.site.base.catalogue.view();
+        let is_algorithm =
+            tessera_site::catalogue::algorithms::is_token(view, &program.site, &program.name).unwrap_or(true);
+        (is_algorithm || Permission::OrderChecks.role_of(&program).is_none()).then(|| program.caller())
     }
 
     fn moment(&self) -> Moment {

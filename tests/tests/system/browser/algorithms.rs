@@ -66,6 +66,7 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
     await_results(1);
 
     assert_eq!(token.get("/dicom-web/studies").code(), "auth.forbidden");
+    assert_eq!(token.post("/cds-services/recognition-order-sign", &json!({})).status, 403);
     let stow = |name: &str| {
         let mut client = Client::anonymous(&node).with_header("Content-Type: application/dicom");
         client.options.extend_from_slice(&token.options);

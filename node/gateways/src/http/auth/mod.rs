@@ -66,7 +66,7 @@ impl Gate {
     }
 
     /// Who may use a permission with these credentials; `None` if the node grants it to everybody. A launch is
-    /// refused, because only [`Self::require`] confines it.
+    /// refused, because only [`Self::require`] confines it. So is an algorithm's token.
     pub fn check(
         &self,
         permission: Permission,
@@ -75,6 +75,7 @@ impl Gate {
     ) -> Result<Option<(Identity, Caller)>, AuthError> {
         match self.authenticate(permission, false, method, headers)? {
             Some((Identity { launch: Some(_), .. }, _)) => Err(AuthError::Forbidden),
+            Some((identity, _)) if algorithms::is_algorithm(self, &identity) => Err(AuthError::Forbidden),
             admitted => Ok(admitted),
         }
     }
