@@ -113,6 +113,9 @@ fn another_hospital_is_only_named_and_only_for_an_open_study() {
     let (names, _) = ok(portal.other_hospitals(&open(&portal, &issued).unwrap().0));
     let expected = ["township", "hospital-b"].map(|it| scene[A].base.ledger.site_name(&site_id(it)));
     assert_eq!(names, std::collections::BTreeSet::from(expected));
+    scene.mark("1.2.5");
+    let (names, _) = ok(portal.other_hospitals(&open(&portal, &issued).unwrap().0));
+    assert_eq!(Vec::from_iter(names), [scene[A].base.ledger.site_name(&site_id("hospital-b"))]);
     ok(portal.request_reading(&within(&portal, &issued, STUDY).unwrap(), "why?"));
     let sibling = Caller { site: site_id("township"), ..scene[A].signed_in("li", Role::Physician) };
     assert!(ok(desk.reading_requests(&sibling)).is_empty());
