@@ -53,4 +53,6 @@ pub struct RestrictionStatus {
     pub lost_reports: Vec<String>,
     /// The numbers of the cases whose dispute must be recorded again, or their IDs if the case is lost too.
     pub lost_disputes: Vec<String>,
+    /// The time, doctor and sites of each lost referral within this node, for 14 days after a restore.
+    pub lost_referrals: Vec<String>,
 }

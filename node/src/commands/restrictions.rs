@@ -55,6 +55,9 @@ fn print(status: &RestrictionStatus) {
         say!("The corrected report of {study} is lost, and the earlier one is withheld.");
         say!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
     }
+    for referral in &status.lost_referrals {
+        say!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");
+    }
     for case in &status.lost_disputes {
         say!(
             "The dispute in case {case} is lost. Its legal hold is in force, and covers all of the patient's studies."

@@ -91,6 +91,10 @@ export const STORAGE_TEXT = {
     "The disputes in these cases were lost in the restore; their patients' studies cannot be deleted. Have a clinician record them again. If a case is lost too, request and report it again first.",
     '以下会诊的争议记录在恢复时丢失，相关患者的检查仍不会被删除。请医师重新登记争议；会诊记录也已丢失的，请先重新申请并签发报告。',
   ],
+  restoreLostReferrals: [
+    'These referrals were lost in the restore. Have their doctors send them again. This notice stays for 14 days.',
+    '以下转诊在恢复时丢失，请通知转出医师重新发起。本提示保留 14 天。',
+  ],
   restoreConfirmedEarly: [
     'Images for other hospitals and registration wait until the ledger is read, and cloud films may too.',
     '尚未读完联盟账本，向外院提供影像和检查登记仍暂停，云胶片也可能暂不可用。',

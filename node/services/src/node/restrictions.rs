@@ -50,6 +50,8 @@ impl RestrictionApi for Context {
         let lost = tokio::task::spawn_blocking(move || catalogue.lost_reports()).await??.into_iter();
         let (retention, caller) = (self.site().retention.clone(), self.caller.clone());
         let disputes = tokio::task::spawn_blocking(move || retention.lost_disputes(&caller)).await??;
+        let (referrals, caller) = (self.site().exchange.referrals.clone(), self.caller.clone());
+        let referrals = tokio::task::spawn_blocking(move || referrals.lost(&caller)).await??.into_iter();
         let restore = self.site().base.store.restored();
         Ok(RestrictionStatus {
             awaits_confirmation: restore.is_some_and(|it| it.is_waiting),
@@ -60,6 +62,9 @@ impl RestrictionApi for Context {
             damaged_files: self.site().restrictions().damaged_files() as u64,
             has_copy,
             lost_disputes: disputes.into_iter().collect(),
+            lost_referrals: referrals
+                .map(|it| format!("{} {} ({} → {})", rfc3339(it.at_ms), it.user, it.from, it.to))
+                .collect(),
             lost_reports: lost
                 .filter(|it| self.may_name(&it.study))
                 .map(|it| if it.accession.is_empty() { it.study } else { it.accession })

@@ -75,6 +75,7 @@ impl Restrictions {
             }
             Kind::Algorithm => Ok(self.catalogue.replay_algorithm(&entry.subject, entry.read()?)?),
             Kind::AlgorithmVerdict => Ok(self.catalogue.replay_verdict(&entry.subject, &entry.read()?)?),
+            Kind::SentReferral => Ok(()),
             Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
             Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true).map(drop),
             Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),

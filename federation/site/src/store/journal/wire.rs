@@ -49,6 +49,8 @@ pub(crate) enum Kind {
     AlgorithmVerdict,
     /// A referral's ID and side: the ID, and the entry that ended it, without any result.
     EndedReferral,
+    /// The ID of a referral within one node: who sent it where and when, without the patient.
+    SentReferral,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -275,3 +275,19 @@ fn a_plan_deletes_a_closed_referral_for_good_unless_it_is_held() {
     let kept = [closed, open].map(|id| world.at(CLINIC).book.referral(&id.parse().unwrap()).unwrap().is_some());
     assert_eq!(kept, [false, true]);
 }
+
+#[test]
+fn a_restore_names_the_referral_within_one_node_that_it_lost() {
+    let mut world = county();
+    let sender = doctor_at(&world, "township");
+    ok(world[A].exchange.referrals.refer(&sender, NewReferral { wanted: "MR".into(), ..letter("hospital-a", &[]) }));
+    let backup = world.backup_of(A);
+    let id = ok(world[A].exchange.referrals.refer(&sender, letter("hospital-a", &[]))).id();
+    world.restore_from(A, &backup);
+    world.journal(A);
+    world[A].confirm_restrictions();
+    for (site, expected) in [("township", vec![id]), ("hospital-a", vec![id]), ("village", vec![])] {
+        let lost = world[A].exchange.referrals.lost(&doctor_at(&world, site)).unwrap();
+        assert_eq!(Vec::from_iter(lost.iter().map(|it| it.id)), expected, "{site}");
+    }
+}

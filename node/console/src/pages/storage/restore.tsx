@@ -16,6 +16,9 @@ export function RestoreWait() {
     <>
       {!!data.lost_reports.length && <Notice type="error" title={t('restoreLostReports')} lines={data.lost_reports} />}
       {!!data.lost_disputes.length && <Notice type="error" title={t('restoreLostDisputes')} lines={data.lost_disputes} />}
+      {!!data.lost_referrals.length && (
+        <Notice type="error" title={t('restoreLostReferrals')} lines={data.lost_referrals.map((it) => it.replace(/^\S+/, (at) => formatTime(at)))} />
+      )}
     </>
   );
   if (!data.awaits_confirmation) return <>{data.awaits_ledger && <Notice type="warning" title={t('restoreConfirmedEarly')} />}{lost}</>;

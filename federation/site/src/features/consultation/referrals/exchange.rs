@@ -64,6 +64,7 @@ impl Referrals {
     pub(super) fn commit(&self, referral: &Referral) -> Result<Ticket> {
         let mut batch = Batch::new();
         self.cases.send_referral(&mut batch, referral)?;
+        self.journal_sending(&mut batch, referral);
         self.journal_endings(&mut batch, referral);
         self.save(batch, referral)
     }

@@ -9,6 +9,7 @@ mod access;
 mod endings;
 mod exchange;
 mod figures;
+mod lost;
 mod state;
 mod steps;
 mod watch;
@@ -23,6 +24,7 @@ use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
+pub use lost::Sent;
 pub use state::{Side, State};
 pub use steps::{NewEnclosure, NewReferral, Step};
 

@@ -1,0 +1,55 @@
+//! Names the referrals between two sites of one node that a restore has lost. No other node can return them.
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::wire::Referral;
+use super::{Referrals, Side};
+use crate::features::retention::{Item, was_deleted};
+use crate::store::journal::wire::Kind;
+use crate::{Caller, DAY_MS, Result};
+
+/// How long after a restore its losses are named.
+const NAMED_MS: u64 = 14 * DAY_MS;
+
+/// It names no patient, because nothing is ever deleted from the journal. It is stored as postcard.
+#[derive(Serialize, Deserialize)]
+pub struct Sent {
+    pub id: ConsultationId,
+    pub at_ms: u64,
+    pub user: String,
+    pub from: SiteId,
+    pub to: SiteId,
+}
+
+impl Referrals {
+    pub(super) fn journal_sending(&self, batch: &mut Batch, referral: &Referral) {
+        let (letter, [from, to]) =
+            (referral.letter(), [Side::Sender, Side::Receiver].map(|it| referral.site(it).clone()));
+        if self.cases.config.is_own(&from) && self.cases.config.is_own(&to) {
+            let sent = Sent { id: letter.id, at_ms: letter.at.0, user: letter.by.user.clone(), from, to };
+            self.cases.store.restrict(batch, Kind::SentReferral, letter.id.as_bytes(), &sent);
+        }
+    }
+
+    /// The referrals of the caller's site that are missing after a recent restore, oldest first. It may block.
+    pub fn lost(&self, caller: &Caller) -> Result<Vec<Sent>> {
+        let (store, mut lost) = (&self.cases.store, Vec::new());
+        if store.restored().is_none_or(|it| !it.is_waiting && it.at.0 + NAMED_MS < self.cases.clock.now().0) {
+            return Ok(lost);
+        }
+        for entry in store.journal_entries()?.iter().filter(|it| it.kind == Kind::SentReferral) {
+            let sent: Sent = entry.read()?;
+            if (caller.may_see(sent.from.as_str()) || caller.may_see(sent.to.as_str()))
+                && self.cases.book.referral(&sent.id)?.is_none()
+                && !was_deleted(store, &Item::Referral(sent.id), sent.at_ms)?
+            {
+                lost.push(sent);
+            }
+        }
+        lost.sort_by_key(|it| it.at_ms);
+        Ok(lost)
+    }
+}
