@@ -206,7 +206,7 @@ pub enum Prefix {
     DeidentifiedCopies = 161,
     /// The same at its holder: its original, grounds, review and recipients.
     DeidentifiedOrigins = 162,
-    /// A de-identified series: that it needs its own review.
+    /// An original series: that it needs its own review in every copy.
     DeviceMasks = 163,
     /// A disclosure's ID: who received a research copy.
     DeidentifiedDisclosures = 164,

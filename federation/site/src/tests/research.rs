@@ -342,3 +342,70 @@ fn withdrawing_a_device_recalls_what_nobody_saw_and_outlasts_a_restore() {
     world.journal(A);
     assert!(world[A].exchange.copies.released_devices(&officer).unwrap().is_empty());
 }
+
+#[test]
+fn a_restore_does_not_resume_an_ended_project() {
+    for by in ["holder", "researcher"] {
+        let mut world = World::with_shared_node();
+        world[A].store_quiet(slice(FIRST, 1));
+        world.register(A);
+        let trial = Trial::apply(&world, A, "township", "chen");
+        trial.consent(&world, PATIENT);
+        trial.deliver(&world);
+        assert_eq!(trial.readable(&world), 1);
+        let backup = world.backup_of(A);
+        match by {
+            "holder" => trial.decide(&world, false),
+            _ => ok(world[A].exchange.research.end(&trial.researcher, &trial.id)),
+        }
+        world.restore_from(A, &backup);
+        world.journal(A);
+        trial.run(&world);
+        assert_eq!((trial.stage(&world), trial.readable(&world)), (Stage::Ended, 0), "{by}");
+    }
+}
+
+fn review_first(world: &World, approval: Approval, remember: bool) {
+    let (copies, officer) = (&world[A].exchange.copies, officer(world));
+    let (held, _) = copies.held(&officer).unwrap().remove(0);
+    ok(copies.review(&officer, &held.key.uid, 0, approval, remember));
+}
+
+#[test]
+fn an_excluded_series_is_held_again_for_another_project_and_after_a_restore() {
+    for is_restored in [false, true] {
+        let (mut world, trial) = applied();
+        let backup = world.backup_of(A);
+        trial.decide(&world, true);
+        review_first(&world, Approval::Exclude, false);
+        world[A].store_quiet(slice("1.2.52", 1));
+        world.register(A);
+        trial.deliver(&world);
+        assert_eq!(trial.readable(&world), 1);
+        if is_restored {
+            world.restore_from(A, &backup);
+            world.journal(A);
+        }
+        Trial::apply(&world, B, "hospital-b", "zhou").decide(&world, true);
+        let held = world[A].exchange.copies.held(&officer(&world)).unwrap();
+        assert_eq!(Vec::from_iter(held.iter().map(|it| it.1.source.as_str())), [FIRST], "{is_restored}");
+    }
+}
+
+#[test]
+fn a_restore_does_not_bring_back_a_copy_with_withdrawn_masks() {
+    let (mut world, trial) = delivered();
+    world[A].store_quiet(slice("1.2.52", 1));
+    world.register(A);
+    trial.run(&world);
+    let (backup, officer) = (world.backup_of(A), officer(&world));
+    let copies = &world[A].exchange.copies;
+    ok(copies.withdraw_device(&officer, &hex::encode(copies.released_devices(&officer).unwrap()[0].id)));
+    trial.run(&world);
+    let (key, wider) = (copies.held(&officer).unwrap().remove(0).0.key, Mask { height: 16, ..MASK });
+    review_first(&world, Approval::Release(vec![wider]), true);
+    world.restore_from(A, &backup);
+    world.journal(A);
+    trial.run(&world);
+    assert_eq!(world[A].exchange.copies.origin(&key).unwrap().unwrap().groups[0].masks, [wider]);
+}

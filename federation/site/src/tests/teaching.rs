@@ -29,7 +29,7 @@ fn doctor<'a>(world: &'a World, at: usize, name: &str) -> (&'a Teaching, Caller)
 
 fn scan() -> Description {
     let (patient_id, patient_name) = ("77001234".into(), "张^建国".into());
-    Description { rows: 8, columns: 8, patient_id, patient_name, ..image(STUDY, 1) }
+    Description { rows: 8, columns: 8, patient_id, patient_name, birth_date: "19800307".into(), ..image(STUDY, 1) }
 }
 
 /// A case of hospital A whose images are ready.
@@ -101,6 +101,9 @@ fn a_second_person_publishes_the_checked_revision_to_its_audience() {
     for (history, code) in [
         ("患者张建国", "teaching.identifying"),
         ("门诊号 77001234", "teaching.identifying"),
+        ("生于1980年3月7日", "teaching.identifying"),
+        ("生于1980年03月07日", "teaching.identifying"),
+        ("生于1980.3.7", "teaching.identifying"),
         ("肺错构瘤复查", "teaching.reveals_answer"),
     ] {
         let content = Content { history: history.into(), ..exercise(Audience::Alliance) };

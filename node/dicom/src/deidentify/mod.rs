@@ -90,8 +90,9 @@ pub fn deidentify<'a>(
     }
     let is_capture = match class.split('.').next() {
         Some("7" | "77") => true,
-        // Ultrasound has its text where the device's mask is.
-        Some("3" | "6" | "66") => false,
+        // Ultrasound has its text where the device's mask is, except on saved screens.
+        Some("3" | "6") => top.text(tags::IMAGE_TYPE).contains("SECONDARY"),
+        Some("66") => false,
         _ => top.text(tags::BURNED_IN_ANNOTATION) == "YES" || top.text(tags::IMAGE_TYPE).contains("SECONDARY"),
     };
     profile::apply(&mut top, charset, recipe);

@@ -74,3 +74,18 @@ fn a_truncated_object_is_refused() {
         assert!(matches!(run(&bytes[..length], EXPLICIT_LITTLE, &[]), Err(DeidentifyError::Unsupported)), "{length}");
     }
 }
+
+#[test]
+fn a_secondary_ultrasound_image_is_a_capture() {
+    let (known, new_uid) = (KnownValues::default(), |uid: &str| format!("2.25.{}", uid.len()));
+    let recipe = Recipe { new_uid: &new_uid, pseudonym: "P", shift_days: -31, known: &known, masks: &[] };
+    let (syntax, charset) = (Uid::parse(EXPLICIT_LITTLE).expect("a UID"), CharacterSets::one(CharacterSet::Gb18030));
+    for (kind, expected) in [("ORIGINAL\\PRIMARY", false), ("DERIVED\\SECONDARY", true)] {
+        let mut first = DataSetBuilder::new(Encoding::EXPLICIT_LITTLE);
+        first.text(8, 8, "CS", kind.as_bytes());
+        let whole = [first.into_bytes(), image(Encoding::EXPLICIT_LITTLE, &[7; 32], |_| ())].concat();
+        let bytes = whole.as_slice();
+        let found = deidentify(&|| Ok(Box::new(SliceSource::new(bytes))), &syntax, &charset, &recipe, &mut io::sink());
+        assert_eq!(found.expect("de-identified"), expected, "{kind}");
+    }
+}

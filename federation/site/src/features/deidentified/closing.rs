@@ -60,7 +60,8 @@ impl Copies {
         if let Some(why) = self.holder.validity.check(Viewer::Node, &origin.grounds)? {
             return Ok(Err(why.into()));
         }
-        if self.lacks_release(origin)? {
+        // A second doctor checks a teaching case's images, also after a restore.
+        if self.lacks_release(origin)? || (copy.set.usage == Usage::Research && self.has_outdated_masks(origin)?) {
             return Ok(Err(Cause::Corrected));
         }
         let compared: [u8; 32] = blake3::hash(&encode(&study)).into();

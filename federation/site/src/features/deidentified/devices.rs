@@ -52,6 +52,16 @@ impl Copies {
         Ok(false)
     }
 
+    /// Whether a copy has images that nobody has seen, with other masks than their device now has.
+    pub(super) fn has_outdated_masks(&self, origin: &Origin) -> Result<bool> {
+        for group in origin.groups.iter().filter(|it| it.approval.is_none() && !it.may_have_text && !it.may_show_face) {
+            if self.released_device(&group.device)?.is_some_and(|it| it.masks != group.masks) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Has a device's images reviewed again, and closes the copies that rest on its release. `id` is hexadecimal.
     pub async fn withdraw_device(&self, caller: &Caller, id: &str) -> Result<()> {
         let device = self.released_devices(caller)?.into_iter().find(|it| hex::encode(it.id) == id);

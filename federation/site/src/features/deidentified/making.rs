@@ -204,7 +204,7 @@ impl Copies {
                 Outcome::Unsupported => {}
             }
         }
-        group.may_have_text |= group.is_capture || self.needs_own_review(&group.series)?;
+        group.may_have_text |= group.is_capture || self.needs_own_review(&originals[0].description.series)?;
         if !group.is_waiting() {
             group.instances.clear();
         }

@@ -165,8 +165,11 @@ impl Copies {
             }
         });
         if remembered.is_none() {
-            // If the copy is made again, a device's masks must not replace this decision.
-            self.store.put(&mut batch, Prefix::DeviceMasks, group.series.as_bytes(), &Vec::<Mask>::new());
+            // A device's masks must not replace this decision in a later copy, for any set.
+            let (secret, images) = (self.secret(&copy.holder, copy.set), self.images_of(&origin.source)?);
+            if let Some(it) = images.iter().find(|it| secret.uid(&it.description.series) == group.series) {
+                self.store.put(&mut batch, Prefix::DeviceMasks, it.description.series.as_bytes(), &Vec::<Mask>::new());
+            }
         }
         if !origin.groups.iter().any(Group::is_waiting) {
             copy.state = State::Making;

@@ -20,6 +20,7 @@ use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::{Purpose, UserAssertion};
+use tessera_storage::engine::Batch;
 
 pub use counts::{Count, Tally};
 pub use criteria::{Criteria, Region};
@@ -184,8 +185,18 @@ impl Research {
     fn update(&self, project: &Project, change: impl FnOnce(&mut Project)) -> Result<Project> {
         let (_updating, id, site) = (lock(&self.updating), &project.terms.id, &project.site);
         let mut present = self.get(id, site)?.ok_or(ResearchError::NotFound)?;
+        let decisions =
+            |it: &Project| (it.is_ended, it.acknowledged, Vec::from_iter(it.holders.values().map(|it| it.stage)));
+        let before = decisions(&present);
         change(&mut present);
-        self.holder.store.write(Prefix::ResearchProjects, &name_of(id, site), &present)?;
+        let (store, name, mut batch) = (&self.holder.store, name_of(id, site), Batch::new());
+        // A restore must not resume what this site has ended.
+        let is_over = present.is_ended || present.holders.get(site).is_some_and(|it| it.stage.is_final());
+        if is_over && decisions(&present) != before {
+            store.journal_as(&mut batch, Prefix::ResearchProjects, &name, &present);
+        }
+        store.put(&mut batch, Prefix::ResearchProjects, &name, &present);
+        store.submit(batch)?;
         Ok(present)
     }
 

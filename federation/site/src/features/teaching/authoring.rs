@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
-use tessera_policy::{Title, Uid};
+use tessera_policy::{CalendarDate, Title, Uid};
 
 use super::wire::{Answer, Audience, Content, Key, Person, Stage, Wanted};
 use super::{Teaching, TeachingError, fits, is_filled, require};
@@ -250,7 +250,14 @@ impl Teaching {
 
     fn validate(&self, content: &Content, original: &StudyRecord) -> Result<()> {
         require(content.is_valid(), TeachingError::Invalid)?;
-        require(!self.copies.known_values(original)?.occur_in(&content.text(true)), TeachingError::Identifying)?;
+        let mut known = self.copies.known_values(original)?;
+        if let Ok(born) = CalendarDate::parse(&original.description.birth_date).map(u32::from) {
+            let (year, month, day) = (born / 10_000, born / 100 % 100, born % 100);
+            known.add(&format!("{year}年{month}月{day}日"));
+            known.add(&format!("{year}年{month:02}月{day:02}"));
+            known.add(&format!("{year}-{month}-{day}"));
+        }
+        require(!known.occur_in(&content.text(true)), TeachingError::Identifying)?;
         let diagnosis = content.solution.diagnosis.trim().trim_end_matches(['。', '.']).to_lowercase();
         let is_revealed =
             original.modalities.contains("SEG") || content.text(false).to_lowercase().contains(&diagnosis);

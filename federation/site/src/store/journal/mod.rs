@@ -40,6 +40,7 @@ const JOURNALLED: &[Prefix] = &[
     Prefix::LegalHolds,
     Prefix::Deletions,
     Prefix::ReleasedDevices,
+    Prefix::DeviceMasks,
 ];
 /// Entries in one file or one write.
 pub(crate) const PAGE: usize = 256;
