@@ -50,7 +50,7 @@ states! {
 
     ResearchStage from Stage { Sending, OldRelease, NoContract, Pending, Approved, Declined, Ended }
 
-    /// `suppressed` stands for fewer than 10 studies, or none.
+    /// `suppressed` stands for fewer than 10 patients, or none.
     ResearchCountState { Counted, Suppressed, Counting, NoContract, LimitReached, Unreachable, OldRelease }
 }
 
@@ -94,6 +94,8 @@ pub struct ResearchCount {
     /// Rounded down to tens.
     pub studies: Option<u64>,
     pub as_of: Option<String>,
+    /// It may be too low, because some patients' consents could not be read.
+    pub is_partial: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -150,6 +152,8 @@ pub struct ResearchStudy {
     pub study: String,
     pub holder: String,
     pub state: DeidentifiedState,
+    /// Why it is closed now.
+    pub closure: Option<CopyClosure>,
     /// Why and when it was last closed. If it is ready again, earlier downloads are outdated.
     pub recall: Option<CopyClosure>,
     pub recalled: Option<String>,

@@ -46,6 +46,11 @@ pub fn logged(view: &dyn View, limit: usize) -> Result<Vec<LoggedDecision>, Cata
     view.scan_back(CATALOGUE, b"m", Some(b"n"), limit)?.iter().map(|(_, value)| keys::load(value)).collect()
 }
 
+/// The versions of an object that corrections have replaced.
+pub(crate) fn superseded(view: &dyn View, sop: &str) -> Result<Vec<ObjectRecord>, CatalogueError> {
+    keys::read_all(view, &keys::key(b'z', &[sop.as_bytes(), &[]]), usize::MAX)
+}
+
 /// Formats a study's patient as one line. The log stores this text.
 pub fn patient_line(description: &Description) -> String {
     let Description { issuer, patient_id, patient_name, sex, birth_date, .. } = description;

@@ -261,7 +261,9 @@ fn counts_are_rounded_suppressed_and_limited() {
 fn counts_leave_out_a_patient_who_opted_out_at_any_hospital() {
     for (desk, expected) in [(None, 10), (Some(A), 0), (Some(C), 0)] {
         let (world, trial) = applied();
-        (60..68).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+        for number in 60..68 {
+            world[A].store_quiet(Description { patient_id: number.to_string(), ..slice(&format!("1.2.{number}"), 1) });
+        }
         world.register(A);
         if let Some(desk) = desk {
             let (node, typed) = (&world[desk], patient(1).reveal_command_form());
@@ -408,4 +410,66 @@ fn a_restore_does_not_bring_back_a_copy_with_withdrawn_masks() {
     world.journal(A);
     trial.run(&world);
     assert_eq!(world[A].exchange.copies.origin(&key).unwrap().unwrap().groups[0].masks, [wider]);
+}
+
+#[test]
+fn a_series_that_only_ends_in_the_head_is_held() {
+    let (world, trial) = delivered();
+    (1..8).for_each(|number| world[A].store_quiet(slice("1.2.53", number)));
+    world[A].store_quiet(Description { body_part: "HEAD".into(), ..slice("1.2.53", 8) });
+    world.register(A);
+    trial.run(&world);
+    assert!(world[A].exchange.copies.held(&officer(&world)).unwrap()[0].1.groups[0].may_show_face);
+}
+
+fn own_count(world: &World) -> Count {
+    let (research, user) = (&world[A].exchange.research, world[A].signed_in("wang", Role::Researcher));
+    ok(research.tally());
+    ok(research.count(&user, chests())).into_iter().find(|it| it.0 == user.site).unwrap().1
+}
+
+#[test]
+fn many_studies_of_one_patient_are_suppressed() {
+    let world = World::with_study();
+    (60..72).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+    world.register(A);
+    assert!(matches!(own_count(&world), Count::AtLeast { studies: 0, is_partial: false, .. }));
+}
+
+#[test]
+fn a_count_that_lacks_index_keys_is_flagged() {
+    let world = super::index_keys::protected();
+    world.network.set_down(true);
+    world[A].store_quiet(Description { patient_id: "2".into(), ..slice(FIRST, 1) });
+    assert!(matches!(own_count(&world), Count::AtLeast { is_partial: true, .. }));
+}
+
+#[test]
+fn a_study_without_a_released_image_is_listed_for_the_researcher() {
+    let (world, trial) = applied();
+    trial.decide(&world, true);
+    review_first(&world, Approval::Exclude, false);
+    trial.run(&world);
+    let copy = trial.copies(&world).remove(0);
+    assert_eq!((copy.state, copy.left_out, copy.recall), (State::Closed(Cause::Empty), 1, None));
+}
+
+#[test]
+fn a_restored_recipient_learns_the_recalls_of_later_deliveries() {
+    for cause in [Cause::NotPermitted, Cause::Ended] {
+        let (mut world, trial) = applied();
+        let backup = world.backup_of(B);
+        trial.deliver(&world);
+        if cause == Cause::Ended {
+            ok(world[B].exchange.research.end(&trial.researcher, &trial.id));
+        } else {
+            world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+        }
+        (0..2).for_each(|_| trial.run(&world));
+        world.restore_from(B, &backup);
+        world.journal(B);
+        trial.run(&world);
+        let copy = trial.copies(&world).remove(0);
+        assert_eq!((copy.state, copy.recall.map(|it| it.1)), (State::Closed(cause), Some(cause)));
+    }
 }

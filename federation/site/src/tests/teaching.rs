@@ -1,10 +1,13 @@
 //! Teaching cases, exercises and courses across sites.
 
+use std::sync::Arc;
+
 use tessera_policy::Role;
 
 use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
 use crate::catalogue::{Description, Retirement};
 use crate::features::deidentified::{Approval, State};
+use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::registration::EraseStudy;
 use crate::features::teaching::wire::{Audience, Content, Filter, Heading, Key, Plan, Solution, Stage};
 use crate::features::teaching::{Source, Teaching};
@@ -199,7 +202,64 @@ fn a_restore_does_not_publish_a_withdrawn_case_again() {
     ok(holder.withdraw(&author, &key));
     world.restore_from(A, &backup);
     world.journal(A);
-    assert_eq!(refusal(&world, B, &key), NOT_FOUND);
+    assert_eq!([A, B].map(|at| refusal(&world, at, &key)), [NOT_FOUND; 2]);
+    let holder = &world[A].exchange.teaching;
+    assert!(!holder.purge().unwrap());
+    let note = ok(holder.open(&author, &key));
+    assert_eq!((note.case.card.stage, note.images.is_closed()), (Stage::Closed, true));
+}
+
+fn move_study(world: &World, study: &str, name: &str) {
+    let attributes = Attributes { name: Some(name.into()), ..Attributes::default() };
+    let action = IdentityAction::Move { study: study.into(), patient_id: "88005678".into(), issuer: None, attributes };
+    let decision = IdentityDecision { action, reason: "wrong patient".into() };
+    ok(world[A].identity.review.decide(&world[A].caller(), decision, Arc::new(drop)));
+    world.publish(A);
+}
+
+#[test]
+fn an_identity_conflict_hides_a_case_until_it_is_resolved() {
+    let (world, key) = published();
+    let (site, learner) = doctor(&world, B, "learner");
+    let copy = ok(site.open(&learner, &key)).images.key;
+    world.run_copies();
+    let (patient_id, patient_name, birth_date) = (scan().patient_id, "李^秀英".into(), "19550101".into());
+    world[A].store_quiet(Description { patient_id, patient_name, birth_date, ..image("1.2.78", 1) });
+    world.run_copies();
+    assert!(world[A].exchange.teaching.purge().unwrap());
+    assert_eq!([A, B].map(|at| refusal(&world, at, &key)), [NOT_FOUND; 2]);
+    assert!(world[B].exchange.copies.get(&copy).unwrap().unwrap().is_closed());
+    move_study(&world, "1.2.78", "李^秀英");
+    assert_eq!(ok(site.open(&learner, &key)).case.history, "咳嗽两周");
+    world.run_copies();
+    assert_eq!(ok(site.open(&learner, &key)).images.state, State::Ready);
+}
+
+#[test]
+fn names_from_before_a_correction_or_merge_are_identifying() {
+    for is_merged in [false, true] {
+        let world = World::with_study();
+        world[A].store_quiet(scan());
+        world.register(A);
+        let study = if is_merged {
+            let [issuer, patient_id, name, sex, birth_date] =
+                ["TRIAL", "88005678", "李^秀英", "", ""].map(String::from);
+            let survivor = PatientRecord { issuer, patient_id, name, sex, birth_date };
+            let (patient_id, patient_name) = (survivor.patient_id.clone(), survivor.name.clone());
+            world[A].store_quiet(Description { patient_id, patient_name, ..image("1.2.78", 1) });
+            ok(world[A].feeds.identity.merge(&world[A].caller(), (&survivor, &[]), (Some("77001234"), &[])));
+            "1.2.78"
+        } else {
+            move_study(&world, STUDY, "李^秀英");
+            STUDY
+        };
+        let (holder, author) = doctor(&world, A, "author");
+        for history in ["患者张建国", "Zhang Jianguo", "77001234"] {
+            let content = Content { history: history.into(), ..exercise(Audience::Hospital) };
+            let added = ready(holder.add(&author, &Source::Study(study.into()), content));
+            assert_eq!(error_code(added), Some("teaching.identifying"), "{history}, {is_merged}");
+        }
+    }
 }
 
 #[test]

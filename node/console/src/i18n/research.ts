@@ -11,6 +11,7 @@ export const RESEARCH_TEXT = {
   researchCount: ['Count', '查询数量'],
   researchStudies: ['Studies', '检查'],
   researchAtLeast: ['{count} or more', '{count} 例以上'],
+  researchPartial: ['May be too low: some patients’ consents could not be checked.', '部分患者的授权暂时无法核实，数量可能偏低。'],
   researchRegion: ['Body region', '检查部位'],
   researchAgeFrom: ['Age from', '年龄下限'],
   researchAgeUntil: ['Age up to', '年龄上限'],
@@ -54,7 +55,7 @@ export const RESEARCH_TERMS = {
     pending: ['Awaits approval', '待审批'], approved: ['Approved', '已批准'], declined: ['Declined', '未获批准'], ended: ['Ended', '已结束'],
   },
   researchCount: {
-    suppressed: ['Fewer than 10', '少于 10 例'], counting: ['Still counting; ask again shortly', '正在统计，请稍后再查'],
+    suppressed: ['Fewer than 10 patients', '患者少于 10 人'], counting: ['Still counting; ask again shortly', '正在统计，请稍后再查'],
     'limit-reached': ['Today’s limit is reached', '今日查询次数已用完'], unreachable: ['No answer', '未应答'],
     'old-release': OLD_RELEASE, 'no-contract': NO_CONTRACT,
   },

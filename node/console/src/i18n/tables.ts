@@ -31,6 +31,7 @@ export const COLUMNS: Record<string, string> = {
   copy_state: '状态',
   recall: '召回原因',
   recalled: '召回时间',
+  closure: '关闭原因',
   basis: '依据',
   rules: '规则',
   policies: '策略版本',
@@ -75,7 +76,7 @@ export const COLUMNS: Record<string, string> = {
 };
 
 const { role, action, title, purpose, basis, service, duty } = TERMS;
-const CODED: Record<string, Record<string, Entry>> = { role, action, title, purpose, basis, service, duty, copy_state: TERMS.deidentifiedState, recall: TERMS.copyClosure };
+const CODED: Record<string, Record<string, Entry>> = { role, action, title, purpose, basis, service, duty, copy_state: TERMS.deidentifiedState, recall: TERMS.copyClosure, closure: TERMS.copyClosure };
 const CELL = /("(?:[^"]|"")*"|[^,\r\n]*)(,|\r?\n)/g;
 
 export function tableInChinese(table: string): string {

@@ -31,6 +31,7 @@ export const TEACHING_TEXT = {
   teachImages: ['Images: {state}', '图像：{state}'],
   teachLeftOut: ['{count} images of the study were left out.', '原检查中有 {count} 幅图像未收录。'],
   teachOutdated: ['The report has changed', '原报告已变更'],
+  teachSuspended: ['If the patient’s identity is under review, the case returns once it is confirmed. Withdrawing it deletes it for good.', '如患者身份正在核查，确认无误后病例将自动恢复；此时撤下病例会将其永久删除。'],
   teachOutdatedHelp: [
     'The original report was corrected or withdrawn. Compare the answer with the current report before publishing.',
     '原报告已更正或撤回。发布前，请对照最新报告核对参考答案。',

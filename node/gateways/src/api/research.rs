@@ -32,6 +32,7 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
         "copy_state",
         "recall",
         "recalled",
+        "closure",
     ];
     let rows = studies.into_iter().map(|it| {
         [
@@ -48,6 +49,7 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
             it.state.to_string(),
             it.recall.map(|it| it.to_string()).unwrap_or_default(),
             it.recalled.unwrap_or_default(),
+            it.closure.map(|it| it.to_string()).unwrap_or_default(),
         ]
     });
     csv::download("manifest", head, rows)

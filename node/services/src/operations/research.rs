@@ -12,7 +12,7 @@ use tessera_api::research::{
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::SiteError;
-use tessera_site::features::deidentified::{DeidentifiedCopy, State};
+use tessera_site::features::deidentified::{Cause, DeidentifiedCopy, State};
 use tessera_site::features::research::{Count, Criteria, NewProject, Project, Research, ResearchError};
 
 use super::{Operations, parse_field, time_text};
@@ -33,6 +33,7 @@ fn study_shown(copy: DeidentifiedCopy) -> ResearchStudy {
         study: copy.key.uid,
         holder: copy.holder.to_string(),
         state: DeidentifiedState::of(copy.state).0,
+        closure: DeidentifiedState::of(copy.state).1,
         recall: copy.recall.map(|(_, cause)| cause.into()),
         recalled: time_text(copy.recall.map(|(time, _)| time)),
         pseudonym: it.patient_id,
@@ -96,8 +97,8 @@ impl ResearchApi for Operations {
         let counts = self.research().count(&self.caller(), criteria_of(body)).await?;
         let shown = counts.into_iter().map(|(site, count)| {
             let (state, studies, as_of) = match count {
-                Count::AtLeast { studies: 0, as_of } => (ResearchCountState::Suppressed, None, Some(as_of)),
-                Count::AtLeast { studies, as_of } => (ResearchCountState::Counted, Some(studies), Some(as_of)),
+                Count::AtLeast { studies: 0, as_of, .. } => (ResearchCountState::Suppressed, None, Some(as_of)),
+                Count::AtLeast { studies, as_of, .. } => (ResearchCountState::Counted, Some(studies), Some(as_of)),
                 Count::Counting => (ResearchCountState::Counting, None, None),
                 Count::NoContract => (ResearchCountState::NoContract, None, None),
                 Count::LimitReached => (ResearchCountState::LimitReached, None, None),
@@ -110,6 +111,7 @@ impl ResearchApi for Operations {
                 state,
                 studies,
                 as_of: time_text(as_of),
+                is_partial: matches!(count, Count::AtLeast { is_partial: true, .. }),
             }
         });
         Ok(shown.collect())
@@ -134,7 +136,11 @@ impl ResearchApi for Operations {
 
     fn list_research_studies(&self, id: String) -> Result<Vec<ResearchStudy>> {
         let mut copies = self.research().copies_of(&self.research().project(&self.caller(), &project_id(&id)?)?)?;
-        copies.retain(|it| it.recall.is_some() || matches!(self.site.exchange.copies.awaits_disclosure(it), Ok(false)));
+        copies.retain(|it| {
+            it.recall.is_some()
+                || it.state == State::Closed(Cause::Empty)
+                || matches!(self.site.exchange.copies.awaits_disclosure(it), Ok(false))
+        });
         copies.sort_by_key(|it| Reverse((it.recall.map(|(time, _)| time), it.since)));
         Ok(copies.into_iter().map(study_shown).collect())
     }

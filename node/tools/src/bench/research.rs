@@ -108,7 +108,7 @@ fn random_study(random: &mut impl Rng) -> StudyRecord {
 
 fn measure_counts() -> anyhow::Result<()> {
     let (mut tally, mut random) = (Tally::default(), rand_chacha::ChaCha20Rng::seed_from_u64(1));
-    (0..STUDIES).for_each(|_| tally.add(&random_study(&mut random)));
+    (0..STUDIES).for_each(|_| tally.add(&random_study(&mut random), random.random()));
     let criteria = Criteria { modality: Some("CT".into()), region: Some(Region::Chest), ..Criteria::default() };
     let (stored, mut milliseconds) = (encode(&tally), Vec::new());
     for _ in 0..ROUNDS {

@@ -14,6 +14,7 @@ use super::making::short_hash;
 use super::wire::{COPY_CLOSED, Closure};
 use super::{Cause, Copies, CopyKey, DeidentifiedCopy, Origin, State, Usage};
 use crate::catalogue::StudyRecord;
+use crate::catalogue::copies::Closed;
 use crate::features::disclosure::Grounds;
 use crate::features::messages::MessageHandler;
 use crate::features::validity::Viewer;
@@ -27,7 +28,8 @@ impl Copies {
         let (_updating, mut batch) = (lock(&self.updating), Batch::new());
         let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else { return Ok(()) };
         let recipients = self.origin(key)?.map(|it| it.recipients).unwrap_or_default();
-        let was_delivered = recipients.contains(&key.site) || (copy.study.is_some() && !copy.is_at_holder());
+        let was_delivered = (copy.set.usage == Usage::Research && !recipients.is_empty())
+            || (copy.study.is_some() && !copy.is_at_holder());
         for site in recipients {
             self.tell(&mut batch, &copy, site, cause)?;
         }
@@ -114,9 +116,19 @@ impl Copies {
         Ok(!open.is_empty())
     }
 
+    /// A teaching case cannot be made again, so its holder keeps it, unreadable, while the patient is in doubt.
+    fn outlasts_doubt(&self, copy: &DeidentifiedCopy, origin: &Origin) -> Result<bool> {
+        Ok(copy.set.usage == Usage::Teaching
+            && matches!(self.holder.validity.check(Viewer::Node, &origin.grounds)?, Some(Closed::InDoubt)))
+    }
+
     async fn check(&self, key: &CopyKey) -> Result<()> {
         let Some((copy, origin)) = self.get(key)?.zip(self.origin(key)?) else { return Ok(()) };
+        let was_in_doubt = self.outlasts_doubt(&copy, &origin)?;
         if let Err(cause) = self.decide(&copy, &origin, &copy.user).await? {
+            if was_in_doubt || self.outlasts_doubt(&copy, &origin)? {
+                return origin.recipients.iter().try_for_each(|site| self.recall(key, site, cause));
+            }
             return self.close(key, cause);
         }
         for site in &origin.recipients {

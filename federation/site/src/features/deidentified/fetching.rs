@@ -13,7 +13,7 @@ use tessera_federation::wire::Format;
 use tessera_policy::{Uid, UserAssertion};
 use tessera_storage::engine::Batch;
 
-use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, PIECE_BYTES, Question, Wanted};
+use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, Loss, PIECE_BYTES, Question, Wanted};
 use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
 use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
 use crate::ports::Direction;
@@ -47,6 +47,29 @@ impl Copies {
                 self.save(&copy, None, Batch::new()).map(|()| copy)
             }
         }
+    }
+
+    /// Records an empty copy, or a recall that a restore has lost. It closes no open copy.
+    pub(crate) fn note_loss(&self, user: &UserAssertion, holder: &SiteId, set: Set, loss: &Loss) -> Result<()> {
+        let (_updating, key) = (lock(&self.updating), CopyKey::new(loss.uid.as_str(), &ledger_site(user.site())));
+        let state = State::Closed(loss.recall.map_or(Cause::Ended, |it| it.1));
+        let known = match self.get(&key)? {
+            Some(known) if known.holder != *holder || known.set != set => return Ok(()),
+            Some(known) => known,
+            None => DeidentifiedCopy { state, ..self.new_record(key, holder, set, user.clone()) },
+        };
+        let mut copy = known.clone();
+        if loss.is_empty && copy.is_closed() {
+            (copy.state, copy.left_out) = (State::Closed(Cause::Empty), loss.left_out);
+        }
+        if let Some((at, cause)) = loss.recall
+            && self.store.restored().is_some()
+            && known.recall.is_none_or(|it| it.0 < at && it.1 != Cause::Ended)
+        {
+            // With the present time, so that no earlier acknowledgement covers it.
+            copy.recall = Some((self.holder.clock.now(), cause));
+        }
+        if copy == known { Ok(()) } else { self.save(&copy, None, Batch::new()) }
     }
 
     /// Hides a received copy until its holder has confirmed or closed it.

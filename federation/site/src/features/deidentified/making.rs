@@ -68,12 +68,30 @@ impl Copies {
         Secret(blake3::derive_key("tessera v1 de-identification", &material))
     }
 
-    /// The names and numbers of a study's patient, which no de-identified text may contain.
+    /// The names and numbers of a study's patient, also from before a merge or correction, which no de-identified text may contain.
     pub fn known_values(&self, study: &StudyRecord) -> Result<KnownValues> {
         let (it, mut known) = (&study.description, KnownValues::default());
         add_name(&mut known, &it.patient_name);
         [&it.patient_id, &it.accession, &it.birth_date].into_iter().for_each(|value| known.add(value));
-        self.holder.authoriser.identities.resolve(study)?.linked.iter().for_each(|it| known.add(it.reveal()));
+        let (identities, view) = (&self.holder.authoriser.identities, self.holder.catalogue.view());
+        let (resolution, mut names) = (identities.resolve(study)?, BTreeSet::new());
+        let former = identities.former_identifiers(&resolution.local)?;
+        resolution.linked.iter().chain(&former).for_each(|it| known.add(it.reveal()));
+        let mut stated = Vec::from_iter(self.images_of(&it.study)?.into_iter().map(|it| it.description));
+        for identifier in identities.joined_by_rows(resolution.local)? {
+            known.add(identifier.reveal());
+            names.extend(identities.names_in_rows(&identifier)?);
+            stated.extend(identities.studies_of(&identifier)?.into_iter().map(|it| it.description));
+        }
+        for present in stated {
+            let earlier = catalogue::corrections::superseded(view, &present.sop_instance)?;
+            for it in earlier.into_iter().map(|it| it.description).chain([present]) {
+                known.add(&it.patient_id);
+                known.add(&it.birth_date);
+                names.insert(it.patient_name);
+            }
+        }
+        names.iter().for_each(|name| add_name(&mut known, name));
         Ok(known)
     }
 
@@ -166,7 +184,7 @@ impl Copies {
             let earlier = reviewed.iter().find(|it| it.series == series && it.device == device);
             let approval = earlier.and_then(|it| it.approval.clone());
             let mut group = Group { approval, ..Group::new(series, device, &originals[0].description) };
-            group.may_show_face = may_show_face(&originals[0].description, &images);
+            group.may_show_face = may_show_face(&originals, &images);
             origin.withheld += self.write_group(&job, &originals, &mut group)?;
             origin.groups.push(group);
         }

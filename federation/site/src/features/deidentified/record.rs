@@ -88,7 +88,7 @@ pub struct DeidentifiedCopy {
     pub study: Option<StudyRecord>,
     /// Images that are unsupported, were withheld by the search for identifiers, or were excluded by the reviewer.
     pub left_out: u32,
-    /// At a recipient: when and why it was last closed after it had arrived. It stays if the copy arrives again.
+    /// When and why it was last closed after a delivery. It stays if the copy arrives again.
     pub recall: Option<(UnixMillis, Cause)>,
 }
 

@@ -79,14 +79,17 @@ pub(super) fn device_of(ObjectRecord { description: it, receipt, .. }: &ObjectRe
 }
 
 /// Slices are counted over the study, because some devices give each its own series.
-pub(super) fn may_show_face(it: &Description, study: &[ObjectRecord]) -> bool {
+pub(super) fn may_show_face(group: &[&ObjectRecord], study: &[ObjectRecord]) -> bool {
+    let it = &group[0].description;
     let all = study.iter().map(|other| &other.description);
     if it.modality == "SEG" {
         return all.filter(|other| other.modality != "SEG").any(may_be_head);
     }
     let frames: u64 =
         all.filter(|other| other.modality == it.modality).map(|other| u64::from(other.frames.max(1))).sum();
-    matches!(&*it.modality, "CT" | "MR" | "PT" | "NM" | "XA") && frames >= VOLUME_FRAMES_MIN && may_be_head(it)
+    matches!(&*it.modality, "CT" | "MR" | "PT" | "NM" | "XA")
+        && frames >= VOLUME_FRAMES_MIN
+        && group.iter().any(|image| may_be_head(&image.description))
 }
 
 fn may_be_head(it: &Description) -> bool {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::DecodeError;
 use tessera_consensus::wire::bounded::at_most;
 use tessera_federation::wire::Format;
@@ -63,6 +64,15 @@ pub enum Answer {
 pub struct Closure {
     pub uid: Uid,
     pub cause: Cause,
+}
+
+/// What a holder reports of a copy that is empty, or was recalled.
+#[derive(Serialize, Deserialize)]
+pub struct Loss {
+    pub uid: Uid,
+    pub is_empty: bool,
+    pub left_out: u32,
+    pub recall: Option<(UnixMillis, Cause)>,
 }
 
 /// Implements [`Format`] for messages whose types check all that there is to check.

@@ -1,6 +1,6 @@
 //! Resolves a study to its identifiers, from the catalogue and the crosswalk.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
@@ -135,6 +135,22 @@ impl Identities {
     pub(crate) fn in_rows_with(&self, identifier: &Identifier) -> Result<Vec<Identifier>> {
         let crosswalk = self.rows.crosswalk_around(identifier)?;
         Ok(crosswalk.identifiers_of(identifier).chain(crosswalk.locals_of(identifier)).cloned().collect())
+    }
+
+    /// An identifier and all that rows join to it, whether or not the images bear that out.
+    pub(crate) fn joined_by_rows(&self, identifier: Identifier) -> Result<BTreeSet<Identifier>> {
+        let (mut all, mut open) = (BTreeSet::new(), VecDeque::from([identifier]));
+        while let Some(one) = open.pop_front() {
+            if all.len() < IDENTIFIERS_MAX && all.insert(one.clone()) {
+                open.extend(self.in_rows_with(&one)?);
+            }
+        }
+        Ok(all)
+    }
+
+    /// The names that a patient ID's rows state.
+    pub(crate) fn names_in_rows(&self, local: &Identifier) -> Result<Vec<String>> {
+        Ok(self.rows.of(local)?.iter().filter_map(|row| row.fields.get(4).cloned()).collect())
     }
 
     /// Whether a row once paired the two, and none does now.

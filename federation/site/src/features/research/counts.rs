@@ -1,6 +1,6 @@
 //! Rounded counts of each hospital's studies. A holder answers from a tally, which it renews in the background when asked.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future;
@@ -19,8 +19,10 @@ use crate::retry::retry_on_error;
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result, SiteError, lock};
 
-/// Counts are rounded down to a multiple of this, which suppresses smaller ones.
+/// Counts are rounded down to a multiple of this.
 const STEP: u64 = 10;
+/// A count of fewer patients' studies is suppressed.
+const PATIENTS_MIN: usize = 10;
 /// What one site may ask one holder in a day.
 const COUNTS_MAX: u32 = 200;
 const ANSWER_WAIT: Duration = Duration::from_secs(5);
@@ -34,10 +36,12 @@ const PAGE: usize = 256;
 /// One hospital's answer. It is postcard: append variants only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Count {
-    /// 0 stands for fewer than 10.
+    /// 0 stands for fewer than 10 patients.
     AtLeast {
         studies: u64,
         as_of: UnixMillis,
+        /// The tally left out studies whose consents could not be read.
+        is_partial: bool,
     },
     /// It has no recent tally, and is making one.
     Counting,
@@ -51,16 +55,29 @@ pub enum Count {
 #[derive(Default, Serialize, Deserialize)]
 pub struct Tally {
     made: UnixMillis,
-    studies: BTreeMap<Profile, u64>,
+    /// With the short hashes of up to `PATIENTS_MIN` of their patients.
+    studies: BTreeMap<Profile, (u64, Vec<u16>)>,
+    is_partial: bool,
 }
 
 impl Tally {
-    pub fn add(&mut self, study: &StudyRecord) {
-        *self.studies.entry(Profile::of(study)).or_default() += 1;
+    pub fn add(&mut self, study: &StudyRecord, patient: u16) {
+        let (count, patients) = self.studies.entry(Profile::of(study)).or_default();
+        *count += 1;
+        if patients.len() < PATIENTS_MIN && !patients.contains(&patient) {
+            patients.push(patient);
+        }
     }
 
     pub fn rounded_count(&self, criteria: &Criteria) -> u64 {
-        self.studies.iter().filter(|(it, _)| criteria.matches(it)).map(|(_, count)| count).sum::<u64>() / STEP * STEP
+        let (mut studies, mut patients) = (0_u64, BTreeSet::<u16>::new());
+        for (_, (count, some)) in self.studies.iter().filter(|(it, _)| criteria.matches(it)) {
+            studies += count;
+            if patients.len() < PATIENTS_MIN {
+                patients.extend(some);
+            }
+        }
+        if patients.len() < PATIENTS_MIN { 0 } else { studies / STEP * STEP }
     }
 }
 
@@ -133,7 +150,11 @@ impl Research {
         }
         let (now, is_restoring) = (self.holder.clock.now(), self.holder.store.may_lack_restrictions());
         let tally = tally.filter(|it| now.0.abs_diff(it.made.0) < SHOWN_MS_MAX && !is_restoring);
-        Ok(tally.map_or(Count::Counting, |it| Count::AtLeast { studies: it.rounded_count(criteria), as_of: it.made }))
+        Ok(tally.map_or(Count::Counting, |it| Count::AtLeast {
+            studies: it.rounded_count(criteria),
+            as_of: it.made,
+            is_partial: it.is_partial,
+        }))
     }
 
     /// A tally also finds the research consents that were not noted when they were recorded.
@@ -149,6 +170,14 @@ impl Research {
             self.to_tally.fired().await;
             retry_on_error(self.tally().await, "a tally")?;
         }
+    }
+
+    /// The same for all of a person's IDs, and too short to identify anybody. A collision can only suppress a count.
+    fn patient_hash(&self, study: &StudyRecord) -> Result<u16> {
+        let identities = &self.holder.authoriser.identities;
+        let all = identities.joined_by_rows(identities.resolve(study)?.local)?;
+        let hash: [u8; 32] = blake3::hash(&all.first().map(|it| it.canonical_bytes()).unwrap_or_default()).into();
+        Ok(u16::from_le_bytes([hash[0], hash[1]]))
     }
 
     /// Notes a study's research consents, and returns whether it is counted.
@@ -186,8 +215,10 @@ impl Research {
                 self.holder.runtime.offload(|| ()).await;
                 let is_held = study.fetched_from.is_none() && (study.objects > 0 || study.is_declared());
                 let Some(tally) = tallies.get_mut(&study.site).filter(|_| is_held) else { continue };
-                match self.survey(study, may_ask_core).await {
-                    Ok(true) => tally.add(study),
+                let surveyed = self.survey(study, may_ask_core).await;
+                tally.is_partial |= surveyed.is_err();
+                match surveyed {
+                    Ok(true) => tally.add(study, self.patient_hash(study)?),
                     Err(SiteError::Keys(_)) => may_ask_core = false,
                     other => _ = retry_on_error(other.map(drop), "a study")?,
                 }

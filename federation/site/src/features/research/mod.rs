@@ -6,6 +6,7 @@
 mod counts;
 mod criteria;
 mod holding;
+mod losses;
 mod projects;
 pub(crate) mod wire;
 
@@ -102,6 +103,8 @@ pub struct Research {
     prompted: Mutex<BTreeMap<Vec<u8>, [u8; 32]>>,
     /// By holder and asking site: the day, and its number of counts.
     asked: Mutex<BTreeMap<(SiteId, SiteId), (u64, u32)>>,
+    /// By project and holder: it is over, and its recalls are known here.
+    reconciled: Mutex<BTreeSet<Vec<u8>>>,
     to_ask: Trigger,
     to_tally: Trigger,
     tallied: Event,
@@ -121,6 +124,7 @@ impl Research {
             updating: Mutex::default(),
             prompted: Mutex::default(),
             asked: Mutex::default(),
+            reconciled: Mutex::default(),
             to_ask: Trigger::default(),
             to_tally: Trigger::default(),
             tallied: Event::new(),
@@ -146,6 +150,7 @@ impl Research {
                 self.holder.store.sync().await?;
                 answer
             }
+            Question::Losses { id, page } => Answer::Losses(self.losses(to, from, &id, page)?),
             Question::Prompt(id) => {
                 self.to_ask.fire();
                 Answer::Prompted { is_ended: self.get(&id, to)?.is_none_or(|it| self.stage(&it, from).is_final()) }

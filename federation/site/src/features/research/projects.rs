@@ -80,13 +80,11 @@ impl Research {
     pub(crate) async fn ask_holders(&self) -> Result<Round> {
         let mut round = Round::Done;
         for project in self.all()? {
-            if project.is_at_holder() || self.has_expired(&project) {
+            if project.is_at_holder() {
                 continue;
             }
             let mut asked = Vec::new();
-            for (holder, _) in
-                project.holders.iter().filter(|(site, it)| **site != project.site && !it.stage.is_final())
-            {
+            for holder in project.holders.keys().filter(|it| **it != project.site) {
                 asked.push(self.ask_holder(&project, holder));
             }
             for result in future::join_all(asked).await {
@@ -97,6 +95,9 @@ impl Research {
     }
 
     async fn ask_holder(&self, project: &Project, holder: &SiteId) -> Result<Round> {
+        if self.has_expired(project) || project.holders.get(holder).is_some_and(|it| it.stage.is_final()) {
+            return self.ask_losses(project, holder).await;
+        }
         let question = Question::Project { terms: Box::new(project.terms.clone()), is_ended: project.is_ended };
         let lane = (project.site.clone(), holder.clone(), RESEARCH);
         let (standing, ready) = match self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await {
@@ -104,7 +105,8 @@ impl Research {
             Err(Unanswered::OldRelease) => (Standing::at(Stage::OldRelease), Vec::new()),
             _ => return Ok(Round::Retry),
         };
-        let stage = self.stage(&self.set_standing(project, holder, standing)?, holder);
+        let project = &self.set_standing(project, holder, standing)?;
+        let stage = self.stage(project, holder);
         let ready = BTreeSet::from_iter(ready.iter().map(Uid::as_str).filter(|_| stage == Stage::Approved));
         for uid in &ready {
             self.copies.request(&project.terms.lead, holder, project.terms.set(), uid)?;
@@ -115,6 +117,7 @@ impl Research {
         {
             self.copies.suspend(&copy.key)?;
         }
-        Ok(if stage == Stage::NoContract { Round::Retry } else { Round::Done })
+        let round = self.ask_losses(project, holder).await?;
+        Ok(if stage == Stage::NoContract { Round::Retry } else { round })
     }
 }

@@ -11,6 +11,7 @@ use tessera_policy::{Uid, UserAssertion, UserId};
 
 use super::{Count, Criteria};
 use crate::DAY_MS;
+use crate::features::deidentified::wire::Loss;
 use crate::features::deidentified::{Set, Usage};
 
 /// A [`Question`], which is answered at once.
@@ -18,6 +19,8 @@ pub const RESEARCH: Topic = Topic(32);
 
 /// The open copies of one project at one holder.
 pub const STUDIES_MAX: usize = 10_000;
+/// In one answer.
+pub const LOSSES_MAX: usize = 5_000;
 pub const NOTE_CHARS_MAX: usize = 500;
 const RESEARCHERS_MAX: usize = 20;
 const DAYS_MAX: u64 = 1_830;
@@ -109,6 +112,11 @@ pub enum Question {
     },
     /// From a holder: the project has changed.
     Prompt([u8; 16]),
+    /// Asks for a project's empty and recalled copies.
+    Losses {
+        id: [u8; 16],
+        page: u32,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -122,6 +130,7 @@ pub enum Answer {
     Prompted {
         is_ended: bool,
     },
+    Losses(#[serde(deserialize_with = "at_most::<_, _, LOSSES_MAX>")] Vec<Loss>),
 }
 
 impl Format for Question {
@@ -132,7 +141,7 @@ impl Format for Question {
         let field = match self {
             Self::Count(criteria) => criteria.invalid_field(),
             Self::Project { terms, .. } => terms.invalid_field(),
-            Self::Prompt(_) => None,
+            Self::Prompt(_) | Self::Losses { .. } => None,
         };
         field.map_or(Ok(()), Self::invalid)
     }

@@ -7,6 +7,7 @@ use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_policy::{CalendarDate, Title, Uid};
+use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, Audience, Content, Key, Person, Stage, Wanted};
 use super::{Teaching, TeachingError, fits, is_filled, require};
@@ -328,17 +329,29 @@ impl Teaching {
         require(record.may_withdraw(caller, self.stage(&record)), TeachingError::NotAllowed)?;
         let origin = self.copies.origin(&record.copy)?;
         self.copies.close(&record.copy, Cause::Ended)?;
-        if record.is_by(caller) {
-            let _updating = lock(&self.updating);
-            self.store.remove(Prefix::TeachingCases, &key.bytes())?;
-        }
+        self.note_withdrawal(caller, record)?;
         match origin {
             Some(origin) => self.record(caller, origin.source, "withdrew a teaching case".into()).await,
             None => self.store.sync().await,
         }
     }
 
+    /// The journal gets the note without the text, so that a restore does not bring the case back.
+    fn note_withdrawal(&self, caller: &Caller, record: Record) -> Result<()> {
+        let (_updating, name, mut batch) = (lock(&self.updating), record.key.bytes(), Batch::new());
+        let note = Record { content: None, check: None, void_reports: BTreeSet::new(), ..record };
+        self.store.journal_as(&mut batch, Prefix::TeachingCases, &name, &note);
+        if note.is_by(caller) {
+            self.store.delete(&mut batch, Prefix::TeachingCases, &name);
+        }
+        self.store.submit(batch).map(drop)
+    }
+
     pub(super) fn purge_cases(&self) -> Result<bool> {
+        // A restore may have brought back a withdrawn case's images.
+        for note in self.select(Prefix::TeachingCases, |it: &Record| it.content.is_none())? {
+            self.copies.close(&note.copy, Cause::Ended)?;
+        }
         let (_updating, mut has_open) = (lock(&self.updating), false);
         for mut record in self.select(Prefix::TeachingCases, |it: &Record| it.content.is_some())? {
             if self.copies.get(&record.copy)?.is_some_and(|it| !it.is_closed()) {

@@ -42,7 +42,12 @@ export function Counts({ onApplied }: { onApplied: () => void }) {
             rows={counted.counts}
             columns={[
               ['site', row => row.site_name],
-              ['researchStudies', row => (row.studies ? t('researchAtLeast', { count: row.studies }) : term('researchCount', row.state))],
+              ['researchStudies', row => (
+                <>
+                  {row.studies ? t('researchAtLeast', { count: row.studies }) : term('researchCount', row.state)}
+                  {row.is_partial && <p className="muted prose">{t('researchPartial')}</p>}
+                </>
+              )],
               ['time', row => formatMinute(row.as_of)],
             ]}
           />

@@ -101,7 +101,7 @@ function Studies({ project: { id, holders } }: { project: Project }) {
           )],
           ['state', row => (
             <>
-              {term('deidentifiedState', row.state)}
+              {row.closure === 'empty' ? term('copyClosure', row.closure) : term('deidentifiedState', row.state)}
               {row.recall && <p className="muted prose">{formatMinute(row.recalled)} {term('copyClosure', row.recall)} <code>{row.study}.zip</code></p>}
             </>
           )],

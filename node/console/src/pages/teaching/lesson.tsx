@@ -63,6 +63,7 @@ function Heading({ of, reload, onBack }: Props & { onBack: () => void }) {
       <div className="stack tight">
         <div className="row"><h2>{heading.title}</h2><span className="tag plain">{term('teachStage', stage)}</span></div>
         {stage !== 'closed' && <p className="muted">{[...facts, nameOf(site), author].join(' · ')}</p>}
+        {stage === 'closed' && images !== 'closed' && <Notice type="info" title={t('teachSuspended')} />}
         {of.card.is_outdated && <Notice type="warning" title={t('teachOutdatedHelp')} />}
         <Section title="teachHistory" text={history} />
         {images !== 'ready' && <Notice type="info" title={of.closure ? term('copyClosure', of.closure) : t('teachImages', { state: term('deidentifiedState', images) })} />}

@@ -1,0 +1,57 @@
+//! Tells the researchers' site of studies without a releasable image, and of recalls that its restore has lost.
+
+use tessera_consensus::SiteId;
+use tessera_federation::wire::Format;
+use tessera_policy::Uid;
+
+use super::wire::{Answer, LOSSES_MAX, Question, RESEARCH};
+use super::{Project, Research, Stage, name_of};
+use crate::features::deidentified::wire::Loss;
+use crate::features::deidentified::{Cause, State};
+use crate::features::messages::Unanswered;
+use crate::retry::Round;
+use crate::{Result, lock};
+
+const PAGES_MAX: u32 = 20;
+
+impl Research {
+    pub(super) fn losses(&self, own: &SiteId, asker: &SiteId, id: &[u8; 16], page: u32) -> Result<Vec<Loss>> {
+        let Some(project) = self.get(id, own)?.filter(|it| it.terms.site() == *asker) else { return Ok(Vec::new()) };
+        self.close_ended()?;
+        let all = self.copies_of(&project)?.into_iter().filter_map(|it| {
+            let (uid, is_empty) = (Uid::parse(&it.key.uid).ok()?, it.state == State::Closed(Cause::Empty));
+            (is_empty || it.recall.is_some()).then_some(Loss {
+                uid,
+                is_empty,
+                left_out: it.left_out,
+                recall: it.recall,
+            })
+        });
+        Ok(all.skip(LOSSES_MAX.saturating_mul(page as usize)).take(LOSSES_MAX).collect())
+    }
+
+    /// A restored site also asks about a project that is over, once after each start.
+    pub(super) async fn ask_losses(&self, project: &Project, holder: &SiteId) -> Result<Round> {
+        let (terms, stage) = (&project.terms, self.stage(project, holder));
+        let name = name_of(&terms.id, holder);
+        let may_have_forgotten = self.holder.store.restored().is_some() && !lock(&self.reconciled).contains(&name);
+        if stage != Stage::Approved && !may_have_forgotten {
+            return Ok(Round::Done);
+        }
+        for page in 0..PAGES_MAX {
+            let lane = (project.site.clone(), holder.clone(), RESEARCH);
+            let question = Question::Losses { id: terms.id, page };
+            let losses = match self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await {
+                Ok(Answer::Losses(losses)) => losses,
+                Err(Unanswered::OldRelease) => break,
+                _ => return Ok(Round::Retry),
+            };
+            losses.iter().try_for_each(|it| self.copies.note_loss(&terms.lead, holder, terms.set(), it))?;
+            if losses.len() < LOSSES_MAX {
+                break;
+            }
+        }
+        lock(&self.reconciled).extend(stage.is_final().then_some(name));
+        Ok(Round::Done)
+    }
+}
