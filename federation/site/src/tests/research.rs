@@ -261,7 +261,9 @@ fn counts_are_rounded_suppressed_and_limited() {
 fn counts_leave_out_a_patient_who_opted_out_at_any_hospital() {
     for (desk, expected) in [(None, 10), (Some(A), 0), (Some(C), 0)] {
         let (world, trial) = applied();
-        (60..68).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+        for number in 60..68 {
+            world[A].store_quiet(Description { patient_id: number.to_string(), ..slice(&format!("1.2.{number}"), 1) });
+        }
         world.register(A);
         if let Some(desk) = desk {
             let (node, typed) = (&world[desk], patient(1).reveal_command_form());
@@ -341,4 +343,133 @@ fn withdrawing_a_device_recalls_what_nobody_saw_and_outlasts_a_restore() {
     world.restore_from(A, &backup);
     world.journal(A);
     assert!(world[A].exchange.copies.released_devices(&officer).unwrap().is_empty());
+}
+
+#[test]
+fn a_restore_does_not_resume_an_ended_project() {
+    for by in ["holder", "researcher"] {
+        let mut world = World::with_shared_node();
+        world[A].store_quiet(slice(FIRST, 1));
+        world.register(A);
+        let trial = Trial::apply(&world, A, "township", "chen");
+        trial.consent(&world, PATIENT);
+        trial.deliver(&world);
+        assert_eq!(trial.readable(&world), 1);
+        let backup = world.backup_of(A);
+        match by {
+            "holder" => trial.decide(&world, false),
+            _ => ok(world[A].exchange.research.end(&trial.researcher, &trial.id)),
+        }
+        world.restore_from(A, &backup);
+        world.journal(A);
+        trial.run(&world);
+        assert_eq!((trial.stage(&world), trial.readable(&world)), (Stage::Ended, 0), "{by}");
+    }
+}
+
+fn review_first(world: &World, approval: Approval, remember: bool) {
+    let (copies, officer) = (&world[A].exchange.copies, officer(world));
+    let (held, _) = copies.held(&officer).unwrap().remove(0);
+    ok(copies.review(&officer, &held.key.uid, 0, approval, remember));
+}
+
+#[test]
+fn an_excluded_series_is_held_again_for_another_project_and_after_a_restore() {
+    for is_restored in [false, true] {
+        let (mut world, trial) = applied();
+        let backup = world.backup_of(A);
+        trial.decide(&world, true);
+        review_first(&world, Approval::Exclude, false);
+        world[A].store_quiet(slice("1.2.52", 1));
+        world.register(A);
+        trial.deliver(&world);
+        assert_eq!(trial.readable(&world), 1);
+        if is_restored {
+            world.restore_from(A, &backup);
+            world.journal(A);
+        }
+        Trial::apply(&world, B, "hospital-b", "zhou").decide(&world, true);
+        let held = world[A].exchange.copies.held(&officer(&world)).unwrap();
+        assert_eq!(Vec::from_iter(held.iter().map(|it| it.1.source.as_str())), [FIRST], "{is_restored}");
+    }
+}
+
+#[test]
+fn a_restore_does_not_bring_back_a_copy_with_withdrawn_masks() {
+    let (mut world, trial) = delivered();
+    world[A].store_quiet(slice("1.2.52", 1));
+    world.register(A);
+    trial.run(&world);
+    let (backup, officer) = (world.backup_of(A), officer(&world));
+    let copies = &world[A].exchange.copies;
+    ok(copies.withdraw_device(&officer, &hex::encode(copies.released_devices(&officer).unwrap()[0].id)));
+    trial.run(&world);
+    let (key, wider) = (copies.held(&officer).unwrap().remove(0).0.key, Mask { height: 16, ..MASK });
+    review_first(&world, Approval::Release(vec![wider]), true);
+    world.restore_from(A, &backup);
+    world.journal(A);
+    trial.run(&world);
+    assert_eq!(world[A].exchange.copies.origin(&key).unwrap().unwrap().groups[0].masks, [wider]);
+}
+
+#[test]
+fn a_series_that_only_ends_in_the_head_is_held() {
+    let (world, trial) = delivered();
+    (1..8).for_each(|number| world[A].store_quiet(slice("1.2.53", number)));
+    world[A].store_quiet(Description { body_part: "HEAD".into(), ..slice("1.2.53", 8) });
+    world.register(A);
+    trial.run(&world);
+    assert!(world[A].exchange.copies.held(&officer(&world)).unwrap()[0].1.groups[0].may_show_face);
+}
+
+fn own_count(world: &World) -> Count {
+    let (research, user) = (&world[A].exchange.research, world[A].signed_in("wang", Role::Researcher));
+    ok(research.tally());
+    ok(research.count(&user, chests())).into_iter().find(|it| it.0 == user.site).unwrap().1
+}
+
+#[test]
+fn many_studies_of_one_patient_are_suppressed() {
+    let world = World::with_study();
+    (60..72).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
+    world.register(A);
+    assert!(matches!(own_count(&world), Count::AtLeast { studies: 0, is_partial: false, .. }));
+}
+
+#[test]
+fn a_count_that_lacks_index_keys_is_flagged() {
+    let world = super::index_keys::protected();
+    world.network.set_down(true);
+    world[A].store_quiet(Description { patient_id: "2".into(), ..slice(FIRST, 1) });
+    assert!(matches!(own_count(&world), Count::AtLeast { is_partial: true, .. }));
+}
+
+#[test]
+fn a_study_without_a_released_image_is_listed_for_the_researcher() {
+    let (world, trial) = applied();
+    trial.decide(&world, true);
+    review_first(&world, Approval::Exclude, false);
+    trial.run(&world);
+    let copy = trial.copies(&world).remove(0);
+    assert_eq!((copy.state, copy.left_out, copy.recall), (State::Closed(Cause::Empty), 1, None));
+}
+
+#[test]
+fn a_restored_recipient_learns_the_recalls_of_later_deliveries() {
+    for cause in [Cause::NotPermitted, Cause::Ended] {
+        let (mut world, trial) = applied();
+        let backup = world.backup_of(B);
+        trial.deliver(&world);
+        if cause == Cause::Ended {
+            ok(world[B].exchange.research.end(&trial.researcher, &trial.id));
+        } else {
+            world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+        }
+        (0..2).for_each(|_| trial.run(&world));
+        world.restore_from(B, &backup);
+        world.journal(B);
+        trial.run(&world);
+        let copy = trial.copies(&world).remove(0);
+        assert_eq!((copy.state, copy.recall.map(|it| it.1)), (State::Closed(cause), Some(cause)));
+    }
 }

@@ -6,6 +6,7 @@
 mod counts;
 mod criteria;
 mod holding;
+mod losses;
 mod projects;
 pub(crate) mod wire;
 
@@ -20,6 +21,7 @@ use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::{Purpose, UserAssertion};
+use tessera_storage::engine::Batch;
 
 pub use counts::{Count, Tally};
 pub use criteria::{Criteria, Region};
@@ -101,6 +103,8 @@ pub struct Research {
     prompted: Mutex<BTreeMap<Vec<u8>, [u8; 32]>>,
     /// By holder and asking site: the day, and its number of counts.
     asked: Mutex<BTreeMap<(SiteId, SiteId), (u64, u32)>>,
+    /// By project and holder: it is over, and its recalls are known here.
+    reconciled: Mutex<BTreeSet<Vec<u8>>>,
     to_ask: Trigger,
     to_tally: Trigger,
     tallied: Event,
@@ -120,6 +124,7 @@ impl Research {
             updating: Mutex::default(),
             prompted: Mutex::default(),
             asked: Mutex::default(),
+            reconciled: Mutex::default(),
             to_ask: Trigger::default(),
             to_tally: Trigger::default(),
             tallied: Event::new(),
@@ -145,6 +150,7 @@ impl Research {
                 self.holder.store.sync().await?;
                 answer
             }
+            Question::Losses { id, page } => Answer::Losses(self.losses(to, from, &id, page)?),
             Question::Prompt(id) => {
                 self.to_ask.fire();
                 Answer::Prompted { is_ended: self.get(&id, to)?.is_none_or(|it| self.stage(&it, from).is_final()) }
@@ -184,8 +190,18 @@ impl Research {
     fn update(&self, project: &Project, change: impl FnOnce(&mut Project)) -> Result<Project> {
         let (_updating, id, site) = (lock(&self.updating), &project.terms.id, &project.site);
         let mut present = self.get(id, site)?.ok_or(ResearchError::NotFound)?;
+        let decisions =
+            |it: &Project| (it.is_ended, it.acknowledged, Vec::from_iter(it.holders.values().map(|it| it.stage)));
+        let before = decisions(&present);
         change(&mut present);
-        self.holder.store.write(Prefix::ResearchProjects, &name_of(id, site), &present)?;
+        let (store, name, mut batch) = (&self.holder.store, name_of(id, site), Batch::new());
+        // A restore must not resume what this site has ended.
+        let is_over = present.is_ended || present.holders.get(site).is_some_and(|it| it.stage.is_final());
+        if is_over && decisions(&present) != before {
+            store.journal_as(&mut batch, Prefix::ResearchProjects, &name, &present);
+        }
+        store.put(&mut batch, Prefix::ResearchProjects, &name, &present);
+        store.submit(batch)?;
         Ok(present)
     }
 
