@@ -27,12 +27,18 @@ if [ "$1" != workspace ]; then
     exec cargo test --locked --workspace --test system -- --test-threads=1 "$1::"
 fi
 
-# Campaigns over many files or faults, for `make test-long`. A shorter test of each feature stays in `make test`.
+# Campaigns over many files, faults or pages, for `make test-long`. A shorter test of each feature stays in `make test`.
 campaigns=(
     real_files::real_files_in_every_transfer_syntax_reach_another_hospital_byte_for_byte
     crashes::whichever_node_is_killed_nothing_answered_is_lost_and_every_study_is_registered_once
     network::network_lines_that_flap_or_are_slow_and_core_nodes_that_stand_still_delay_and_lose_nothing
     restore::an_old_copy_of_a_core_node_put_back_goes_on_as_a_member_and_neither_votes_nor_signs
+    network::network_parted_hospitals_go_on_and_come_together_again
+    browser::consultation::the_console_takes_a_township_ct_to_a_signed_report_and_back
+    browser::access::the_console_governs_access_and_breaks_the_glass_without_the_core
+    browser::recognition::the_console_grades_maps_and_takes_a_peer_review_from_draw_to_rectification
+    bench_gateway::the_gateway_benchmark_measures_every_row
+    faults_in_the_world_are_found
 )
 selected='all()' skipped=() left_out=
 if [ -z "${TESSERA_LONG:-}" ]; then
