@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tessera_policy::Role;
 
 use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
-use crate::catalogue::{Description, Retirement};
-use crate::features::deidentified::{Approval, State};
+use crate::catalogue::{Description, Retirement, deidentified};
+use crate::features::deidentified::{Approval, CopyKey, State};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::registration::EraseStudy;
 use crate::features::teaching::wire::{Audience, Content, Filter, Heading, Key, Plan, Solution, Stage};
@@ -118,7 +118,7 @@ fn a_second_person_publishes_the_checked_revision_to_its_audience() {
 
 #[test]
 fn a_withdrawal_opt_out_or_erasure_closes_the_case_and_deletes_its_texts() {
-    for event in ["withdrawal", "opt-out", "erasure"] {
+    for event in ["withdrawal", "move", "opt-out", "erasure"] {
         let (world, key) = published();
         let ((holder, checker), (site, learner)) = (doctor(&world, A, "checker"), doctor(&world, B, "learner"));
         let copy = ok(site.submit(&learner, &key, String::new(), "结核".into())).images.key;
@@ -127,6 +127,7 @@ fn a_withdrawal_opt_out_or_erasure_closes_the_case_and_deletes_its_texts() {
         let desk = world[A].caller();
         match event {
             "withdrawal" => ok(holder.withdraw(&checker, &key)),
+            "move" => move_study(&world, STUDY, "李^秀英"),
             "opt-out" => {
                 world
                     .while_committing(world[A].consent.consents.opt_out(&desk, "hospital:TRIAL/77001234", None))
@@ -217,22 +218,39 @@ fn move_study(world: &World, study: &str, name: &str) {
     world.publish(A);
 }
 
-#[test]
-fn an_identity_conflict_hides_a_case_until_it_is_resolved() {
+/// A case whose patient comes into doubt after a learner at hospital B has reported on it.
+fn in_conflict() -> (World, Key, CopyKey) {
     let (world, key) = published();
     let (site, learner) = doctor(&world, B, "learner");
-    let copy = ok(site.open(&learner, &key)).images.key;
+    let copy = ok(site.submit(&learner, &key, String::new(), "结核".into())).images.key;
     world.run_copies();
     let (patient_id, patient_name, birth_date) = (scan().patient_id, "李^秀英".into(), "19550101".into());
     world[A].store_quiet(Description { patient_id, patient_name, birth_date, ..image("1.2.78", 1) });
     world.run_copies();
-    assert!(world[A].exchange.teaching.purge().unwrap());
+    (world, key, copy)
+}
+
+#[test]
+fn a_withdrawal_during_an_identity_conflict_deletes_the_reports() {
+    let (world, key, _) = in_conflict();
+    let (holder, author) = doctor(&world, A, "author");
+    ok(holder.withdraw(&author, &key));
+    world.run_copies();
+    assert!(!world[B].exchange.teaching.purge().unwrap());
+}
+
+#[test]
+fn an_identity_conflict_hides_a_case_until_it_is_resolved() {
+    let (world, key, copy) = in_conflict();
+    let (site, learner) = doctor(&world, B, "learner");
+    assert_eq!([A, B].map(|at| world[at].exchange.teaching.purge().unwrap()), [true; 2]);
     assert_eq!([A, B].map(|at| refusal(&world, at, &key)), [NOT_FOUND; 2]);
-    assert!(world[B].exchange.copies.get(&copy).unwrap().unwrap().is_closed());
+    assert!(deidentified::objects(world[B].base.catalogue.view(), &copy, None, None).unwrap().is_empty());
     move_study(&world, "1.2.78", "李^秀英");
     assert_eq!(ok(site.open(&learner, &key)).case.history, "咳嗽两周");
     world.run_copies();
     assert_eq!(ok(site.open(&learner, &key)).images.state, State::Ready);
+    assert_eq!(ok(site.open(&learner, &key)).attempt.unwrap().report.unwrap().1, "结核");
 }
 
 #[test]

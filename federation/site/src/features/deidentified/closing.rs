@@ -117,7 +117,7 @@ impl Copies {
     }
 
     /// A teaching case cannot be made again, so its holder keeps it, unreadable, while the patient is in doubt.
-    fn outlasts_doubt(&self, copy: &DeidentifiedCopy, origin: &Origin) -> Result<bool> {
+    pub(super) fn outlasts_doubt(&self, copy: &DeidentifiedCopy, origin: &Origin) -> Result<bool> {
         Ok(copy.set.usage == Usage::Teaching
             && matches!(self.holder.validity.check(Viewer::Node, &origin.grounds)?, Some(Closed::InDoubt)))
     }
@@ -127,7 +127,7 @@ impl Copies {
         let was_in_doubt = self.outlasts_doubt(&copy, &origin)?;
         if let Err(cause) = self.decide(&copy, &origin, &copy.user).await? {
             if was_in_doubt || self.outlasts_doubt(&copy, &origin)? {
-                return origin.recipients.iter().try_for_each(|site| self.recall(key, site, cause));
+                return origin.recipients.iter().try_for_each(|site| self.recall(key, site, Cause::Corrected));
             }
             return self.close(key, cause);
         }
@@ -147,8 +147,11 @@ impl MessageHandler for Copies {
     fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
         let Ok(Closure { uid, cause }) = Closure::from_bytes(&message.body) else { return Ok(false) };
         let key = CopyKey::new(uid.as_str(), &message.to);
-        if self.get(&key)?.is_some_and(|it| it.holder == message.from) {
-            self.close(&key, cause)?;
+        match self.get(&key)?.filter(|it| it.holder == message.from) {
+            // It may be only a doubt, which the learners' reports must outlast.
+            Some(it) if it.set.usage == Usage::Teaching && cause == Cause::Corrected => self.fetch_again(&key)?,
+            Some(_) => self.close(&key, cause)?,
+            None => {}
         }
         self.store.submit(batch).map(|_| true)
     }

@@ -82,6 +82,15 @@ impl Copies {
         Ok(())
     }
 
+    /// Deletes a received copy's images, and asks its holder until that sends them again or closes the copy.
+    pub(super) fn fetch_again(&self, key: &CopyKey) -> Result<()> {
+        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
+        let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else { return Ok(()) };
+        deidentified::delete(self.holder.catalogue.view(), key, &BTreeSet::new(), &mut batch)?;
+        let (since, run) = (self.holder.clock.now(), self.runtime.random());
+        self.save(&DeidentifiedCopy { state: State::Arriving, since, run, ..copy }, None, batch)
+    }
+
     pub(super) fn is_confirmed_within(&self, copy: &DeidentifiedCopy, ms: u64) -> bool {
         self.holder.clock.now().0.abs_diff(copy.confirmed.0) < ms
             && copy.restore == self.store.restored().map(|it| it.at)

@@ -94,8 +94,10 @@ impl Copies {
             return Ok(None);
         }
         let origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
+        let was_in_doubt = self.outlasts_doubt(copy, &origin)?;
         let grounds = match self.decide(copy, &origin, user).await? {
             Ok(grounds) => grounds,
+            Err(_) if was_in_doubt || self.outlasts_doubt(copy, &origin)? => return Err(CopyError::Undecided.into()),
             Err(cause) => return Ok(Some(cause)),
         };
         if !origin.recipients.contains(&recipient.site) {
