@@ -473,3 +473,18 @@ fn a_restored_recipient_learns_the_recalls_of_later_deliveries() {
         assert_eq!((copy.state, copy.recall.map(|it| it.1)), (State::Closed(cause), Some(cause)));
     }
 }
+
+#[test]
+fn a_project_that_is_newer_than_the_backup_returns_and_learns_its_recalls() {
+    let (mut world, _) = applied();
+    let backup = world.backup_of(B);
+    let trial = Trial::apply(&world, B, "hospital-b", "zhou");
+    trial.deliver(&world);
+    world.restore_from(B, &backup);
+    world.journal(B);
+    trial.run(&world);
+    assert_eq!((trial.stage(&world), trial.copies(&world)[0].state), (Stage::Approved, State::Ready));
+    world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+    trial.run(&world);
+    assert_eq!(trial.copies(&world)[0].recall.map(|it| it.1), Some(Cause::NotPermitted));
+}

@@ -32,7 +32,7 @@ pub use wire::{Stage, Standing, Terms};
 use self::wire::{Answer, Question};
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Concerning};
-use crate::features::deidentified::{Cause, Copies, DeidentifiedCopy, Owner, Usage, run_queue};
+use crate::features::deidentified::{Cause, Copies, CopyError, DeidentifiedCopy, Owner, Usage, run_queue};
 use crate::features::disclosure::Holder;
 use crate::retry::Trigger;
 use crate::store::Prefix;
@@ -138,7 +138,16 @@ impl Research {
         self.holder.ledger.caught_up().await;
         let has_own = || self.all().map(|all| all.iter().any(|it| !it.is_at_holder()));
         let asking = run_queue(&*self.holder.runtime, &self.to_ask, has_own, || self.ask_holders());
-        futures::future::try_join3(asking, self.run_holding(), self.run_tallies()).await.map(drop)
+        futures::future::try_join4(asking, self.run_holding(), self.run_tallies(), self.watch_replays()).await.map(drop)
+    }
+
+    /// A replay of the journal may bring back a project while the asking worker is idle.
+    async fn watch_replays(&self) -> Result<()> {
+        loop {
+            let replayed = self.holder.store.on_replay();
+            self.to_ask.fire();
+            replayed.await;
+        }
     }
 
     pub(crate) async fn answer(&self, message: &Message) -> Result<Answer> {
@@ -151,6 +160,10 @@ impl Research {
                 answer
             }
             Question::Losses { id, page } => Answer::Losses(self.losses(to, from, &id, page)?),
+            // The journal may yet bring the project back, so the holder must not end it.
+            Question::Prompt(id) if self.holder.store.may_lack_restrictions() && self.get(&id, to)?.is_none() => {
+                return Err(CopyError::Undecided.into());
+            }
             Question::Prompt(id) => {
                 self.to_ask.fire();
                 Answer::Prompted { is_ended: self.get(&id, to)?.is_none_or(|it| self.stage(&it, from).is_final()) }
@@ -183,7 +196,13 @@ impl Research {
         let first = |it: &SiteId| Standing::at(if it == site { Stage::Pending } else { Stage::Sending });
         let holders = holders.iter().map(|it| (it.clone(), first(it))).collect();
         let project = Project { site: site.clone(), terms, holders, is_ended: false, acknowledged: UnixMillis(0) };
-        self.holder.store.write(Prefix::ResearchProjects, &name_of(&project.terms.id, site), &project)?;
+        let (store, name, mut batch) = (&self.holder.store, name_of(&project.terms.id, site), Batch::new());
+        // Its researchers must hear of recalls after a restore too. The holders repeat everything else.
+        if !project.is_at_holder() {
+            store.journal_as(&mut batch, Prefix::ResearchProjects, &name, &project);
+        }
+        store.put(&mut batch, Prefix::ResearchProjects, &name, &project);
+        store.submit(batch)?;
         Ok(project)
     }
 
