@@ -196,6 +196,20 @@ fn a_corrected_or_withdrawn_report_unpublishes_the_case_until_its_next_check() {
 }
 
 #[test]
+fn a_second_report_without_a_predecessor_unpublishes_the_case() {
+    let (world, key) = published();
+    let (holder, author) = doctor(&world, A, "author");
+    store_report(&world, "1.2.77.8.1", "");
+    assert_eq!(refusal(&world, B, &key), None);
+    store_report(&world, "1.2.77.8.2", "");
+    assert_eq!(refusal(&world, B, &key), NOT_FOUND);
+    let case = ok(holder.open(&author, &key)).case;
+    assert_eq!((case.card.stage, case.card.is_outdated), (Stage::Unchecked, true));
+    assert_eq!(publish(&world, &key, "checker", case.revision), None);
+    assert_eq!(refusal(&world, B, &key), None);
+}
+
+#[test]
 fn a_restore_does_not_publish_a_withdrawn_case_again() {
     let (mut world, key) = published();
     let backup = world.backup_of(A);

@@ -33,8 +33,8 @@ export const TEACHING_TEXT = {
   teachOutdated: ['The report has changed', '原报告已变更'],
   teachSuspended: ['If the patient’s identity is under review, the case returns once it is confirmed. Withdrawing it deletes it for good.', '如患者身份正在核查，确认无误后病例将自动恢复；此时撤下病例会将其永久删除。'],
   teachOutdatedHelp: [
-    'The original report was corrected or withdrawn. Compare the answer with the current report before publishing.',
-    '原报告已更正或撤回。发布前，请对照最新报告核对参考答案。',
+    'The original report was corrected, withdrawn or followed by another. Compare the answer with the current report before publishing.',
+    '原报告已更正、撤回或另有新报告。发布前，请对照最新报告核对参考答案。',
   ],
   teachEdit: ['Edit', '编辑'],
   teachEditCase: ['Edit the case; it then needs a new check', '编辑病例（保存后须重新审核）'],

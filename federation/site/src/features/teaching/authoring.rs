@@ -11,11 +11,13 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, Audience, Content, Key, Person, Stage, Wanted};
 use super::{Teaching, TeachingError, fits, is_filled, require};
+use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, StudyRecord, replaced, retired};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::wire::Source as StudySource;
 use crate::features::consultation::{Case, IssuedReport};
 use crate::features::deidentified::{Cause, CopyError, CopyKey, NewCopy, State};
+use crate::features::reports::is_from_algorithm;
 use crate::store::Prefix;
 use crate::{Caller, Result, lock};
 
@@ -41,8 +43,8 @@ pub(super) struct Record {
     /// Deleted when the copy closes.
     pub content: Option<Content>,
     pub check: Option<Check>,
-    /// The UIDs of the original's reports that were already corrected or withdrawn at this revision.
-    void_reports: BTreeSet<String>,
+    /// What had already happened to the original's reports at this revision.
+    report_changes: BTreeSet<String>,
     /// Another has joined them since the last edit or check.
     #[serde(skip)]
     pub is_outdated: bool,
@@ -119,6 +121,25 @@ impl Teaching {
         self.study(&record.key.site, &self.copies.origin(&record.copy)?.ok_or(TeachingError::NotFound)?.source)
     }
 
+    /// The UID of each void report and, once the study has had several reports, each one's UID after a `+`.
+    fn report_changes(&self, study: &str) -> Result<BTreeSet<String>> {
+        let (view, mut changes) = (self.copies.holder.catalogue.view(), self.void_reports(study)?);
+        let mut all = changes.clone();
+        for series in catalogue::series_of(view, study)?.iter().filter(|it| is_report(&it.description.sop_class)) {
+            for object in catalogue::objects_of(view, study, Some(series.description.series.as_str()))? {
+                if is_report(&object.description.sop_class) && !is_from_algorithm(view, &object)? {
+                    all.insert(object.description.sop_instance);
+                }
+            }
+        }
+        let pdfs = BTreeSet::from_iter(all.iter().map(String::as_str).map(pdf_uid));
+        all.retain(|it| !pdfs.contains(it));
+        if all.len() > 1 {
+            changes.extend(all.iter().map(|it| format!("+{it}")));
+        }
+        Ok(changes)
+    }
+
     fn void_reports(&self, study: &str) -> Result<BTreeSet<String>> {
         let view = self.copies.holder.catalogue.view();
         let mut gone = retired::of_study(view, study)?;
@@ -127,11 +148,11 @@ impl Teaching {
         Ok(gone.into_iter().map(|it| it.object.description.sop_instance).chain(corrected).collect())
     }
 
-    /// A corrected or withdrawn report counts as an edit, so it also voids a check that is under way.
+    /// A corrected, withdrawn or further report counts as an edit, so it also voids a check that is under way.
     pub(super) fn apply_corrections(&self, mut record: Record) -> Result<Record> {
         let Some(origin) = self.copies.origin(&record.copy)? else { return Ok(record) };
-        for report in self.void_reports(&origin.source)? {
-            if record.void_reports.insert(report) {
+        for report in self.report_changes(&origin.source)? {
+            if record.report_changes.insert(report) {
                 record.revision += 1;
                 (record.check, record.is_outdated) = (None, true);
             }
@@ -226,7 +247,7 @@ impl Teaching {
                 *uid = Uid::parse(&secret.uid(uid.as_str()))?;
             }
         }
-        let void_reports = self.void_reports(&study)?;
+        let report_changes = self.report_changes(&study)?;
         let mut actor = caller.acting_for(&key.site);
         let new = NewCopy { set: key.set(), holder: key.site.clone(), study: study.clone(), user: actor.assertion()? };
         let (copy, added) = (self.copies.prepare(new).await?, self.copies.holder.clock.now());
@@ -238,7 +259,7 @@ impl Teaching {
             revision: 0,
             content: Some(content),
             check: None,
-            void_reports,
+            report_changes,
             is_outdated: false,
         };
         self.store.write(Prefix::TeachingCases, &key.bytes(), &record)?;
@@ -339,7 +360,7 @@ impl Teaching {
     /// The journal gets the note without the text, so that a restore does not bring the case back.
     fn note_withdrawal(&self, caller: &Caller, record: Record) -> Result<()> {
         let (_updating, name, mut batch) = (lock(&self.updating), record.key.bytes(), Batch::new());
-        let note = Record { content: None, check: None, void_reports: BTreeSet::new(), ..record };
+        let note = Record { content: None, check: None, report_changes: BTreeSet::new(), ..record };
         self.store.journal_as(&mut batch, Prefix::TeachingCases, &name, &note);
         if note.is_by(caller) {
             self.store.delete(&mut batch, Prefix::TeachingCases, &name);
@@ -358,7 +379,7 @@ impl Teaching {
                 has_open = true;
             } else {
                 (record.content, record.check) = (None, None);
-                record.void_reports.clear();
+                record.report_changes.clear();
                 self.store.write(Prefix::TeachingCases, &record.key.bytes(), &record)?;
             }
         }
