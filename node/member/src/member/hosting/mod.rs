@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use approval::{Approval, identity_name};
@@ -31,12 +31,15 @@ use super::following::active_peers;
 
 const GRANTS: &str = "partners.json";
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
+/// An owner behind a relay is briefly disconnected whenever its copy exhausts a circuit.
+const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 const IDENTITY_BYTES_MAX: u64 = 64 * 1024;
 
 #[derive(Default)]
 pub(super) struct Hosting {
     /// By directory. Changes of the grants also hold this lock.
     holdings: Mutex<BTreeMap<PathBuf, Arc<Holding>>>,
+    last_requests: Mutex<BTreeMap<NodeId, Instant>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -147,8 +150,9 @@ pub fn undelete(member: &Member, name: &str, days: u64) -> anyhow::Result<u64> {
 pub fn approve(member: &Member, name: &str) -> anyhow::Result<String> {
     let (owner, record) = peer_named(member, name)?;
     let grant = take_grant(member, &mut grants(member)?, name)?;
+    let is_copying = locked(&member.hosting.last_requests).get(&owner).is_some_and(|it| it.elapsed() < RECONNECT_GRACE);
     ensure!(
-        !member.peers()?.connected().contains(&owner),
+        !is_copying && !member.peers()?.connected().contains(&owner),
         "{name} is still connected, and a restore would connect in its place: retry a minute after it has stopped"
     );
     let holding = holding(member, &grant);
@@ -176,6 +180,7 @@ pub(super) async fn answer(member: Arc<Member>, owner: NodeId, request: StorageR
         let Some(grant) = grants(&member)?.remove(&owner.to_string()) else {
             return Ok(StorageReply::Refused(StorageRefusal::NotGranted));
         };
+        locked(&member.hosting.last_requests).insert(owner, Instant::now());
         // On a shared disk, partners are refused before this hospital's own images are.
         let reserve_bytes = member.config.archive.free_bytes_min.saturating_mul(2);
         let limits = Limits { quota_bytes: grant.quota_bytes, reserve_bytes };
