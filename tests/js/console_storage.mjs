@@ -36,6 +36,7 @@ async function afterRestore() {
   await see(page, '等待管理员确认');
   await go(page, '存储与备份');
   await studyRow(page, study).waitFor();
+  await button(page, '立即备份').click();
   await see(page, '最近一次备份失败或不完整');
   await button(page, '恢复演练').click();
   await see(page, '未实际恢复');
