@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::{Context, ensure};
 use rand::{Rng, SeedableRng};
 use tessera_clinical::deidentification::KnownValues;
-use tessera_consensus::wire::{decode, encode};
+use tessera_consensus::wire::encode;
 use tessera_dicom::charset::CharsetPolicy;
 use tessera_dicom::deidentify::{Recipe, deidentify};
 use tessera_dicom::facts::ObjectFacts;
@@ -50,9 +50,10 @@ pub fn run() -> anyhow::Result<()> {
     let root = scratch()?;
     let (files, out) = (study::write(root.path(), 1, SLICES, 1)?.files, root.path().join("out"));
     command(root.path(), "openssl", "req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -keyout key.pem -out cert.pem")?;
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    let (mut ours, mut theirs, mut copies) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         ours.push(images_per_second(&out, || deidentify_files(&files, &out))?);
+        copies.push(images_per_second(&out, || copy_files(&files, &out))?);
         theirs.push(images_per_second(&out, || command(root.path(), "gdcmanon", "-e -c cert.pem -i 0 -o out"))?);
     }
     let (ours, theirs) = (Spread::of(&ours), Spread::of(&theirs));
@@ -61,7 +62,15 @@ pub fn run() -> anyhow::Result<()> {
     println!("  tessera   {ours:.0} images/s, peak memory {peak:.0} MB");
     println!("  gdcmanon  {theirs:.0} images/s");
     println!("  ratio     {:.1}", ours.median / theirs.median);
+    println!("  reading and writing alone  {:.0} images/s", Spread::of(&copies));
     measure_counts()
+}
+
+fn copy_files(files: &[PathBuf], out: &Path) -> anyhow::Result<()> {
+    for (number, path) in files.iter().enumerate() {
+        fs::write(out.join(format!("{number}.dcm")), fs::read(path)?)?;
+    }
+    Ok(())
 }
 
 fn deidentify_files(files: &[PathBuf], out: &Path) -> anyhow::Result<()> {
@@ -114,7 +123,7 @@ fn measure_counts() -> anyhow::Result<()> {
     for _ in 0..ROUNDS {
         let begun = Instant::now();
         for _ in 0..HOSPITALS {
-            let tally: Tally = decode("tally", &stored, stored.len())?;
+            let tally = Tally::decode(&stored).context("cannot decode the tally")?;
             ensure!(tally.rounded_count(&criteria) > 0, "no study matches");
         }
         milliseconds.push(begun.elapsed().as_secs_f64() * 1e3);

@@ -61,6 +61,12 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// For the benchmark. Not inlined, so that the decoder is optimised like the store's in every profile.
+    #[inline(never)]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        tessera_consensus::wire::decode("tally", bytes, bytes.len()).ok()
+    }
+
     pub fn add(&mut self, study: &StudyRecord, patient: u16) {
         let (count, patients) = self.studies.entry(Profile::of(study)).or_default();
         *count += 1;
