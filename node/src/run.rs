@@ -151,12 +151,14 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(
         async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
     );
-    tasks.spawn(tessera_member::security_profile::watch(member.clone()));
     tasks.spawn(watch_disks(member.clone()));
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
     start_workers(&node, stop.clone())?;
     node.films.service.start(&node.site.supervisor);
+    member.site.restrictions().await_ledger_copy().await;
+    tessera_member::security_profile::reinstate(&member)?;
+    tasks.spawn(tessera_member::security_profile::watch(member.clone()));
     let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });

@@ -1,5 +1,6 @@
 //! The level-3 security profile.
 
+use futures::FutureExt;
 use tessera_policy::Role::{self, Administrator, LegalOfficer, Physician, SecurityOfficer};
 use totp_rs::{Builder, Secret};
 
@@ -243,6 +244,33 @@ fn a_restore_cannot_switch_the_profile_off_and_an_operator_is_audited() {
         (false, false, ""),
     ] {
         assert_eq!(start(&mut world, is_on), (is_lost, audited.to_owned()));
+    }
+}
+
+#[test]
+fn a_restored_node_waits_a_while_for_a_profile_that_only_the_ledger_has() {
+    for has_core in [true, false] {
+        let mut world = World::new();
+        world.activate_protocol_3();
+        let backup = world.backup_of(A);
+        ready(world[A].restrictions().await_ledger_copy());
+        world.restart_with(A, |host| host.config.is_level_3 = true);
+        world[A].restrictions().open(None, false).expect("a working disk");
+        ok(world[A].restrictions().record_profile());
+        world.journal(A);
+        world.restart_with(A, |host| host.config.is_level_3 = false);
+        world.restore_from(A, &backup);
+
+        let restrictions = world[A].restrictions();
+        let mut serving = Box::pin(restrictions.await_ledger_copy());
+        assert!(serving.as_mut().now_or_never().is_none());
+        if has_core {
+            world.journal(A);
+        } else {
+            world.executor.advance(16_000);
+        }
+        ready(serving);
+        assert_eq!(restrictions.is_profile_lost().expect("a working disk"), has_core);
     }
 }
 

@@ -30,7 +30,7 @@ use crate::store::{JournalFiles, Restore, Store};
 use crate::submission::Commands;
 use crate::{Caller, Result};
 
-/// How long a confirmation waits for a node that has just started.
+/// How long the gateways and a confirmation wait for a restored node to catch up.
 const LEDGER_WAIT: Duration = Duration::from_secs(15);
 
 /// The reason in a holder's refusal. It is part of the protocol.
@@ -100,9 +100,29 @@ impl Restrictions {
         self.store.journal.damaged_files.load(Ordering::SeqCst)
     }
 
+    /// Lets a restored node replay the ledger's copy before it serves. The wait is bounded, since care needs no core.
+    pub async fn await_ledger_copy(&self) {
+        let read = async {
+            loop {
+                let replayed = self.store.on_replay();
+                if !self.must_read_ledger() {
+                    break;
+                }
+                replayed.await;
+            }
+        };
+        if self.runtime.timeout(LEDGER_WAIT, read).await.is_none() {
+            tracing::warn!("serving before the ledger is read; restrictions that only it holds do not apply yet");
+        }
+    }
+
+    fn must_read_ledger(&self) -> bool {
+        self.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger)
+    }
+
     /// Like [`Self::confirm`], but only once the node has read the ledger's copy.
     pub async fn confirm_with_ledger(self: &Arc<Self>, caller: &Caller, reason: &str) -> Result<()> {
-        if self.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger) {
+        if self.must_read_ledger() {
             self.runtime.timeout(LEDGER_WAIT, self.ledger.caught_up()).await.ok_or(RegistrationError::LedgerUnread)?;
         }
         self.confirm(caller, reason).await
