@@ -88,6 +88,8 @@ pub struct Booking {
     pub prompt: Option<BookingPrompt>,
     /// A study without this accession number has arrived, which may or may not be this examination.
     pub has_unmatched_study: bool,
+    /// Its report was signed in Tessera, and is not withdrawn.
+    pub is_reported: bool,
     pub registered: String,
     /// The present values, from which a correction starts. Dates are YYYYMMDD.
     pub form: NewBooking,

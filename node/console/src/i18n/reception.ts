@@ -25,6 +25,7 @@ export const RECEPTION_TEXT = {
   bookingBack: ['Back to the list', '返回登记列表'],
   bookingList: ['Recent registrations', '近期登记'],
   bookingFilter: ['Filter by name or number', '按姓名或号码筛选'],
+  bookingReported: ['Report signed', '报告已签发'],
   bookingUnmatched: ['Images could not be matched', '有图像未能对应登记'],
   bookingUnmatchedHelp: ['If they are this examination, add the history to their case, then cancel this registration.', '如确为本项检查，请先在会诊中补充病史，再撤销本条登记。'],
   bookingMore: ['Older registrations are not shown.', '较早的登记未显示。'],

@@ -21,7 +21,7 @@ fn parsed(form: NewBooking) -> Result<site::NewBooking> {
     })
 }
 
-fn shown(site::Booking { order, contacts, resident_id, prompted, has_unmatched_study }: site::Booking) -> Booking {
+fn shown(site::Booking { order, contacts, resident_id, prompted, has_unmatched_study, .. }: site::Booking) -> Booking {
     let details = order.details.clone();
     Booking {
         accession: details.accession,
@@ -31,6 +31,7 @@ fn shown(site::Booking { order, contacts, resident_id, prompted, has_unmatched_s
         state: order.state.into(),
         prompt: prompted.map(Into::into),
         has_unmatched_study,
+        is_reported: false,
         registered: rfc3339(order.placed.0),
         form: NewBooking {
             patient: order.patient.reveal_command_form(),
@@ -52,7 +53,14 @@ fn shown(site::Booking { order, contacts, resident_id, prompted, has_unmatched_s
 impl ReceptionApi for Operations {
     async fn list_bookings(&self) -> Result<Bookings> {
         let (items, truncated) = self.answer(self.site.feeds.reception.list(&self.caller()).await)?;
-        Ok(Bookings { items: items.into_iter().map(shown).collect(), truncated })
+        let cases = self.site.exchange.consultations.clone();
+        let listed = move |it: site::Booking| {
+            let is_reported = cases.are_reported(&it.studies);
+            is_reported.map(|is_reported| Booking { is_reported, ..shown(it) })
+        };
+        let read = move || items.into_iter().map(listed).collect::<tessera_site::Result<Vec<_>>>();
+        let items = tokio::task::spawn_blocking(read).await?;
+        Ok(Bookings { items: self.answer(items)?, truncated })
     }
 
     async fn add_booking(&self, body: NewBooking) -> Result<Booking> {

@@ -40,6 +40,8 @@ fn browser_takes_two_townships_studies_from_registration_to_signed_pdfs() {
 
     for doctor in &county.doctors {
         assert_eq!(list(&doctor.get(&format!("{CASES}?all=true")).json()["items"]).len(), count / TOWNSHIPS);
+        let listed = doctor.get("/api/v1/bookings").json();
+        assert_eq!(list(&listed["items"]).iter().filter(|it| it["is_reported"] == true).count(), count / TOWNSHIPS);
     }
     has_signed_pdf(&county, &critical[0], 3, &["危急值", "右侧大量气胸", "胸腔闭式引流", "测试住院医"]);
     for booking in normal {

@@ -114,6 +114,21 @@ impl Consultations {
         Ok(study.filter(|_| stands))
     }
 
+    /// Whether there are studies, and each has a signed report that is neither withdrawn nor void. It may block.
+    pub fn are_reported(&self, studies: &[String]) -> Result<bool> {
+        for uid in studies {
+            let mut is_reported = false;
+            for case in self.book.with_study(uid)? {
+                is_reported |= case.state.signed().is_some_and(|it| !it.is_withdrawn)
+                    && self.study_of(&case)?.is_some_and(|it| it.description.study == *uid);
+            }
+            if !is_reported {
+                return Ok(false);
+            }
+        }
+        Ok(!studies.is_empty())
+    }
+
     /// Stores the grounds of a case's new studies, and has it told of their changes since they were described.
     pub(super) fn watch(
         &self,

@@ -76,6 +76,13 @@ impl Orders {
         Ok(Visit { orders, studies, utc_offset_hours: self.utc_offset_hours()? })
     }
 
+    /// The UIDs of the studies that fulfil an order.
+    pub(super) fn studies_for(&self, order: &Order) -> Result<Vec<String>> {
+        let Visit { orders, mut studies, .. } = self.visit_of(order)?;
+        studies.retain(|it| order.state != OrderState::Cancelled && fulfils(it, order, &orders));
+        Ok(studies.into_iter().map(|it| it.description.study).collect())
+    }
+
     /// Closes an open registration with the study that is certain to be its own.
     pub(super) fn match_unnumbered(&self, order: &Order) -> Result<()> {
         if !is_open(order) || order.details.procedure_scheme != CODING_SCHEME {

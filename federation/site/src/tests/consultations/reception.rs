@@ -193,3 +193,24 @@ fn a_study_with_only_the_patient_id_keeps_its_urgency_and_takes_only_a_certain_h
         assert_eq!([node.orders.open_count(), flagged], counts, "row {row}");
     }
 }
+
+#[test]
+fn a_registration_is_reported_once_its_own_study_has_a_signed_report() {
+    let alliance = Alliance::new();
+    let (node, cases) = (&alliance[CLINIC], alliance.at(CLINIC));
+    add_doctor(node);
+    let booking = book(node, None, |_| {}).unwrap();
+    let studies = || ok(node.feeds.reception.list(&node.physician())).0.remove(0).studies;
+    assert!(!cases.are_reported(&studies()).unwrap());
+    node.store_at(node.site_id().as_str(), image_for(&booking), alliance.now().0);
+    assert_eq!(studies(), [booking.order.study_uid.as_str()]);
+
+    let mut new = new_case(CHEST, Service::Hosted);
+    new.material.priors = vec![HEAD.into()];
+    let id = alliance.request(new).unwrap();
+    for (reader, is_signed) in [("resident", false), ("auditor", true)] {
+        alliance.read(reader, &id);
+        assert_eq!([CHEST, HEAD].map(|it| cases.are_reported(&[it.to_owned()]).unwrap()), [is_signed, false]);
+    }
+    assert!(!cases.are_reported(&studies()).unwrap());
+}

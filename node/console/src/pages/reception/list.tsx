@@ -45,6 +45,7 @@ export function BookingList({ onAnother, onOpen, onChanged }: Props) {
     ['state', row => (
       <>
         {term('orderState', row.state)} {row.prompt && <span className="tag caution">{term('bookingPrompt', row.prompt)}</span>}
+        {row.is_reported && <span className="tag good">{t('bookingReported')}</span>}
         {row.has_unmatched_study && <><span className="tag alarm">{t('bookingUnmatched')}</span><p className="small">{t('bookingUnmatchedHelp')}</p></>}
       </>
     )],

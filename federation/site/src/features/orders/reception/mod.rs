@@ -64,6 +64,8 @@ pub struct Booking {
     pub prompted: Option<Prompted>,
     /// A study without this accession number has arrived, which may or may not be this examination.
     pub has_unmatched_study: bool,
+    /// The UIDs of the studies that fulfil it.
+    pub studies: Vec<String>,
 }
 
 pub struct Reception {
@@ -117,6 +119,7 @@ impl Reception {
         let has_unmatched_study = self.orders.has_unmatched_study(&order)?;
         Ok(Some(Booking {
             resident_id: self.resident_id(&order.patient)?,
+            studies: self.orders.studies_for(&order)?,
             order: self.with_present_details(order)?,
             contacts,
             prompted,
