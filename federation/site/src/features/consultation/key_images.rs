@@ -21,7 +21,8 @@ pub struct SeenImage {
     pub window: Option<(i32, i32)>,
     /// What was measured in it.
     pub text: String,
-    /// The measurements' lines, in thousandths of the image's width and height from its top left corner.
+    /// The measurements' lines, in thousandths of the image's width and height from its top left corner. If the
+    /// text numbers the measurements, an empty line ends each.
     pub lines: Vec<Vec<[i16; 2]>>,
 }
 
@@ -42,6 +43,28 @@ fn read_lines(text: &str) -> Option<Vec<Vec<[i16; 2]>>> {
 }
 
 impl SeenImage {
+    fn numbered_count(&self) -> usize {
+        self.lines.iter().filter(|it| it.is_empty()).count()
+    }
+
+    /// This image with the texts and lines of `parts`, numbered if several are drawn. A part from an earlier version
+    /// keeps its numbers.
+    pub(super) fn with_measurements(&self, mut parts: Vec<&Self>) -> Self {
+        parts.sort_by_key(|it| it.numbered_count() == 0);
+        let has_several = parts.iter().filter(|it| !it.lines.is_empty()).count() > 1;
+        let (mut whole, mut texts) = (Self { lines: Vec::new(), ..self.clone() }, Vec::new());
+        for part in parts {
+            whole.lines.extend_from_slice(&part.lines);
+            if has_several && !part.lines.is_empty() && part.numbered_count() == 0 {
+                whole.lines.push(Vec::new());
+                texts.push(format!("[{}] {}", whole.numbered_count(), part.text).trim_end().to_owned());
+            } else if !part.text.is_empty() {
+                texts.push(part.text.clone());
+            }
+        }
+        Self { text: texts.join("；"), ..whole }
+    }
+
     pub(super) fn event(&self) -> Event {
         let window = self.window.map(|(width, centre)| format!(" 窗宽{width} 窗位{centre}")).unwrap_or_default();
         let mut text = format!("【关键图像 第{}帧{window}】{}", self.frame, self.text);

@@ -39,9 +39,7 @@ fn key_images(marks: &[Mark]) -> Vec<SeenImage> {
     let captioned = |key: &Mark| {
         let shown = marks.iter().filter(|it| it.drawing.is_some() || it.id == key.id);
         let same = shown.map(|it| &it.seen).filter(|it| it.image == key.seen.image && it.frame == key.seen.frame);
-        let lines = same.clone().flat_map(|it| it.lines.clone()).collect();
-        let texts = Vec::from_iter(same.map(|it| it.text.as_str()).filter(|it| !it.is_empty()));
-        SeenImage { text: texts.join("；"), lines, ..key.seen.clone() }
+        key.seen.with_measurements(same.collect())
     };
     marks.iter().filter(|it| it.drawing.is_none()).map(captioned).collect()
 }
@@ -62,8 +60,10 @@ pub(super) fn checked_mark(case: &Case, mut mark: Mark) -> Result<Mark> {
     if mark.drawing.is_none() && (mark.seen.image.study != case.state.study().uid || mark.seen.frame == 0) {
         return Err(invalid("mark", "a key image must be an original image of the study to report on"));
     }
-    mark.seen.lines.retain(|it| !it.is_empty());
-    let points: usize = mark.seen.lines.iter().map(Vec::len).sum();
+    if mark.drawing.is_some() {
+        mark.seen.lines.retain(|it| !it.is_empty());
+    }
+    let points: usize = mark.seen.lines.iter().map(|it| it.len().max(1)).sum();
     if points > POINTS_MAX || mark.drawing.as_ref().is_some_and(|it| it.len() > DRAWING_BYTES_MAX) {
         return Err(invalid("mark", "the outline has too many points to be saved"));
     }

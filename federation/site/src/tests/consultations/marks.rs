@@ -241,3 +241,18 @@ fn one_slice_in_two_windows_stays_two_key_images_at_another_node() {
     alliance.read("chest", &id);
     assert_eq!(reported(&alliance, &id), ["1 (1500, -600) 12 mm|1 (400, 40) 12 mm"; 2]);
 }
+
+#[test]
+fn several_measurements_are_numbered_and_keep_their_numbers_at_another_node() {
+    let alliance = Alliance::new();
+    let id = marked_case(&alliance);
+    assert_eq!(save(&alliance, "resident", &id, length("c", CHEST, "5 mm")), None);
+    alliance.read("resident", &id);
+    alliance.act("auditor", &id, Step::Decline { reason: "不在院".into() }).unwrap();
+    assert_eq!(save(&alliance, "chest", &id, length("d", CHEST, "7 mm")), None);
+    alliance.read("chest", &id);
+    let case = alliance.seen_by("doctor", &id);
+    let seen = case.submitted_images(case.state.signed().unwrap()).remove(0);
+    assert_eq!(seen.text, "[1] 12 mm；[2] 5 mm；[3] 7 mm");
+    assert_eq!(Vec::from_iter(seen.lines.iter().map(Vec::len)), [2, 1, 0].repeat(3));
+}

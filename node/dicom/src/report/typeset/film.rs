@@ -1,6 +1,6 @@
 //! Draws a row of a film sheet: images with corner text, orientation letters and a scale.
 
-use super::super::picture::{jpeg, stream};
+use super::super::picture::jpeg;
 use super::rows::{Row, Setter};
 use super::{Style, WIDTH};
 
@@ -39,12 +39,7 @@ impl Setter<'_> {
         let Some(it) = jpeg(&tile.jpeg) else {
             return drawing + &self.label("（此图无法打印，请调阅原始影像）", MARGIN, side / 2.0, side - MARGIN);
         };
-        let entries = format!(
-            "/Type/XObject/Subtype/Image/Width {}/Height {}/ColorSpace/Device{}/BitsPerComponent 8/Filter/DCTDecode",
-            it.width, it.height, it.colours
-        );
-        let image = self.objects.add(stream(&entries, &it.data));
-        self.images += &format!("/I{image} {image} 0 R");
+        let image = self.embed(&it);
         let zoom = (side - 2.0 * MARGIN) / it.width.max(it.height) as f32;
         let [across, down] = [it.width, it.height].map(|pixels| pixels as f32 * zoom);
         let (left, bottom) = ((side - across) / 2.0, (side + down) / 2.0);

@@ -44,12 +44,16 @@ pub enum Style {
     Small,
 }
 
+#[derive(Default)]
 pub struct Figure {
     /// Without it, the caption says that the picture is missing.
     pub jpeg: Option<Vec<u8>>,
     pub caption: String,
     /// Drawn over the picture, in thousandths of its width and height from the top left. A lone point is a cross.
+    /// An empty line ends a group, and the groups are numbered from 1.
     pub lines: Vec<Vec<[i16; 2]>>,
+    /// The patient's directions at the left, top, right and bottom edge.
+    pub edges: Option<[String; 4]>,
 }
 
 pub enum Block {

@@ -1,12 +1,15 @@
 //! Breaks blocks into rows, each lower than a page. Lengths are in points, from a row's top left corner.
 
-use super::super::picture::{jpeg, stream};
+use super::super::picture::{Page, jpeg, stream};
 use super::fonts::{Fonts, Glyph};
 use super::{Block, Figure, Objects, Style, WIDTH};
 
 const LEADING: f32 = 1.55;
 const GAP: f32 = 10.0;
 const FIGURES_ACROSS: usize = 3;
+/// Of the text on a picture, relative to small text.
+const TAG_SCALE: f32 = 0.75;
+const TAG_HEIGHT: f32 = 8.0;
 const CODE_SIDE: f32 = 100.0;
 /// The blank modules around a QR code.
 const QUIET_ZONE: usize = 4;
@@ -104,6 +107,20 @@ pub(super) fn overlay(lines: &[Vec<[i16; 2]>], across: f32, down: f32) -> String
     format!("0 -{down:.2} {across:.2} {down:.2} re W n 1 J 1 j 1 w {path}S 1 1 0 RG 0.5 w {path}S ")
 }
 
+/// The texts on a picture, with their centres: each group's number above its highest point, and the directions.
+pub(super) fn labels(figure: &Figure, across: f32, down: f32) -> Vec<(String, [f32; 2])> {
+    let mut labels = Vec::new();
+    let groups = figure.lines.split_inclusive(Vec::is_empty).filter(|it| it.last().is_some_and(Vec::is_empty));
+    for (at, group) in groups.enumerate() {
+        let Some(&[x, y]) = group.iter().flatten().min_by_key(|it| it[1]) else { continue };
+        let centre = [f32::from(x) * across / 1000.0, f32::from(y) * down / 1000.0 - 0.75 * TAG_HEIGHT];
+        labels.push(((at + 1).to_string(), centre));
+    }
+    let middles = [[0.0, down / 2.0], [across / 2.0, 0.0], [across, down / 2.0], [across / 2.0, down]];
+    labels.extend(figure.edges.iter().flatten().cloned().zip(middles));
+    labels
+}
+
 impl Setter<'_> {
     pub fn all_rows(&mut self, blocks: &[Block]) -> Vec<Row> {
         let mut rows = Vec::<Row>::new();
@@ -160,6 +177,27 @@ impl Setter<'_> {
         rows
     }
 
+    /// Adds a JPEG picture to the document, and returns its number.
+    pub fn embed(&mut self, it: &Page) -> usize {
+        let entries = format!(
+            "/Type/XObject/Subtype/Image/Width {}/Height {}/ColorSpace/Device{}/BitsPerComponent 8/Filter/DCTDecode",
+            it.width, it.height, it.colours
+        );
+        let image = self.objects.add(stream(&entries, &it.data));
+        self.images += &format!("/I{image} {image} 0 R");
+        image
+    }
+
+    /// Yellow on a black patch, centred on a point but moved inside the picture.
+    fn tag(&mut self, text: &str, [x, y]: [f32; 2], [across, down]: [f32; 2]) -> String {
+        let glyphs = self.fonts.shape(text);
+        let width = TAG_SCALE * Style::Small.size() * glyphs.iter().map(|it| it.width).sum::<f32>();
+        let left = (x - width / 2.0).clamp(0.0, (across - width).max(0.0));
+        let top = (y - TAG_HEIGHT / 2.0).clamp(0.0, (down - TAG_HEIGHT).max(0.0));
+        let (patch, line) = (format!("0 0 {width:.2} -{TAG_HEIGHT} re f"), draw_line(&glyphs, Style::Small, 0.0));
+        format!("q 1 0 0 1 {left:.2} {:.2} cm {patch} 1 1 0 rg {TAG_SCALE} 0 0 {TAG_SCALE} 0 1 cm {line}Q\n", -top)
+    }
+
     fn figures(&mut self, figures: &[Figure]) -> Vec<Row> {
         let (pitch, mut row, mut captions) = ((WIDTH + GAP) / FIGURES_ACROSS as f32, Row::default(), Vec::new());
         for (column, figure) in figures.iter().enumerate() {
@@ -167,16 +205,15 @@ impl Setter<'_> {
                 captions.push(format!("{}\n（本件未附此图，请调阅原始影像）", figure.caption));
                 continue;
             };
-            let entries = format!(
-                "/Type/XObject/Subtype/Image/Width {}/Height {}/ColorSpace/Device{}/BitsPerComponent 8/Filter/DCTDecode",
-                it.width, it.height, it.colours
-            );
-            let (image, left) = (self.objects.add(stream(&entries, &it.data)), column as f32 * pitch);
+            let (image, left) = (self.embed(&it), column as f32 * pitch);
             let scale = (pitch - GAP) / it.width.max(it.height) as f32;
             let [across, down] = [it.width, it.height].map(|side| side as f32 * scale);
-            self.images += &format!("/I{image} {image} 0 R");
             row.drawing += &format!("q {across:.2} 0 0 {down:.2} {left:.2} -{down:.2} cm /I{image} Do Q\n");
-            row.drawing += &format!("q 1 0 0 1 {left:.2} 0 cm {}Q\n", overlay(&figure.lines, across, down));
+            let mut tags = String::new();
+            for (text, centre) in labels(figure, across, down) {
+                tags += &self.tag(&text, centre, [across, down]);
+            }
+            row.drawing += &format!("q 1 0 0 1 {left:.2} 0 cm {tags}{}Q\n", overlay(&figure.lines, across, down));
             row.height = row.height.max(down);
             captions.push(figure.caption.clone());
         }

@@ -71,3 +71,14 @@ fn lines_are_scaled_and_clipped_to_their_picture() {
     assert!(drawing.contains("50.00 -10.00 m 240.00 -50.00 l S"), "{drawing}");
     assert_eq!(rows::overlay(&[Vec::new()], 200.0, 100.0), "");
 }
+
+#[test]
+fn a_picture_is_labelled_with_its_directions_and_the_numbers_of_its_measurements() {
+    let shown = |figure: Figure| {
+        Vec::from_iter(rows::labels(&figure, 200.0, 100.0).iter().map(|(text, [x, y])| format!("{text} {x} {y}")))
+    };
+    let lines = vec![vec![[500, 500]], vec![[250, 300]], Vec::new(), vec![[750, 800]], Vec::new()];
+    assert!(shown(Figure { lines: lines[..2].to_vec(), ..Figure::default() }).is_empty());
+    let figure = Figure { lines, edges: Some(["R", "A", "L", "P"].map(String::from)), ..Figure::default() };
+    assert_eq!(shown(figure), ["1 50 24", "2 150 74", "R 0 50", "A 100 0", "L 200 50", "P 100 100"]);
+}

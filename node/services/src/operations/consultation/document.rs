@@ -9,7 +9,7 @@ use tessera_base::say;
 use tessera_dicom::frames::FrameTable;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::pixels::PixelError;
-use tessera_dicom::render::{Format, Options, Renderer, Viewport, Window};
+use tessera_dicom::render::{Format, Legend, Options, Renderer, Viewport, Window};
 use tessera_dicom::report::typeset::{Figure, TypesetError};
 use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::{self, ObjectRecord};
@@ -26,7 +26,7 @@ const PIXELS_MAX: u32 = 768;
 const FILING_DELAY_MS: u64 = 60_000;
 
 /// A JPEG file with the reader's window. Blocks.
-fn render(archive: &Archive, object: &ObjectRecord, seen: &SeenImage) -> anyhow::Result<Vec<u8>> {
+fn render(archive: &Archive, object: &ObjectRecord, seen: &SeenImage) -> anyhow::Result<(Vec<u8>, Legend)> {
     let (syntax, frame) = (Uid::parse(&object.receipt.transfer_syntax)?, seen.frame as usize);
     let source = || archive.source(object, &syntax);
     let table = FrameTable::locate(source(), &TransferSyntax::of(&syntax))?;
@@ -38,27 +38,29 @@ fn render(archive: &Archive, object: &ObjectRecord, seen: &SeenImage) -> anyhow:
         viewport: Viewport::parse(&format!("{PIXELS_MAX},{PIXELS_MAX}")).filter(|_| is_larger),
     };
     let image = Renderer::open(&|| Ok(source()), &syntax)?.render(&table, &mut *source(), frame, &options)?;
-    Ok(image.as_ref().to_vec())
+    Ok((image.as_ref().to_vec(), image.legend))
 }
 
 /// The picture is taken only from `study`, whatever object the reader's node has named. Blocks.
 fn figure(archive: &Archive, study: Option<&str>, number: usize, seen: &SeenImage) -> Result<Figure> {
     let object = catalogue::object(archive.catalogue().view(), seen.image.instance.as_str())?;
     let Some(object) = object.filter(|it| Some(it.description.study.as_str()) == study) else {
-        return Ok(Figure { jpeg: None, lines: Vec::new(), caption: format!("图{number}\n{}", seen.text) });
+        return Ok(Figure { caption: format!("图{number}\n{}", seen.text), ..Figure::default() });
     };
-    let jpeg = render(archive, &object, seen)
+    let rendered = render(archive, &object, seen)
         .inspect_err(|error| tracing::warn!(error = say::whole(error), "failed to render a key image"));
     // These faults are temporary, and a filed document cannot be completed later.
     let is_temporary =
         |it: &anyhow::Error| matches!(it.downcast_ref::<PixelError>(), Some(PixelError::Busy | PixelError::Worker(_)));
-    let jpeg = match jpeg {
+    let (jpeg, legend) = match rendered {
         Err(error) if is_temporary(&error) => return Err(error.into()),
-        jpeg => jpeg.ok(),
+        rendered => rendered.ok().unzip(),
     };
+    let (edges, side) = legend.map(|it| (it.edges, it.laterality)).unwrap_or_default();
+    let side = side.map_or("", |it| if it == "L" { "，左侧" } else { "，右侧" });
     let it = &object.description;
-    let caption = format!("图{number}（序列{}，图像{}）\n{}", it.series_number, it.instance_number, seen.text);
-    Ok(Figure { jpeg, caption, lines: seen.lines.clone() })
+    let caption = format!("图{number}（序列{}，图像{}{side}）\n{}", it.series_number, it.instance_number, seen.text);
+    Ok(Figure { jpeg, caption, lines: seen.lines.clone(), edges })
 }
 
 impl Operations {
