@@ -31,7 +31,6 @@ export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[];
     <Table<Row>
       size="middle"
       pagination={false}
-      scroll={{ x: 'max-content' }}
       locale={{ emptyText: t('empty') }}
       dataSource={rows}
       rowKey={keyOf ?? (row => keys.get(row) ?? '')}
