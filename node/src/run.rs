@@ -159,6 +159,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     member.site.restrictions().await_ledger_copy().await;
     tessera_member::security_profile::reinstate(&member)?;
     tasks.spawn(tessera_member::security_profile::watch(member.clone()));
+    tessera_services::algorithms::start(&node.site, &node.access);
     let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
@@ -212,7 +213,6 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
     supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
-    tessera_services::algorithms::start(&node.site, &node.access);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);

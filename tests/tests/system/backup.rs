@@ -111,7 +111,10 @@ fn a_destroyed_core_returns_from_its_backups_with_every_entry_that_a_member_hold
         node.run(&["restore", "--from", &beside(node, "backup")]).success().says("starts as a member");
         let statement = ["recovery", "statement", "--restored", "--reason", "hasty", "--out", &beside(node, "hasty")];
         node.run(&statement).exits_with(1).says("tessera recovery survey");
-        node.start();
+        node.launch();
+    }
+    for node in &federation.nodes[..D] {
+        node.await_status("it stops waiting for the lost core", |_| true);
         node.run(&["restrictions", "confirm", "--reason", "nothing is missing", "--without-ledger"]).success();
     }
     recover(&mut federation, &CORE, &["--ticket", &ticket]);
