@@ -2,13 +2,26 @@
 
 use serde_json::json;
 use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, dcmtk, entries_of, objects, small_objects, warns,
+    A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Scratch, Seat, dcmtk, entries_of, objects, small_objects,
+    warns,
 };
 
 use crate::hl7::feed::{Feed, append_config};
 use crate::recognition::studies::text;
 
 const CLINIC: &str = "\n[[site]]\nid = 'clinic'\nlegal_name = 'Clinic'\nissuer = 'CLINIC'\nae_title = 'CLINIC'\n";
+
+fn two_sites_and_a_study() -> (Federation, Sample) {
+    let scratch = Scratch::new();
+    let node = Node::init(&scratch, ALLIANCE[A]);
+    append_config(&node, CLINIC);
+    let federation = Federation::of(scratch, vec![node], &[]);
+    let node = &federation.nodes[A];
+    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "SITEA").remove(0);
+    node.send(&[&sample.file]);
+    federation.settle();
+    (federation, sample)
+}
 
 fn restart_with(node: &mut Node, tables: &str) {
     node.kill();
@@ -63,14 +76,8 @@ fn an_added_site_waits_for_the_core_and_then_registers_its_studies() {
 
 #[test]
 fn a_site_fetches_its_siblings_study_with_consent_and_has_every_page() {
-    let scratch = Scratch::new();
-    let node = Node::init(&scratch, ALLIANCE[A]);
-    append_config(&node, CLINIC);
-    let federation = Federation::of(scratch, vec![node], &[]);
+    let (federation, sample) = two_sites_and_a_study();
     let node = &federation.nodes[A];
-    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "SITEA").remove(0);
-    node.send(&[&sample.file]);
-    federation.settle();
     let desk = Client::new_user(node, "desk", &["--role", "registrar"]);
     let doctor = Client::new_user(node, "li", &["--role", "physician,registrar,administrator", "--site", "clinic"]);
 
@@ -157,14 +164,8 @@ fn a_site_neither_sees_nor_changes_what_its_sibling_must_review() {
 
 #[test]
 fn the_status_counts_only_the_consultations_of_the_users_site() {
-    let scratch = Scratch::new();
-    let node = Node::init(&scratch, ALLIANCE[A]);
-    append_config(&node, CLINIC);
-    let federation = Federation::of(scratch, vec![node], &[]);
+    let (federation, sample) = two_sites_and_a_study();
     let node = &federation.nodes[A];
-    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "SITEA").remove(0);
-    node.send(&[&sample.file]);
-    federation.settle();
     node.await_status("documents are active", |_| node.ask(&["members"])["protocol"] != 1);
     let users = ["hospital-a", "clinic"]
         .map(|site| Client::new_user(node, site, &["--role", "physician,administrator", "--site", site]));
