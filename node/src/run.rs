@@ -151,12 +151,15 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(
         async move { following::follow(following, inputs, receiver).await.context("ledger replication failed") },
     );
-    tasks.spawn(tessera_member::security_profile::watch(member.clone()));
     tasks.spawn(watch_disks(member.clone()));
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
     start_workers(&node, stop.clone())?;
     node.films.service.start(&node.site.supervisor);
+    member.site.restrictions().await_ledger_copy().await;
+    tessera_member::security_profile::reinstate(&member)?;
+    tasks.spawn(tessera_member::security_profile::watch(member.clone()));
+    tessera_services::algorithms::start(&node.site, &node.access);
     let endpoints = Endpoints::start(&node, stop.clone()).await?;
     let supervisor = member.site.supervisor.clone();
     tasks.spawn(async move { Err(supervisor.failure().await.into()) });
@@ -210,7 +213,6 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
     supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
-    tessera_services::algorithms::start(&node.site, &node.access);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);
