@@ -37,7 +37,7 @@ PLANTED = {
 STRUCTURAL = {"SpecificCharacterSet", "SOPClassUID", "Modality", "PhotometricInterpretation", "NumberOfFrames"}
 CT, SEGMENTATION, HOSTILE, WITHHELD, SAMPLES = [1, 2, 3], 4, 5, 6, 100
 SAMPLE_BYTES_MAX = 1 << 20
-SUPPORTED = re.compile(r"1\.2\.840\.10008\.5\.1\.4\.1\.1\.(1|2|2\.1|3\.1|4|4\.1|6\.1|7|20|66\.4)")
+SUPPORTED = re.compile(r"1\.2\.840\.10008\.5\.1\.4\.1\.1\.(1|2|2\.1|3|3\.1|4|4\.1|6|6\.1|7|20|66\.4)")
 
 
 def plant(item, depth):

@@ -26,8 +26,8 @@ use crate::walk::{WalkError, Walker};
 
 const STORAGE_ROOT: &str = "1.2.840.10008.5.1.4.1.1.";
 /// The SOP classes below that root whose modules the allow-list covers.
-const CLASSES: &str = "1 1.1 1.1.1 1.2 1.2.1 1.3 1.3.1 2 2.1 2.2 3.1 4 4.1 4.4 6.1 6.2 7 7.1 7.2 7.3 7.4 12.1 12.1.1 12.2 \
-                       12.2.1 13.1.1 13.1.3 20 66.4 77.1.1 128 128.1 130";
+const CLASSES: &str = "1 1.1 1.1.1 1.2 1.2.1 1.3 1.3.1 2 2.1 2.2 3 3.1 4 4.1 4.4 6 6.1 6.2 7 7.1 7.2 7.3 7.4 12.1 \
+                       12.1.1 12.2 12.2.1 13.1.1 13.1.3 20 66.4 77.1.1 128 128.1 130";
 
 /// How one patient's objects are de-identified for one project.
 pub struct Recipe<'a> {

@@ -17,6 +17,8 @@ use crate::{elements, values};
 const DUMMY: &str = "REMOVED";
 /// Their codes and meanings are the standard's, not a hospital's.
 const PUBLIC_SCHEMES: [&str; 9] = ["DCM", "SCT", "SRT", "SNM3", "UCUM", "LN", "RADLEX", "FMA", "NCIt"];
+/// A date in one of these would give the shift away.
+const COUNTERS: [Tag; 3] = [tags::SERIES_NUMBER, tags::ACQUISITION_NUMBER, tags::INSTANCE_NUMBER];
 const METHODS: [(&str, &str); 5] = [
     ("113100", "Basic Application Confidentiality Profile"),
     ("113105", "Clean Descriptors Option"),
@@ -59,7 +61,13 @@ pub fn apply(item: &mut Item, charset: &CharacterSets, recipe: &Recipe<'_>) {
             (Some(Action::Keep), Value::Bytes(vr, bytes)) if is_string(*vr) => {
                 let is_code = is_public_code && (tags::CODE_VALUE..=tags::CODE_MEANING).contains(tag);
                 let text = charset.text(bytes, TextKind::Values);
-                let each = text.split('\\').map(|it| clean(*vr, it.trim_matches([' ', '\0']), is_code, recipe));
+                // A maker's malformed term must not take the standard ones of Image Type with it.
+                let has_terms = *vr == VR::CS && text.contains('\\');
+                let each = text.split('\\').map(|it| match clean(*vr, it.trim_matches([' ', '\0']), is_code, recipe) {
+                    Some(number) if COUNTERS.contains(tag) => Some(shifted_counter(&number, recipe).unwrap_or(number)),
+                    None if has_terms => Some(DUMMY.to_owned()),
+                    cleaned => cleaned,
+                });
                 *bytes = each.collect::<Option<Vec<_>>>().unwrap_or_default().join("\\").into_bytes();
             }
             (Some(Action::Keep), Value::Bytes(..)) => {}
@@ -109,7 +117,7 @@ fn clean(vr: VR, text: &str, is_code: bool, recipe: &Recipe<'_>) -> Option<Strin
             kept_if(is_valid && longest_number(text) < 6 && !recipe.known.occur_in(text))
         }
         _ => {
-            let is_standard = is_code && text.is_ascii() && !recipe.known.occur_in(text);
+            let is_standard = is_code && text.is_ascii() && !has_mobile_number(text) && !recipe.known.occur_in(text);
             let left = if is_standard { text.to_owned() } else { clean_description(text) };
             Some(if left.is_empty() || recipe.known.occur_in(&left) { DUMMY.into() } else { left })
         }
@@ -118,6 +126,18 @@ fn clean(vr: VR, text: &str, is_code: bool, recipe: &Recipe<'_>) -> Option<Strin
 
 fn shifted(date: &str, recipe: &Recipe<'_>) -> Option<String> {
     Some(Day::parse(date)?.plus(recipe.shift_days).compact())
+}
+
+/// `None` unless the number starts with a date.
+fn shifted_counter(number: &str, recipe: &Recipe<'_>) -> Option<String> {
+    let (date, rest) = number.split_at_checked(8).filter(|it| it.0.starts_with("19") || it.0.starts_with("20"))?;
+    Some(format!("{}{rest}", shifted(date, recipe)?))
+}
+
+/// SNOMED's identifiers of this length have a 0 or a 1 in second place.
+fn has_mobile_number(text: &str) -> bool {
+    text.split(|it: char| !it.is_ascii_digit())
+        .any(|it| it.len() == 11 && matches!(it.as_bytes(), [b'1', b'3'..=b'9', ..]))
 }
 
 fn time(text: &str) -> Option<String> {

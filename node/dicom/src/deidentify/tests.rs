@@ -52,6 +52,23 @@ fn dates_shift_together_and_references_follow_in_every_encoding() {
 }
 
 #[test]
+fn terms_codes_and_counters_lose_only_what_may_identify() {
+    let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 32], |it| {
+        it.sequence(8, 0x2218, |it| {
+            it.text(8, 0x100, "SH", b"39607008").text(8, 0x102, "SH", b"SCT").text(8, 0x104, "LO", b"Lung 13800138000");
+        });
+        it.text(8, 0x9007, "CS", b"ORIGINAL\\PRIMARY\\T2*\\NONE");
+        it.text(0x20, 0x11, "IS", b"2024030105").text(0x20, 0x13, "IS", b"10010101");
+    });
+    let out = run(&bytes, EXPLICIT_LITTLE, &[]).expect("de-identified");
+    let text = String::from_utf8_lossy(&out);
+    for kept in ["39607008", "Lung", "ORIGINAL\\PRIMARY\\REMOVED\\NONE", "2024013005", "10010101"] {
+        assert!(text.contains(kept), "{kept}");
+    }
+    assert!(!text.contains("13800138000"));
+}
+
+#[test]
 fn a_mask_blanks_every_frame_and_surplus_bytes_are_dropped() {
     let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 40], |_| ());
     let out = run(&bytes, EXPLICIT_LITTLE, &[Mask { x: 2, y: 1, width: 9, height: 1 }]).expect("de-identified");
