@@ -32,7 +32,7 @@ states! {
     CopyUsage from Usage { Research, Teaching }
 
     /// Why a de-identified copy is closed.
-    CopyClosure from Cause { NotPermitted, Withdrawn, Corrected, Ended, Empty }
+    CopyClosure from Cause { NotPermitted, Withdrawn, Corrected, Ended, Empty, Restored }
 
     DeidentifiedState { Making, Held, Arriving, Ready, Closed }
 }

@@ -364,6 +364,8 @@ pub enum Prefix {
     ResearchTallies = 188,
     /// A device and image size: the masks with which a person released it from review.
     ReleasedDevices = 189,
+    /// A research copy's UID and holder: a delivery that a restore has lost, until it is recalled.
+    LostDeliveries = 234,
     /// Site, program and patient ID: the program's latest events about the patient's visits.
     VisitEvents = 166,
     /// Order: its program's time of the last message that placed it.
@@ -566,6 +568,7 @@ impl Prefix {
             | Self::DeidentifiedOrigins
             | Self::DeviceMasks
             | Self::ReleasedDevices
+            | Self::LostDeliveries
             | Self::DeidentifiedDisclosures
             | Self::PortalLinks
             | Self::Merges

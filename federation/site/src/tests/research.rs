@@ -488,3 +488,46 @@ fn a_project_that_is_newer_than_the_backup_returns_and_learns_its_recalls() {
     trial.run(&world);
     assert_eq!(trial.copies(&world)[0].recall.map(|it| it.1), Some(Cause::NotPermitted));
 }
+
+#[test]
+fn a_delivery_that_both_sides_lose_in_a_restore_is_recalled_and_repeated_only_if_permitted() {
+    for (at, site) in [(A, "hospital-a"), (A, "township"), (B, "hospital-b")] {
+        for opts_out in [false, true] {
+            let mut world = if at == A { World::with_shared_node() } else { World::with_study() };
+            if at == B {
+                agree_on_research(&world);
+            }
+            world[A].store_quiet(slice(FIRST, 1));
+            world.register(A);
+            let trial = Trial::apply(&world, at, site, "chen");
+            trial.consent(&world, PATIENT);
+            let backups = [A, B].map(|node| (node, world.backup_of(node)));
+            trial.deliver(&world);
+            assert_eq!(trial.readable(&world), 1, "{site}");
+            if opts_out {
+                world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
+            }
+            for (node, backup) in &backups {
+                world.restore_from(*node, backup);
+                world.journal(*node);
+                world[*node].confirm_restrictions();
+            }
+            trial.run(&world);
+            let recall = trial.copies(&world)[0].recall;
+            assert_eq!((recall.map(|it| it.1), trial.readable(&world)), (Some(Cause::Restored), 0), "{site}");
+            trial.deliver(&world);
+            assert_eq!((trial.copies(&world)[0].recall, trial.readable(&world)), (recall, usize::from(!opts_out)));
+        }
+    }
+}
+
+#[test]
+fn a_restore_recalls_no_delivery_that_the_backup_has() {
+    let (mut world, trial) = delivered();
+    let backup = world.backup_of(A);
+    world.restore_from(A, &backup);
+    world.journal(A);
+    world[A].confirm_restrictions();
+    trial.run(&world);
+    assert_eq!(world[A].exchange.copies.select(|it| Some(it.recall)).unwrap(), [None]);
+}

@@ -39,6 +39,7 @@ export const COPY_TERMS = {
     corrected: ['The study was changed or corrected', '原检查已变更或更正'],
     ended: ['Its use has ended', '使用已结束'],
     empty: ['No image could be released', '没有可放行的图像'],
+    restored: ['Its hospital restored a backup; it arrives again if it is still permitted', '提供方已从备份恢复；如授权仍有效，将重新送达'],
   },
 } satisfies Record<string, Record<string, Entry>>;
 

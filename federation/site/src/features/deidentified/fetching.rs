@@ -64,7 +64,7 @@ impl Copies {
         }
         if let Some((at, cause)) = loss.recall
             && self.store.restored().is_some()
-            && known.recall.is_none_or(|it| it.0 < at && it.1 != Cause::Ended)
+            && known.recall.is_none_or(|it| it.0 < at && (it.1 != Cause::Ended || cause != Cause::Ended))
         {
             // With the present time, so that no earlier acknowledgement covers it.
             copy.recall = Some((self.holder.clock.now(), cause));

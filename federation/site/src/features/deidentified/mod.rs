@@ -7,6 +7,7 @@
 mod closing;
 mod devices;
 mod fetching;
+mod lost;
 mod making;
 pub mod port;
 mod reading;

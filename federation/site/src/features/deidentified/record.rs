@@ -37,6 +37,8 @@ pub enum Cause {
     Ended,
     /// None of its objects could be released.
     Empty,
+    /// Its holder was restored from a backup that lacks the delivery.
+    Restored,
 }
 
 impl From<Closed> for Cause {
@@ -53,7 +55,7 @@ impl From<Cause> for Closed {
     fn from(cause: Cause) -> Self {
         match cause {
             Cause::Withdrawn | Cause::Corrected => Self::Withdrawn,
-            Cause::NotPermitted | Cause::Ended | Cause::Empty => Self::Restricted,
+            Cause::NotPermitted | Cause::Ended | Cause::Empty | Cause::Restored => Self::Restricted,
         }
     }
 }

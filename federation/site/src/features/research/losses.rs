@@ -1,13 +1,14 @@
 //! Tells the researchers' site of studies without a releasable image, and of recalls that its restore has lost.
 
 use tessera_consensus::SiteId;
+use tessera_federation::ledger_site;
 use tessera_federation::wire::Format;
 use tessera_policy::Uid;
 
 use super::wire::{Answer, LOSSES_MAX, Question, RESEARCH};
 use super::{Project, Research, Stage, name_of};
 use crate::features::deidentified::wire::Loss;
-use crate::features::deidentified::{Cause, State};
+use crate::features::deidentified::{Cause, CopyError, Set, State, Usage};
 use crate::features::messages::Unanswered;
 use crate::retry::Round;
 use crate::{Result, lock};
@@ -16,9 +17,19 @@ const PAGES_MAX: u32 = 20;
 
 impl Research {
     pub(super) fn losses(&self, own: &SiteId, asker: &SiteId, id: &[u8; 16], page: u32) -> Result<Vec<Loss>> {
-        let Some(project) = self.get(id, own)?.filter(|it| it.terms.site() == *asker) else { return Ok(Vec::new()) };
+        // The journal may yet show lost deliveries, and a project that is over is asked about only once.
+        if self.holder.store.may_lack_restrictions() {
+            return Err(CopyError::Undecided.into());
+        }
+        self.copies.recall_lost()?;
         self.close_ended()?;
-        let all = self.copies_of(&project)?.into_iter().filter_map(|it| {
+        // The restore may have lost the project too.
+        let set = Set { usage: Usage::Research, id: *id };
+        let given = self.copies.select(|it| {
+            let is_own = it.is_at_holder() && it.holder == *own;
+            (is_own && it.set == set && ledger_site(it.user.site()) == *asker).then_some(it)
+        })?;
+        let all = given.into_iter().filter_map(|it| {
             let (uid, is_empty) = (Uid::parse(&it.key.uid).ok()?, it.state == State::Closed(Cause::Empty));
             (is_empty || it.recall.is_some()).then_some(Loss {
                 uid,

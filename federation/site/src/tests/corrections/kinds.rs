@@ -38,7 +38,7 @@ fn rows_of(prefix: Prefix) -> &'static [Derived] {
         | Assessments | Doses | Merges | UndoneMerges | Separations | RepeatedDenials => &[],
         // About no patient.
         // They only lead to studies, each of which is then decided.
-        ResearchProjects | ResearchPatients | ResearchTallies => &[],
+        ResearchProjects | ResearchPatients | ResearchTallies | LostDeliveries => &[],
         // Checked against their grounds at each use; `deidentified` tests each event.
         DeidentifiedCopies | DeidentifiedOrigins | DeviceMasks | ReleasedDevices | DeidentifiedDisclosures => &[],
         ReportTemplates | ChosenPasswords | BulkExports | AuditDigest | SecurityProfile | AuditGaps => &[],
