@@ -364,7 +364,7 @@ pub enum Prefix {
     ResearchTallies = 188,
     /// A device and image size: the masks with which a person released it from review.
     ReleasedDevices = 189,
-    /// A research copy's UID and holder: a delivery that a restore has lost, until it is recalled.
+    /// A de-identified copy's UID and recipient: a delivery that a restore has lost, until it is recalled.
     LostDeliveries = 234,
     /// Site, program and patient ID: the program's latest events about the patient's visits.
     VisitEvents = 166,

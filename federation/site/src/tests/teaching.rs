@@ -40,14 +40,19 @@ fn added(audience: Audience) -> (World, Key) {
     let world = World::with_shared_node();
     world[A].store_quiet(scan());
     world.register(A);
-    let (holder, author) = doctor(&world, A, "author");
+    let key = add_case(&world, audience);
+    (world, key)
+}
+
+fn add_case(world: &World, audience: Audience) -> Key {
+    let (holder, author) = doctor(world, A, "author");
     let key = ok(holder.add(&author, &Source::Study(STUDY.into()), exercise(audience)));
     world.run_copies();
-    assert!(publish(&world, &key, "checker", 0).is_some(), "its images are held");
+    assert!(publish(world, &key, "checker", 0).is_some(), "its images are held");
     let uid = ok(holder.open(&author, &key)).case.study;
     ok(world[A].exchange.copies.review(&author, &uid, 0, Approval::Release(Vec::new()), false));
     world.run_copies();
-    (world, key)
+    key
 }
 
 fn publish(world: &World, key: &Key, user: &str, revision: u32) -> Option<&'static str> {
@@ -222,6 +227,32 @@ fn a_restore_does_not_publish_a_withdrawn_case_again() {
     assert!(!holder.purge().unwrap());
     let note = ok(holder.open(&author, &key));
     assert_eq!((note.case.card.stage, note.images.is_closed()), (Stage::Closed, true));
+}
+
+#[test]
+fn an_opt_out_reaches_images_whose_delivery_a_restore_has_lost() {
+    for is_case_lost in [false, true] {
+        let (mut world, mut key) = published();
+        let backup = world.backup_of(A);
+        if is_case_lost {
+            key = add_case(&world, Audience::Alliance);
+            assert_eq!(publish(&world, &key, "checker", 0), None);
+        }
+        let (site, learner) = doctor(&world, B, "learner");
+        let copy = ok(site.open(&learner, &key)).images.key;
+        world.run_copies();
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+        let is_closed = || {
+            world.run_copies();
+            world[B].exchange.copies.get(&copy).unwrap().unwrap().is_closed()
+        };
+        assert_eq!(is_closed(), is_case_lost);
+        let desk = world[A].caller();
+        world.while_committing(world[A].consent.consents.opt_out(&desk, "hospital:TRIAL/77001234", None)).unwrap();
+        assert!(is_closed());
+    }
 }
 
 fn move_study(world: &World, study: &str, name: &str) {

@@ -47,7 +47,7 @@ impl Copies {
         self.save(&copy, Some(&origin), batch)
     }
 
-    fn tell(&self, batch: &mut Batch, copy: &DeidentifiedCopy, to: SiteId, cause: Cause) -> Result<()> {
+    pub(super) fn tell(&self, batch: &mut Batch, copy: &DeidentifiedCopy, to: SiteId, cause: Cause) -> Result<()> {
         lock(&self.allowed).remove(&CopyKey::new(&copy.key.uid, &to));
         if to == copy.holder {
             return Ok(());
@@ -99,7 +99,7 @@ impl Copies {
     pub(super) async fn run_closing(&self) -> Result<()> {
         let (changes, catalogue) = (&self.holder.validity.changes, &self.holder.catalogue);
         let wake = |is_idle: bool| match is_idle {
-            true => vec![self.on_change()],
+            true => vec![self.on_change(), self.store.on_replay()],
             false => vec![changes.on_change(), catalogue.on_study_changed(), catalogue.on_holds_changed()],
         };
         run_checks(&*self.runtime, wake, || self.check_all()).await
@@ -107,6 +107,7 @@ impl Copies {
 
     /// Returns whether this node holds any open copy.
     pub(crate) async fn check_all(&self) -> Result<bool> {
+        self.recall_lost()?;
         let open = self.select(|it| (it.is_at_holder() && !it.is_closed()).then_some(it.key))?;
         for key in &open {
             retry_on_error(self.check(key).await, "a de-identified copy's check")?;

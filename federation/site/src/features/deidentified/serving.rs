@@ -124,8 +124,8 @@ impl Copies {
         let mut origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
         let is_new = origin.recipients.insert(requester.clone());
         self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &copy.key.bytes(), &origin);
-        if is_new && copy.set.usage == Usage::Research {
-            self.journal_delivery(&mut batch, copy);
+        if is_new {
+            self.journal_delivery(&mut batch, copy, &requester);
         }
         if !is_new || copy.set.usage == Usage::Teaching || requester == copy.holder {
             return self.store.submit(batch).map(drop);

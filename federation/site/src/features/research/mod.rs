@@ -141,7 +141,7 @@ impl Research {
         futures::future::try_join4(asking, self.run_holding(), self.run_tallies(), self.watch_replays()).await.map(drop)
     }
 
-    /// A replay of the journal may bring back a project or a lost delivery while the asking worker is idle.
+    /// A replay of the journal may bring back a project while the asking worker is idle.
     async fn watch_replays(&self) -> Result<()> {
         loop {
             let replayed = self.holder.store.on_replay();

@@ -78,7 +78,6 @@ impl Research {
     }
 
     pub(crate) async fn ask_holders(&self) -> Result<Round> {
-        self.copies.recall_lost()?;
         let mut round = Round::Done;
         for project in self.all()? {
             if project.is_at_holder() {
