@@ -40,13 +40,15 @@ async function review() {
   for (const text of ['疑似危急值', '气胸', '未经医生确认']) await see(page, text);
   assert.deepEqual(await page.locator('.algorithm .written').allInnerTexts(), ['所见: 气胸']);
   await driver.captureBoth(page, 'algorithm-results');
-  const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: '查看 AI lungs' }).click()]);
-  await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();
-  await viewer.locator('canvas.cornerstone-canvas').first().waitFor();
-  const found = await (await viewer.waitForFunction(overlay, null, { polling: 500 })).jsonValue();
-  await screenshot(viewer, shots, 'algorithm-overlay');
-  assert.ok(Math.min(found.onAir, found.onLeft) > 0.8 * found.coloured, JSON.stringify(found));
-  await viewer.close();
+  for (const name of ['lungs', 'map']) {
+    const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: `查看 AI ${name}` }).click()]);
+    await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();
+    await viewer.locator('canvas.cornerstone-canvas').first().waitFor();
+    const found = await (await viewer.waitForFunction(overlay, null, { polling: 500 })).jsonValue();
+    await screenshot(viewer, shots, `algorithm-${name}`);
+    assert.ok(Math.min(found.onAir, found.onLeft) > 0.8 * found.coloured, JSON.stringify(found));
+    await viewer.close();
+  }
   await confirmed(page, button(page, '采纳'));
   await row(page, 'Lungs').waitFor({ state: 'detached' });
 }

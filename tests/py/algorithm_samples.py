@@ -2,7 +2,7 @@
 
 Fills the left lung of a phantom's CT in place, and the right one's back, more of it in each slice, so that any flip or
 reversal of an overlay shows. Writes OUT/finding.dcm, which reports a pneumothorax, and OUT/stranger.dcm, which does so
-for another patient.
+for another patient. OUT/map.dcm is a compressed probability map of the remaining air.
 """
 
 import sys
@@ -14,17 +14,28 @@ import pydicom
 from pydicom.sr.coding import Code
 
 paths, out = sorted(Path(sys.argv[1]).rglob("*.dcm")), Path(sys.argv[2])
+images, maps = [], []
 for index, path in enumerate(paths):
     image = pydicom.dcmread(path)
     pixels, water = image.pixel_array.copy(), -int(image.RescaleIntercept)
     solid = pixels > water - 400
     inside = np.logical_or.accumulate(solid, 1) & np.logical_or.accumulate(solid[:, ::-1], 1)[:, ::-1]
+    body = inside.copy()
     inside[: 320 - 20 * index, :256] = False
     pixels[inside & ~solid] = water + 40
     image.PixelData = pixels.tobytes()
     image.save_as(path)
+    image.decode()
+    images.append(image)
+    maps.append(np.where(body & ~inside & ~solid, 0.8, 0.2))
 
-image.decode()
+lung = Code("39607008", "SCT", "Lung")
+hd.seg.Segmentation(
+    images, np.stack(maps), "FRACTIONAL", [hd.seg.SegmentDescription(1, "Air", lung, lung, "MANUAL")],
+    hd.UID(), 902, hd.UID(), 1, "Example", "Lungs", "1.0", "1",
+    transfer_syntax_uid=pydicom.uid.RLELossless, series_description="AI map", specific_character_set="ISO_IR 192",
+).save_as(out / "map.dcm")
+
 for name, patient in [("finding", image.PatientID), ("stranger", "OTHER")]:
     root = hd.sr.ContainerContentItem(Code("126000", "DCM", "Imaging Measurement Report"))
     finding = hd.sr.CodeContentItem(Code("121071", "DCM", "所见"), Code("36118008", "SCT", "气胸"), "CONTAINS")

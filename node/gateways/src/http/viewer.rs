@@ -43,6 +43,7 @@ const SCRIPTS: &str = concat!(
     include_str!("viewer_launch.js"),
     include_str!("viewer_areas.js"),
     include_str!("viewer_config.js"),
+    include_str!("viewer_segments.js"),
     include_str!("viewer_algorithm.js"),
     include_str!("viewer_arrival.js"),
     include_str!("viewer_seen.js"),
@@ -56,6 +57,7 @@ const PORTAL_SCRIPTS: &str = concat!(
     "window.tesseraIsPortal = true;\n",
     include_str!("viewer_areas.js"),
     include_str!("viewer_config.js"),
+    include_str!("viewer_segments.js"),
     include_str!("viewer_chinese.js"),
     include_str!("viewer_film.js")
 );
