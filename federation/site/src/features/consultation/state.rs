@@ -446,6 +446,9 @@ impl CaseState {
                     Ending::Unreachable => AssignmentState::Unreachable,
                     Ending::AccessEnded => AssignmentState::AccessEnded,
                 };
+                if it.is_declined_invitation() {
+                    it.state = AssignmentState::Closed;
+                }
                 it.end(state, position);
                 it.ended.get_or_insert(position);
                 effect

@@ -257,6 +257,10 @@ fn an_invitation_needs_protocol_3_a_contract_and_an_account_and_is_no_reading() 
         it.alliance.assignments(&it.id),
         ["chest offered", "doctor invited", "nobody declined", "auditor invited"]
     );
+    for (user, expected) in [("auditor", "nobody declined"), ("doctor", "nobody closed")] {
+        assert_eq!(it.step(user, MeetingStep::Remove((it.who("auditor").0, "nobody".into()))), None);
+        assert_eq!(it.alliance.assignments(&it.id)[2], expected);
+    }
     let (service, guest) = it.user("auditor");
     assert_eq!(service.steps_open_to(&guest, &it.alliance.seen_by("auditor", &it.id)), ["note"]);
     assert_eq!(it.alliance.alerts("auditor", &it.id), ["meeting"]);

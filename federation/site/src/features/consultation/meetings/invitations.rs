@@ -34,6 +34,11 @@ impl Assignment {
     pub const fn is_invited(&self) -> bool {
         matches!(self.state, AssignmentState::Invited)
     }
+
+    /// It is an invitation that was declined, or that named no doctor.
+    pub(crate) const fn is_declined_invitation(&self) -> bool {
+        self.offer.is_invitation() && matches!(self.state, AssignmentState::Declined)
+    }
 }
 
 /// Of one user's assignments, the newest reading, unless only an invitation gives access.

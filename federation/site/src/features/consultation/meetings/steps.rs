@@ -28,7 +28,7 @@ const RESERVE_PERCENT: usize = 25;
 pub enum MeetingStep {
     /// Opens a meeting, or changes the open one.
     Plan(Plan),
-    /// Withdraws an invitation, or declines one's own.
+    /// Withdraws an invitation, clears a declined one, or declines one's own.
     Remove(Who),
     Join,
     Minute(String),
@@ -110,7 +110,10 @@ impl Consultations {
                     true => Event::Declined { assignment, obstacle: None, reason: String::new() },
                     false => Event::Ended(assignment, Ending::AccessEnded),
                 };
-                return Ok(Vec::from_iter(state.participant(&site, &user).map(|it| ending(it.id))));
+                let declined = state.assignment_of(&site, &user).filter(|it| it.is_declined_invitation());
+                let cleared =
+                    declined.filter(|_| by.site == *state.owner()).map(|it| Event::Ended(it.id, Ending::AccessEnded));
+                return Ok(Vec::from_iter(state.participant(&site, &user).map(|it| ending(it.id)).or(cleared)));
             }
             MeetingStep::Join => (!meeting.has_joined(by)).then(|| MeetingEvent::Joined(by.name.clone())),
             MeetingStep::Minute(text) => {

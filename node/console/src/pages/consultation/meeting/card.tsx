@@ -139,6 +139,7 @@ function Member({ meeting: { live, act, own }, isHost, member: { person, state }
       {here && !here.has_images && <span className="tag caution">{t('meetingNoImages')}</span>}
       {here?.asks && <span className="tag caution">{t('meetingAsks')}</span>}
       {here && !here.presents && (isHost || live.isPresenting) && <Step label="meetingHandOver" run={() => live.steer({ command: 'hand-over', ...who })} />}
+      {state === 'declined' && isHost && <Step label="meetingRemove" run={() => act({ action: 'remove', ...who })} />}
       {state === 'invited' && isHost !== isSame(who, own) && (
         <Step label={isHost ? 'meetingRemove' : 'meetingDecline'} question="meetingAskRemove" run={() => act({ action: 'remove', ...who })} />
       )}
