@@ -45,7 +45,7 @@ async function openArchive({ url, code }) {
   const page = await openPhone(driver, url);
   await field(page, '访问码').fill(code);
   await button(page, '进入').tap();
-  for (const text of ['张试一', '未查到您在联盟内其他医院的检查']) await see(page, text);
+  for (const text of ['张试一', '没有可列出的其他医院']) await see(page, text);
   assert.deepEqual((await page.locator('.entry').allInnerTexts()).map(it => it.slice(0, 10)), ['2025-06-01', '2024-01-01']);
   await capture(page, 'list');
   const image = `instances/${STRANGERS}.1.1`;

@@ -106,7 +106,7 @@ const TEXT = {
   archiveRevised: ['医院刚刚更正了您的档案，请以现在显示的内容为准。', 'The hospital has just corrected your archive. Rely only on what it shows now.'],
   otherHospitals: ['其他医院', 'Other hospitals'],
   otherHospitalsHelp: ['以上医院也有您的检查，请向各医院领取。', 'These hospitals have examinations of yours too. Ask each for them.'],
-  noOtherHospitals: ['未查到您在联盟内其他医院的检查。', 'None of your examinations was found at another hospital of the alliance.'],
+  noOtherHospitals: ['没有可列出的其他医院。未成年人或他人代领的档案不列出其他医院。', 'No other hospital is listed. A child’s or a representative’s credential never lists any.'],
   hospitalsIncomplete: ['暂时未能查全，请稍后再看。', 'The search could not be completed. Look again later.'],
   compareWith: ['与其他检查对比', 'Compare with another examination'],
   comparison: ['对比', 'Comparison'],

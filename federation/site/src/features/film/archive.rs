@@ -115,10 +115,22 @@ impl Links {
         let Some(holder) = self.store.get::<Holder>(Prefix::ArchiveHolders, link.id.as_bytes())? else {
             return Ok(false);
         };
+        let birthday = self.of_age_ms(link, &holder)?;
+        Ok(birthday.is_some_and(|at_ms| at_ms <= self.now_ms() && (holder.was_child || link.issued_ms < at_ms)))
+    }
+
+    fn of_age_ms(&self, link: &Link, holder: &Holder) -> Result<Option<u64>> {
         let mut studies = self.validity.identities.studies_under(&strongest(&holder.checked))?;
         studies.retain(|it| self.config.site_or_default(&it.site).id == link.site);
-        let birthday = coming_of_age_ms(&studies, holder.guardian_until_age);
-        Ok(birthday.is_some_and(|at_ms| at_ms <= self.now_ms() && (holder.was_child || link.issued_ms < at_ms)))
+        Ok(coming_of_age_ms(&studies, holder.guardian_until_age))
+    }
+
+    /// Whether a guardian or another representative may hold the credential.
+    fn is_held_by_proxy(&self, link: &Link) -> Result<bool> {
+        let (holder, other) = (self.holder(&link.id)?, <&str>::from(IdentityCheck::Other));
+        Ok(holder.was_child
+            || link.note.as_ref().is_some_and(|it| it.starts_with(other))
+            || self.of_age_ms(link, &holder)?.is_some_and(|at_ms| self.now_ms() < at_ms))
     }
 
     /// Whether a link is an old archive credential whose patient has no study left at its site.
@@ -248,9 +260,14 @@ impl Portal {
     }
 
     /// The names of the other hospitals that list a study of the patient openly, and whether some may be missing.
+    ///
+    /// Only the patient gets them: a study may be marked at another node, which cannot say so without betraying it.
     pub async fn other_hospitals(&self, visit: &Visit) -> Result<(BTreeSet<String>, bool)> {
         let patient = visit.archive_patient()?.reveal_command_form();
         self.admit_costly(&visit.link.id)?;
+        if self.links.is_held_by_proxy(&visit.link)? {
+            return Ok((BTreeSet::new(), false));
+        }
         let history = self.history.of(&super::consents::unconfined(visit), &patient).await?;
         self.recheck(visit)?;
         let checked = self.links.holder(&visit.link.id)?.checked;

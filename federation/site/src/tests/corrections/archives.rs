@@ -122,6 +122,27 @@ fn another_hospital_is_only_named_and_only_for_an_open_study() {
 }
 
 #[test]
+fn only_an_adult_patient_learns_of_other_hospitals() {
+    for (born, identity_check, expected) in [
+        ("19900101", IdentityCheck::IdCard, 1),
+        ("19900101", IdentityCheck::Other, 0),
+        ("20200101", IdentityCheck::Guardian, 0),
+        ("20200101", IdentityCheck::IdCard, 0),
+    ] {
+        let scene = Scene(World::with_shared_node());
+        for (at, study) in [(A, "1.2.7"), (B, "1.2.8")] {
+            scene[at].store_quiet(Description { patient_id: "7".into(), birth_date: born.into(), ..image(study, 1) });
+            scene.publish(at);
+        }
+        let (desk, portal) = services(&scene);
+        let new = IssueArchive { identity_check, note: Some("seen".into()), ..request("hospital:TRIAL/7") };
+        let issued = ok(desk.issue_archive(&scene[A].caller(), new));
+        let (names, _) = ok(portal.other_hospitals(&open(&portal, &issued).unwrap().0));
+        assert_eq!(names.len(), expected, "{born} {identity_check:?}");
+    }
+}
+
+#[test]
 fn a_guardian_holds_only_a_childs_archive_and_only_until_the_birthday() {
     const FIRST_OF_2038_MS: u64 = 2_145_916_800_000;
     let scene = Scene::new();
