@@ -168,6 +168,7 @@ impl Archive {
         if self.is_returned(&description)? {
             return Ok(None);
         }
+        self.mark_result(&mut receipt, &description)?;
         // The receiver only goes away when the association did; the object is filed by the next start then.
         let done = Box::new(move |result| drop(done.send(result)));
         let hash = self.pixels.store(data_set, &encode(&receipt), done)?;
@@ -192,6 +193,8 @@ impl Archive {
         if let Some((class, instance)) = &announced {
             (receipt.sop_class, receipt.sop_instance) = (class.as_str().to_owned(), instance.as_str().to_owned());
         }
+        // The object has not been read, so only its sender can tell.
+        self.mark_result(&mut receipt, &Description::default())?;
         writer.set_envelope(&encode(&receipt))?;
         let done = writer.finish()?;
         let syntax = TransferSyntax::of(transfer_syntax);
@@ -316,11 +319,21 @@ impl Archive {
         Ok(disposition)
     }
 
-    /// Tells the catalogue of a report that may be an algorithm's forwarded result. An unreadable one may be.
+    fn mark_result(&self, receipt: &mut Receipt, of: &Description) -> Result<(), ArchiveError> {
+        Ok(catalogue::algorithms::mark_receipt(self.catalogue.view(), receipt, of)?)
+    }
+
+    /// An unreadable document may be generated.
+    fn seems_generated(&self, record: &ObjectRecord) -> bool {
+        if catalogue::algorithms::is_picture(record) {
+            return tessera_site::features::reports::is_from_algorithm(self.catalogue.view(), record).unwrap_or(true);
+        }
+        self.report_facts(record).ok().flatten().is_none_or(|it| !it.is_doctors)
+    }
+
+    /// Tells the catalogue of an object that may be an algorithm's forwarded result.
     fn note_author(&self, record: &ObjectRecord) -> Result<(), ArchiveError> {
-        if catalogue::algorithms::needs_author(self.catalogue.view(), record)?
-            && self.report_facts(record).ok().flatten().is_none_or(|it| !it.is_doctors)
-        {
+        if catalogue::algorithms::needs_author(self.catalogue.view(), record)? && self.seems_generated(record) {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
             catalogue::algorithms::note_generated(&mut batch, record);
             self.catalogue.submit(batch)?;

@@ -32,7 +32,11 @@ pub fn classify(view: &dyn View, arriving: &ObjectRecord) -> Result<Disposition,
     if !arriving.receipt.known_sender {
         return Ok(Disposition::Quarantined(Quarantine::UnknownSender));
     }
-    classify_by_content(view, arriving)
+    let disposition = classify_by_content(view, arriving)?;
+    if disposition == Disposition::New && algorithms::is_orphan(view, arriving)? {
+        return Ok(Disposition::Quarantined(Quarantine::ResultWithoutJob));
+    }
+    Ok(disposition)
 }
 
 /// Like [`classify`], but ignores whether the sender is listed.
@@ -101,6 +105,7 @@ pub fn classify_and_record(
     batch: &mut Batch,
 ) -> Result<Disposition, CatalogueError> {
     let disposition = classify(view, arriving)?;
+    algorithms::note_equipment(view, arriving, batch)?;
     let mut totals = totals(view)?;
     let cached = cache::record(view, arriving, &disposition, at_ms, &mut totals, batch)?;
     if cached.is_none() {

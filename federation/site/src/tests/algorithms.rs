@@ -238,6 +238,10 @@ fn a_forwarded_result_awaits_a_decision_but_other_reports_do_not() {
         ("88.22", "Vendor", true, (1, 1)),
         ("88.22", "Vendor", false, (2, 0)),
         ("88.22", "Scanner", true, (2, 0)),
+        ("104.1", "Vendor", true, (1, 1)),
+        ("104.1", "Vendor", false, (2, 0)),
+        ("7", "Vendor", true, (1, 1)),
+        ("7", "Scanner", true, (2, 0)),
         ("88.67", "Vendor", true, (2, 0)),
     ] {
         let world = World::new();
@@ -254,6 +258,45 @@ fn a_forwarded_result_awaits_a_decision_but_other_reports_do_not() {
         }
         assert_eq!(answer(&world, "PACS", sent), Disposition::New);
         assert_eq!(counts(&world), expected, "{class} by {maker}");
+    }
+}
+
+#[test]
+fn a_forwarded_picture_or_pdf_is_known_by_its_equipment_or_title() {
+    for (class, maker, title, expected) in [
+        ("7", "Vendor", "", (1, 3)),
+        ("104.1", "Vendor", "", (1, 3)),
+        ("7.4", "Scanner", "肺结节AI结果", (1, 3)),
+        ("7", "Scanner", "Dose Report", (2, 2)),
+        ("7", "Workstation", "BRAIN", (2, 2)),
+    ] {
+        let (world, by) = (World::new(), |maker: &str| Description { manufacturer: maker.into(), ..image(STUDY, 1) });
+        start(&world, vec![algorithm("AI")]);
+        world[A].store_quiet(by("Scanner"));
+        world.executor.advance(1000);
+        answer(&world, "AI", result(by("Vendor"), 1, ""));
+        answer(&world, "AI", result(by("Scanner"), 2, ""));
+        let sop_class = format!("1.2.840.10008.5.1.4.1.1.{class}");
+        answer(&world, "PACS", Description { sop_class, ..result(by(maker), 3, title) });
+        assert_eq!(counts(&world), expected, "{class} by {maker}");
+    }
+}
+
+#[test]
+fn a_rebuilt_catalogue_quarantines_results() {
+    let (world, rebuilt) = (World::new(), World::new());
+    start(&world, vec![algorithm("AI")]);
+    scan(&world, &[1]);
+    for (sender, sent, expected) in [
+        ("PACS", image(STUDY, 2), Disposition::New),
+        ("AI", image(STUDY, 3), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
+        ("PACS", result(image(STUDY, 1), 1, ""), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
+    ] {
+        let mut record = object("hospital-a", sent, world.now().0);
+        record.receipt.calling_ae = sender.into();
+        records::mark_receipt(world[A].base.catalogue.view(), &mut record.receipt, &record.description).unwrap();
+        let found = [&world, &rebuilt].map(|it| catalogue::classify(it[A].base.catalogue.view(), &record).unwrap());
+        assert_eq!(found, [Disposition::New, expected]);
     }
 }
 

@@ -13,17 +13,20 @@ mod replay;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
 
-pub use forwarded::{needs_author, note_generated};
+pub(super) use forwarded::note_equipment;
+pub use forwarded::{is_picture, needs_author, note_generated};
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
 
 use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
 use super::summary::{demographics, is_same_patient};
-use super::{CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, StudyRecord};
+use super::{CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, Receipt, StudyRecord};
 
 type Result<T> = std::result::Result<T, CatalogueError>;
 
 pub(crate) const STUDY_JOBS_MAX: usize = 256;
 const JOB_RESULTS_MAX: u32 = 2048;
+/// The version of a result's receipt. It has the fields of version 1.
+const RESULT_RECEIPT: u8 = 2;
 
 fn key(kind: u8, first: &str, rest: &[u8]) -> Vec<u8> {
     [&[b'Z', b'A', kind][..], first.as_bytes(), &[0], rest].concat()
@@ -262,6 +265,22 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
         true => Ok(Intake::Answers(Box::new(job))),
         false => quarantine(Quarantine::ResultOfAnotherPatient),
     }
+}
+
+/// Marks the receipt of a result before it is stored. A rebuilt catalogue has nothing else to tell a result by.
+pub fn mark_receipt(view: &dyn View, receipt: &mut Receipt, of: &Description) -> Result<()> {
+    let unstored =
+        ObjectRecord { description: of.clone(), receipt: receipt.clone(), hash: [0; 32], size: 0, is_damaged: false };
+    if !matches!(intake(view, &unstored)?, Intake::Unrelated) {
+        receipt.version = RESULT_RECEIPT;
+    }
+    Ok(())
+}
+
+/// Whether an object arrived as a result, but its study has no jobs, as after a rebuild.
+pub(super) fn is_orphan(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+    let it = &object.description;
+    Ok(object.receipt.version == RESULT_RECEIPT && job(view, &it.study, 1)?.is_none())
 }
 
 /// Keeps a result beside its study.
