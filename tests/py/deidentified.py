@@ -29,7 +29,8 @@ SECRETS = ["建国", "jianguo", PATIENT_ID, RESIDENT, BIRTH, ROOT, "20260131", "
 PROSE = f"曾建国 ZengJianguo {PATIENT_ID} 诸葛 Canary 13800138000"
 PLANTED = {
     **dict.fromkeys(["LO", "LT", "PN", "SH", "ST", "UC", "UT"], PROSE),
-    **dict.fromkeys(["AE", "AS", "CS", "UR"], "JIANGUO ZENG"),
+    **dict.fromkeys(["AE", "AS", "UR"], "JIANGUO ZENG"),
+    "CS": ["JIANGUO ZENG", "CANARY"],
     **dict.fromkeys(["DS", "IS", "TM"], PATIENT_ID),
     **dict.fromkeys(["DA", "DT"], BIRTH),
     "UI": f"1.2.840.10008.1{RESIDENT}",

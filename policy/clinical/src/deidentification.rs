@@ -21,7 +21,7 @@ const VOCABULARY: &str = "ct cta mr mri mra mrv mrcp pet us dx dr cr mg nm xa rf
     delayed phase thin thick low dose standard std sharp smooth routine helical mpr mip vr flair dwi adc swi dti tof \
     stir pd fs se tse fse gre epi mprage dixon perfusion diffusion dynamic cine doppler fdg iohexol iodixanol iopromide \
     gadolinium ge siemens philips canon toshiba uih neusoft mindray hitachi fujifilm carestream hologic medical systems \
-    healthcare healthineers mgml z eff ed edw mod pct no non w o wo lt rt middle lobe \
+    healthcare healthineers mgml z eff ed edw mod pct no non w o wo lt rt middle lobe t1 t2 t1w t2w t1wi t2wi 2d 3d \
     头 头部 头颅 颅脑 脑 颈 颈部 眼眶 鼻窦 鼻咽 颞骨 垂体 颌面 甲状腺 胸 胸部 肺 肺部 纵隔 心脏 冠脉 \
     主动脉 乳腺 肋骨 腹 腹部 上腹 上腹部 下腹 下腹部 全腹 肝 肝脏 胆 胰 脾 肾 肾上腺 胃 肠 盆腔 骨盆 膀胱 前列腺 子宫 泌尿系 脊柱 \
     颈椎 胸椎 腰椎 肩 肘 腕 手 髋 膝 踝 足 关节 骨 软组织 全身 左侧 右侧 双侧 双肺 双肾 双膝 双髋 双手 双足 \
@@ -118,6 +118,7 @@ mod tests {
             ("Lung 1.25mm B30f Dr.Smith", "Lung 1.25mm B30f"),
             ("t2_tse_sag", "t2 tse sag"),
             ("chest 138 001 380 00", "chest"),
+            ("t2_tse_sag_20240301", "t2 tse sag"),
             ("Wang^Jianguo", ""),
             ("右肺上叶结节", "右肺上叶"),
             ("左建国 左踝关节", "左踝关节"),

@@ -7,6 +7,7 @@
 mod header;
 mod pixels;
 mod profile;
+mod terms;
 #[cfg(test)]
 mod tests;
 

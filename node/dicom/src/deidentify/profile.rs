@@ -10,6 +10,7 @@ use tessera_clinical::deidentification::clean_description;
 
 use super::Recipe;
 use super::header::{Item, Value};
+use super::terms::{is_standard_code, is_standard_term};
 use crate::charset::{CharacterSets, TextKind};
 use crate::correction::age_at;
 use crate::{elements, values};
@@ -114,10 +115,13 @@ fn clean(vr: VR, text: &str, is_code: bool, recipe: &Recipe<'_>) -> Option<Strin
         }
         VR::CS => {
             let is_valid = text.bytes().all(|it| it.is_ascii_alphanumeric() || b" _-/".contains(&it));
+            // An unlisted term is replaced, because its element may require a value.
             kept_if(is_valid && longest_number(text) < 6 && !recipe.known.occur_in(text))
+                .map(|term| if is_standard_term(&term) { term } else { DUMMY.into() })
         }
         _ => {
-            let is_standard = is_code && text.is_ascii() && !has_mobile_number(text) && !recipe.known.occur_in(text);
+            let is_listed = is_code && (PUBLIC_SCHEMES.contains(&text) || is_standard_code(text));
+            let is_standard = is_listed && !has_mobile_number(text) && !recipe.known.occur_in(text);
             let left = if is_standard { text.to_owned() } else { clean_description(text) };
             Some(if left.is_empty() || recipe.known.occur_in(&left) { DUMMY.into() } else { left })
         }

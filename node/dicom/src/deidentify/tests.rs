@@ -69,6 +69,24 @@ fn terms_codes_and_counters_lose_only_what_may_identify() {
 }
 
 #[test]
+fn a_strangers_name_leaves_code_strings_and_codes() {
+    let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 32], |it| {
+        it.sequence(8, 0x2218, |it| {
+            it.text(8, 0x100, "SH", b"T-D4AB1").text(8, 0x102, "SH", b"SNM3").text(8, 0x104, "LO", b"Lung Dr Zhuge");
+        });
+        it.sequence(8, 0x2228, |it| _ = it.text(8, 0x102, "SH", b"SCT").text(8, 0x104, "LO", b"Common bile duct"));
+        it.text(0x18, 0x15, "CS", b"ABDOMENPELVIS").text(0x18, 0x22, "CS", b"ZHANG_S\\LISI\\HELICAL_CT");
+        it.text(0x20, 0x20, "CS", b"PFL\\HR");
+    });
+    let out = run(&bytes, EXPLICIT_LITTLE, &[]).expect("de-identified");
+    let text = String::from_utf8_lossy(&out);
+    for kept in ["T-D4AB1", "SNM3", "Common bile duct", "ABDOMENPELVIS", "REMOVED\\REMOVED\\HELICAL_CT", "PFL\\HR"] {
+        assert!(text.contains(kept), "{kept}");
+    }
+    assert!(!text.contains("Zhuge"));
+}
+
+#[test]
 fn a_mask_blanks_every_frame_and_surplus_bytes_are_dropped() {
     let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 40], |_| ());
     let out = run(&bytes, EXPLICIT_LITTLE, &[Mask { x: 2, y: 1, width: 9, height: 1 }]).expect("de-identified");
