@@ -57,6 +57,12 @@ impl Image {
                 }
                 Token::FragmentsStart(_) => image.has_encapsulated_icon |= sequences == [tags::ICON_IMAGE_SEQUENCE],
                 Token::Element(element) if sequences.is_empty() && elements::is_pixel_data(element.tag) => {
+                    // Read as native pixels, such fragments would show as noise.
+                    if TransferSyntax::of(transfer_syntax).is_encapsulated()
+                        && walker.value_head(4)? == b"\xFE\xFF\0\xE0"
+                    {
+                        return Err(PixelError::Malformed("compressed pixel data has a defined length".into()));
+                    }
                     image.is_float = element.tag != PIXEL_DATA;
                     if image.is_float {
                         image.bits_allocated = if element.tag == elements::FLOAT_PIXEL_DATA { 32 } else { 64 };

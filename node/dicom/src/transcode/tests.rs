@@ -52,6 +52,14 @@ fn colour(planar: u16, frames: &str) -> DataSetBuilder {
     out
 }
 
+#[test]
+fn fragments_with_a_defined_length_are_not_passed_on_as_native_pixels() {
+    let mut out = colour(0, "1");
+    out.text(0x7FE0, 0x0010, "OB", b"\xFE\xFF\0\xE0\0\0\0\0");
+    let refusal = convert(&out.into_bytes(), RLE_LOSSLESS, Target::ExplicitLittle).unwrap_err();
+    assert!(refusal.contains("defined length"), "{refusal}");
+}
+
 fn rle(pixels: &[[u8; 3]]) -> Vec<u8> {
     let frame = |pixel: &[u8; 3]| {
         let mut frame = [3_u32, 64, 66, 68].map(u32::to_le_bytes).concat();
