@@ -11,6 +11,7 @@ use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_dicom::charset::CharsetVerdict;
+use tessera_dicom::report::appraise;
 use tessera_dicom::source::Source;
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, outside};
 use tessera_storage::engine::Batch;
@@ -168,7 +169,8 @@ impl Archive {
         if self.is_returned(&description)? {
             return Ok(None);
         }
-        self.mark_result(&mut receipt, &description)?;
+        let is_doctors = || appraise(in_memory(data_set, &syntax), &syntax).is_ok_and(|it| it.is_doctors);
+        self.mark_result(&mut receipt, &description, is_doctors)?;
         // The receiver only goes away when the association did; the object is filed by the next start then.
         let done = Box::new(move |result| drop(done.send(result)));
         let hash = self.pixels.store(data_set, &encode(&receipt), done)?;
@@ -194,7 +196,7 @@ impl Archive {
             (receipt.sop_class, receipt.sop_instance) = (class.as_str().to_owned(), instance.as_str().to_owned());
         }
         // The object has not been read, so only its sender can tell.
-        self.mark_result(&mut receipt, &Description::default())?;
+        self.mark_result(&mut receipt, &Description::default(), || true)?;
         writer.set_envelope(&encode(&receipt))?;
         let done = writer.finish()?;
         let syntax = TransferSyntax::of(transfer_syntax);
@@ -319,21 +321,28 @@ impl Archive {
         Ok(disposition)
     }
 
-    fn mark_result(&self, receipt: &mut Receipt, of: &Description) -> Result<(), ArchiveError> {
-        Ok(catalogue::algorithms::mark_receipt(self.catalogue.view(), receipt, of)?)
+    fn mark_result(
+        &self,
+        receipt: &mut Receipt,
+        of: &Description,
+        is_doctors: impl FnOnce() -> bool,
+    ) -> Result<(), ArchiveError> {
+        let seems_generated = |it: &ObjectRecord| self.seems_generated(it, is_doctors);
+        Ok(catalogue::algorithms::mark_receipt(self.catalogue.view(), receipt, of, seems_generated)?)
     }
 
     /// An unreadable document may be generated.
-    fn seems_generated(&self, record: &ObjectRecord) -> bool {
-        if catalogue::algorithms::is_picture(record) {
-            return tessera_site::features::reports::is_from_algorithm(self.catalogue.view(), record).unwrap_or(true);
-        }
-        self.report_facts(record).ok().flatten().is_none_or(|it| !it.is_doctors)
+    fn seems_generated(&self, record: &ObjectRecord, is_doctors: impl FnOnce() -> bool) -> bool {
+        tessera_site::features::reports::is_from_algorithm(self.catalogue.view(), record).unwrap_or(true)
+            || !(catalogue::algorithms::is_picture(record) || is_doctors())
     }
 
     /// Tells the catalogue of an object that may be an algorithm's forwarded result.
     fn note_author(&self, record: &ObjectRecord) -> Result<(), ArchiveError> {
-        if catalogue::algorithms::needs_author(self.catalogue.view(), record)? && self.seems_generated(record) {
+        let is_doctors = || self.report_facts(record).ok().flatten().is_some_and(|it| it.is_doctors);
+        if catalogue::algorithms::needs_author(self.catalogue.view(), record)?
+            && self.seems_generated(record, is_doctors)
+        {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
             catalogue::algorithms::note_generated(&mut batch, record);
             self.catalogue.submit(batch)?;

@@ -287,14 +287,18 @@ fn a_rebuilt_catalogue_quarantines_results() {
     let (world, rebuilt) = (World::new(), World::new());
     start(&world, vec![algorithm("AI")]);
     scan(&world, &[1]);
+    let mut document = result(image(STUDY, 1), 2, "");
+    (document.sop_class, document.manufacturer) = ("1.2.840.10008.5.1.4.1.1.104.1".into(), "Vendor".into());
     for (sender, sent, expected) in [
+        ("PACS", document, Disposition::Quarantined(Quarantine::ResultWithoutJob)),
         ("PACS", image(STUDY, 2), Disposition::New),
         ("AI", image(STUDY, 3), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
         ("PACS", result(image(STUDY, 1), 1, ""), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
     ] {
         let mut record = object("hospital-a", sent, world.now().0);
         record.receipt.calling_ae = sender.into();
-        records::mark_receipt(world[A].base.catalogue.view(), &mut record.receipt, &record.description).unwrap();
+        records::mark_receipt(world[A].base.catalogue.view(), &mut record.receipt, &record.description, |_| true)
+            .unwrap();
         let found = [&world, &rebuilt].map(|it| catalogue::classify(it[A].base.catalogue.view(), &record).unwrap());
         assert_eq!(found, [Disposition::New, expected]);
     }

@@ -110,7 +110,7 @@ pub fn standing(data_set: Box<dyn Source>, syntax: &TransferSyntax) -> Result<St
     appraise(data_set, syntax).map(|Appraisal { is_final, predecessors, .. }| Standing { is_final, predecessors })
 }
 
-pub fn appraise(data_set: Box<dyn Source>, syntax: &TransferSyntax) -> Result<Appraisal, ReportError> {
+pub fn appraise(data_set: Box<dyn Source + '_>, syntax: &TransferSyntax) -> Result<Appraisal, ReportError> {
     let root = Tree::parse(&mut Walker::new(data_set, syntax.encoding()))?.root;
     let studies = root.items(tags::PREDECESSOR_DOCUMENTS_SEQUENCE).iter();
     let series = studies.flat_map(|study| study.items(tags::REFERENCED_SERIES_SEQUENCE));

@@ -268,10 +268,17 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
 }
 
 /// Marks the receipt of a result before it is stored. A rebuilt catalogue has nothing else to tell a result by.
-pub fn mark_receipt(view: &dyn View, receipt: &mut Receipt, of: &Description) -> Result<()> {
+pub fn mark_receipt(
+    view: &dyn View,
+    receipt: &mut Receipt,
+    of: &Description,
+    seems_generated: impl FnOnce(&ObjectRecord) -> bool,
+) -> Result<()> {
     let unstored =
         ObjectRecord { description: of.clone(), receipt: receipt.clone(), hash: [0; 32], size: 0, is_damaged: false };
-    if !matches!(intake(view, &unstored)?, Intake::Unrelated) {
+    if !matches!(intake(view, &unstored)?, Intake::Unrelated)
+        || (needs_author(view, &unstored)? && seems_generated(&unstored))
+    {
         receipt.version = RESULT_RECEIPT;
     }
     Ok(())
