@@ -250,7 +250,7 @@ fn a_restore_cannot_switch_the_profile_off_and_an_operator_is_audited() {
 #[test]
 fn a_restored_node_waits_a_while_for_a_profile_that_only_the_ledger_has() {
     for has_core in [true, false] {
-        let mut world = World::new();
+        let mut world = World::with_study();
         world.activate_protocol_3();
         let backup = world.backup_of(A);
         ready(world[A].restrictions().await_ledger_copy());
