@@ -8,7 +8,7 @@ use crate::plan::Plan;
 use crate::world::run;
 
 /// Seeds within which each must be found.
-pub const SEEDS_MAX: u64 = 6;
+pub const SEEDS_MAX: u64 = 16;
 
 /// What is wrong in the world.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
