@@ -554,7 +554,7 @@ impl Replica {
             }
             let pending = self.erase_certified(&inner, (theirs.size, certificate.time()), &mut batch)?;
             if inner.has_undo {
-                drop_undo(theirs.size, &mut batch);
+                drop_undo(inner.written.map_or(LedgerSize(0), |(last, _)| last.size), theirs.size, &mut batch);
             }
             self.engine.submit(batch)?;
             inner.pending = pending;

@@ -98,9 +98,10 @@ pub(super) fn uncertified_below(
     Ok(())
 }
 
-/// Entries below `size` are certified and stay.
-pub(super) fn drop_undo(size: LedgerSize, batch: &mut Batch) {
-    batch.delete_range(UNDO, Vec::new(), size.0.to_be_bytes());
+/// Entries below `size` are certified and stay. The records below `dropped` are gone already, and are left out
+/// because RocksDB needs quadratic time and memory to flush nested range deletions.
+pub(super) fn drop_undo(dropped: LedgerSize, size: LedgerSize, batch: &mut Batch) {
+    batch.delete_range(UNDO, dropped.0.min(size.0).to_be_bytes(), size.0.to_be_bytes());
 }
 
 impl Replica {
@@ -204,7 +205,7 @@ impl Replica {
             erasure::entry_of(key).into_iter().for_each(|index| bodies::forget_body(&mut extra, index));
         })?;
         // The first entry itself stays one that can be taken back, until the new core has certified it.
-        drop_undo(base.size, &mut extra);
+        drop_undo(LedgerSize(0), base.size, &mut extra);
         extra.put(META, META_CERTIFICATE, decided.base.note());
         let first = LedgerEntry { leaf: leaf.to_bytes(), sealed: None };
         let applied = self.append_entries(inner, &[first], extra)?;
@@ -331,4 +332,17 @@ impl Replica {
 fn undo_size(key: &[u8]) -> Result<LedgerSize, ReplicaError> {
     let bytes = key.try_into().map_err(|_| ReplicaError::Corrupt { what: "undo records" })?;
     Ok(LedgerSize(u64::from_be_bytes(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn undo_records_are_not_deleted_twice() {
+        let (mut batch, mut expected) = (Batch::new(), Batch::new());
+        drop_undo(LedgerSize(5), LedgerSize(9), &mut batch);
+        expected.delete_range(UNDO, 5_u64.to_be_bytes(), 9_u64.to_be_bytes());
+        assert_eq!(batch, expected);
+    }
 }
