@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
-use std::net::TcpListener as StdListener;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -23,7 +22,7 @@ use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{LedgerSize, UnixMillis};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
@@ -65,6 +64,15 @@ pub struct Federation {
     pub world: World,
     directory: tempfile::TempDir,
     pub processes: Vec<Option<Process>>,
+    _ports: Vec<TcpSocket>,
+}
+
+/// A bound socket that does not listen. The kernel gives its port to no other test, but a node can listen on it.
+fn reserve_port() -> TcpSocket {
+    let socket = TcpSocket::new_v4().expect("socket");
+    socket.set_reuseaddr(true).expect("option");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("port");
+    socket
 }
 
 pub fn now() -> UnixMillis {
@@ -73,12 +81,11 @@ pub fn now() -> UnixMillis {
 
 impl Federation {
     pub async fn start() -> Self {
-        let ports: Vec<StdListener> = ALL.iter().map(|_| StdListener::bind("127.0.0.1:0").expect("port")).collect();
-        let address = |port: &StdListener| port.local_addr().expect("address").to_string();
+        let ports: Vec<TcpSocket> = ALL.iter().map(|_| reserve_port()).collect();
+        let address = |port: &TcpSocket| port.local_addr().expect("address").to_string();
         let world = World::new(&ports.iter().map(address).collect::<Vec<_>>(), now());
-        drop(ports);
         let directory = tempfile::tempdir().expect("directory");
-        let mut federation = Self { world, directory, processes: Vec::new() };
+        let mut federation = Self { world, directory, processes: Vec::new(), _ports: ports };
         for node in ALL {
             let process = federation.boot(node).await;
             federation.processes.push(Some(process));
