@@ -49,6 +49,8 @@ pub async fn run(options: cli::Node) -> anyhow::Result<()> {
     connections::allow_open_files();
     let mut ending = Ending::listen()?;
     let home = Home::new(&options.dir.dir);
+    // Never released before the process ends, because the databases close last. Their own lock refuses a second node.
+    std::mem::forget(home.occupy());
     let started = tokio::select! {
         started = start(home.clone()) => started,
         signal = ending.asked() => {

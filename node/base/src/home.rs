@@ -15,6 +15,7 @@
 //! node notices and leaves it alone (`member::seat`).
 
 mod key_file;
+mod occupancy;
 
 use std::fs;
 use std::io::{ErrorKind, Write};
@@ -30,6 +31,7 @@ use tessera_consensus::keys::SigningKey;
 use zeroize::Zeroizing;
 
 pub use self::key_file::KeyFile;
+pub use self::occupancy::Occupancy;
 
 /// Why a node's directory can't be used.
 #[derive(Debug, thiserror::Error)]

@@ -135,6 +135,7 @@ pub fn rebuild_archive(options: &arguments::Dir) -> anyhow::Result<()> {
     );
     let vault = Vault::new(&secrets.site, genesis.federation_id(), tessera_base::rng());
     let seats = seats_to_forfeit(&home, genesis, own.node_id()).context("cannot rebuild the archive database")?;
+    home.check_vacant()?;
     replace(&home.rebuilding(), b"", 0o600)?;
     let engine = open_or_create_archive(&home, &secrets.site)?;
     forfeit_seats(&engine, &vault, &seats)?;

@@ -213,6 +213,9 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     node.run(&["backup"]).success();
     assert!(!warns(&node.status().expect("running"), "backup"));
 
+    node.process().signal("STOP");
+    fs::rename(&node.directory, beside(&node, "moved")).expect("renamed");
+    restore(&["--dir", &text(&node.directory)]).exits_with(1).says("still running");
     node.kill();
     fs::remove_dir_all(&node.directory).expect("destroyed");
     fs::rename(&key, beside(&node, "safe")).expect("renamed");

@@ -158,6 +158,7 @@ pub(super) fn claim(home: &Home) -> anyhow::Result<fs::File> {
         "{} is not empty, and a restore overwrites nothing: move it away, or choose another --dir",
         root.display()
     );
+    home.check_vacant()?;
     directory.set_permissions(fs::Permissions::from_mode(0o700))?;
     replace(&home.restoring(), b"", 0o600)?;
     clear(home)?;
