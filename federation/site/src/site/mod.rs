@@ -30,6 +30,7 @@ use crate::features::activity::Activity;
 use crate::features::algorithms::Algorithms;
 use crate::features::assessment::Assessor;
 use crate::features::committee::Committee;
+use crate::features::consultation::meetings::wire::GUEST;
 use crate::features::consultation::referrals::Referrals;
 use crate::features::consultation::{Consultations, PRIORITIES};
 use crate::features::contracts::Contracts;
@@ -295,6 +296,12 @@ impl Site {
             }
             SiteRequest::Deliver(it) if it.topic == PRIORITIES => {
                 self.exchange.inbox.answer(from, &it, async { self.exchange.consultations.take_priorities(&it) }).await
+            }
+            SiteRequest::Deliver(it) if it.topic == GUEST => {
+                self.exchange
+                    .inbox
+                    .answer(from, &it, async { self.exchange.consultations.answer_about_guest(&it) })
+                    .await
             }
             SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
         }

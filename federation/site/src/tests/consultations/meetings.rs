@@ -252,21 +252,38 @@ fn an_invitation_needs_protocol_3_a_contract_and_an_account_and_is_no_reading() 
         assert_eq!(it.step(user, plan(&it.alliance, link)), expected);
     }
     assert_eq!((it.invite(A, "surgeon"), it.invite(CLINIC, "nobody")), (Some("consultation.no_contract"), INVALID));
-    assert_eq!(["nobody", "auditor", "auditor"].map(|user| it.invite(B, user)), [None; 3]);
-    assert_eq!(
-        it.alliance.assignments(&it.id),
-        ["chest offered", "doctor invited", "nobody declined", "auditor invited"]
-    );
-    for (user, expected) in [("auditor", "nobody declined"), ("doctor", "nobody closed")] {
-        assert_eq!(it.step(user, MeetingStep::Remove((it.who("auditor").0, "nobody".into()))), None);
-        assert_eq!(it.alliance.assignments(&it.id)[2], expected);
-    }
+    assert_eq!(["auditor", " auditor "].map(|user| it.invite(B, user)), [None; 2]);
+    assert_eq!(it.alliance.assignments(&it.id), ["chest offered", "doctor invited", "auditor invited"]);
     let (service, guest) = it.user("auditor");
     assert_eq!(service.steps_open_to(&guest, &it.alliance.seen_by("auditor", &it.id)), ["note"]);
     assert_eq!(it.alliance.alerts("auditor", &it.id), ["meeting"]);
     assert!(it.scene("auditor").is_none(), "nobody watches without being in the attendance");
+    let is_refused = |number: &u32| {
+        let guest =
+            it.alliance[B].new_user_at(it.who("auditor").0.as_str(), &format!("guest{number}"), Role::Physician);
+        it.invite(B, &guest.user).is_some()
+    };
+    assert_eq!((2..30).find(is_refused), Some(21));
+}
+
+#[test]
+fn a_hospital_gets_the_case_only_after_it_has_confirmed_the_guest() {
+    let it = Conference::unplanned();
+    it.alliance.activate_protocol_3();
+    assert_eq!(it.step("doctor", plan(&it.alliance, "")), None);
+    it.alliance[B].new_user_at(it.who("surgeon").0.as_str(), "nurse", Role::Nurse);
+    assert_eq!(["surgoen", "nurse"].map(|user| it.invite(B, user)), [INVALID; 2]);
     it.alliance.cut_off(&[B]);
-    assert_eq!((2..30).find(|number| it.invite(B, &format!("guest{number}")).is_some()), Some(21));
+    assert_eq!(it.invite(B, "surgeon"), INVALID);
+    it.alliance.cut_off(&[]);
+    it.alliance.pass(1);
+    let has_case = || it.alliance.at(B).book.get(&it.alliance.seen_by("doctor", &it.id).id()).unwrap().is_some();
+    assert!(!has_case());
+    assert_eq!((it.invite(B, "surgeon"), has_case()), (None, true));
+    for (user, expected) in [("surgeon", "surgeon declined"), ("doctor", "surgeon closed")] {
+        assert_eq!(it.step(user, MeetingStep::Remove(it.who("surgeon"))), None);
+        assert_eq!(it.alliance.assignments(&it.id)[2], expected);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@ import type { Entry } from '..';
 
 export const MEETINGS = {
   'meetings.full': ['a meeting takes at most 20 invited people', '每次会议最多邀请 20 人'],
+  'meetings.unconfirmed': ['that hospital cannot confirm the user name now; nothing was sent, so try again later', '暂时无法向该医院核实用户名，邀请未发出，请稍后重试'],
   'meetings.no_doctor': ['that hospital has no doctor with this user name', '该医院没有使用此用户名的医师'],
   'meetings.in_house': ['request a consultation before you invite another hospital', '邀请外院医师前，请先申请会诊'],
   'meetings.protocol': ["meetings need protocol 3; ask the federation's operators to activate it", '会议功能需要第 3 版协议，请联系联盟管理员启用'],

@@ -1,12 +1,15 @@
 //! Who takes part in a meeting: the case's readers, and the doctors whom the requesting site invites.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tessera_clinical::consultation::routing::{Merits, Obstacle};
 use tessera_clinical::consultation::{Duty, HospitalLevel};
 use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::Message;
 use tessera_policy::Role;
 
+use super::wire::{GUEST, IsDoctor};
 use crate::features::audit::Action;
 use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
 use crate::features::consultation::wire::{Event, Offer, Person};
@@ -22,6 +25,8 @@ const GUEST_SEAT: u8 = u8::MAX;
 const INVITED_MAX: usize = 21;
 /// How often an invitation is decided anew because the case changed meanwhile.
 const ATTEMPTS_MAX: usize = 8;
+const ANSWER_WAIT: Duration = Duration::from_secs(10);
+const NO_DOCTOR: &str = "that hospital has no doctor with this user name";
 
 impl Offer {
     pub const fn is_invitation(&self) -> bool {
@@ -123,7 +128,7 @@ impl Consultations {
             if !case.is_hosted_by(caller) || !case.state.meeting.is_open || guest.is_pool() {
                 return Err(ConsultationError::NotAllowed("invite").into());
             }
-            if case.state.participant(site, user).is_some() {
+            if case.state.participant(site, &guest.user).is_some() {
                 return Ok(case);
             }
             self.require_admissible(&case, &guest).await?;
@@ -144,7 +149,7 @@ impl Consultations {
             return Err(invalid("user", "a meeting takes at most 20 invited people"));
         }
         if self.config.is_own(site) && self.guest_obstacle(guest)?.is_some() {
-            return Err(invalid("user", "that hospital has no doctor with this user name"));
+            return Err(invalid("user", NO_DOCTOR));
         }
         if site == state.owner() {
             return Ok(());
@@ -161,7 +166,29 @@ impl Consultations {
         self.messages.require_room(site)?;
         let evidence = self.evidence(case, true).await?;
         let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(guest, Role::Physician)?)?;
-        refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))
+        refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))?;
+        if self.config.is_own(site) { Ok(()) } else { self.confirm_guest(state.owner(), guest).await }
+    }
+
+    /// An invitation gives the guest's site the case's text, so that site must first confirm the name.
+    async fn confirm_guest(&self, owner: &SiteId, guest: &Person) -> Result<()> {
+        let question = self.messages.ask((owner.clone(), guest.site.clone(), GUEST), guest.user.clone().into_bytes());
+        match self.runtime.timeout(ANSWER_WAIT, question).await {
+            Some(Ok(IsDoctor(true))) => Ok(()),
+            Some(Ok(IsDoctor(false))) => Err(invalid("user", NO_DOCTOR)),
+            _ => Err(invalid(
+                "site",
+                "that hospital cannot confirm the user name now; nothing was sent, so try again later",
+            )),
+        }
+    }
+
+    /// Only a partner learns whether a user name is a doctor's.
+    pub(crate) fn answer_about_guest(&self, question: &Message) -> Result<IsDoctor> {
+        if !self.partners(&question.to)?.contains(&question.from) {
+            return Err(ConsultationError::NoContract(question.from.clone()).into());
+        }
+        Ok(IsDoctor(self.reading_role(&question.to, &String::from_utf8_lossy(&question.body))?.is_some()))
     }
 
     /// Why one of this node's users cannot be invited.

@@ -5,9 +5,25 @@ use tessera_consensus::wire::DecodeError;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::Topic;
 
 use crate::features::consultation::Mark;
 use crate::features::consultation::wire::EntryId;
+
+/// Asks whether a user can be invited. The body is the user name in UTF-8, and says nothing of the case.
+pub(crate) const GUEST: Topic = Topic(15);
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct IsDoctor(pub bool);
+
+impl Format for IsDoctor {
+    const WHAT: &'static str = "meeting guest";
+    const BYTES_MAX: usize = 16;
+
+    fn validate(&self) -> Result<(), DecodeError> {
+        Ok(())
+    }
+}
 
 /// A site, and a user's name in lower case.
 pub type Who = (SiteId, String);
