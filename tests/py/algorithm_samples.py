@@ -2,7 +2,8 @@
 
 Fills the left lung of a phantom's CT in place, and the right one's back, more of it in each slice, so that any flip or
 reversal of an overlay shows. Writes OUT/finding.dcm, which reports a pneumothorax, and OUT/stranger.dcm, which does so
-for another patient. OUT/map.dcm is a compressed probability map of the remaining air.
+for another patient. OUT/map.dcm is a compressed probability map of the remaining air. OUT/titled.dcm and
+OUT/unmarked.dcm are pictures of 9 MiB that state the scanner's equipment.
 """
 
 import sys
@@ -44,3 +45,10 @@ for name, patient in [("finding", image.PatientID), ("stranger", "OTHER")]:
     report = hd.sr.ComprehensiveSR([image], root, hd.UID(), 901, hd.UID(), 1, specific_character_set="ISO_IR 192")
     report.PatientID = patient
     report.save_as(out / f"{name}.dcm")
+
+for name, title in [("titled", "AI"), ("unmarked", "Capture")]:
+    image.SOPClassUID = image.file_meta.MediaStorageSOPClassUID = pydicom.uid.SecondaryCaptureImageStorage
+    image.SOPInstanceUID = image.file_meta.MediaStorageSOPInstanceUID = hd.UID()
+    image.SeriesInstanceUID, image.SeriesDescription = hd.UID(), title
+    image.Rows, image.Columns, image.PixelData = 2304, 2048, bytes(9 << 20)
+    image.save_as(out / f"{name}.dcm")

@@ -85,6 +85,11 @@ pub struct AlgorithmSettings {
     /// Values of a structured report's CODE items that mean a critical finding or a quality defect.
     #[serde(default)]
     pub alert_codes: Vec<String>,
+    /// It also sends results to a PACS, so later pictures and documents of its studies await a doctor. Default: true.
+    pub sends_to_pacs: Option<bool>,
+    /// AE titles and model names whose pictures and documents need not wait.
+    #[serde(default)]
+    pub trusted_sources: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]
@@ -111,8 +116,10 @@ pub struct AlgorithmJob {
     pub patient_id: String,
     pub patient_name: String,
     pub description: String,
-    /// Name and version.
+    /// Name and version; for an uncertain origin, the sender, manufacturer and model.
     pub algorithm: String,
+    /// The series may be an algorithm's or a person's. If it is accepted, a document counts as a doctor's.
+    pub uncertain: bool,
     pub created: String,
     pub state: AlgorithmJobState,
     pub failure: Option<AlgorithmFailure>,

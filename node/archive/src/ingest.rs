@@ -13,7 +13,8 @@ use tessera_consensus::wire::encode;
 use tessera_dicom::charset::CharsetVerdict;
 use tessera_dicom::report::appraise;
 use tessera_dicom::source::Source;
-use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, outside};
+use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, algorithms, outside};
+use tessera_site::features::reports::is_from_algorithm;
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
@@ -161,16 +162,11 @@ impl Archive {
     ) -> Result<Option<(ObjectRecord, ObjectFacts)>, IngestError> {
         let syntax = TransferSyntax::of(transfer_syntax);
         let mut receipt = self.receipt(origin, transfer_syntax);
-        let facts = self.read_facts(in_memory(data_set, &syntax), &syntax, &mut receipt)?;
-        check_announced(announced, &facts)?;
-        receipt.sop_class = facts.sop_class.as_str().to_owned();
-        receipt.sop_instance = facts.sop_instance.as_str().to_owned();
-        let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
-        if self.is_returned(&description)? {
+        let Some((description, facts)) =
+            self.examine(|| in_memory(data_set, &syntax), &syntax, announced, &mut receipt)?
+        else {
             return Ok(None);
-        }
-        let is_doctors = || appraise(in_memory(data_set, &syntax), &syntax).is_ok_and(|it| it.is_doctors);
-        self.mark_result(&mut receipt, &description, is_doctors)?;
+        };
         // The receiver only goes away when the association did; the object is filed by the next start then.
         let done = Box::new(move |result| drop(done.send(result)));
         let hash = self.pixels.store(data_set, &encode(&receipt), done)?;
@@ -180,8 +176,34 @@ impl Archive {
         Ok(Some((record, facts)))
     }
 
-    /// Ends an object that came in pieces: its facts are read back from the store once it is durable. One that is
-    /// refused for its own bytes is told to the sender, and forgotten. Blocks for the disk.
+    /// Reads and checks an object before it is stored, and completes its receipt. `None` for a returned object.
+    fn examine<'a>(
+        &self,
+        open: impl Fn() -> Box<dyn Source + 'a>,
+        syntax: &TransferSyntax,
+        announced: Option<Announced>,
+        receipt: &mut Receipt,
+    ) -> Result<Option<(Description, ObjectFacts)>, IngestError> {
+        let facts = self.read_facts(open(), syntax, receipt)?;
+        check_announced(announced, &facts)?;
+        receipt.sop_class = facts.sop_class.as_str().to_owned();
+        receipt.sop_instance = facts.sop_instance.as_str().to_owned();
+        let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
+        if self.is_returned(&description)? {
+            return Ok(None);
+        }
+        let (view, is_secondary) = (self.catalogue.view(), facts.instance.image_type.contains("SECONDARY"));
+        // An unreadable document may be generated.
+        let seems_generated = |it: &ObjectRecord| {
+            is_from_algorithm(view, it).unwrap_or(true)
+                || !(algorithms::is_picture(it) || appraise(open(), syntax).is_ok_and(|it| it.is_doctors))
+        };
+        algorithms::mark_receipt(view, receipt, &description, is_secondary, seems_generated)
+            .map_err(ArchiveError::from)?;
+        Ok(Some((description, facts)))
+    }
+
+    /// Ends an object that came in pieces. Nothing is kept of one that is refused. Blocks for the disk.
     pub fn finish_large(
         &self,
         origin: Origin,
@@ -189,56 +211,20 @@ impl Archive {
         announced: Option<Announced>,
         mut writer: tessera_storage::pixels::LargeWriter,
     ) -> Result<Filed, IngestError> {
-        let keeping = self.keeping.blocking_read();
+        let _keeping = self.keeping.blocking_read();
         let mut receipt = self.receipt(origin, transfer_syntax);
-        // Kept with the bytes, so that a start after a crash refuses what would have been refused here.
-        if let Some((class, instance)) = &announced {
-            (receipt.sop_class, receipt.sop_instance) = (class.as_str().to_owned(), instance.as_str().to_owned());
-        }
-        // The object has not been read, so only its sender can tell.
-        self.mark_result(&mut receipt, &Description::default(), || true)?;
+        let (syntax, bytes) = (TransferSyntax::of(transfer_syntax), writer.object_bytes());
+        let open = || in_file(writer.preview(), bytes, &syntax);
+        let Some((description, facts)) = self.examine(open, &syntax, announced, &mut receipt)? else {
+            return Ok(Filed { disposition: Disposition::Known, is_damaged: false, is_too_deep: false, bytes });
+        };
         writer.set_envelope(&encode(&receipt))?;
         let done = writer.finish()?;
-        let syntax = TransferSyntax::of(transfer_syntax);
-        let source = in_file(self.pixels.reader(&done.hash)?, done.object_bytes, &syntax);
-        let checked = self.read_facts(source, &syntax, &mut receipt).and_then(|facts| {
-            check_announced(announced, &facts)?;
-            Ok(facts)
-        });
-        let facts = match checked {
-            Ok(facts) => facts,
-            Err(error) => {
-                drop(keeping);
-                self.give_up(error.is_of_the_bytes(), &done);
-                return Err(error);
-            }
-        };
-        let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
-        if self.is_returned(&description)? {
-            drop(keeping);
-            self.give_up(true, &done);
-            return Ok(Filed {
-                disposition: Disposition::Known,
-                is_damaged: false,
-                is_too_deep: false,
-                bytes: done.object_bytes,
-            });
-        }
         let (hash, size) = (*done.hash.digest(), done.object_bytes);
         let record = ObjectRecord { description, receipt, hash, size, is_damaged: describe::is_damaged(&facts) };
         let is_too_deep = facts.damage == Some(Damage::TooDeep);
         let disposition = self.file_received(&record, done.id, facts.charset_observation)?;
         Ok(Filed { disposition, is_damaged: record.is_damaged, is_too_deep, bytes: done.object_bytes })
-    }
-
-    /// Gives up bytes that were kept only to be looked at. Nothing else would: what is in no list can't be discarded,
-    /// and any stranger may send it. The caller holds [`Archive::keeping`] no more.
-    fn give_up(&self, is_unwanted: bool, done: &PackReceipt) {
-        if is_unwanted && let Err(error) = self.forget_refused(None, &done.hash) {
-            // Not settled, so that the next start hands it over, refuses it and tries again.
-            return tracing::warn!(why = format!("{error:#}"), "failed to delete a rejected object; will retry");
-        }
-        self.pixels.settled(done.id);
     }
 
     /// The receipt of what this node itself brings in.
@@ -321,38 +307,8 @@ impl Archive {
         Ok(disposition)
     }
 
-    fn mark_result(
-        &self,
-        receipt: &mut Receipt,
-        of: &Description,
-        is_doctors: impl FnOnce() -> bool,
-    ) -> Result<(), ArchiveError> {
-        let seems_generated = |it: &ObjectRecord| self.seems_generated(it, is_doctors);
-        Ok(catalogue::algorithms::mark_receipt(self.catalogue.view(), receipt, of, seems_generated)?)
-    }
-
-    /// An unreadable document may be generated.
-    fn seems_generated(&self, record: &ObjectRecord, is_doctors: impl FnOnce() -> bool) -> bool {
-        tessera_site::features::reports::is_from_algorithm(self.catalogue.view(), record).unwrap_or(true)
-            || !(catalogue::algorithms::is_picture(record) || is_doctors())
-    }
-
-    /// Tells the catalogue of an object that may be an algorithm's forwarded result.
-    fn note_author(&self, record: &ObjectRecord) -> Result<(), ArchiveError> {
-        let is_doctors = || self.report_facts(record).ok().flatten().is_some_and(|it| it.is_doctors);
-        if catalogue::algorithms::needs_author(self.catalogue.view(), record)?
-            && self.seems_generated(record, is_doctors)
-        {
-            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-            catalogue::algorithms::note_generated(&mut batch, record);
-            self.catalogue.submit(batch)?;
-        }
-        Ok(())
-    }
-
     /// As `file`, in one write with `batch`; the packs are not told.
     pub(super) fn file_with(&self, record: &ObjectRecord, mut batch: Batch) -> Result<Disposition, ArchiveError> {
-        self.note_author(record)?;
         let _writing = self.catalogue.lock();
         let disposition =
             catalogue::classify_and_record(self.catalogue.view(), record, record.receipt.received_ms, &mut batch)?;

@@ -6,7 +6,7 @@
 //! success.
 
 use std::fs::{File, OpenOptions};
-use std::io;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::pixels::appender::Receipt;
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::{GroupHasher, OBJECT_BYTES_MAX, ObjectHash};
 use crate::pixels::record::{HEADER_BYTES, Header, PACK_HEADER_BYTES, RecordKind};
-use crate::pixels::seal::{RecordKey, SEGMENT_BYTES, Stream, random_bytes};
+use crate::pixels::seal::{RecordKey, SEGMENT_BYTES, Stream, TAG_BYTES, random_bytes, segment_offset};
 use crate::pixels::store::{ENVELOPE_BYTES_MAX, INCOMING, PixelStore, SMALL_OBJECT_BYTES_MAX};
 
 /// Sealed bytes gathered before a write.
@@ -119,6 +119,11 @@ impl LargeWriter {
         }
     }
 
+    /// Reads what has been written so far, so that the envelope can depend on it.
+    pub fn preview(&self) -> impl Read + Seek + '_ {
+        Preview { writer: self, position: 0, opened: None }
+    }
+
     /// Ends the object and waits until it is durable.
     pub fn finish(self) -> Result<Receipt, StoreError> {
         match self.state {
@@ -128,7 +133,63 @@ impl LargeWriter {
     }
 }
 
+struct Preview<'a> {
+    writer: &'a LargeWriter,
+    position: u64,
+    /// The number and plaintext of the segment that was read last.
+    opened: Option<(u64, Vec<u8>)>,
+}
+
+impl Read for Preview<'_> {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        let (number, offset) = (self.position / SEGMENT_BYTES as u64, self.position % SEGMENT_BYTES as u64);
+        let mut rest = match &self.writer.state {
+            _ if self.position >= self.writer.object_bytes() => return Ok(0),
+            State::Gathering(gathered) => &gathered[self.position as usize..],
+            State::Streaming(streaming) => {
+                let segment = match self.opened.take().filter(|it| it.0 == number) {
+                    Some(segment) => segment,
+                    None => (number, streaming.segment(number)?),
+                };
+                &self.opened.insert(segment).1[offset as usize..]
+            }
+        };
+        let count = rest.read(out)?;
+        self.position += count as u64;
+        Ok(count)
+    }
+}
+
+impl Seek for Preview<'_> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        let position = match to {
+            SeekFrom::Start(position) => Some(position),
+            SeekFrom::Current(step) => self.position.checked_add_signed(step),
+            SeekFrom::End(step) => self.writer.object_bytes().checked_add_signed(step),
+        };
+        self.position = position.ok_or(io::ErrorKind::InvalidInput)?;
+        Ok(self.position)
+    }
+}
+
 impl Streaming {
+    /// The plaintext of a segment, which is pending, buffered or in the file.
+    fn segment(&self, number: u64) -> io::Result<Vec<u8>> {
+        if number == self.next_segment {
+            return Ok(self.pending.clone());
+        }
+        let position = (PACK_HEADER_BYTES + HEADER_BYTES) as u64 + segment_offset(number);
+        let mut segment = vec![0; SEGMENT_BYTES + TAG_BYTES];
+        match position.checked_sub(self.out.position) {
+            Some(offset) => (&self.out.buffer[offset as usize..]).read_exact(&mut segment)?,
+            None => self.spool.file.read_exact_at(&mut segment, position)?,
+        }
+        let opened = self.key.open_segment(Stream::Body, number, false, &mut segment);
+        opened.map_err(|_| io::Error::other("the disk has altered an incoming object"))?;
+        segment.truncate(SEGMENT_BYTES);
+        Ok(segment)
+    }
+
     fn begin(store: &PixelStore) -> Result<Self, StoreError> {
         store.check_new(SMALL_OBJECT_BYTES_MAX, OBJECT_BYTES_MAX, &[])?;
         // The hash is not known yet and stands in the header only at the end.

@@ -33,8 +33,10 @@ pub fn classify(view: &dyn View, arriving: &ObjectRecord) -> Result<Disposition,
         return Ok(Disposition::Quarantined(Quarantine::UnknownSender));
     }
     let disposition = classify_by_content(view, arriving)?;
-    if disposition == Disposition::New && algorithms::is_orphan(view, arriving)? {
-        return Ok(Disposition::Quarantined(Quarantine::ResultWithoutJob));
+    if disposition == Disposition::New
+        && let Some(cause) = algorithms::orphan_cause(view, arriving)?
+    {
+        return Ok(Disposition::Quarantined(cause));
     }
     Ok(disposition)
 }
@@ -136,26 +138,37 @@ pub fn record(
             }
         }
         Disposition::Quarantined(reason) => {
-            let item_key = quarantine_key(arriving);
-            if is_first_receipt(view, &item_key, arriving)? {
-                totals.quarantined += 1;
-                if let Some(index_key) = hash_index_key(&item_key) {
-                    batch.put(CATALOGUE, index_key, []);
-                }
-                if *reason == Quarantine::StudyOfAnotherPatient {
-                    holds::add_resend(batch, arriving);
-                }
-                store(batch, item_key, &(*reason, arriving));
-                if *reason == Quarantine::UnknownSender {
-                    let bytes = unlisted_bytes(view)? + quarantine_bytes(arriving.size);
-                    store(batch, b"u".to_vec(), &bytes);
-                }
+            if is_first_receipt(view, &quarantine_key(arriving), arriving)? {
+                put_quarantined(view, arriving, *reason, totals, batch)?;
             }
         }
-        Disposition::New => match algorithms::intake(view, arriving)? {
-            Intake::Answers(job) => algorithms::keep(view, *job, arriving, batch)?,
-            _ => record_new(view, arriving, at_ms, totals, batch)?,
+        Disposition::New => match algorithms::keeper(view, arriving)? {
+            Some(job) => algorithms::keep(view, job, arriving, totals, batch)?,
+            None => record_new(view, arriving, at_ms, totals, batch)?,
         },
+    }
+    Ok(())
+}
+
+pub(super) fn put_quarantined(
+    view: &dyn View,
+    arriving: &ObjectRecord,
+    reason: Quarantine,
+    totals: &mut Totals,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    let item_key = quarantine_key(arriving);
+    totals.quarantined += 1;
+    if let Some(index_key) = hash_index_key(&item_key) {
+        batch.put(CATALOGUE, index_key, []);
+    }
+    if reason == Quarantine::StudyOfAnotherPatient {
+        holds::add_resend(batch, arriving);
+    }
+    store(batch, item_key, &(reason, arriving));
+    if reason == Quarantine::UnknownSender {
+        let bytes = unlisted_bytes(view)? + quarantine_bytes(arriving.size);
+        store(batch, b"u".to_vec(), &bytes);
     }
     Ok(())
 }

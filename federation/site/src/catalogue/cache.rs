@@ -160,7 +160,10 @@ pub(super) fn record(
     let ObjectRecord { description: it, receipt, .. } = arriving;
     let Some(last) = retrieval(view, &it.study)?.filter(|_| !is_document(arriving)) else { return Ok(None) };
     let is_retrieved = receipt.calling_ae == last.device && receipt.received_ms <= last.until_ms + LATE_MS;
-    if is_retrieved && *disposition == Disposition::New {
+    if is_retrieved
+        && *disposition == Disposition::New
+        && crate::catalogue::algorithms::keeper(view, arriving)?.is_none()
+    {
         return admit(view, arriving, 0, batch).map(|()| None);
     }
     let Some(current) = object(view, &it.sop_instance)? else { return Ok(None) };

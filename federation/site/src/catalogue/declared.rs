@@ -133,12 +133,14 @@ pub fn newly_pinned(view: &dyn View, limit: usize) -> Result<Vec<String>, Catalo
     Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[1..]).into_owned()).collect())
 }
 
-/// The reports that an operator has taken out of a study. The PACS may still count them.
+/// The reports that an operator has taken out of a study, and the results beside it. The PACS may still count them.
 pub(crate) fn excluded(
     view: &dyn View,
     study: &str,
 ) -> Result<impl Iterator<Item = ObjectRecord> + use<>, CatalogueError> {
-    Ok(retired::of_study(view, study)?.into_iter().filter(|it| it.why != Retirement::Trimmed).map(|it| it.object))
+    let retired = retired::of_study(view, study)?.into_iter().filter(|it| it.why != Retirement::Trimmed);
+    let beside = super::algorithms::outputs(view, study)?.into_iter().filter(|it| !it.is_filed);
+    Ok(retired.map(|it| it.object).chain(beside.map(|it| it.object)))
 }
 
 /// The objects of a series that are here, or were taken out here.

@@ -209,6 +209,8 @@ pub enum Quarantine {
     ResultOfAnotherPatient,
     /// It and another object have one SOP Instance UID, and one of them is an algorithm's.
     ResultRepeatsUid,
+    /// It may be an algorithm's, and cannot wait beside its study.
+    PossibleResult,
 }
 
 /// Returns the normalised patient that a data set names.

@@ -1,5 +1,7 @@
 //! Jobs for algorithms, and what becomes of their results.
 
+mod uncertain;
+
 use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
@@ -65,6 +67,8 @@ pub(super) fn algorithm(device: &str) -> Algorithm {
         rule: Rule { modality: "CT".into(), ..Rule::default() },
         deadline_s: 60,
         alert_codes: vec!["BLEED".into()],
+        sends_to_pacs: false,
+        trusted_sources: Vec::new(),
     }
 }
 
@@ -87,10 +91,20 @@ pub(super) fn result(of: Description, number: u32, code: &str) -> Description {
     Description { sop_class, series: uid.clone(), sop_instance: uid, series_description: code.into(), ..of }
 }
 
+/// An object with the receipt that the node would store.
+fn received(world: &World, device: &str, of: Description, is_secondary: bool, is_generated: bool) -> ObjectRecord {
+    let (mut it, view) = (object("hospital-a", of, world.now().0), world[A].base.catalogue.view());
+    it.receipt.calling_ae = device.into();
+    records::mark_receipt(view, &mut it.receipt, &it.description, is_secondary, |_| is_generated).unwrap();
+    it
+}
+
 pub(super) fn answer(world: &World, device: &str, description: Description) -> Disposition {
-    let mut object = object("hospital-a", description, world.now().0);
-    object.receipt.calling_ae = device.into();
-    let (disposition, _) = world[A].base.catalogue.record_object(&object, world.now().0).unwrap();
+    arrive(world, &received(world, device, description, false, false))
+}
+
+fn arrive(world: &World, object: &ObjectRecord) -> Disposition {
+    let (disposition, _) = world[A].base.catalogue.record_object(object, world.now().0).unwrap();
     world.executor.advance(1000);
     disposition
 }
@@ -104,6 +118,13 @@ fn decide(world: &World, task: Task, results: u32, is_accepted: bool) -> Option<
 
 fn undecided(world: &World, task: Task) -> Vec<Run> {
     ok(world[A].algorithms().runs(&world[A].caller(), task, None))
+}
+
+fn move_study(world: &World) {
+    let attributes = Attributes { name: Some("Phantom^Two".into()), ..Attributes::default() };
+    let action = IdentityAction::Move { study: STUDY.into(), patient_id: "2".into(), issuer: None, attributes };
+    let decision = IdentityDecision { action, reason: "wrong worklist entry".into() };
+    ok(world[A].identity.review.decide_keeping(&world[A].caller(), decision, None, Arc::new(drop)));
 }
 
 fn figures(world: &World, device: &str) -> Figures {
@@ -250,13 +271,7 @@ fn a_forwarded_result_awaits_a_decision_but_other_reports_do_not() {
         world.executor.advance(1000);
         let sop_class = format!("1.2.840.10008.5.1.4.1.1.{class}");
         let sent = Description { sop_class, manufacturer: maker.into(), ..result(image(STUDY, 1), 1, "") };
-        let (mut record, mut batch) = (object("hospital-a", sent.clone(), world.now().0), Batch::new());
-        record.receipt.calling_ae = "PACS".into();
-        if is_generated && records::needs_author(world[A].base.catalogue.view(), &record).unwrap() {
-            records::note_generated(&mut batch, &record);
-            world[A].base.catalogue.submit(batch).unwrap();
-        }
-        assert_eq!(answer(&world, "PACS", sent), Disposition::New);
+        assert_eq!(arrive(&world, &received(&world, "PACS", sent, false, is_generated)), Disposition::New);
         assert_eq!(counts(&world), expected, "{class} by {maker}");
     }
 }
@@ -295,10 +310,7 @@ fn a_rebuilt_catalogue_quarantines_results() {
         ("AI", image(STUDY, 3), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
         ("PACS", result(image(STUDY, 1), 1, ""), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
     ] {
-        let mut record = object("hospital-a", sent, world.now().0);
-        record.receipt.calling_ae = sender.into();
-        records::mark_receipt(world[A].base.catalogue.view(), &mut record.receipt, &record.description, |_| true)
-            .unwrap();
+        let record = received(&world, sender, sent, false, true);
         let found = [&world, &rebuilt].map(|it| catalogue::classify(it[A].base.catalogue.view(), &record).unwrap());
         assert_eq!(found, [Disposition::New, expected]);
     }
@@ -333,10 +345,7 @@ fn results_do_not_follow_a_move_and_go_with_their_study() {
     let (sent, _) = start(&world, vec![algorithm("AI")]);
     scan(&world, &[1]);
     answer(&world, "AI", result(image(STUDY, 1), 1, ""));
-    let attributes = Attributes { name: Some("Phantom^Two".into()), ..Attributes::default() };
-    let action = IdentityAction::Move { study: STUDY.into(), patient_id: "2".into(), issuer: None, attributes };
-    let decision = IdentityDecision { action, reason: "wrong worklist entry".into() };
-    ok(world[A].identity.review.decide_keeping(&world[A].caller(), decision, None, Arc::new(drop)));
+    move_study(&world);
     assert_eq!(decide(&world, Task::Diagnosis, 1, true), Some("algorithm.not_found"));
     assert_eq!((counts(&world), undecided(&world, Task::Diagnosis).len(), sent.to("AI")), ((1, 0), 0, vec![1, 1]));
 

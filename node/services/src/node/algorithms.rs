@@ -89,6 +89,8 @@ fn algorithm(site: SiteId, it: AlgorithmSettings) -> Algorithm {
         },
         deadline_s: it.deadline_s.unwrap_or(DEADLINE_S),
         alert_codes: trimmed(it.alert_codes),
+        sends_to_pacs: it.sends_to_pacs.unwrap_or(true),
+        trusted_sources: trimmed(it.trusted_sources),
     }
 }
 
@@ -111,6 +113,8 @@ fn version((it, figures): (Algorithm, Figures)) -> AlgorithmVersion {
             thickness_max_mm: it.rule.thickness_max_um.map(|um| f64::from(um) / 1000.0),
             deadline_s: Some(it.deadline_s),
             alert_codes: it.alert_codes,
+            sends_to_pacs: Some(it.sends_to_pacs),
+            trusted_sources: it.trusted_sources,
         },
         jobs: figures.jobs,
         answered: figures.answered,
@@ -134,6 +138,7 @@ fn job(Run { job, study, outputs }: Run) -> AlgorithmJob {
             None if job.sent_ms.is_some() => AlgorithmJobState::Running,
             None => AlgorithmJobState::Queued,
         },
+        uncertain: job.is_uncertain(),
         study_uid: job.study,
         job: job.number,
         patient_id: study.description.patient_id,

@@ -46,7 +46,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -
     federation.call(A, api::devices::add_device(from_value(device)?).by("demo")).await?;
     let settings: AlgorithmSettings = from_value(json!({
         "name": "摆位质控", "version": "1.0", "task": "quality", "mode": "visible", "device": TITLE,
-        "stow_path": "/studies", "modality": "CT",
+        "stow_path": "/studies", "modality": "CT", "sends_to_pacs": false,
     }))?;
     federation.call(A, api::algorithms::save_algorithm(settings.clone()).by("demo")).await?;
 

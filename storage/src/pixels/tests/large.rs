@@ -18,6 +18,12 @@ fn objects_written_in_pieces_come_back_and_survive_a_rebuild() {
         let mut writer = rig.store.begin_large(b"first idea").unwrap();
         object.chunks(100_003).for_each(|piece| writer.write(piece).unwrap());
         assert_eq!(writer.object_bytes(), bytes as u64);
+        for from in [0, bytes / 3, bytes - 1, bytes] {
+            let (mut preview, mut rest) = (writer.preview(), Vec::new());
+            std::io::Seek::seek_relative(&mut preview, from as i64).unwrap();
+            preview.read_to_end(&mut rest).unwrap();
+            assert!(rest == object[from..], "{bytes} from {from}");
+        }
         writer.set_envelope(b"what is known at the end").unwrap();
         let receipt = writer.finish().unwrap();
         assert_eq!((receipt.hash, receipt.is_new), (ObjectHash::of(&object), true));

@@ -95,3 +95,32 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
     wait_until("the accepted results are in the study", WORK_DEADLINE, || (instances(&nurse) == 11).then_some(()));
     assert_eq!(algorithm.log().matches("segmenting 8 images").count(), 1, "{}", algorithm.log());
 }
+
+#[test]
+fn large_pictures_from_a_pacs_stay_out_of_their_study_across_a_rebuild() {
+    let (scratch, port) = (Scratch::new(), free_port().to_string());
+    let mut node = started(&scratch);
+    let path = |name: &str| scratch.path().join(name).display().to_string();
+    Phantom::generate(scratch.path(), &[node.seat.issuer], &["--patients", "1", "--slices", "8"]);
+    python("algorithm_samples.py", &[path("phantom/SITEA"), path("")]).success();
+    register(&node, &Client::new_user(&node, "admin", &["--role", "administrator"]), &port);
+    node.run(&["ae", "add", "FORWARDER", "--address", "127.0.0.1", "--allow", "store"]).success();
+    node.run(&["import", "--wait", &path("phantom/SITEA")]).success();
+    node.process().wait_for_log("failed to send a study to an algorithm", WORK_DEADLINE);
+    for name in ["titled.dcm", "unmarked.dcm"] {
+        dcmtk("storescu", &["-aet", "FORWARDER", "-aec", "TESSERA", "127.0.0.1", &node.dicom.to_string(), &path(name)])
+            .success();
+    }
+    assert_eq!(node.status().expect("a status")["objects"], 8);
+
+    node.kill();
+    std::fs::remove_dir_all(node.directory.join("archive/db")).expect("removed");
+    node.run(&["rebuild-archive"]).success();
+    node.start();
+    assert_eq!(node.status().expect("a status")["objects"], 8);
+    node.run(&["quarantine"]).success().says("has no open job");
+    let doctor = Client::new_user(&node, "doctor", &["--role", "radiologist"]);
+    let listed = || Some(doctor.get("/api/v1/algorithm-results").json()[0].clone());
+    let held = wait_until("it is held", WORK_DEADLINE, || listed().filter(|it| it["state"] == "undecided"));
+    assert_eq!((&held["uncertain"], &held["results"][0]["description"]), (&json!(true), &json!("Capture")));
+}

@@ -1,13 +1,12 @@
 //! Recognises a result that a PACS forwards before the algorithm's own copy arrives.
 //!
-//! Catalogue keys, after `ZA`: `m<study>\0<sop>` an object whose content shows that it is no doctor's,
-//! `e<algorithm>\0<hash>` a manufacturer and model that the algorithm has stated.
+//! Catalogue key, after `ZA`: `e<algorithm>\0<hash>` a manufacturer and model that the algorithm has stated.
 
 use tessera_storage::engine::{Batch, View};
 
-use super::{Job, Result, Task, job, jobs, key};
+use super::{Job, RESULT_RECEIPT, Result, Task, job, jobs, key};
 use crate::DAY_MS;
-use crate::catalogue::keys::{CATALOGUE, read_all, store};
+use crate::catalogue::keys::{CATALOGUE, store};
 use crate::catalogue::{self, Description, ObjectRecord};
 
 /// Below the root of storage classes: segmentations and CAD reports.
@@ -16,6 +15,8 @@ const RESULT_CLASSES: [&str; 6] = ["66.4", "66.5", "66.7", "88.50", "88.65", "88
 const DOCUMENT_CLASSES: [&str; 5] = ["88.11", "88.22", "88.33", "88.34", "104.1"];
 /// Secondary captures and presentation states, which workstations save too.
 const PICTURE_CLASSES: [&str; 7] = ["7", "7.1", "7.2", "7.3", "7.4", "11.1", "11.2"];
+/// Parametric maps, contours, meshes and further presentation states, which are seldom an algorithm's.
+const RARE_CLASSES: [&str; 9] = ["11.3", "11.4", "11.8", "30", "91.1", "104.2", "104.3", "104.4", "481.3"];
 const PICTURE_PHRASES: [&str; 3] = ["人工智能", "智能分析", "辅助诊断"];
 
 fn is_of(classes: &[&str], object: &ObjectRecord) -> bool {
@@ -30,7 +31,12 @@ fn is_general(object: &ObjectRecord) -> bool {
     is_picture(object) || is_of(&DOCUMENT_CLASSES, object)
 }
 
-fn is_titled_as_result(it: &Description) -> bool {
+/// Whether algorithms write objects of this class.
+pub(super) fn has_result_class(object: &ObjectRecord) -> bool {
+    is_general(object) || is_of(&RESULT_CLASSES, object) || is_of(&RARE_CLASSES, object)
+}
+
+pub(super) fn is_titled_as_result(it: &Description) -> bool {
     let title = &it.series_description;
     title.split(|it: char| !it.is_ascii_alphanumeric()).any(|word| word.eq_ignore_ascii_case("AI"))
         || PICTURE_PHRASES.iter().any(|phrase| title.contains(phrase))
@@ -76,14 +82,8 @@ fn awaiting(view: &dyn View, object: &ObjectRecord) -> Result<Vec<Job>> {
 }
 
 /// Whether only an object's content can tell if it is a result. The scanner's own reports are none.
-pub fn needs_author(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+pub(super) fn needs_author(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
     Ok(is_general(object) && !awaiting(view, object)?.is_empty() && !names_scanner(view, &object.description)?)
-}
-
-/// Notes that an object is no doctor's. Submit the batch before the object is classified.
-pub fn note_generated(batch: &mut Batch, object: &ObjectRecord) {
-    let it = &object.description;
-    store(batch, key(b'm', &it.study, it.sop_instance.as_bytes()), &it.sop_instance);
 }
 
 /// The jobs of which an ordinary device's object may be a result.
@@ -92,8 +92,7 @@ pub(super) fn candidates(view: &dyn View, object: &ObjectRecord) -> Result<Vec<J
         return if is_of(&RESULT_CLASSES, object) { awaiting(view, object) } else { Ok(Vec::new()) };
     }
     let (it, all) = (&object.description, awaiting(view, object)?);
-    let mut is_generated = (is_picture(object) && is_titled_as_result(it))
-        || view.get(CATALOGUE, &key(b'm', &it.study, it.sop_instance.as_bytes()))?.is_some();
+    let mut is_generated = (is_picture(object) && is_titled_as_result(it)) || object.receipt.version == RESULT_RECEIPT;
     for job in &all {
         is_generated |= view.get(CATALOGUE, &equipment_key(&job.algorithm, it))?.is_some() && !names_scanner(view, it)?;
     }
@@ -106,11 +105,4 @@ pub(super) fn attribute(mut candidates: Vec<Job>) -> Option<Job> {
     let last = candidates.pop()?;
     let is_only = candidates.iter().all(|it| it.algorithm == last.algorithm);
     (is_only && !last.is_shadow && last.task == Task::Diagnosis).then_some(last)
-}
-
-pub(super) fn delete(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
-    for sop in read_all::<String>(view, &key(b'm', study, &[]), usize::MAX)? {
-        batch.delete(CATALOGUE, key(b'm', study, sop.as_bytes()));
-    }
-    Ok(())
 }

@@ -9,17 +9,21 @@
 mod forwarded;
 mod records;
 mod replay;
+mod uncertain;
 
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
 
+pub use forwarded::is_picture;
 pub(super) use forwarded::note_equipment;
-pub use forwarded::{is_picture, needs_author, note_generated};
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
+pub(crate) use uncertain::quarantine_if_moved;
 
 use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
 use super::summary::{demographics, is_same_patient};
-use super::{CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, Receipt, StudyRecord};
+use super::{
+    CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, Receipt, StudyRecord, Totals,
+};
 
 type Result<T> = std::result::Result<T, CatalogueError>;
 
@@ -27,6 +31,8 @@ pub(crate) const STUDY_JOBS_MAX: usize = 256;
 const JOB_RESULTS_MAX: u32 = 2048;
 /// The version of a result's receipt. It has the fields of version 1.
 const RESULT_RECEIPT: u8 = 2;
+/// The same for an object of [uncertain] origin.
+const UNCERTAIN_RECEIPT: u8 = 3;
 
 fn key(kind: u8, first: &str, rest: &[u8]) -> Vec<u8> {
     [&[b'Z', b'A', kind][..], first.as_bytes(), &[0], rest].concat()
@@ -210,6 +216,7 @@ pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Descripti
 pub(super) fn note_correction(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
     if job(view, study, 1)?.is_some() {
         Backlog::IMAGES.insert(batch, study);
+        Backlog::RESULTS.insert(batch, study);
     }
     Ok(())
 }
@@ -233,11 +240,6 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
         true => Ok(Intake::Settled(Disposition::Known)),
         false => quarantine(Quarantine::ResultRepeatsUid),
     };
-    // Whoever sends it: a PACS may forward a result that it got from the algorithm too.
-    if let Some(known) = output(view, it)? {
-        let is_in_study = known.is_filed && super::object(view, &it.sop_instance)?.is_some();
-        return if is_in_study { Ok(Intake::Unrelated) } else { repeat(&known.object) };
-    }
     let mut senders = all(view)?;
     senders.retain(|it| it.device == receipt.calling_ae || it.has_token(&receipt.site, &receipt.calling_ae));
     // A result may arrive after its version was removed, or was given another device or token.
@@ -247,6 +249,15 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
     };
     let known_jobs = if job(view, &it.study, 1)?.is_some() { jobs(view, &it.study)? } else { Vec::new() };
     let is_direct = !senders.is_empty() || known_jobs.iter().any(expects);
+    let was_sent = |job: &Job| expects(job) || (job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm));
+    let is_expected = known_jobs.iter().rfind(|it| was_sent(it)).is_some_and(|it| it.verdict.is_none());
+    // A PACS may forward a result that it got from the algorithm too. The algorithm's copy settles an uncertain origin.
+    if let Some(known) = output(view, it)?
+        && !(is_expected && uncertain::holder(view, &known)?.is_some())
+    {
+        let is_in_study = known.is_filed && super::object(view, &it.sop_instance)?.is_some();
+        return if is_in_study { Ok(Intake::Unrelated) } else { repeat(&known.object) };
+    }
     let candidates = forwarded::candidates(view, arriving)?;
     if !is_direct && candidates.is_empty() {
         return Ok(Intake::Unrelated);
@@ -254,7 +265,6 @@ pub(super) fn intake(view: &dyn View, arriving: &ObjectRecord) -> Result<Intake>
     if let Some(known) = super::object(view, &it.sop_instance)? {
         return repeat(&known);
     }
-    let was_sent = |job: &Job| expects(job) || (job.attempts > 0 && senders.iter().any(|it| it.id() == job.algorithm));
     let job = if is_direct { known_jobs.into_iter().rfind(was_sent) } else { forwarded::attribute(candidates) };
     let job = job.filter(|it| it.verdict.is_none() && it.results < JOB_RESULTS_MAX);
     let Some((job, study)) = job.zip(super::study(view, &it.study)?) else {
@@ -272,26 +282,51 @@ pub fn mark_receipt(
     view: &dyn View,
     receipt: &mut Receipt,
     of: &Description,
+    is_secondary: bool,
     seems_generated: impl FnOnce(&ObjectRecord) -> bool,
 ) -> Result<()> {
     let unstored =
         ObjectRecord { description: of.clone(), receipt: receipt.clone(), hash: [0; 32], size: 0, is_damaged: false };
     if !matches!(intake(view, &unstored)?, Intake::Unrelated)
-        || (needs_author(view, &unstored)? && seems_generated(&unstored))
+        || (forwarded::needs_author(view, &unstored)? && seems_generated(&unstored))
     {
         receipt.version = RESULT_RECEIPT;
+    } else if uncertain::is_uncertain(view, &unstored, is_secondary)? {
+        receipt.version = UNCERTAIN_RECEIPT;
     }
     Ok(())
 }
 
-/// Whether an object arrived as a result, but its study has no jobs, as after a rebuild.
-pub(super) fn is_orphan(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
-    let it = &object.description;
-    Ok(object.receipt.version == RESULT_RECEIPT && job(view, &it.study, 1)?.is_none())
+/// The job that keeps a new object out of its study, if any does.
+pub(super) fn keeper(view: &dyn View, object: &ObjectRecord) -> Result<Option<Job>> {
+    match intake(view, object)? {
+        Intake::Answers(job) => Ok(Some(*job)),
+        _ if uncertain::is_uncertain(view, object, false)? => uncertain::job_for(view, object),
+        _ => Ok(None),
+    }
+}
+
+/// Why a new object is quarantined that is or may be a result, but has no job to keep it, as after a rebuild.
+pub(super) fn orphan_cause(view: &dyn View, object: &ObjectRecord) -> Result<Option<Quarantine>> {
+    Ok(match object.receipt.version {
+        RESULT_RECEIPT => matches!(intake(view, object)?, Intake::Unrelated).then_some(Quarantine::ResultWithoutJob),
+        UNCERTAIN_RECEIPT => keeper(view, object)?.is_none().then_some(Quarantine::PossibleResult),
+        _ => None,
+    })
 }
 
 /// Keeps a result beside its study.
-pub(super) fn keep(view: &dyn View, mut job: Job, object: &ObjectRecord, batch: &mut Batch) -> Result<()> {
+pub(super) fn keep(
+    view: &dyn View,
+    mut job: Job,
+    object: &ObjectRecord,
+    totals: &mut Totals,
+    batch: &mut Batch,
+) -> Result<()> {
+    if let Some(held) = output(view, &object.description)?.filter(|it| !it.is_filed) {
+        let cause = (held.object.hash != object.hash).then_some(Quarantine::ResultRepeatsUid);
+        uncertain::withdraw(view, &held, cause, totals, batch)?;
+    }
     job.results += 1;
     job.answered_ms = job.answered_ms.or(Some(object.receipt.received_ms));
     // This key protects the bytes from deletion.
@@ -325,5 +360,5 @@ pub(super) fn delete(view: &dyn View, study: &str, batch: &mut Batch) -> Result<
         batch.delete(CATALOGUE, superseded_key(&object));
         super::removal::free(batch, &object);
     }
-    forwarded::delete(view, study, batch)
+    Ok(())
 }

@@ -63,6 +63,10 @@ pub struct Algorithm {
     pub deadline_s: u32,
     /// The code values in a structured report that flag its job.
     pub alert_codes: Vec<String>,
+    /// Its results may also reach this node through a PACS.
+    pub sends_to_pacs: bool,
+    /// AE titles and model names that never stand for a result.
+    pub trusted_sources: Vec<String>,
 }
 
 impl Algorithm {
@@ -104,7 +108,7 @@ pub struct Job {
     pub site: SiteId,
     pub patient: LocalPatient,
     pub patient_name: String,
-    /// The algorithm's ID.
+    /// The algorithm's ID. Empty for a series of uncertain origin.
     pub algorithm: String,
     pub label: String,
     pub task: Task,
@@ -130,17 +134,62 @@ pub struct Job {
 }
 
 impl Job {
+    /// The job that follows `earlier` others, as yet without an algorithm.
+    pub(crate) fn new(
+        site: SiteId,
+        study: &StudyRecord,
+        earlier: usize,
+        task: Task,
+        input: [u8; 32],
+        now_ms: u64,
+    ) -> Self {
+        Self {
+            study: study.description.study.clone(),
+            number: earlier as u32 + 1,
+            site,
+            patient: study.patient.clone(),
+            patient_name: study.description.patient_name.clone(),
+            algorithm: String::new(),
+            label: String::new(),
+            task,
+            is_shadow: false,
+            input,
+            created_ms: now_ms,
+            due_ms: now_ms,
+            attempts: 0,
+            retry_ms: 0,
+            sent_ms: None,
+            answered_ms: None,
+            results: 0,
+            is_cancelled: false,
+            failure: None,
+            is_flagged: false,
+            verdict: None,
+            senders: Vec::new(),
+        }
+    }
+
+    /// It holds a series that may or may not be an algorithm's.
+    pub fn is_uncertain(&self) -> bool {
+        self.algorithm.is_empty()
+    }
+
     pub fn is_open(&self) -> bool {
         !self.is_cancelled && self.failure.is_none() && (self.sent_ms.is_none() || self.answered_ms.is_none())
+    }
+
+    /// A decision is final, except that a doctor's document which was taken for a result can still be added.
+    pub fn may_become(&self, is_accepted: bool) -> bool {
+        self.verdict.is_none() || (self.is_uncertain() && is_accepted && !self.is_accepted())
     }
 
     pub fn is_accepted(&self) -> bool {
         self.verdict.as_ref().is_some_and(|it| it.is_accepted)
     }
 
-    /// Whether the study still has the patient whom the results name.
+    /// Whether the study still has the patient whom the results name. Nothing would make a held series again, so it stays.
     pub fn fits(&self, study: &StudyRecord) -> bool {
-        self.patient == study.patient && self.patient_name == study.description.patient_name
+        self.is_uncertain() || (self.patient == study.patient && self.patient_name == study.description.patient_name)
     }
 }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
-use super::{Algorithm, Backlog, Job, Result, Verdict};
+use super::{Algorithm, Backlog, Job, Result, Verdict, uncertain};
 use crate::catalogue::Catalogue;
 use crate::store::journal::wire::Kind;
 
@@ -45,6 +45,17 @@ impl Catalogue {
         Ok(self.submit(batch).map(drop)?)
     }
 
+    /// Notes that a PACS may get results for a study. After a restore, it may send them along with the lost study.
+    pub(crate) fn note_exposure(&self, study: &str, at_ms: u64) -> Result<()> {
+        let (_writing, mut batch) = (self.lock(), Batch::new());
+        if uncertain::exposed_ms(self.view(), study)?.is_none() {
+            uncertain::put_exposed(&mut batch, study, at_ms);
+            self.restrict(&mut batch, Kind::AlgorithmInput, study, &at_ms);
+            self.submit(batch)?;
+        }
+        Ok(())
+    }
+
     pub(crate) fn journal_verdict(&self, batch: &mut Batch, job: &Job) -> Result<()> {
         if let Some(verdict) = job.verdict.clone() {
             let decided = Decided { study: job.study.clone(), results: results_hash(self.view(), job)?, verdict };
@@ -64,7 +75,7 @@ impl Catalogue {
     pub(crate) fn replay_verdict(&self, subject: &[u8], decided: &Decided) -> Result<()> {
         let (_writing, view, mut batch) = (self.lock(), self.view(), Batch::new());
         let job = super::jobs(view, &decided.study)?.into_iter().rfind(|it| subject_of(it).as_bytes() == subject);
-        let Some(mut job) = job.filter(|it| it.verdict.is_none()) else { return Ok(()) };
+        let Some(mut job) = job.filter(|it| it.may_become(decided.verdict.is_accepted)) else { return Ok(()) };
         if decided.verdict.is_accepted && results_hash(view, &job)? != decided.results {
             return Ok(());
         }

@@ -70,6 +70,9 @@ impl Algorithms {
             && let images = self.inputs(&algorithm.rule, &study)?
             && input_hash(&study, &images) == job.input
         {
+            if algorithm.sends_to_pacs {
+                self.catalogue.note_exposure(&job.study, self.now_ms())?;
+            }
             return self.update(job, |job, batch| records::note_attempt(job, algorithm, batch)).map(|()| Some(images));
         }
         self.update(job, |job, batch| {

@@ -139,28 +139,11 @@ impl Algorithms {
             self.update(last, |it, _| it.is_cancelled |= it.is_open())?;
         }
         let job = Job {
-            study: study.description.study.clone(),
-            number: jobs.len() as u32 + 1,
-            site: algorithm.site.clone(),
-            patient: study.patient.clone(),
-            patient_name: study.description.patient_name.clone(),
             algorithm: algorithm.id(),
             label: algorithm.label(),
-            task: algorithm.task,
             is_shadow: algorithm.mode == Mode::Shadow,
-            input,
-            created_ms: now_ms,
             due_ms: now_ms + u64::from(algorithm.deadline_s) * 1000,
-            attempts: 0,
-            retry_ms: 0,
-            sent_ms: None,
-            answered_ms: None,
-            results: 0,
-            is_cancelled: false,
-            failure: None,
-            is_flagged: false,
-            verdict: None,
-            senders: Vec::new(),
+            ..Job::new(algorithm.site.clone(), study, jobs.len(), algorithm.task, input, now_ms)
         };
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         if self.catalogue.was_rejected(&job)? {
@@ -179,13 +162,8 @@ impl Algorithms {
             if output.content.is_none() {
                 self.read(port, job, &mut output)?;
             }
-            let may_leave = job.task == Task::Diagnosis && output.content.iter().all(|it| !it.resembles_report);
-            if job.is_accepted() && may_leave && !output.is_filed {
-                let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-                if records::visible_jobs(view, uid)?.iter().any(|it| it.number == job.number) {
-                    records::file(view, output, self.now_ms(), &mut batch)?;
-                    self.catalogue.submit(batch)?;
-                }
+            if !output.is_filed && (job.is_accepted() || job.is_uncertain()) {
+                self.settle(job, output)?;
             }
         }
         // A job that has changed meanwhile has also woken the next round.
@@ -197,6 +175,32 @@ impl Algorithms {
         Ok(())
     }
 
+    /// Files an output if it may join its study.
+    fn settle(&self, job: &Job, output: Output) -> Result<()> {
+        let (_writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
+        if !self.is_current(&output)?
+            || !records::visible_jobs(view, &job.study)?.iter().any(|it| it.number == job.number)
+        {
+            return Ok(());
+        }
+        let may_join = match job.is_uncertain() {
+            true => !records::quarantine_if_moved(view, &output, &mut batch)?,
+            false => job.task == Task::Diagnosis && output.content.iter().all(|it| !it.resembles_report),
+        };
+        if may_join && job.is_accepted() {
+            records::file(view, output, self.now_ms(), &mut batch)?;
+        }
+        if !batch.is_empty() {
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Whether an output still belongs to its job. The algorithm's own copy moves a held one.
+    fn is_current(&self, output: &Output) -> Result<bool> {
+        Ok(records::output(self.catalogue.view(), &output.object.description)?.is_some_and(|it| it.job == output.job))
+    }
+
     fn read(&self, port: &dyn Port, job: &Job, output: &mut Output) -> Result<()> {
         let (mut content, codes) = port.read(&output.object)?;
         if let Some((end, _)) = content.text.char_indices().nth(TEXT_CHARS_MAX) {
@@ -206,10 +210,15 @@ impl Algorithms {
         let algorithm = records::all(self.catalogue.view())?.into_iter().find(|it| it.id() == job.algorithm);
         let alerts = algorithm.map(|it| it.alert_codes).unwrap_or_default();
         let is_flagged = alerts.iter().any(|it| codes.contains(it)) || (job.task == Task::Quality && alerts.is_empty());
-        self.update(job, |job, batch| {
-            job.is_flagged |= is_flagged;
-            records::put_output(batch, output);
-        })?;
+        let (writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
+        if let Some(job) = records::job(view, &job.study, job.number)?
+            && self.is_current(output)?
+        {
+            records::put_output(&mut batch, output);
+            records::put_job(view, &mut batch, &Job { is_flagged: job.is_flagged || is_flagged, ..job })?;
+            self.catalogue.submit(batch)?;
+        }
+        drop(writing);
         if is_flagged {
             self.consultations.reorder();
         }

@@ -58,14 +58,17 @@ impl Algorithms {
 
     /// Accepts or rejects a job's results for good. The worker then files the accepted ones.
     pub async fn decide(&self, caller: &Caller, task: Task, decision: Decision) -> Result<()> {
-        let Job { label, site, .. } = self.put_verdict(caller, task, &decision)?;
+        let job = self.put_verdict(caller, task, &decision)?;
+        let (label, site) = (&job.label, &job.site);
         self.consultations.reorder();
         let detail = match decision.is_accepted {
+            true if job.is_uncertain() => "added a series of uncertain origin to its study".to_owned(),
+            false if job.is_uncertain() => "kept a series of uncertain origin out of its study".to_owned(),
             true => format!("accepted the results of {label}"),
             false => format!("rejected the results of {label}"),
         };
         let about = Concerning::Study(decision.study);
-        self.audit.record_change(&caller.acting_for(&site), Action::AlgorithmDecided, about, detail).await;
+        self.audit.record_change(&caller.acting_for(site), Action::AlgorithmDecided, about, detail).await;
         self.audit.store.sync().await
     }
 
@@ -74,7 +77,7 @@ impl Algorithms {
         let is_meant = |it: &Job| it.number == decision.job && it.task == task && caller.may_see(it.site.as_str());
         let job = records::visible_jobs(view, &decision.study)?.into_iter().find(is_meant);
         let mut job = job.filter(|it| it.results > 0).ok_or(AlgorithmError::NotFound)?;
-        if job.verdict.is_some() || job.results != decision.results {
+        if !job.may_become(decision.is_accepted) || job.results != decision.results {
             return Err(AlgorithmError::Changed.into());
         }
         job.verdict =

@@ -2,6 +2,7 @@
 //!
 //! The objects go through ordinary ingest, which quarantines those of another patient.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -177,13 +178,16 @@ impl Harvests {
         Ok(self.objects_held(listing)? >= listing.objects_stated() as usize)
     }
 
-    /// An imported report looks like an attached one, but is in one of the PACS's series.
+    /// An imported report looks like an attached one, but is in one of the PACS's series. So is a forwarded result.
     fn objects_held(&self, listing: &Listing) -> Result<usize, HarvestError> {
         let (view, uid) = (self.catalogue.view(), &listing.description.study);
         let mut objects = catalogue::objects_of(view, uid, None)?;
         objects.extend(declared::excluded(view, uid)?);
+        let results =
+            BTreeSet::from_iter(catalogue::algorithms::outputs(view, uid)?.into_iter().map(|it| it.object.hash));
+        let may_be_local = |it: &catalogue::ObjectRecord| declared::is_attached(it) || results.contains(&it.hash);
         let is_listed = |series: &str| listing.series.iter().any(|it| it.description.series == series);
-        Ok(objects.iter().filter(|it| !declared::is_attached(it) || is_listed(&it.description.series)).count())
+        Ok(objects.iter().filter(|it| !may_be_local(it) || is_listed(&it.description.series)).count())
     }
 
     /// Those of them that are not evicted.

@@ -75,6 +75,9 @@ impl Restrictions {
             }
             Kind::Algorithm => Ok(self.catalogue.replay_algorithm(&entry.subject, entry.read()?)?),
             Kind::AlgorithmVerdict => Ok(self.catalogue.replay_verdict(&entry.subject, &entry.read()?)?),
+            Kind::AlgorithmInput => {
+                Ok(self.catalogue.note_exposure(&String::from_utf8_lossy(&entry.subject), entry.read()?)?)
+            }
             Kind::SentReferral => Ok(()),
             Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
             Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true).map(drop),

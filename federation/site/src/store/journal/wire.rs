@@ -51,6 +51,8 @@ pub(crate) enum Kind {
     EndedReferral,
     /// The ID of a referral within one node: who sent it where and when, without the patient.
     SentReferral,
+    /// Study UID: when it was first sent to an algorithm that also sends to a PACS.
+    AlgorithmInput,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -88,6 +88,10 @@ function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: (
       <Field name="task" label="aiTask"><Radio.Group options={options('aiTask')} /></Field>
       <Field name="mode" label="aiMode"><Radio.Group options={options('aiMode')} /></Field>
       <Field name="device" label="aeTitle" extra={t('aiDeviceHelp')} required><Input maxLength={16} /></Field>
+      <Field name="sends_to_pacs" label="aiSendsToPacs" extra={t('aiSendsToPacsHelp')} required>
+        <Radio.Group options={[{ value: true, label: t('aiPacsYes') }, { value: false, label: t('aiPacsNo') }]} />
+      </Field>
+      <Field name="trusted_sources" label="aiTrusted" extra={t('aiTrustedHelp')}>{words}</Field>
       <div className="pair">
         <Field name="stow_path" label="aiStowPath" extra={t('aiStoreOtherwise')}><Input placeholder="/studies" maxLength={64} /></Field>
         <Field name="token" label="aiToken" extra={t('aiStoreOtherwise')}><Input /></Field>

@@ -32,7 +32,7 @@ function useJobs(task: Task, study?: string) {
 
 /** It opens in its own window: the console's viewer would remember the results, and show them later without a label. */
 const addressOf = (job: Job, series: string) =>
-  `/viewer?${new URLSearchParams({ StudyInstanceUIDs: job.study_uid, initialSeriesInstanceUID: series, algorithmJob: String(job.job), algorithm: job.algorithm })}`;
+  `/viewer?${new URLSearchParams({ StudyInstanceUIDs: job.study_uid, initialSeriesInstanceUID: series, algorithmJob: String(job.job), algorithm: job.uncertain ? '' : job.algorithm })}`;
 
 function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => unknown }) {
   const { t, term } = useText();
@@ -42,11 +42,17 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
     mutationFn: (accept: boolean) => call(api.POST(path, { body: { study_uid: job.study_uid, job: job.job, results: job.results.length, accept } })),
     onSettled: () => refresh(),
   });
+  const hasReport = job.results.some(it => it.resembles_report);
+  const choices = job.uncertain
+    ? ([[true, 'aiAdd', hasReport ? 'aiAskAddReport' : ask], [false, 'aiKeepOut', 'aiAskKeepOut']] as const)
+    : ([[true, 'aiAccept', ask], [false, 'aiReject', 'aiAskReject']] as const);
+  const isOpen = (accept: boolean) => job.state === 'undecided' || (job.uncertain && accept && job.state === 'rejected');
   const series = [...new Map(job.results.map(it => [it.series_uid, it.description || it.modality]))];
   return (
     <div className="stack tight algorithm">
       <div className="row">
-        <strong>{t('aiBy', { name: job.algorithm })}</strong>
+        <strong>{job.uncertain ? t('aiUncertain') : t('aiBy', { name: job.algorithm })}</strong>
+        {job.uncertain && <span>{job.algorithm}</span>}
         <span className={`tag ${job.state === 'accepted' ? 'good' : 'plain'}`}>{term('aiState', job.state)}</span>
         {job.flagged && job.state !== 'rejected' && <span className="tag alarm">{t(flag)}</span>}
         {job.decided_by && <Person login={job.decided_by} />}
@@ -54,13 +60,14 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
       </div>
       {job.failure && <p className="muted">{term('aiFailure', job.failure)}</p>}
       {job.results.map((it, index) => it.text && <p key={index} className="written">{it.text}</p>)}
-      {task === 'diagnosis' && job.results.some(it => it.resembles_report) && <p className="muted small">{t('aiStaysHere')}</p>}
+      {job.uncertain && job.state === 'undecided' && <p className="muted small">{t('aiUncertainHelp')}</p>}
+      {task === 'diagnosis' && hasReport && !job.uncertain && <p className="muted small">{t('aiStaysHere')}</p>}
       <div className="row">
         {series.map(([uid, name]) => <Button key={uid} size="small" href={addressOf(job, uid)} target="_blank">{t('aiView', { name })}</Button>)}
-        {job.state === 'undecided' && may(decides) && [true, false].map(accept => (
+        {may(decides) && choices.map(([accept, label, question]) => isOpen(accept) && (
           // A result that arrives closes the question.
-          <Popconfirm key={`${accept}-${job.results.length}`} title={t(accept ? ask : 'aiAskReject')} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
-            <Button size="small" danger={!accept} disabled={decide.isPending}>{t(accept ? 'aiAccept' : 'aiReject')}</Button>
+          <Popconfirm key={`${accept}-${job.results.length}`} title={t(question)} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
+            <Button size="small" danger={!accept} disabled={decide.isPending}>{t(label)}</Button>
           </Popconfirm>
         ))}
       </div>
