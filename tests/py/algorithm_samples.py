@@ -46,6 +46,7 @@ for name, patient in [("finding", image.PatientID), ("stranger", "OTHER")]:
     report.PatientID = patient
     report.save_as(out / f"{name}.dcm")
 
+image = images[0]
 for name, title in [("titled", "AI"), ("unmarked", "Capture")]:
     image.SOPClassUID = image.file_meta.MediaStorageSOPClassUID = pydicom.uid.SecondaryCaptureImageStorage
     image.SOPInstanceUID = image.file_meta.MediaStorageSOPInstanceUID = hd.UID()

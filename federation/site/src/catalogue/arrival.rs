@@ -33,12 +33,7 @@ pub fn classify(view: &dyn View, arriving: &ObjectRecord) -> Result<Disposition,
         return Ok(Disposition::Quarantined(Quarantine::UnknownSender));
     }
     let disposition = classify_by_content(view, arriving)?;
-    if disposition == Disposition::New
-        && let Some(cause) = algorithms::orphan_cause(view, arriving)?
-    {
-        return Ok(Disposition::Quarantined(cause));
-    }
-    Ok(disposition)
+    Ok(algorithms::orphan_cause(view, arriving, &disposition)?.map_or(disposition, Disposition::Quarantined))
 }
 
 /// Like [`classify`], but ignores whether the sender is listed.

@@ -314,6 +314,9 @@ fn a_rebuilt_catalogue_quarantines_results() {
         let found = [&world, &rebuilt].map(|it| catalogue::classify(it[A].base.catalogue.view(), &record).unwrap());
         assert_eq!(found, [Disposition::New, expected]);
     }
+    scan(&rebuilt, &[1]);
+    let stranger = received(&world, "AI", Description { patient_id: "2".into(), ..image(STUDY, 4) }, false, true);
+    assert_eq!(arrive(&rebuilt, &stranger), Disposition::Quarantined(Quarantine::ResultOfAnotherPatient));
 }
 
 #[test]

@@ -306,11 +306,21 @@ pub(super) fn keeper(view: &dyn View, object: &ObjectRecord) -> Result<Option<Jo
     }
 }
 
-/// Why a new object is quarantined that is or may be a result, but has no job to keep it, as after a rebuild.
-pub(super) fn orphan_cause(view: &dyn View, object: &ObjectRecord) -> Result<Option<Quarantine>> {
-    Ok(match object.receipt.version {
-        RESULT_RECEIPT => matches!(intake(view, object)?, Intake::Unrelated).then_some(Quarantine::ResultWithoutJob),
-        UNCERTAIN_RECEIPT => keeper(view, object)?.is_none().then_some(Quarantine::PossibleResult),
+/// Why an object is quarantined that is or may be a result, but has no job to keep it, as after a rebuild.
+pub(super) fn orphan_cause(
+    view: &dyn View,
+    object: &ObjectRecord,
+    otherwise: &Disposition,
+) -> Result<Option<Quarantine>> {
+    Ok(match (object.receipt.version, otherwise) {
+        (RESULT_RECEIPT, Disposition::New) => {
+            matches!(intake(view, object)?, Intake::Unrelated).then_some(Quarantine::ResultWithoutJob)
+        }
+        // An algorithm's mistake must not put the study's patient in doubt.
+        (RESULT_RECEIPT, Disposition::Quarantined(Quarantine::StudyOfAnotherPatient)) => {
+            Some(Quarantine::ResultOfAnotherPatient)
+        }
+        (UNCERTAIN_RECEIPT, Disposition::New) => keeper(view, object)?.is_none().then_some(Quarantine::PossibleResult),
         _ => None,
     })
 }
