@@ -140,6 +140,11 @@ pub trait Images: Send + Sync + 'static {
         copied: &dyn Fn(u64),
     ) -> Result<Corrected, ImageError>;
 
+    /// Stores a corrected copy of one object, and keeps it if `file` succeeds.
+    fn correct_object(&self, _object: &ObjectRecord, _to: &StudyCorrection, _file: FileCopy) -> Result<(), ImageError> {
+        Err(ImageError("this store has no bytes to correct".into()))
+    }
+
     /// Reads an object's attributes, and samples its pixels if asked. `None` if its bytes are damaged.
     fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError>;
 
@@ -159,6 +164,9 @@ pub trait Images: Send + Sync + 'static {
     /// Deletes the working copies that have expired, except those being fetched, and returns their IDs.
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError>;
 }
+
+/// Records a stored copy in the catalogue.
+pub type FileCopy<'a> = &'a dyn Fn(ObjectRecord) -> Result<(), ImageError>;
 
 /// The stage of a long operation.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -87,7 +87,7 @@ pub struct AlgorithmSettings {
     pub alert_codes: Vec<String>,
     /// It also sends results to a PACS, so later pictures and documents of its studies await a doctor. Default: true.
     pub sends_to_pacs: Option<bool>,
-    /// AE titles and model names whose pictures and documents need not wait.
+    /// AE titles, model names and series descriptions whose pictures and documents need not wait.
     #[serde(default)]
     pub trusted_sources: Vec<String>,
 }
@@ -120,6 +120,8 @@ pub struct AlgorithmJob {
     pub algorithm: String,
     /// The series may be an algorithm's or a person's. If it is accepted, a document counts as a doctor's.
     pub uncertain: bool,
+    /// The name and ID in a held series, if they are not the study's.
+    pub stated_patient: Option<String>,
     pub created: String,
     pub state: AlgorithmJobState,
     pub failure: Option<AlgorithmFailure>,

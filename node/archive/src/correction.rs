@@ -73,14 +73,31 @@ impl Archive {
             };
             Ok(self.wait_durable(ticket)?)
         });
+        self.settle_copies(stored, replaced.is_ok());
+        replaced.context("the study was not changed")?;
+        self.release_resends(&study.description.study, justification, copies.len() as u64)
+    }
+
+    /// Stores a corrected copy of one object, and keeps it if `file` succeeds. Blocks for the disk.
+    pub fn correct_object(
+        &self,
+        original: &ObjectRecord,
+        correction: &Correction,
+        file: impl FnOnce(ObjectRecord) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let mut stored = Vec::new();
+        let filed = self.corrected_copy(original, correction, &mut stored).and_then(file);
+        self.settle_copies(stored, filed.is_ok());
+        filed
+    }
+
+    fn settle_copies(&self, stored: Vec<(ObjectHash, ReceiptId)>, are_used: bool) {
         for (hash, receipt) in stored {
             // A copy that cannot be deleted stays unsettled, so the next start quarantines it.
-            if replaced.is_ok() || self.forget_refused(None, &hash).is_ok() {
+            if are_used || self.forget_refused(None, &hash).is_ok() {
                 self.pixels.settled(receipt);
             }
         }
-        replaced.context("the study was not changed")?;
-        self.release_resends(&study.description.study, justification, copies.len() as u64)
     }
 
     fn corrected_copy(

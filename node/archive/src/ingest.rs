@@ -192,13 +192,13 @@ impl Archive {
         if self.is_returned(&description)? {
             return Ok(None);
         }
-        let (view, is_secondary) = (self.catalogue.view(), facts.instance.image_type.contains("SECONDARY"));
+        let view = self.catalogue.view();
         // An unreadable document may be generated.
         let seems_generated = |it: &ObjectRecord| {
             is_from_algorithm(view, it).unwrap_or(true)
                 || !(algorithms::is_picture(it) || appraise(open(), syntax).is_ok_and(|it| it.is_doctors))
         };
-        algorithms::mark_receipt(view, receipt, &description, is_secondary, seems_generated)
+        algorithms::mark_receipt(view, receipt, &description, &facts.instance.image_type, seems_generated)
             .map_err(ArchiveError::from)?;
         Ok(Some((description, facts)))
     }

@@ -29,7 +29,7 @@ pub fn quarantine_sentence(quarantine: Quarantine) -> &'static str {
         Quarantine::ResultWithoutJob => "an algorithm sent it, but has no open job for its study",
         Quarantine::ResultOfAnotherPatient => "an algorithm sent it, but it names another patient than its study",
         Quarantine::ResultRepeatsUid => "an algorithm's result and a different object have this SOP Instance UID",
-        Quarantine::PossibleResult => "it may be an algorithm's result, and its study is missing or has changed",
+        Quarantine::PossibleResult => "it may be an algorithm's result, and its study has no images yet or no room",
         Quarantine::StudyFull => "its study already has 65536 objects, the most that can be registered",
     }
 }

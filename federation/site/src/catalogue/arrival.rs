@@ -160,6 +160,9 @@ pub(super) fn put_quarantined(
     if reason == Quarantine::StudyOfAnotherPatient {
         holds::add_resend(batch, arriving);
     }
+    if reason == Quarantine::PossibleResult {
+        algorithms::note_early(batch, arriving);
+    }
     store(batch, item_key, &(reason, arriving));
     if reason == Quarantine::UnknownSender {
         let bytes = unlisted_bytes(view)? + quarantine_bytes(arriving.size);

@@ -92,15 +92,15 @@ pub(super) fn result(of: Description, number: u32, code: &str) -> Description {
 }
 
 /// An object with the receipt that the node would store.
-fn received(world: &World, device: &str, of: Description, is_secondary: bool, is_generated: bool) -> ObjectRecord {
+fn received(world: &World, device: &str, of: Description, image_type: &str, is_generated: bool) -> ObjectRecord {
     let (mut it, view) = (object("hospital-a", of, world.now().0), world[A].base.catalogue.view());
     it.receipt.calling_ae = device.into();
-    records::mark_receipt(view, &mut it.receipt, &it.description, is_secondary, |_| is_generated).unwrap();
+    records::mark_receipt(view, &mut it.receipt, &it.description, image_type, |_| is_generated).unwrap();
     it
 }
 
 pub(super) fn answer(world: &World, device: &str, description: Description) -> Disposition {
-    arrive(world, &received(world, device, description, false, false))
+    arrive(world, &received(world, device, description, "", false))
 }
 
 fn arrive(world: &World, object: &ObjectRecord) -> Disposition {
@@ -271,7 +271,7 @@ fn a_forwarded_result_awaits_a_decision_but_other_reports_do_not() {
         world.executor.advance(1000);
         let sop_class = format!("1.2.840.10008.5.1.4.1.1.{class}");
         let sent = Description { sop_class, manufacturer: maker.into(), ..result(image(STUDY, 1), 1, "") };
-        assert_eq!(arrive(&world, &received(&world, "PACS", sent, false, is_generated)), Disposition::New);
+        assert_eq!(arrive(&world, &received(&world, "PACS", sent, "", is_generated)), Disposition::New);
         assert_eq!(counts(&world), expected, "{class} by {maker}");
     }
 }
@@ -310,12 +310,12 @@ fn a_rebuilt_catalogue_quarantines_results() {
         ("AI", image(STUDY, 3), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
         ("PACS", result(image(STUDY, 1), 1, ""), Disposition::Quarantined(Quarantine::ResultWithoutJob)),
     ] {
-        let record = received(&world, sender, sent, false, true);
+        let record = received(&world, sender, sent, "", true);
         let found = [&world, &rebuilt].map(|it| catalogue::classify(it[A].base.catalogue.view(), &record).unwrap());
         assert_eq!(found, [Disposition::New, expected]);
     }
     scan(&rebuilt, &[1]);
-    let stranger = received(&world, "AI", Description { patient_id: "2".into(), ..image(STUDY, 4) }, false, true);
+    let stranger = received(&world, "AI", Description { patient_id: "2".into(), ..image(STUDY, 4) }, "", true);
     assert_eq!(arrive(&rebuilt, &stranger), Disposition::Quarantined(Quarantine::ResultOfAnotherPatient));
 }
 

@@ -128,7 +128,7 @@ fn version((it, figures): (Algorithm, Figures)) -> AlgorithmVersion {
     }
 }
 
-fn job(Run { job, study, outputs }: Run) -> AlgorithmJob {
+fn job(Run { job, study, outputs, mismatch }: Run) -> AlgorithmJob {
     AlgorithmJob {
         state: match &job.verdict {
             Some(verdict) if verdict.is_accepted => AlgorithmJobState::Accepted,
@@ -139,6 +139,7 @@ fn job(Run { job, study, outputs }: Run) -> AlgorithmJob {
             None => AlgorithmJobState::Queued,
         },
         uncertain: job.is_uncertain(),
+        stated_patient: mismatch.map(|it| format!("{} {}", it.patient_name, it.patient_id)),
         study_uid: job.study,
         job: job.number,
         patient_id: study.description.patient_id,
@@ -148,7 +149,7 @@ fn job(Run { job, study, outputs }: Run) -> AlgorithmJob {
         created: rfc3339(job.created_ms),
         failure: job.failure.map(Into::into),
         flagged: job.is_flagged,
-        decided_by: job.verdict.map(|it| it.by),
+        decided_by: job.verdict.map(|it| it.by).filter(|it| !it.is_empty()),
         results: outputs.into_iter().map(result).collect(),
     }
 }

@@ -19,7 +19,7 @@ const PICTURE_CLASSES: [&str; 7] = ["7", "7.1", "7.2", "7.3", "7.4", "11.1", "11
 const RARE_CLASSES: [&str; 9] = ["11.3", "11.4", "11.8", "30", "91.1", "104.2", "104.3", "104.4", "481.3"];
 const PICTURE_PHRASES: [&str; 3] = ["人工智能", "智能分析", "辅助诊断"];
 
-fn is_of(classes: &[&str], object: &ObjectRecord) -> bool {
+pub(super) fn is_of(classes: &[&str], object: &ObjectRecord) -> bool {
     object.description.sop_class.strip_prefix("1.2.840.10008.5.1.4.1.1.").is_some_and(|it| classes.contains(&it))
 }
 

@@ -7,6 +7,7 @@
 //! token from which a job has expected results.
 
 mod forwarded;
+mod origin;
 mod records;
 mod replay;
 mod uncertain;
@@ -17,7 +18,7 @@ use tessera_storage::engine::{Batch, View};
 pub use forwarded::is_picture;
 pub(super) use forwarded::note_equipment;
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
-pub(crate) use uncertain::quarantine_if_moved;
+pub(crate) use uncertain::{differs, note_early, review_held};
 
 use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
 use super::summary::{demographics, is_same_patient};
@@ -201,6 +202,9 @@ pub(crate) fn is_suspected(view: &dyn View, site: &SiteId, study: &str) -> Resul
 
 /// Queues a study whose image has arrived or was replaced, unless it comes from a PACS's archive.
 pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Description, batch: &mut Batch) -> Result<()> {
+    if study.bytes == 0 && uncertain::has_early(view, &image.study)? {
+        Backlog::RESULTS.insert(batch, &image.study);
+    }
     let is_running = |it: &Algorithm| it.mode != Mode::Stopped && it.site.as_str() == study.site;
     if all(view)?.iter().any(|it| is_running(it) && it.rule.takes(&image.modality))
         && !study.is_declared()
@@ -214,9 +218,8 @@ pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Descripti
 
 /// Has the algorithms run again on a study whose patient is corrected.
 pub(super) fn note_correction(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
-    if job(view, study, 1)?.is_some() {
+    if jobs(view, study)?.iter().any(|it| !it.is_uncertain()) {
         Backlog::IMAGES.insert(batch, study);
-        Backlog::RESULTS.insert(batch, study);
     }
     Ok(())
 }
@@ -282,7 +285,7 @@ pub fn mark_receipt(
     view: &dyn View,
     receipt: &mut Receipt,
     of: &Description,
-    is_secondary: bool,
+    image_type: &str,
     seems_generated: impl FnOnce(&ObjectRecord) -> bool,
 ) -> Result<()> {
     let unstored =
@@ -291,7 +294,7 @@ pub fn mark_receipt(
         || (forwarded::needs_author(view, &unstored)? && seems_generated(&unstored))
     {
         receipt.version = RESULT_RECEIPT;
-    } else if uncertain::is_uncertain(view, &unstored, is_secondary)? {
+    } else if origin::is_uncertain(view, &unstored, image_type)? {
         receipt.version = UNCERTAIN_RECEIPT;
     }
     Ok(())
@@ -301,7 +304,7 @@ pub fn mark_receipt(
 pub(super) fn keeper(view: &dyn View, object: &ObjectRecord) -> Result<Option<Job>> {
     match intake(view, object)? {
         Intake::Answers(job) => Ok(Some(*job)),
-        _ if uncertain::is_uncertain(view, object, false)? => uncertain::job_for(view, object),
+        _ if object.receipt.version == UNCERTAIN_RECEIPT => uncertain::job_for(view, object),
         _ => Ok(None),
     }
 }

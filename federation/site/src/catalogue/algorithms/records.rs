@@ -65,7 +65,7 @@ pub struct Algorithm {
     pub alert_codes: Vec<String>,
     /// Its results may also reach this node through a PACS.
     pub sends_to_pacs: bool,
-    /// AE titles and model names that never stand for a result.
+    /// AE titles, model names and series descriptions that never stand for a result.
     pub trusted_sources: Vec<String>,
 }
 

@@ -3,8 +3,10 @@
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
-use super::{Algorithm, Backlog, Job, Result, Verdict, uncertain};
-use crate::catalogue::Catalogue;
+use super::origin::{self, Suspects};
+use super::{Algorithm, Backlog, Job, Result, STUDY_JOBS_MAX, Verdict};
+use crate::catalogue::keys::store;
+use crate::catalogue::{Catalogue, objects_of};
 use crate::store::journal::wire::Kind;
 
 /// The order of fields is part of the journal's format.
@@ -46,14 +48,42 @@ impl Catalogue {
     }
 
     /// Notes that a PACS may get results for a study. After a restore, it may send them along with the lost study.
-    pub(crate) fn note_exposure(&self, study: &str, at_ms: u64) -> Result<()> {
+    /// Takes the writer lock.
+    pub(crate) fn note_exposure(&self, study: &str, more: Suspects) -> Result<()> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
-        if uncertain::exposed_ms(self.view(), study)?.is_none() {
-            uncertain::put_exposed(&mut batch, study, at_ms);
-            self.restrict(&mut batch, Kind::AlgorithmInput, study, &at_ms);
+        let known = origin::suspects(self.view(), study)?;
+        let all = Suspects::from_iter(known.clone().into_iter().flatten().chain(more));
+        if known.as_ref() != Some(&all) {
+            store(&mut batch, origin::suspects_key(study), &all);
+            self.restrict(&mut batch, Kind::AlgorithmInput, study, &all);
             self.submit(batch)?;
         }
         Ok(())
+    }
+
+    /// Notes the series of a study that a PACS must not bring back unseen. Takes the writer lock.
+    pub(crate) fn note_suspects(&self, study: &str) -> Result<()> {
+        let (view, mut suspects) = (self.view(), Suspects::new());
+        let (jobs, mut outputs) = (super::jobs(view, study)?, super::outputs(view, study)?);
+        if !outputs.first().map_or(Ok(false), |it| origin::is_exposed(view, &it.object))? {
+            return Ok(());
+        }
+        let known = origin::suspects(view, study)?.unwrap_or_default();
+        outputs.sort_by_key(|it| (it.job, origin::series_id(&it.object.description)));
+        outputs.dedup_by_key(|it| (it.job, origin::series_id(&it.object.description)));
+        for output in outputs.iter().take(STUDY_JOBS_MAX) {
+            let Some(job) = jobs.iter().find(|it| it.number == output.job) else { continue };
+            let (it, rejection) = (&output.object.description, job.verdict.clone().filter(|it| !it.is_accepted));
+            // A result may have taken the UID of its input's series.
+            let is_input = !output.is_filed && !objects_of(view, study, Some(&it.series))?.is_empty();
+            let id = origin::series_id(it);
+            if (job.is_accepted() && known.contains_key(&id)) || (rejection.is_some() && !is_input) {
+                suspects.insert(id, rejection);
+            } else if !job.is_uncertain() && !is_input && !known.contains_key(&id) {
+                suspects.insert(id, None);
+            }
+        }
+        self.note_exposure(study, suspects)
     }
 
     pub(crate) fn journal_verdict(&self, batch: &mut Batch, job: &Job) -> Result<()> {

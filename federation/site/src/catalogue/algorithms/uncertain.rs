@@ -1,80 +1,31 @@
-//! Holds what may be a result that came through a PACS without any sign of its origin, until a doctor has seen it.
+//! Holds what may be a result that came through a PACS without any sign of its [origin], until a doctor has seen it.
 //!
 //! Each such series is a job without an algorithm, so it is shown, decided on and erased like results.
-//! Catalogue key, after `ZA`: `s<study>` when it was first sent to an algorithm that also sends to a PACS.
+//! Catalogue key, after `ZA`: `p<study>\0<item>` an object that awaits its study in the quarantine.
 
-use tessera_clinical::capture;
+use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
 
-use super::forwarded::{has_result_class, is_titled_as_result};
-use super::{JOB_RESULTS_MAX, Job, Output, Result, STUDY_JOBS_MAX, Task, UNCERTAIN_RECEIPT};
-use super::{all, job, jobs, key, output, output_key, put_job};
-use crate::catalogue::keys::{CATALOGUE, read, store, superseded_key};
-use crate::catalogue::summary::is_same_patient;
-use crate::catalogue::{self, Description, ObjectRecord, Quarantine, Totals, annotations, arrival};
+use super::{Backlog, JOB_RESULTS_MAX, Job, Output, Result, STUDY_JOBS_MAX, Task, Verdict};
+use super::{job, jobs, key, last_jobs, origin, output_key, outputs, put_job};
+use crate::catalogue::keys::{CATALOGUE, quarantine_key, superseded_key};
+use crate::catalogue::quarantine::{self, Decision, Justification, Outcome};
+use crate::catalogue::summary::{demographics, is_same_patient};
+use crate::catalogue::{
+    self, Catalogue, Description, Disposition, ObjectRecord, Quarantine, STUDY_OBJECTS_MAX, StudyRecord, Totals,
+    arrival,
+};
 
-pub(super) fn exposed_ms(view: &dyn View, study: &str) -> Result<Option<u64>> {
-    read(view, &key(b's', study, &[]))
-}
+/// The newest held series that a change of settings applies to.
+const REVIEWED_MAX: usize = 10_000;
 
-pub(super) fn put_exposed(batch: &mut Batch, study: &str, at_ms: u64) {
-    store(batch, key(b's', study, &[]), &at_ms);
-}
-
-/// Whether a PACS may have had results for an object's study when the object arrived.
-fn is_exposed(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
-    let study = &object.description.study;
-    if let Some(since_ms) = exposed_ms(view, study)? {
-        return Ok(since_ms <= object.receipt.received_ms);
-    }
-    if job(view, study, 1)?.is_none() {
-        return Ok(false);
-    }
-    // The setting may have been corrected since the study was sent.
-    let (algorithms, jobs) = (all(view)?, jobs(view, study)?);
-    Ok(algorithms.iter().any(|it| it.sends_to_pacs && jobs.iter().any(|job| job.algorithm == it.id())))
-}
-
-/// Whether this node made an object, or an administrator vouches for its sender or model.
-fn is_trusted(view: &dyn View, ObjectRecord { description: it, receipt, .. }: &ObjectRecord) -> Result<bool> {
-    let is_stated =
-        |name: &String| [&receipt.calling_ae, &it.device_model].iter().any(|it| it.eq_ignore_ascii_case(name));
-    Ok((receipt.calling_ae.is_empty() && (it.manufacturer == "Tessera" || it.device_model == capture::MODEL))
-        || all(view)?.iter().any(|it| it.site.as_str() == receipt.site && it.trusted_sources.iter().any(is_stated)))
-}
-
-/// Whether an object may be a result. `is_secondary` is from its image type, which only its receipt remembers.
-pub(super) fn is_uncertain(view: &dyn View, object: &ObjectRecord, is_secondary: bool) -> Result<bool> {
-    let it = &object.description;
-    if object.receipt.version == UNCERTAIN_RECEIPT {
-        return Ok(true);
-    }
-    if object.receipt.fetched_from.is_some() || !is_exposed(view, object)? || is_trusted(view, object)? {
-        return Ok(false);
-    }
-    // Another site of this node annotates its own copy.
-    if let Some(own) = catalogue::study(view, &it.study)?
-        && own.site != object.receipt.site
-        && annotations::is_for_copy(view, &own, &object.receipt.site, it)?
-    {
-        return Ok(false);
-    }
-    let mut alike = Vec::from_iter(catalogue::series_of(view, &it.study)?.into_iter().map(|it| it.description));
-    alike.retain(|known| known.sop_class == it.sop_class && !known.sop_instance.is_empty());
-    let shares_equipment =
-        |known: &Description| known.manufacturer == it.manufacturer && known.device_model == it.device_model;
-    if let Some(series) = alike.iter().find(|known| known.series == it.series && shares_equipment(known)) {
-        return Ok(output(view, series)?.is_some());
-    }
-    let has_other_equipment = it.rows > 0 && !alike.is_empty() && !alike.iter().any(shares_equipment);
-    Ok(has_result_class(object) || is_secondary || has_other_equipment || is_titled_as_result(it))
-}
-
-/// The undecided job of an object's series, or a new one. `None` if the study is missing or has no room.
+/// The job that holds an object's series, or a new one. `None` if the study is missing or has no room.
 pub(super) fn job_for(view: &dyn View, object: &ObjectRecord) -> Result<Option<Job>> {
     let (it, receipt) = (&object.description, &object.receipt);
     let (jobs, input) = (jobs(view, &it.study)?, *blake3::hash(it.series.as_bytes()).as_bytes());
-    if let Some(open) = jobs.iter().rfind(|job| job.is_uncertain() && job.input == input && job.verdict.is_none()) {
+    // A rejection covers the series when it comes again, as after a restore.
+    let verdict = origin::suspects(view, &it.study)?.and_then(|mut all| all.remove(&origin::series_id(it))).flatten();
+    if let Some(open) = jobs.iter().rfind(|job| job.is_uncertain() && job.input == input && job.verdict == verdict) {
         return Ok((open.results < JOB_RESULTS_MAX).then(|| open.clone()));
     }
     let study = catalogue::study(view, &it.study)?.filter(|_| jobs.len() < STUDY_JOBS_MAX);
@@ -84,6 +35,7 @@ pub(super) fn job_for(view: &dyn View, object: &ObjectRecord) -> Result<Option<J
         label: Vec::from_iter(source.into_iter().filter(|it| !it.is_empty())).join(" · "),
         // It is never sent, and never overdue.
         is_cancelled: true,
+        verdict,
         ..Job::new(site, &study, jobs.len(), Task::Diagnosis, input, receipt.received_ms)
     }))
 }
@@ -110,14 +62,73 @@ pub(super) fn withdraw(
     arrival::put_quarantined(view, &held.object, cause, totals, batch)
 }
 
-/// Quarantines a held object whose study was moved to another patient, and returns whether it did.
-pub(crate) fn quarantine_if_moved(view: &dyn View, held: &Output, batch: &mut Batch) -> Result<bool> {
-    let (it, mut totals) = (&held.object.description, catalogue::totals(view)?);
-    let Some(study) = catalogue::study(view, &it.study)? else { return Ok(false) };
-    if is_same_patient(view, &study, it)? {
-        return Ok(false);
+/// Whether an object names another patient than its study now has, or contradicts that patient's data.
+pub(crate) fn differs(view: &dyn View, study: &StudyRecord, it: &Description) -> Result<bool> {
+    let agrees = demographics(&study.description).disagreements(&demographics(it)).is_empty();
+    Ok(!agrees || !is_same_patient(view, study, it)?)
+}
+
+pub(crate) fn note_early(batch: &mut Batch, object: &ObjectRecord) {
+    let item = quarantine_key(object);
+    batch.put(CATALOGUE, key(b'p', &object.description.study, &item), item);
+}
+
+pub(super) fn has_early(view: &dyn View, study: &str) -> Result<bool> {
+    Ok(!view.scan_prefix(CATALOGUE, &key(b'p', study, &[]), 1)?.is_empty())
+}
+
+/// Queues a site's studies with held series, whose sources may have become trusted.
+pub(crate) fn review_held(view: &dyn View, site: &SiteId, batch: &mut Batch) -> Result<()> {
+    let undecided = last_jobs(view, &key(b'u', site.as_str(), &[Task::Diagnosis as u8]), REVIEWED_MAX)?;
+    undecided.iter().filter(|it| it.is_uncertain()).for_each(|it| Backlog::RESULTS.insert(batch, &it.study));
+    Ok(())
+}
+
+/// Each of these takes the writer lock.
+impl Catalogue {
+    /// Holds the objects that came before their study. Those that do not fit it stay quarantined.
+    pub(crate) fn hold_early(&self, study: &str, now_ms: u64) -> Result<()> {
+        for (name, item) in self.view().scan_prefix(CATALOGUE, &key(b'p', study, &[]), STUDY_OBJECTS_MAX)? {
+            let (_writing, view, mut batch) = (self.lock(), self.view(), Batch::new());
+            batch.delete(CATALOGUE, name);
+            if let Some(item) = quarantine::item_at(view, &item)?
+                && let found @ (Disposition::New | Disposition::Known) = arrival::classify(view, &item.record)?
+            {
+                let mut totals = catalogue::totals(view)?;
+                totals.quarantined = totals.quarantined.saturating_sub(1);
+                arrival::record(view, &item.record, &found, now_ms, &mut totals, &mut batch)?;
+                catalogue::put_totals(&mut batch, &totals);
+                let reason = "所属检查已收到 (its study has arrived)".to_owned();
+                let decision = Decision {
+                    justification: Justification { by: "Tessera".to_owned(), reason },
+                    decided_ms: now_ms,
+                    outcome: if found == Disposition::New { Outcome::Filed } else { Outcome::KnownAlready },
+                    reason: item.reason,
+                    record: item.record.clone(),
+                };
+                quarantine::put_decision(&mut batch, &item, &decision);
+            }
+            self.submit(batch)?;
+        }
+        Ok(())
     }
-    withdraw(view, held, Some(Quarantine::PossibleResult), &mut totals, batch)?;
-    catalogue::put_totals(batch, &totals);
-    Ok(true)
+
+    /// Accepts the held series of a study that no longer need a doctor.
+    pub(crate) fn accept_cleared(&self, uid: &str, at_ms: u64) -> Result<()> {
+        let (_writing, view) = (self.lock(), self.view());
+        let (Some(study), outputs) = (catalogue::study(view, uid)?, outputs(view, uid)?) else { return Ok(()) };
+        for job in jobs(view, uid)?.into_iter().filter(|it| it.is_uncertain() && it.verdict.is_none()) {
+            let mut is_cleared = job.results > 0;
+            for Output { object, .. } in outputs.iter().filter(|it| it.job == job.number) {
+                is_cleared =
+                    is_cleared && origin::is_cleared(view, object)? && !differs(view, &study, &object.description)?;
+            }
+            if is_cleared {
+                let (verdict, mut batch) = (Verdict { is_accepted: true, by: String::new(), at_ms }, Batch::new());
+                put_job(view, &mut batch, &Job { verdict: Some(verdict), ..job })?;
+                self.submit(batch)?;
+            }
+        }
+        Ok(())
+    }
 }

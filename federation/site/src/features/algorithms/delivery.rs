@@ -1,6 +1,6 @@
 //! Sends jobs: one at a time to each algorithm, so that a slow one holds up no other.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,7 +71,7 @@ impl Algorithms {
             && input_hash(&study, &images) == job.input
         {
             if algorithm.sends_to_pacs {
-                self.catalogue.note_exposure(&job.study, self.now_ms())?;
+                self.catalogue.note_exposure(&job.study, BTreeMap::new())?;
             }
             return self.update(job, |job, batch| records::note_attempt(job, algorithm, batch)).map(|()| Some(images));
         }

@@ -3,6 +3,7 @@
 //! Nothing else waits for an algorithm. The records are in the [catalogue](crate::catalogue::algorithms).
 
 mod delivery;
+mod filing;
 mod planning;
 mod review;
 
@@ -170,6 +171,9 @@ impl Algorithms {
             return Err(AlgorithmError::TooMany.into());
         }
         records::put_all(&mut batch, &all);
+        if let Some(saved) = all.iter().find(|it| it.id() == id && !it.trusted_sources.is_empty()) {
+            records::review_held(self.catalogue.view(), &saved.site, &mut batch)?;
+        }
         self.catalogue.journal_algorithm(&mut batch, id, all.iter().find(|it| it.id() == id));
         self.catalogue.submit(batch)?;
         Ok(outcome)

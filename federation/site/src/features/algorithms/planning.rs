@@ -1,4 +1,4 @@
-//! Makes jobs of complete studies, reads and files results, and ends the jobs that are overdue.
+//! Makes jobs of complete studies, and ends the jobs that are overdue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,13 @@ use tessera_storage::engine::Batch;
 
 use super::{Algorithms, Port};
 use crate::Result;
-use crate::catalogue::algorithms::{
-    self as records, Algorithm, Backlog, Failure, Job, Mode, Output, Rule, STUDY_JOBS_MAX, Task,
-};
+use crate::catalogue::algorithms::{self as records, Algorithm, Backlog, Failure, Job, Mode, Rule, STUDY_JOBS_MAX};
 use crate::catalogue::{self, ObjectRecord, Phase, StudyRecord};
 use crate::retry::{Round, retry_on_error};
 
 /// Bounds the load that arriving images cause.
 const PAUSE: Duration = Duration::from_millis(50);
 pub(super) const RETRY_MS: u64 = 4000;
-/// The viewer shows the rest of a result's text.
-const TEXT_CHARS_MAX: usize = 4000;
 
 fn mentions(text: &str, words: &[String]) -> bool {
     words.is_empty() || words.iter().any(|word| text.to_uppercase().contains(&word.to_uppercase()))
@@ -151,78 +147,6 @@ impl Algorithms {
         }
         records::put_job(view, &mut batch, &job)?;
         Ok(self.catalogue.submit(batch).map(drop)?)
-    }
-
-    /// Reads a study's new results, and files the accepted ones.
-    fn settle_results(&self, port: &dyn Port, uid: &str) -> Result<()> {
-        let view = self.catalogue.view();
-        let jobs = records::jobs(view, uid)?;
-        for mut output in records::outputs(view, uid)? {
-            let Some(job) = jobs.iter().find(|it| it.number == output.job) else { continue };
-            if output.content.is_none() {
-                self.read(port, job, &mut output)?;
-            }
-            if !output.is_filed && (job.is_accepted() || job.is_uncertain()) {
-                self.settle(job, output)?;
-            }
-        }
-        // A job that has changed meanwhile has also woken the next round.
-        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        if records::jobs(view, uid)? == jobs {
-            Backlog::RESULTS.remove(&mut batch, uid);
-            self.catalogue.submit(batch)?;
-        }
-        Ok(())
-    }
-
-    /// Files an output if it may join its study.
-    fn settle(&self, job: &Job, output: Output) -> Result<()> {
-        let (_writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
-        if !self.is_current(&output)?
-            || !records::visible_jobs(view, &job.study)?.iter().any(|it| it.number == job.number)
-        {
-            return Ok(());
-        }
-        let may_join = match job.is_uncertain() {
-            true => !records::quarantine_if_moved(view, &output, &mut batch)?,
-            false => job.task == Task::Diagnosis && output.content.iter().all(|it| !it.resembles_report),
-        };
-        if may_join && job.is_accepted() {
-            records::file(view, output, self.now_ms(), &mut batch)?;
-        }
-        if !batch.is_empty() {
-            self.catalogue.submit(batch)?;
-        }
-        Ok(())
-    }
-
-    /// Whether an output still belongs to its job. The algorithm's own copy moves a held one.
-    fn is_current(&self, output: &Output) -> Result<bool> {
-        Ok(records::output(self.catalogue.view(), &output.object.description)?.is_some_and(|it| it.job == output.job))
-    }
-
-    fn read(&self, port: &dyn Port, job: &Job, output: &mut Output) -> Result<()> {
-        let (mut content, codes) = port.read(&output.object)?;
-        if let Some((end, _)) = content.text.char_indices().nth(TEXT_CHARS_MAX) {
-            content.text.replace_range(end.., "…");
-        }
-        output.content = Some(content);
-        let algorithm = records::all(self.catalogue.view())?.into_iter().find(|it| it.id() == job.algorithm);
-        let alerts = algorithm.map(|it| it.alert_codes).unwrap_or_default();
-        let is_flagged = alerts.iter().any(|it| codes.contains(it)) || (job.task == Task::Quality && alerts.is_empty());
-        let (writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
-        if let Some(job) = records::job(view, &job.study, job.number)?
-            && self.is_current(output)?
-        {
-            records::put_output(&mut batch, output);
-            records::put_job(view, &mut batch, &Job { is_flagged: job.is_flagged || is_flagged, ..job })?;
-            self.catalogue.submit(batch)?;
-        }
-        drop(writing);
-        if is_flagged {
-            self.consultations.reorder();
-        }
-        Ok(())
     }
 
     /// Ends the overdue jobs, and returns the next deadline.

@@ -6,7 +6,7 @@ use tessera_storage::engine::Batch;
 
 use super::{AlgorithmError, Algorithms};
 use crate::catalogue::algorithms::{self as records, Backlog, Job, Output, Task, Verdict};
-use crate::catalogue::{self, StudyRecord};
+use crate::catalogue::{self, Description, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::{Caller, Result};
 
@@ -17,6 +17,8 @@ pub struct Run {
     pub job: Job,
     pub study: StudyRecord,
     pub outputs: Vec<Output>,
+    /// A held object that names another patient than the study does.
+    pub mismatch: Option<Description>,
 }
 
 pub struct Decision {
@@ -48,7 +50,10 @@ impl Algorithms {
             let Some(study) = catalogue::study(view, &job.study)?.filter(|it| job.fits(it)) else { continue };
             let mut outputs = records::outputs(view, &job.study)?;
             outputs.retain(|it| it.job == job.number && it.content.is_some());
-            runs.push(Run { job, study, outputs });
+            let mut held =
+                outputs.iter().filter(|it| job.is_uncertain() && !it.is_filed).map(|it| &it.object.description);
+            let mismatch = held.find(|it| records::differs(view, &study, it).unwrap_or(true)).cloned();
+            runs.push(Run { job, study, outputs, mismatch });
             if runs.len() == LISTED_MAX {
                 break;
             }

@@ -2,6 +2,7 @@
 //!
 //! Many archives give up a retrieval at the first file that they cannot read, so the rest is asked for one by one.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::session::Session;
@@ -59,10 +60,11 @@ impl Harvests {
     async fn lacking(&self, pacs: &mut Session, listing: &Listing) -> Result<Vec<(String, String)>, HarvestError> {
         let (view, uid, mut lacking) = (self.catalogue.view(), &listing.description.study, Vec::new());
         let evicted = cache::evicted(view, uid)?;
+        let excluded = BTreeSet::from_iter(declared::excluded(view, uid)?.map(|it| it.description.sop_instance));
         for series in &listing.series {
             for sop in pacs.images(uid, &series.description.series).await? {
                 let is_known = catalogue::object(view, &sop)?.is_some_and(|it| it.description.study == *uid)
-                    || catalogue::retired::get(view, uid, &sop)?.is_some_and(|it| it.why != Retirement::Trimmed);
+                    || excluded.contains(&sop);
                 if !is_known || evicted.binary_search(&sop).is_ok() {
                     lacking.push((series.description.series.clone(), sop));
                 }

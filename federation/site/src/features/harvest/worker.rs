@@ -213,9 +213,9 @@ impl Harvests {
     ) -> Result<bool, HarvestError> {
         let is_held = entry.is_none_or(|it| it.state == State::Held);
         // Without counts, any change may be growth.
-        let has_changed = entry.is_some_and(|it| it.fingerprint != listing.fingerprint);
+        let has_changed = !is_held && entry.is_some_and(|it| it.fingerprint != listing.fingerprint);
         let may_have_grown = declared::is_incomplete(self.catalogue.view(), &study.description.study)?
-            || (!is_held && listing.objects_stated() == 0 && (has_changed || self.lists_more(pacs, listing).await?));
+            || (listing.objects_stated() == 0 && (has_changed || self.lists_more(pacs, listing).await?));
         if !summary::is_same_patient(self.catalogue.view(), study, &listing.description)?
             || (!may_have_grown && self.is_complete(listing)?)
         {

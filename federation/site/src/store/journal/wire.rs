@@ -51,7 +51,7 @@ pub(crate) enum Kind {
     EndedReferral,
     /// The ID of a referral within one node: who sent it where and when, without the patient.
     SentReferral,
-    /// Study UID: when it was first sent to an algorithm that also sends to a PACS.
+    /// The UID of a study for which a PACS may have results: the series that are known to be such.
     AlgorithmInput,
 }
 

@@ -10,8 +10,13 @@ fn started(world: &World) -> AbortHandle {
 
 fn exposed(world: World) -> World {
     started(&world);
-    scan(&world, &[1]);
+    world[A].store_quiet(slice(1));
+    world.executor.advance(1000);
     world
+}
+
+fn slice(number: u32) -> Description {
+    Description { rows: 8, ..image(STUDY, number) }
 }
 
 fn unmarked(class: &str, title: &str) -> Description {
@@ -23,6 +28,12 @@ fn places(world: &World) -> [usize; 3] {
     let held = undecided(world, Task::Diagnosis).into_iter().filter(|it| it.job.is_uncertain());
     let quarantined = catalogue::totals(world[A].base.catalogue.view()).unwrap().quarantined;
     [counts(world).0, held.map(|it| it.outputs.len()).sum(), quarantined as usize]
+}
+
+fn trust(world: &World, source: &str) {
+    let settings = Algorithm { sends_to_pacs: true, trusted_sources: vec![source.into()], ..algorithm("AI") };
+    ok(world[A].algorithms().save(&world[A].caller(), settings));
+    world.executor.advance(1000);
 }
 
 fn confirm(world: &World, is_accepted: bool) -> bool {
@@ -37,27 +48,32 @@ fn whatever_may_be_a_result_is_held_however_late_but_no_acquisition_is() {
     let by = |model: &str, class| Description { device_model: model.into(), ..unmarked(class, "") };
     let own = Description { manufacturer: "Tessera".into(), ..unmarked("104.1", "") };
     let table = [
-        ("PACS", unmarked("7", ""), false, true),
-        ("PACS", unmarked("104.1", ""), false, true),
-        ("PACS", unmarked("66.4", ""), false, true),
-        ("PACS", unmarked("481.3", ""), false, true),
-        ("", unmarked("7", ""), false, true),
-        ("PACS", unmarked("2", ""), true, true),
-        ("PACS", unmarked("2", "AI"), false, true),
-        ("PACS", by("Vendor", "2"), false, true),
-        ("PACS", unmarked("2", ""), false, false),
-        ("PACS", image(STUDY, 2), true, false),
-        ("PACS", unmarked("88.67", ""), false, false),
-        ("RIS", unmarked("104.1", ""), false, false),
-        ("PACS", by("Reporter", "104.1"), false, false),
-        ("", own, false, false),
+        ("PACS", unmarked("7", ""), "", true),
+        ("PACS", unmarked("104.1", ""), "", true),
+        ("PACS", unmarked("66.4", ""), "", true),
+        ("PACS", unmarked("481.3", ""), "", true),
+        ("", unmarked("7", ""), "", true),
+        ("PACS", unmarked("2", ""), r"DERIVED\PRIMARY", true),
+        ("PACS", unmarked("2", ""), r"DERIVED\PRIMARY\AXIAL\CT_SOM5 MPR", false),
+        ("PACS", by("Vendor", "2"), r"DERIVED\SECONDARY\MPR", true),
+        ("PACS", unmarked("7", "Dose Report"), r"DERIVED\SECONDARY\SCREEN SAVE", false),
+        ("PACS", Description { rows: 0, ..by("Vendor", "66") }, "", true),
+        ("PACS", unmarked("2", "AI"), "", true),
+        ("PACS", by("Vendor", "2"), "", true),
+        ("PACS", unmarked("2", ""), "", false),
+        ("PACS", slice(2), r"DERIVED\SECONDARY", true),
+        ("PACS", slice(2), r"ORIGINAL\PRIMARY", false),
+        ("PACS", unmarked("88.67", ""), "", false),
+        ("RIS", unmarked("104.1", ""), "", false),
+        ("PACS", by("Reporter", "104.1"), "", false),
+        ("", own, "", false),
     ];
-    for (row, (sender, sent, is_secondary, is_held)) in table.into_iter().enumerate() {
+    for (row, (sender, sent, image_type, is_held)) in table.into_iter().enumerate() {
         let world = exposed(World::new());
         let mut late = object("hospital-a", sent, world.now().0 + 30 * DAY_MS);
         late.receipt.calling_ae = sender.into();
         let view = world[A].base.catalogue.view();
-        records::mark_receipt(view, &mut late.receipt, &late.description, is_secondary, |_| false).unwrap();
+        records::mark_receipt(view, &mut late.receipt, &late.description, image_type, |_| false).unwrap();
         assert_eq!([(); 2].map(|()| arrive(&world, &late)), [Disposition::New, Disposition::Known]);
         assert_eq!(places(&world), if is_held { [1, 1, 0] } else { [2, 0, 0] }, "row {row}");
     }
@@ -77,7 +93,7 @@ fn a_doctor_adds_a_report_even_after_taking_it_for_a_result() {
 fn the_algorithms_own_copy_makes_a_held_object_its_result() {
     for is_altered in [false, true] {
         let world = exposed(World::new());
-        let mut forwarded = received(&world, "PACS", unmarked("88.22", "BLEED"), false, false);
+        let mut forwarded = received(&world, "PACS", unmarked("88.22", "BLEED"), "", false);
         forwarded.hash[0] ^= u8::from(is_altered);
         arrive(&world, &forwarded);
         assert_eq!(answer(&world, "AI", forwarded.description), Disposition::New);
@@ -87,12 +103,55 @@ fn the_algorithms_own_copy_makes_a_held_object_its_result() {
 }
 
 #[test]
-fn a_move_quarantines_a_held_object() {
+fn a_held_object_follows_a_move_only_when_a_doctor_adds_it() {
     let world = exposed(World::with_assessed_study());
     answer(&world, "PACS", unmarked("104.1", "REPORT"));
     move_study(&world);
+    trust(&world, "REPORT");
+    assert_eq!(undecided(&world, Task::Diagnosis)[0].mismatch.as_ref().unwrap().patient_id, slice(1).patient_id);
     confirm(&world, true);
-    assert_eq!(places(&world), [1, 0, 1]);
+    let objects = catalogue::objects_of(world[A].base.catalogue.view(), STUDY, None).unwrap();
+    assert_eq!(Vec::from_iter(objects.iter().map(|it| &*it.description.patient_name)), ["Phantom^Two"; 2]);
+}
+
+#[test]
+fn a_newly_trusted_source_releases_what_no_doctor_kept_out() {
+    for (is_kept_out, expected) in [(false, [2, 0, 0]), (true, [1, 0, 0])] {
+        let world = exposed(World::new());
+        answer(&world, "PACS", unmarked("104.1", "REPORT"));
+        assert!(!is_kept_out || confirm(&world, false));
+        trust(&world, "report");
+        assert_eq!(places(&world), expected);
+    }
+}
+
+#[test]
+fn a_document_that_precedes_its_study_waits_only_for_the_algorithms_modality() {
+    for (modality, expected) in [("CT", [1, 1, 0]), ("MR", [2, 0, 0])] {
+        let world = World::new();
+        started(&world);
+        answer(&world, "PACS", Description { modality: "DOC".into(), ..unmarked("104.1", "") });
+        assert_eq!(places(&world), [0, 0, 1]);
+        answer(&world, "PACS", Description { modality: modality.into(), ..slice(1) });
+        assert_eq!(places(&world), expected, "{modality}");
+    }
+}
+
+#[test]
+fn a_result_that_looks_acquired_is_known_after_a_restore() {
+    for (is_rejected, expected) in [(false, [1, 1, 0]), (true, [1, 0, 0])] {
+        let mut world = World::new();
+        let (backup, worker) = (world.backup_of(A), started(&world));
+        scan(&world, &[1]);
+        answer(&world, "AI", unmarked("2", ""));
+        assert!(!is_rejected || decide(&world, Task::Diagnosis, 1, false).is_none());
+        worker.abort();
+        world.restore_from(A, &backup);
+        start(&world, Vec::new());
+        answer(&world, "RIS", unmarked("2", ""));
+        answer(&world, "PACS", slice(1));
+        assert_eq!(places(&world), expected);
+    }
 }
 
 #[test]
@@ -108,7 +167,7 @@ fn a_corrected_setting_covers_the_studies_that_were_sent_before() {
 
 #[test]
 fn a_study_that_is_sent_again_after_a_restore_brings_no_result_in() {
-    for (before, after, expected) in [(&[1][..], &[][..], [1, 1, 0]), (&[], &[1], [1, 0, 1])] {
+    for (before, after) in [(&[1][..], &[][..]), (&[], &[1])] {
         let mut world = World::new();
         let (backup, worker) = (world.backup_of(A), started(&world));
         scan(&world, &[1]);
@@ -119,6 +178,6 @@ fn a_study_that_is_sent_again_after_a_restore_brings_no_result_in() {
         scan(&world, before);
         answer(&world, "PACS", unmarked("7", ""));
         scan(&world, after);
-        assert_eq!(places(&world), expected);
+        assert_eq!(places(&world), [1, 1, 0]);
     }
 }

@@ -22,7 +22,7 @@ use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::{self, Catalogue, ObjectRecord, StudyRecord};
 use crate::features::deidentified::port::CopyImages;
-use crate::ports::{ImageError, Images, PeerError, PeerReply, Peers, ReportFacts, StudyCorrection};
+use crate::ports::{FileCopy, ImageError, Images, PeerError, PeerReply, Peers, ReportFacts, StudyCorrection};
 use crate::{Site, lock};
 
 /// Answers every request at once. In place of Raft, it collects the submitted commands for the next batch.
@@ -143,6 +143,14 @@ impl Peers for TestPeers {
 /// Objects exist only in the catalogue.
 pub(super) struct NoImages(pub Arc<Catalogue>);
 
+fn corrected(original: &ObjectRecord, to: &StudyCorrection) -> ObjectRecord {
+    let (mut it, stated) = (original.description.clone(), to.attributes.clone());
+    (it.issuer, it.patient_id) = (to.patient.issuer.clone(), to.patient.patient_id.clone());
+    [it.patient_name, it.sex, it.birth_date] =
+        [stated.name, stated.sex, stated.birth_date].map(Option::unwrap_or_default);
+    ObjectRecord { description: it, hash: blake3::hash(&original.hash).into(), ..original.clone() }
+}
+
 impl Images for NoImages {
     fn copies(&self) -> Option<Box<dyn CopyImages>> {
         Some(Box::new(Self(self.0.clone())))
@@ -150,16 +158,13 @@ impl Images for NoImages {
 
     fn correct(&self, study: &StudyRecord, to: &StudyCorrection, _: &dyn Fn(u64)) -> Result<Corrected, ImageError> {
         let originals = catalogue::objects_of(self.0.view(), &study.description.study, None).expect("a working disk");
-        let mut copies = originals.clone();
-        for ObjectRecord { description: it, hash, .. } in &mut copies {
-            (it.issuer, it.patient_id) = (to.patient.issuer.clone(), to.patient.patient_id.clone());
-            let stated = to.attributes.clone();
-            [it.patient_name, it.sex, it.birth_date] =
-                [stated.name, stated.sex, stated.birth_date].map(Option::unwrap_or_default);
-            *hash = blake3::hash(hash).into();
-        }
+        let copies = Vec::from_iter(originals.iter().map(|it| corrected(it, to)));
         self.0.replace_objects(&originals, &copies, &to.justification, 1).map_err(|it| ImageError(it.to_string()))?;
         Ok(Corrected { objects: copies.len() as u64, ..Corrected::default() })
+    }
+
+    fn correct_object(&self, object: &ObjectRecord, to: &StudyCorrection, file: FileCopy) -> Result<(), ImageError> {
+        file(corrected(object, to))
     }
 
     fn inspect(&self, object: &ObjectRecord, _: bool) -> Result<Option<ImageFacts>, ImageError> {

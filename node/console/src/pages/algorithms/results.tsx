@@ -3,7 +3,7 @@ import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Card, Popconfirm } from 'antd';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
-import { Failure, Loaded } from '../../components/feedback';
+import { Failure, Loaded, Notice } from '../../components/feedback';
 import { Person } from '../../components/people';
 import { DataTable, PAGINATION } from '../../components/table';
 import { formatMinute, formatName } from '../../format';
@@ -58,6 +58,7 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
         {job.decided_by && <Person login={job.decided_by} />}
         <span className="muted">{formatMinute(job.created)}</span>
       </div>
+      {job.stated_patient && <Notice type="warning" title={t('aiOtherPatient', { name: formatName(job.stated_patient) })} />}
       {job.failure && <p className="muted">{term('aiFailure', job.failure)}</p>}
       {job.results.map((it, index) => it.text && <p key={index} className="written">{it.text}</p>)}
       {job.uncertain && job.state === 'undecided' && <p className="muted small">{t('aiUncertainHelp')}</p>}
@@ -65,8 +66,8 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
       <div className="row">
         {series.map(([uid, name]) => <Button key={uid} size="small" href={addressOf(job, uid)} target="_blank">{t('aiView', { name })}</Button>)}
         {may(decides) && choices.map(([accept, label, question]) => isOpen(accept) && (
-          // A result that arrives closes the question.
-          <Popconfirm key={`${accept}-${job.results.length}`} title={t(question)} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
+          // A new result or patient closes the question.
+          <Popconfirm key={`${accept}-${job.results.length}-${job.patient_id}`} title={t(question)} okText={t('confirm')} onConfirm={() => decide.mutate(accept)}>
             <Button size="small" danger={!accept} disabled={decide.isPending}>{t(label)}</Button>
           </Popconfirm>
         ))}

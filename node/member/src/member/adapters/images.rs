@@ -14,12 +14,28 @@ use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::deidentified::port::CopyImages;
 use tessera_site::features::identity::Attributes;
-use tessera_site::ports::{ImageError, Images, ReportFacts, StudyCorrection};
+use tessera_site::ports::{FileCopy, ImageError, Images, ReportFacts, StudyCorrection};
 
 pub struct ArchiveImages(pub Arc<Archive>);
 
 fn failed(error: anyhow::Error) -> ImageError {
     ImageError(say::whole(&error))
+}
+
+fn rewriting(correction: &StudyCorrection) -> Correction {
+    let StudyCorrection { patient, attributes, is_move, institution, .. } = correction.clone();
+    let Attributes { name, sex, birth_date } = attributes;
+    Correction {
+        patient_id: Some(patient.patient_id),
+        issuer: Some(patient.issuer),
+        name,
+        sex,
+        birth_date,
+        is_move,
+        time: format!("{}+0000", rfc3339(now_ms()).replace(|c: char| !c.is_ascii_digit(), "")),
+        institution,
+        sharing_id: None,
+    }
 }
 
 impl Images for ArchiveImages {
@@ -29,20 +45,11 @@ impl Images for ArchiveImages {
         correction: &StudyCorrection,
         copied: &dyn Fn(u64),
     ) -> Result<Corrected, ImageError> {
-        let StudyCorrection { patient, attributes, is_move, institution, justification } = correction.clone();
-        let Attributes { name, sex, birth_date } = attributes;
-        let correction = Correction {
-            patient_id: Some(patient.patient_id),
-            issuer: Some(patient.issuer),
-            name,
-            sex,
-            birth_date,
-            is_move,
-            time: format!("{}+0000", rfc3339(now_ms()).replace(|c: char| !c.is_ascii_digit(), "")),
-            institution,
-            sharing_id: None,
-        };
-        self.0.correct(study, &correction, &justification, copied).map_err(failed)
+        self.0.correct(study, &rewriting(correction), &correction.justification, copied).map_err(failed)
+    }
+
+    fn correct_object(&self, object: &ObjectRecord, to: &StudyCorrection, file: FileCopy) -> Result<(), ImageError> {
+        self.0.correct_object(object, &rewriting(to), |copy| Ok(file(copy)?)).map_err(failed)
     }
 
     fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError> {

@@ -1,0 +1,114 @@
+//! Reads results, and files the accepted ones in their study.
+
+use tessera_storage::engine::Batch;
+
+use super::{Algorithms, Port};
+use crate::Result;
+use crate::catalogue::algorithms::{self as records, Backlog, Job, Output, Task};
+use crate::catalogue::quarantine::Justification;
+use crate::catalogue::{self, ObjectRecord, StudyRecord, summary};
+use crate::features::identity::Attributes;
+use crate::ports::{ImageError, StudyCorrection};
+
+/// The viewer shows the rest of a result's text.
+const TEXT_CHARS_MAX: usize = 4000;
+
+impl Algorithms {
+    /// Reads a study's new results, and files the accepted ones.
+    pub(super) fn settle_results(&self, port: &dyn Port, uid: &str) -> Result<()> {
+        let view = self.catalogue.view();
+        self.catalogue.hold_early(uid, self.now_ms())?;
+        let jobs = records::jobs(view, uid)?;
+        self.catalogue.note_suspects(uid)?;
+        self.catalogue.accept_cleared(uid, self.now_ms())?;
+        for mut output in records::outputs(view, uid)? {
+            let Some(job) = jobs.iter().find(|it| it.number == output.job) else { continue };
+            if output.content.is_none() {
+                self.read(port, job, &mut output)?;
+            }
+            let may_join = job.is_uncertain() || output.content.iter().all(|it| !it.resembles_report);
+            if !output.is_filed && job.is_accepted() && job.task == Task::Diagnosis && may_join {
+                self.file(job, output)?;
+            }
+        }
+        // A job that has changed meanwhile has also woken the next round.
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        if records::jobs(view, uid)? == jobs {
+            Backlog::RESULTS.remove(&mut batch, uid);
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// The study of a held object, if its patient was corrected after the object was made.
+    fn corrected_study(
+        &self,
+        job: &Job,
+        ObjectRecord { description: it, .. }: &ObjectRecord,
+    ) -> Result<Option<StudyRecord>> {
+        let view = self.catalogue.view();
+        let Some(study) = catalogue::study(view, &it.study)?.filter(|_| job.is_uncertain()) else { return Ok(None) };
+        let is_corrected = summary::is_corrected(view, &it.study)? || !summary::is_same_patient(view, &study, it)?;
+        Ok((is_corrected && records::differs(view, &study, it)?).then_some(study))
+    }
+
+    /// A held object first gets the correction that its study has had meanwhile.
+    fn file(&self, job: &Job, output: Output) -> Result<()> {
+        let Some(study) = self.corrected_study(job, &output.object)? else { return self.put(job, output) };
+        let it = study.description.clone();
+        let correction = StudyCorrection {
+            is_move: catalogue::patient_of(&output.object.description) != study.patient,
+            patient: study.patient,
+            attributes: Attributes { name: Some(it.patient_name), sex: Some(it.sex), birth_date: Some(it.birth_date) },
+            institution: self.audit.config.site_or_default(&study.site).legal_name.clone(),
+            justification: Justification::new("Tessera", "the study was corrected")?,
+        };
+        let put = |object| self.put(job, Output { object, ..output.clone() }).map_err(|it| ImageError(it.to_string()));
+        Ok(self.images.correct_object(&output.object, &correction, &put)?)
+    }
+
+    fn put(&self, job: &Job, output: Output) -> Result<()> {
+        let (_writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
+        if self.corrected_study(job, &output.object)?.is_some() {
+            return Err(catalogue::CatalogueError::ChangedDuringCorrection.into());
+        }
+        if self.is_current(&output)?
+            && records::visible_jobs(view, &job.study)?.iter().any(|it| it.number == job.number)
+        {
+            records::file(view, output, self.now_ms(), &mut batch)?;
+        }
+        if !batch.is_empty() {
+            self.catalogue.submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// Whether an output still belongs to its job. The algorithm's own copy moves a held one.
+    fn is_current(&self, output: &Output) -> Result<bool> {
+        Ok(records::output(self.catalogue.view(), &output.object.description)?.is_some_and(|it| it.job == output.job))
+    }
+
+    fn read(&self, port: &dyn Port, job: &Job, output: &mut Output) -> Result<()> {
+        let (mut content, codes) = port.read(&output.object)?;
+        if let Some((end, _)) = content.text.char_indices().nth(TEXT_CHARS_MAX) {
+            content.text.replace_range(end.., "…");
+        }
+        output.content = Some(content);
+        let algorithm = records::all(self.catalogue.view())?.into_iter().find(|it| it.id() == job.algorithm);
+        let alerts = algorithm.map(|it| it.alert_codes).unwrap_or_default();
+        let is_flagged = alerts.iter().any(|it| codes.contains(it)) || (job.task == Task::Quality && alerts.is_empty());
+        let (writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
+        if let Some(job) = records::job(view, &job.study, job.number)?
+            && self.is_current(output)?
+        {
+            records::put_output(&mut batch, output);
+            records::put_job(view, &mut batch, &Job { is_flagged: job.is_flagged || is_flagged, ..job })?;
+            self.catalogue.submit(batch)?;
+        }
+        drop(writing);
+        if is_flagged {
+            self.consultations.reorder();
+        }
+        Ok(())
+    }
+}
