@@ -57,18 +57,48 @@ fn studies_only_in_the_pacs_are_recognised_and_read_without_being_opened() {
     assert_eq!(list(&cases()["items"]).len(), 1, "the stock is not sent for reading");
 }
 
-#[test]
-fn listing_takes_one_query_a_study_and_a_quirky_pacs_opens_at_the_first_click() {
-    let (scratch, port) = (Scratch::new(), free_port());
-    let mut node = Node::init(&scratch, ALLIANCE[A]);
-    node.start();
-    objects(&scratch.folder("quirky"), &Study { days_ago: 400, ..STOCK }.slices(node.seat.issuer));
+fn quirky_pacs(scratch: &Scratch, node: &Node) -> Process {
+    let port = free_port();
     let mut command = Command::new(python_program());
     command.arg(tests_folder().join("py/quirky_pacs.py")).arg(scratch.folder("quirky"));
     command.args([port.to_string(), node.dicom.to_string()]);
     let mut quirky = Process::start("quirky-pacs", scratch.path(), command);
     quirky.wait_for_log("listening", START_DEADLINE);
     node.run(&["ae", "add", "QUIRKY", "--address", &format!("127.0.0.1:{port}"), "--allow", "store"]).success();
+    quirky
+}
+
+#[test]
+fn a_pacs_without_counts_completes_a_received_study_and_a_held_object_is_not_missed() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let mut slices = STOCK.slices(node.seat.issuer);
+    slices[2]["ImageType"] = json!(["DERIVED", "SECONDARY"]);
+    node.send(&[objects(&scratch.folder("quirky"), &slices).remove(0).file]);
+    let _quirky = quirky_pacs(&scratch, &node);
+    node.run(&["ae", "add", "AI", "--address", &format!("127.0.0.1:{}", free_port())]).success();
+    let settings = json!({
+        "name": "AI", "version": "1", "task": "diagnosis", "mode": "visible", "device": "AI", "modality": "CT",
+    });
+    let admin = Client::new_user(&node, "admin", &["--role", "administrator"]);
+    assert_eq!(admin.post("/api/v1/algorithms", &settings).status, 204);
+    node.run(&["harvest", "start", "QUIRKY", "--rate", "1000", "--wait"]).success();
+    let rescan = || {
+        node.run(&["harvest", "rescan", "QUIRKY", "--wait"]).success();
+        node.status().expect("a status")
+    };
+    let status = await_value("the second image", rescan, |it| it["objects"] == 2);
+    assert_eq!(status["harvests"][0]["incomplete"], json!([]));
+}
+
+#[test]
+fn listing_takes_one_query_a_study_and_a_quirky_pacs_opens_at_the_first_click() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    objects(&scratch.folder("quirky"), &Study { days_ago: 400, ..STOCK }.slices(node.seat.issuer));
+    let _quirky = quirky_pacs(&scratch, &node);
     node.run(&["harvest", "start", "QUIRKY", "--rate", "1000", "--poll-seconds", "20", "--wait"])
         .success()
         .says("1 studies indexed");

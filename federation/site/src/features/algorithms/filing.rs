@@ -61,7 +61,7 @@ impl Algorithms {
             patient: study.patient,
             attributes: Attributes { name: Some(it.patient_name), sex: Some(it.sex), birth_date: Some(it.birth_date) },
             institution: self.audit.config.site_or_default(&study.site).legal_name.clone(),
-            justification: Justification::new("Tessera", "the study was corrected")?,
+            justification: Justification::new("Tessera", "检查已更正 (corrected study)")?,
         };
         let put = |object| self.put(job, Output { object, ..output.clone() }).map_err(|it| ImageError(it.to_string()));
         Ok(self.images.correct_object(&output.object, &correction, &put)?)
