@@ -10,6 +10,7 @@ const signIn = (name, locale) => driver.signIn(accounts.find(it => it.name === n
 
 const NEXT_WEEK = new Date(Date.now() + 7 * 86_400_000).toISOString().slice(0, 10);
 const ADVICE = '半年后复查。';
+const [OWN_ID, RESULT_STUDY] = ['C20260077', '胸部增强CT'];
 
 async function refer(page) {
   await go(page, '双向转诊');
@@ -39,14 +40,33 @@ async function receive(page) {
   await button(page, 'Return the result').click();
   await field(page, 'Result').fill('良性结节。');
   await field(page, 'Discharge and follow-up advice').fill(ADVICE);
+  await field(page, 'Patient ID here').fill(OWN_ID);
+  await field(page, 'Patient ID here').press('Enter');
+  await dialog(page).getByText(RESULT_STUDY).click();
+  await dialog(page).getByRole('radio').first().check();
   await submit(page, 'Confirm');
   await see(page, 'Access has ended');
+}
+
+/** A correction keeps the patient, the study and the agreement, even if the search for studies fails. */
+async function correct(page) {
+  for (const [result, isFound] of [['炎性结节。', true], ['陈旧性结节。', false]]) {
+    if (!isFound) await page.route('**/patient-referrals/form', route => route.abort());
+    await button(page, 'Correct the result').click();
+    await see(dialog(page), isFound ? OWN_ID : 'Cannot reach the server');
+    await field(page, 'Result').fill(result);
+    await submit(page, 'Confirm');
+    await see(page, result);
+    await see(page, RESULT_STUDY);
+  }
 }
 
 async function referral() {
   const township = await signIn('doctor', 'zh-CN');
   await refer(township);
-  await receive(await signIn('senior', 'en-GB'));
+  const county = await signIn('senior', 'en-GB');
+  await receive(county);
+  await correct(county);
   await see(township, ADVICE);
   await see(township, `${NEXT_WEEK} 09:30`);
   await driver.captureBoth(township, 'referral');

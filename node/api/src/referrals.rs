@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tessera_site::features::consultation::referrals as site;
 use utoipa::ToSchema;
 
-use crate::consultation::{ConsultedStudy, Participant, Urgency};
+use crate::consultation::{Agreement, ConsultedStudy, Participant, Urgency};
 use crate::delivery::DeliveryFailure;
 use crate::operation::operations;
 use crate::patient_details::PatientDetails;
@@ -114,7 +114,7 @@ pub struct ReferralAction {
     /// The UIDs of this site's studies that go back with the result. They need an `agreement`.
     pub studies: Vec<String>,
     pub agreement: String,
-    /// This site's ID of the patient, if the referral's numbers do not find them.
+    /// This site's ID of the patient, if neither the previous result nor the referral's numbers find them.
     pub patient: String,
 }
 
@@ -177,6 +177,8 @@ pub struct PatientReferral {
     pub consultation: Option<String>,
     /// Those of the letter, which are marked as priors, and those of the result.
     pub studies: Vec<ConsultedStudy>,
+    /// How the patient agreed to the result's studies.
+    pub result_agreement: Option<Agreement>,
     /// The other hospital's studies can be fetched.
     pub may_fetch: bool,
     /// Newest first. Each replaces the earlier ones with its state.

@@ -30,6 +30,7 @@ export const REFERRAL_TEXT = {
   referralPlace: ['Place and preparation', '就诊地点及注意事项'],
   referralResult: ['Result', '诊疗或检查结果'],
   referralAdvice: ['Discharge and follow-up advice', '出院及随访建议'],
+  referralUnticked: ['The other hospital will lose access to the studies that you have unticked.', '取消勾选的检查将被撤回，对方医院不能再调阅。'],
   referralOwnId: ['Patient ID here', '本院患者号'],
   referralOwnIdHelp: ["Search by it if the patient's studies are not listed below.", '下方未列出该患者的检查时，请按本院患者号查找。'],
   referralCase: ['The consultation that led to it', '查看相关会诊'],

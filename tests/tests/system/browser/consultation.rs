@@ -128,6 +128,13 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
 fn the_console_takes_a_referral_to_the_county_and_its_result_back() {
     let federation = Federation::found(&SEATS, &[]);
     prepare(&federation);
+    // Only the county's own patient ID finds this study.
+    let mut slice = slices(["2.25.404", "20250603", "胸部增强CT"]).remove(0);
+    slice["IssuerOfPatientID"] = SEATS[COUNTY].issuer.into();
+    slice["PatientID"] = "C20260077".into();
+    let samples = objects(&federation.scratch.folder("result"), &[slice]);
+    federation.nodes[COUNTY].run(&["import", "--wait", &samples[0].file.display().to_string()]).success();
+    federation.settle();
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
     let mut node = Command::new("node");
     node.arg(tests_folder().join("js/console_referral.mjs")).args([write_setup(&federation), shots]);

@@ -3,17 +3,17 @@ import { useMutation, useQueryClient } from '@tanstack/react-query';
 import { Button, Form, Input, Spin } from 'antd';
 import { useEffect, useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
-import { Failure } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { Field, FormDialog, TextField } from '../../components/form';
 import { formatDate, formatName, halfWidth } from '../../format';
 import { useText } from '../../i18n';
 import { AgreementField } from '../consultation/request';
 import { PatientLabel } from '../patients/person';
-import { LINE_CHARS_MAX, type Referral, REFERRALS, StudiesField, TEXT_CHARS_MAX, useReferralForm } from './parts';
+import { LINE_CHARS_MAX, type Referral, REFERRALS, StudiesField, type Study, TEXT_CHARS_MAX, useReferralForm } from './parts';
 
 type Values = Schema['ReferralAction'];
 
-function initialOf({ summary, steps, studies }: Referral): Values {
+function initialOf({ summary, steps, studies, result_agreement }: Referral): Values {
   const returned = steps.find(it => it.state === 'completed');
   return {
     ...summary.appointment,
@@ -21,6 +21,7 @@ function initialOf({ summary, steps, studies }: Referral): Values {
     result: returned?.text,
     advice: returned?.advice,
     studies: studies.filter(it => !it.prior).map(it => it.study_uid),
+    agreement: result_agreement ?? undefined,
   };
 }
 
@@ -71,7 +72,7 @@ export function Steps({ of }: { of: Referral }) {
                   onSearch={text => setChosen({ ...chosen, patient: halfWidth(text) })}
                 />
               </Form.Item>
-              <ResultStudies referral={id} patient={chosen.patient} />
+              <ResultStudies referral={id} patient={chosen.patient} sent={of.studies.filter(it => !it.prior)} />
             </>
           )}
         </FormDialog>
@@ -80,22 +81,28 @@ export function Steps({ of }: { of: Referral }) {
   );
 }
 
-/** A result can go back without studies, so a patient whom this hospital cannot find is no obstacle. */
-function ResultStudies(subject: { referral: string; patient?: string }) {
+/**
+ * A result can go back without studies, so a patient whom this hospital cannot find is no obstacle.
+ * A form submits only the fields that it shows, so the studies already `sent` stay listed whatever the search does.
+ */
+function ResultStudies({ sent, ...subject }: { referral: string; patient?: string; sent: Study[] }) {
   const { t } = useText();
-  const { data, error } = useReferralForm(subject);
+  const { data, error, isPending } = useReferralForm(subject);
   const form = Form.useFormInstance<Values>();
   const ticked = Form.useWatch('studies', form);
+  const found = error ? undefined : data;
+  const studies = [...sent, ...(found?.studies ?? []).filter(it => !sent.some(({ study_uid }) => study_uid === it.study_uid))];
   useEffect(() => {
-    const offered = ticked?.filter(uid => data?.studies.some(it => it.study_uid === uid));
-    if (data && offered?.length !== ticked?.length) form.setFieldValue('studies', offered);
-  }, [data, ticked]);
-  if (error) return <Form.Item>{subject.patient ? <Failure error={error} /> : t('referralNoStudies')}</Form.Item>;
-  if (!data) return <Spin />;
+    const offered = ticked?.filter(uid => studies.some(it => it.study_uid === uid));
+    if (!isPending && offered?.length !== ticked?.length) form.setFieldValue('studies', offered);
+  });
+  if (isPending && !sent.length) return <Spin />;
   return (
     <>
-      <Form.Item><PatientLabel of={data} /></Form.Item>
-      <StudiesField studies={data.studies} />
+      {error && !!(subject.patient || sent.length) && <Form.Item><Failure error={error} /></Form.Item>}
+      {found && <Form.Item><PatientLabel of={found} /></Form.Item>}
+      <StudiesField studies={studies} />
+      {ticked && sent.some(it => !ticked.includes(it.study_uid)) && <Form.Item><Notice type="warning" title={t('referralUnticked')} /></Form.Item>}
       {!!ticked?.length && <AgreementField />}
     </>
   );

@@ -95,6 +95,7 @@ impl Operations {
             phone: it.letter().phone.clone(),
             consultation: it.letter().consultation.map(|id| id.to_string()),
             studies,
+            result_agreement: it.enclosure(Side::Receiver).map(|it| it.agreement.into()),
             may_fetch: it.is_sharing(side.other(), self.site.base.clock.now()),
             steps: entries.into_iter().filter_map(|entry| self.referral_step(entry)).collect(),
             known: it.steps_for(side),

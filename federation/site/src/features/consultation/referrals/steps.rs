@@ -28,7 +28,7 @@ const BYTES_MAX: usize = 128 * 1024;
 
 #[derive(Clone, Default)]
 pub struct NewEnclosure {
-    /// The patient at the caller's site, as typed. In a result, the default is the letter's patient.
+    /// The patient at the caller's site, as typed. In a result, the default is the previous result's, then the letter's.
     pub patient: String,
     pub agreement: Option<Agreement>,
     /// Study Instance UIDs.
@@ -99,8 +99,9 @@ impl Referrals {
     /// The typed patient, who must be the referred one if there is a referral.
     fn patient(&self, caller: &Caller, typed: &str, referral: Option<&Referral>) -> Result<Patient> {
         let (input, referred) = (&self.cases.holder.validity.input, referral.map(|it| &it.letter().enclosure.patient));
+        let returned = referral.and_then(|it| it.enclosure(Side::Receiver)).map(|it| &it.patient.id);
         let ids = match referred.filter(|_| typed.trim().is_empty()) {
-            Some(it) => Vec::from_iter(it.numbers.iter().chain([&it.id]).cloned()),
+            Some(it) => Vec::from_iter(returned.into_iter().chain(&it.numbers).chain([&it.id]).cloned()),
             None => vec![input.parse(&input.qualify(caller, typed))?],
         };
         let found = ids.iter().find_map(|id| self.known(caller, id).transpose()).transpose()?;
