@@ -57,6 +57,21 @@ async function drag(page, [dx, dy], button = 'left') {
   await page.mouse.up({ button });
 }
 
+/** The host sees the full name first, and a change of the user name needs a new search. */
+async function invite(doctor) {
+  const find = user => field(doctor, '医师用户名').fill(user).then(() => button(doctor, /查找医师$/).click());
+  await button(doctor, '邀请医师').click();
+  await choose(doctor, '所在医院', 'city');
+  await find('surgeon');
+  await see(doctor, '测试外科医师');
+  assert.equal(await member(doctor, 'surgeon').count(), 0);
+  await field(doctor, '医师用户名').fill('surgoen');
+  await button(doctor, '发出邀请').waitFor({ state: 'hidden' });
+  await find('surgeon');
+  await submit(doctor, '发出邀请');
+  await see(member(doctor, 'surgeon'), '测试外科医师');
+}
+
 /** The doctor invites the surgeon, all join, and the reader presents. */
 async function gather() {
   const pages = await Promise.all(accounts.map(it => driver.signIn(it, it.name === 'reader' ? 'en-US' : 'zh-CN')));
@@ -67,10 +82,7 @@ async function gather() {
   await button(doctor, '发起会议').click();
   await field(doctor, '音视频会议链接').fill(`邀请您参加会议：${LINK} 会议号：123-456`);
   await submit(doctor, '确认');
-  await button(doctor, '邀请医师').click();
-  await choose(doctor, '所在医院', 'city');
-  await field(doctor, '医师用户名').fill('surgeon');
-  await submit(doctor, '确认');
+  await invite(doctor);
   for (const page of [reader, surgeon]) {
     await go(page, /Worklist|阅片任务/);
     await see(page, /^(Meeting|会议邀请)$/);

@@ -18,6 +18,10 @@ operations! {
         #[http(Post "/consultations/{id}/meeting", Readings)]
         async fn act_in_meeting(id: String, body: MeetingAction) -> Meeting;
 
+        /// Find the doctor whom an invitation would reach. Nothing of the case is sent.
+        #[http(Post "/consultations/{id}/meeting/guest", Readings)]
+        async fn find_meeting_guest(id: String, body: MeetingGuest) -> Participant;
+
         /// Who is present, and what the presenter shows. With the last revision as `after`, it waits up to 2 s for a
         /// change. The caller must have joined, and counts as present for 10 s.
         #[http(Get "/consultations/{id}/meeting/live?after", Readings)]
@@ -27,6 +31,12 @@ operations! {
         #[http(Post "/consultations/{id}/meeting/live", Readings, NoContent)]
         async fn steer_meeting(id: String, body: MeetingCommand) -> ();
     }
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct MeetingGuest {
+    pub site: String,
+    pub user: String,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
@@ -118,6 +128,8 @@ pub struct Meeting {
     pub open: bool,
     pub may_join: bool,
     pub may_minute: bool,
+    /// The IDs of the sites whose doctors the caller can invite.
+    pub hospitals: Vec<String>,
     pub members: Vec<MeetingMember>,
     pub attendance: Vec<MeetingAttendance>,
     pub minutes: Vec<MeetingMinute>,

@@ -175,7 +175,7 @@ const API: &[(&str, &str)] = &[
          DELETE /teaching/courses/{id}/recordings/{recording}, \
          POST /teaching/courses/{id}/recordings/{recording}/{part}, \
          GET /teaching/courses/{id}/recordings/{recording}/{part}, \
-         POST /consultations/{id}/take, POST /consultations/next, \
+         POST /consultations/{id}/take, POST /consultations/next, POST /consultations/{id}/meeting/guest, \
          POST /consultations/{id}/meeting, GET /consultations/{id}/meeting/live, POST /consultations/{id}/meeting/live, \
          GET /consultations/{id}/marks, POST /consultations/{id}/marks, POST /consultations/{id}/signatures, \
          POST /consultations/{id}/fetches, PUT /consultations/{id}/draft, POST /consultations/{id}/reports",

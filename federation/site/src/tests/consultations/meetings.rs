@@ -287,6 +287,30 @@ fn a_hospital_gets_the_case_only_after_it_has_confirmed_the_guest() {
 }
 
 #[test]
+fn only_a_host_learns_a_guests_full_name_and_before_the_case_is_sent() {
+    let it = Conference::unplanned();
+    it.alliance.activate_protocol_3();
+    assert_eq!(it.step("doctor", plan(&it.alliance, "")), None);
+    let ((service, host), county) = (it.user("doctor"), &it.alliance[B]);
+    let (roles, password) = ([Role::Physician].into(), "长城 correct horse".to_owned().into());
+    let account =
+        NewAccount { name: "wang".into(), display_name: "王芳".into(), site: None, roles, title: None, password };
+    ok(county.users.accounts.add(&county.caller(), account));
+    for (user, name) in [(" Wang ", "王芳"), ("surgeon", "surgeon")] {
+        assert_eq!(ok(service.find_guest(&host, &it.id, &county.site_id(), user)).name, name);
+    }
+    let (province, reader) = it.user("chest");
+    assert_eq!(error_code(ready(province.find_guest(&reader, &it.id, &county.site_id(), "wang"))), REFUSED);
+    it.alliance.settle();
+    let case = it.alliance.seen_by("doctor", &it.id);
+    assert!(it.alliance.at(B).book.get(&case.id()).unwrap().is_none());
+    let sites = service.guest_sites(&host, &case).unwrap();
+    assert_eq!([CLINIC, B, A].map(|node| sites.contains(&it.alliance[node].site_id())), [true, true, false]);
+    let case = ok(service.invite(&host, &it.id, &county.site_id(), "wang"));
+    assert_eq!(case.state.assignments.last().unwrap().offer.expert.name, "王芳");
+}
+
+#[test]
 fn two_sites_of_one_node_meet() {
     let world = county();
     world.activate_protocol_3();

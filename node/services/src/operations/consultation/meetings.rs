@@ -1,9 +1,10 @@
 //! Live meetings on a case.
 
 use tessera_api::Result;
+use tessera_api::consultation::Participant;
 use tessera_api::meetings::{
-    Meeting, MeetingAction, MeetingApi, MeetingAttendance, MeetingCommand, MeetingMark, MeetingMember, MeetingMinute,
-    MeetingPresence, MeetingScene, MeetingView,
+    Meeting, MeetingAction, MeetingApi, MeetingAttendance, MeetingCommand, MeetingGuest, MeetingMark, MeetingMember,
+    MeetingMinute, MeetingPresence, MeetingScene, MeetingView,
 };
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
@@ -16,7 +17,7 @@ use super::{marks, parse_time};
 use crate::operations::{Operations, parse_field};
 
 impl Operations {
-    fn meeting_shown(&self, caller: &Caller, case: &Case) -> Option<Meeting> {
+    fn meeting_shown(&self, caller: &Caller, case: &Case, hospitals: &[SiteId]) -> Option<Meeting> {
         let (meeting, may_join) = (&case.state.meeting, case.may_join(caller));
         let plan = meeting.plan.as_ref()?;
         let members = case
@@ -45,6 +46,7 @@ impl Operations {
             open: meeting.is_open,
             may_join,
             may_minute: case.may_minute(caller),
+            hospitals: hospitals.iter().map(ToString::to_string).collect(),
             members: members.collect(),
             attendance: attendance.collect(),
             minutes: minutes.collect(),
@@ -53,7 +55,9 @@ impl Operations {
     }
 
     fn meeting_of(&self, caller: &Caller, case: &Case) -> Result<Meeting> {
-        self.answer(self.meeting_shown(caller, case).ok_or_else(|| SiteError::from(ConsultationError::NotFound)))
+        let hospitals = self.answer(self.consultations().guest_sites(caller, case))?;
+        let shown = self.meeting_shown(caller, case, &hospitals);
+        self.answer(shown.ok_or_else(|| SiteError::from(ConsultationError::NotFound)))
     }
 }
 
@@ -85,6 +89,12 @@ impl MeetingApi for Operations {
         };
         let case = self.answer(service.meet(&caller, &id, step).await)?;
         self.meeting_of(&caller, &case)
+    }
+
+    async fn find_meeting_guest(&self, id: String, body: MeetingGuest) -> Result<Participant> {
+        let site: SiteId = parse_field("site", &body.site)?;
+        let guest = self.answer(self.consultations().find_guest(&self.caller(), &id, &site, &body.user).await)?;
+        Ok(self.participant(&guest))
     }
 
     async fn watch_meeting(&self, id: String, after: Option<u32>) -> Result<MeetingScene> {

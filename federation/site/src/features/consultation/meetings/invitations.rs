@@ -9,7 +9,8 @@ use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::Role;
 
-use super::wire::{GUEST, IsDoctor};
+use super::record::NAME_CHARS_MAX;
+use super::wire::{DoctorName, GUEST};
 use crate::features::audit::Action;
 use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
 use crate::features::consultation::wire::{Event, Offer, Person};
@@ -78,6 +79,12 @@ pub(super) fn invitation(state: &CaseState, expert: Person) -> Event {
     )
 }
 
+/// The user name stands in for the full name until the guest's site has given it.
+fn typed_guest(site: &SiteId, user: &str) -> Result<Person> {
+    tessera_policy::UserId::parse(user.trim())?;
+    Ok(Person { site: site.clone(), user: user.trim().into(), name: user.trim().into(), title: None })
+}
+
 fn is_doctor(caller: &Caller) -> bool {
     caller.is_confined && matches!(caller.role, Role::Physician | Role::Radiologist)
 }
@@ -119,20 +126,43 @@ impl Case {
 }
 
 impl Consultations {
+    /// The sites whose doctors the caller can invite.
+    pub fn guest_sites(&self, caller: &Caller, case: &Case) -> Result<Vec<SiteId>> {
+        if !case.is_hosted_by(caller) {
+            return Ok(Vec::new());
+        }
+        let mut sites = vec![case.state.owner().clone()];
+        if !case.state.request.is_in_house() {
+            sites.extend(self.partners(case.state.owner())?);
+        }
+        Ok(sites)
+    }
+
+    /// Whom an invitation would reach. It sends nothing of the case.
+    pub async fn find_guest(&self, caller: &Caller, id: &str, site: &SiteId, user: &str) -> Result<Person> {
+        let guest = typed_guest(site, user)?;
+        let case = self.case_to_invite_to(caller, id, &guest)?;
+        self.confirm_guest(&case, &guest).await
+    }
+
+    fn case_to_invite_to(&self, caller: &Caller, id: &str, guest: &Person) -> Result<Arc<Case>> {
+        let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
+        if !case.is_hosted_by(caller) || !case.state.meeting.is_open || guest.is_pool() {
+            return Err(ConsultationError::NotAllowed("invite").into());
+        }
+        Ok(case)
+    }
+
     /// Invites a doctor, who needs an account but no entry in a roster.
     pub async fn invite(&self, caller: &Caller, id: &str, site: &SiteId, user: &str) -> Result<Arc<Case>> {
-        let guest = Person { site: site.clone(), user: user.trim().into(), name: user.trim().into(), title: None };
-        tessera_policy::UserId::parse(&guest.user)?;
+        let guest = typed_guest(site, user)?;
         for _ in 0..ATTEMPTS_MAX {
-            let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
-            if !case.is_hosted_by(caller) || !case.state.meeting.is_open || guest.is_pool() {
-                return Err(ConsultationError::NotAllowed("invite").into());
-            }
+            let case = self.case_to_invite_to(caller, id, &guest)?;
             if case.state.participant(site, &guest.user).is_some() {
                 return Ok(case);
             }
-            self.require_admissible(&case, &guest).await?;
-            if let Some(case) = self.append_if_unchanged(&case, vec![invitation(&case.state, guest.clone())])? {
+            let named = self.confirm_guest(&case, &guest).await?;
+            if let Some(case) = self.append_if_unchanged(&case, vec![invitation(&case.state, named)])? {
                 let detail = format!("invite {}@{site} in {}", guest.user, case.id());
                 self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
                 self.store.sync().await?;
@@ -147,9 +177,6 @@ impl Consultations {
         case.require_meeting_room(0)?;
         if state.assignments.iter().filter(|it| it.is_invited()).count() >= INVITED_MAX {
             return Err(invalid("user", "a meeting takes at most 20 invited people"));
-        }
-        if self.config.is_own(site) && self.guest_obstacle(guest)?.is_some() {
-            return Err(invalid("user", NO_DOCTOR));
         }
         if site == state.owner() {
             return Ok(());
@@ -166,16 +193,29 @@ impl Consultations {
         self.messages.require_room(site)?;
         let evidence = self.evidence(case, true).await?;
         let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(guest, Role::Physician)?)?;
-        refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))?;
-        if self.config.is_own(site) { Ok(()) } else { self.confirm_guest(state.owner(), guest).await }
+        refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))
     }
 
-    /// An invitation gives the guest's site the case's text, so that site must first confirm the name.
-    async fn confirm_guest(&self, owner: &SiteId, guest: &Person) -> Result<()> {
+    /// The guest with their full name. An invitation gives their site the case's text, so that site must answer first.
+    async fn confirm_guest(&self, case: &Case, guest: &Person) -> Result<Person> {
+        self.require_admissible(case, guest).await?;
+        let name = match self.config.is_own(&guest.site) {
+            true => self.doctor_name(&guest.site, &guest.user)?,
+            false => self.ask_doctor_name(case.state.owner(), guest).await?,
+        };
+        let name = name.ok_or_else(|| invalid("user", NO_DOCTOR))?;
+        Ok(Person { name: name.chars().take(NAME_CHARS_MAX).collect(), ..guest.clone() })
+    }
+
+    fn doctor_name(&self, site: &SiteId, user: &str) -> Result<Option<String>> {
+        let name = self.accounts.display_name(user)?.filter(|it| !it.is_empty()).unwrap_or_else(|| user.to_owned());
+        Ok(self.reading_role(site, user)?.map(|_| name))
+    }
+
+    async fn ask_doctor_name(&self, owner: &SiteId, guest: &Person) -> Result<Option<String>> {
         let question = self.messages.ask((owner.clone(), guest.site.clone(), GUEST), guest.user.clone().into_bytes());
         match self.runtime.timeout(ANSWER_WAIT, question).await {
-            Some(Ok(IsDoctor(true))) => Ok(()),
-            Some(Ok(IsDoctor(false))) => Err(invalid("user", NO_DOCTOR)),
+            Some(Ok(DoctorName(name))) => Ok(name),
             _ => Err(invalid(
                 "site",
                 "that hospital cannot confirm the user name now; nothing was sent, so try again later",
@@ -183,12 +223,12 @@ impl Consultations {
         }
     }
 
-    /// Only a partner learns whether a user name is a doctor's.
-    pub(crate) fn answer_about_guest(&self, question: &Message) -> Result<IsDoctor> {
+    /// Only a partner learns a doctor's name.
+    pub(crate) fn answer_about_guest(&self, question: &Message) -> Result<DoctorName> {
         if !self.partners(&question.to)?.contains(&question.from) {
             return Err(ConsultationError::NoContract(question.from.clone()).into());
         }
-        Ok(IsDoctor(self.reading_role(&question.to, &String::from_utf8_lossy(&question.body))?.is_some()))
+        Ok(DoctorName(self.doctor_name(&question.to, &String::from_utf8_lossy(&question.body))?))
     }
 
     /// Why one of this node's users cannot be invited.

@@ -7,7 +7,7 @@ use crate::features::consultation::marks::is_in;
 use crate::features::consultation::wire::{Entry, EntryId, Event, Person};
 use crate::features::consultation::{AssignmentState, Case, CaseState, Mark};
 
-const NAME_CHARS_MAX: usize = 64;
+pub(super) const NAME_CHARS_MAX: usize = 64;
 
 #[derive(Clone)]
 pub struct Contribution<T> {

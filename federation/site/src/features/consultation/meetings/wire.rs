@@ -13,12 +13,13 @@ use crate::features::consultation::wire::EntryId;
 /// Asks whether a user can be invited. The body is the user name in UTF-8, and says nothing of the case.
 pub(crate) const GUEST: Topic = Topic(15);
 
+/// The user's full name, or `None` if the user is no doctor there.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct IsDoctor(pub bool);
+pub(crate) struct DoctorName(pub Option<String>);
 
-impl Format for IsDoctor {
+impl Format for DoctorName {
     const WHAT: &'static str = "meeting guest";
-    const BYTES_MAX: usize = 16;
+    const BYTES_MAX: usize = 512;
 
     fn validate(&self) -> Result<(), DecodeError> {
         Ok(())

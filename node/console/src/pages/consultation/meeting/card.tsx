@@ -1,13 +1,13 @@
 // A case's meeting: its plan, its participants and its minutes.
 import { useMutation } from '@tanstack/react-query';
-import { Button, Card, Input, Popconfirm, Select } from 'antd';
+import { Button, Card, Form, Input, Popconfirm, Select } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../../abilities';
-import type { Schema } from '../../../api/client';
+import { api, call, type Schema } from '../../../api/client';
 import { type Case, isOpen } from '../../../api/consultation';
 import { useSites } from '../../../api/sites';
 import { Failure, Notice } from '../../../components/feedback';
-import { ActionForm, Field, FormDialog, TextField } from '../../../components/form';
+import { ActionForm, Dialog, Field, FormDialog, TextField } from '../../../components/form';
 import { formatMinute } from '../../../format';
 import { type TextKey, useText } from '../../../i18n';
 import { type Show, useIsViewable } from '../images';
@@ -61,22 +61,39 @@ export function PlanMeeting({ of, meeting: { record, act } }: { of: Case; meetin
   );
 }
 
-function Invite({ meeting: { act } }: Props) {
-  const [{ t }, { sites }] = [useText(), useSites()];
+function Invite(props: Props & { id: string }) {
+  const { t } = useText();
   const [isAsking, setAsking] = useState(false);
-  const send = (guest: Who) => act({ action: 'invite', ...guest }).then(() => setAsking(false));
   return (
     <>
       <Button size="small" onClick={() => setAsking(true)}>{t('meetingInvite')}</Button>
-      {isAsking && (
-        <FormDialog title={t('meetingInvite')} submit="confirm" action={send} onCancel={() => setAsking(false)}>
-          <Field name="site" label="meetingHospital" required>
-            <Select showSearch={{ optionFilterProp: 'label' }} options={sites.map(it => ({ value: it.id, label: it.name }))} />
+      {isAsking && <InviteDialog {...props} close={() => setAsking(false)} />}
+    </>
+  );
+}
+
+/** A mistyped user name may be another doctor's. The form only finds the name, so a second Enter sends nothing. */
+function InviteDialog({ id, meeting: { act }, record, close }: Props & { id: string; close: () => void }) {
+  const [{ t }, sites, nameOf] = [useText(), useSites(), usePersonName()];
+  const { data: guest, mutateAsync: find, reset } = useMutation({
+    mutationFn: (body: Who) => call(api.POST('/consultations/{id}/meeting/guest', { params: { path: { id } }, body })),
+  });
+  return (
+    <Dialog title={t('meetingInvite')} onClose={close}>
+      <div className="stack">
+        <ActionForm<Who> submit="meetingFind" action={who => find(who)} onChange={reset} onCancel={close}>
+          <Field name="site" label="meetingHospital" extra={t('meetingHospitalHelp')} required>
+            <Select showSearch={{ optionFilterProp: 'label' }} options={record.hospitals.map(value => ({ value, label: sites.nameOf(value) }))} />
           </Field>
           <Field name="user" label="meetingUser" extra={t('meetingUserHelp')} required><Input /></Field>
-        </FormDialog>
-      )}
-    </>
+        </ActionForm>
+        {guest && (
+          <ActionForm submit="meetingSend" action={() => act({ action: 'invite', site: guest.site, user: guest.user }).then(close)}>
+            <Form.Item extra={t(guest.name === guest.user ? 'meetingGuestUnnamed' : 'meetingGuestHelp')}><Notice type="info" title={nameOf(guest)} /></Form.Item>
+          </ActionForm>
+        )}
+      </div>
+    </Dialog>
   );
 }
 
@@ -100,7 +117,7 @@ export function MeetingCard({ of, meeting, show }: { of: Case; meeting: Meeting;
           {!mode && !!record.marks.length && isViewable(study) && <Button size="small" onClick={() => enter('review')}>{t('meetingReview')}</Button>}
           {mode && <Button size="small" onClick={() => setMode(undefined)}>{t(mode === 'joined' ? 'meetingLeave' : 'meetingEndReview')}</Button>}
           {record.open && /^https?:\/\//.test(record.link) && <Button size="small" href={record.link} title={record.link} target="_blank" rel="noreferrer">{t('meetingVideo')}</Button>}
-          {record.open && isHost && <Invite {...props} />}
+          {record.open && isHost && <Invite {...props} id={of.summary.id} />}
           <PlanMeeting of={of} meeting={meeting} />
           {record.open && isHost && <Step label="meetingEnd" question="meetingAskEnd" run={() => act({ action: 'end' })} />}
         </div>
