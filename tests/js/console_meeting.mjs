@@ -72,6 +72,12 @@ async function invite(doctor) {
   await see(member(doctor, 'surgeon'), '测试外科医师');
 }
 
+/** Ends the host's own invitation, as a restore does, with the address and the headers of an earlier step. */
+async function unseat(doctor, step) {
+  const request = { method: 'POST', headers: step.headers(), body: JSON.stringify({ action: 'remove', site: 'township', user: 'doctor' }) };
+  assert.ok(await doctor.evaluate(async ([url, request]) => (await fetch(url, request)).ok, [step.url(), request]));
+}
+
 /** The doctor invites the surgeon, all join, and the reader presents. */
 async function gather() {
   const pages = await Promise.all(accounts.map(it => driver.signIn(it, it.name === 'reader' ? 'en-US' : 'zh-CN')));
@@ -82,13 +88,17 @@ async function gather() {
   await button(doctor, '发起会议').click();
   await field(doctor, '音视频会议链接').fill(`邀请您参加会议：${LINK} 会议号：123-456`);
   await submit(doctor, '确认');
+  const sent = doctor.waitForRequest(it => it.method() === 'POST' && it.url().endsWith('/meeting'));
   await invite(doctor);
+  await unseat(doctor, await sent);
   for (const page of [reader, surgeon]) {
     await go(page, /Worklist|阅片任务/);
     await see(page, /^(Meeting|会议邀请)$/);
     await open(page);
   }
-  for (const page of pages) await button(page, /^(Join the meeting|加入会议)$/).click();
+  await button(doctor, '以主持人身份加入').click();
+  await button(doctor, '离开会议').waitFor();
+  for (const page of [reader, surgeon]) await button(page, /^(Join the meeting|加入会议)$/).click();
   // The list of participants moves the button until it is complete.
   await member(reader, 'surgeon').getByText('Online').waitFor();
   // The first request to present is lost.

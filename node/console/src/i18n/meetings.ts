@@ -20,6 +20,11 @@ export const MEETING_TEXT = {
   meetingGuestUnnamed: ['This account has no full name. Check the user name with the doctor before you send the case.', '该账号未登记姓名。请先与对方核实用户名，发出邀请后对方即可查看病例和影像。'],
   meetingSend: ['Send the invitation', '发出邀请'],
   meetingJoin: ['Join the meeting', '加入会议'],
+  meetingJoinAsHost: ['Join as a host', '以主持人身份加入'],
+  meetingLostSeat: [
+    'Your invitation has ended, but you can join as a host. A restore from backup ends all invitations; after one, invite the guests again.',
+    '您的邀请已终止，仍可点击“以主持人身份加入”。如本院系统刚从备份恢复，原有邀请均已终止，请重新邀请需要参会的医师。',
+  ],
   meetingLeave: ['Leave the meeting', '离开会议'],
   meetingEnd: ['End the meeting', '结束会议'],
   meetingAskEnd: ['End it for everybody? Invited doctors lose access to the images.', '确定结束会议？受邀医师将不能再查看影像。'],

@@ -239,6 +239,9 @@ fn a_restore_revives_no_invitation_and_gets_the_minutes_back() {
     it.alliance.reconcile();
     it.alliance.pass(1);
     assert_eq!(it.counts("doctor"), [3, 1, 1]);
+    assert_eq!(it.invite(CLINIC, "doctor"), None);
+    it.join("doctor");
+    assert_eq!(it.step("surgeon", MeetingStep::Join), REFUSED);
     assert_eq!(it.invite(B, "surgeon"), None);
     it.join("surgeon");
 }

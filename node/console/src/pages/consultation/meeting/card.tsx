@@ -99,7 +99,7 @@ function InviteDialog({ id, meeting: { act }, record, close }: Props & { id: str
 
 export function MeetingCard({ of, meeting, show }: { of: Case; meeting: Meeting; show: Show }) {
   const [{ t }, isHost, isViewable] = [useText(), useIsHost(of), useIsViewable(of)];
-  const { record, error, act, mode, setMode } = meeting;
+  const { record, error, act, own, mode, setMode } = meeting;
   if (!record) return <Failure error={error} />;
   const [props, study] = [{ meeting, record, isHost }, of.studies[0]!.study_uid];
 
@@ -108,12 +108,17 @@ export function MeetingCard({ of, meeting, show }: { of: Case; meeting: Meeting;
     show([study]);
   }
 
+  const join = () => act({ action: 'join' }).then(() => enter('joined'));
+  const isHostOutside = record.open && isHost && !record.may_join;
+  const hasLostSeat = isHostOutside && record.members.some(it => isSame(it.person, own) && it.state === 'access-ended');
   return (
     <Card size="small" role="region" aria-label={t('meeting')} title={t('meeting')} extra={record.open ? formatMinute(record.time) : t('meetingOver')}>
       <div className="stack tight">
         <p className="written">{record.agenda}</p>
+        {hasLostSeat && <Notice type="warning" title={t('meetingLostSeat')} />}
         <div className="row">
-          {record.may_join && mode !== 'joined' && <Step primary label="meetingJoin" run={() => act({ action: 'join' }).then(() => enter('joined'))} />}
+          {record.may_join && mode !== 'joined' && <Step primary label="meetingJoin" run={join} />}
+          {isHostOutside && <Step primary label="meetingJoinAsHost" run={() => act({ action: 'invite', ...own }).then(join)} />}
           {!mode && !!record.marks.length && isViewable(study) && <Button size="small" onClick={() => enter('review')}>{t('meetingReview')}</Button>}
           {mode && <Button size="small" onClick={() => setMode(undefined)}>{t(mode === 'joined' ? 'meetingLeave' : 'meetingEndReview')}</Button>}
           {record.open && /^https?:\/\//.test(record.link) && <Button size="small" href={record.link} title={record.link} target="_blank" rel="noreferrer">{t('meetingVideo')}</Button>}
