@@ -204,7 +204,7 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     assert_eq!(restore(&["--list"]).success().stdout.lines().count(), 2);
     assert!(files_with(Path::new(&to), b"hospital-a").is_empty());
     restore(&["--drill"]).success().says(&format!("1 studies, {} objects", studies[0].files.len()));
-    restore(&["--dir", &text(&node.directory)]).exits_with(1).says("is not empty");
+    restore(&["--dir", &text(&node.directory)]).exits_with(1).says("still running");
 
     fs::write(&passphrase, "another passphrase").expect("written");
     node.run(&["backup"]).exits_with(1).says("wrong passphrase");
@@ -216,8 +216,9 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     node.process().signal("STOP");
     fs::rename(&node.directory, beside(&node, "moved")).expect("renamed");
     restore(&["--dir", &text(&node.directory)]).exits_with(1).says("still running");
+    assert!(!node.directory.exists());
     node.kill();
-    fs::remove_dir_all(&node.directory).expect("destroyed");
+    restore(&["--dir", &beside(&node, "moved")]).exits_with(1).says("is not empty");
     fs::rename(&key, beside(&node, "safe")).expect("renamed");
     restore(&["--dir", &text(&node.directory)]).exits_with(1).says(&key);
     fs::rename(beside(&node, "safe"), &key).expect("renamed");

@@ -18,7 +18,8 @@ pub struct Occupancy {
 impl Home {
     /// The parent's identity separates containers that share a network and use the same path.
     fn occupancy_address(&self) -> io::Result<SocketAddr> {
-        let root = fs::canonicalize(&self.root)?;
+        // The directory may have been moved away.
+        let root = fs::canonicalize(&self.root).unwrap_or_else(|_| self.root.clone());
         let above = parent(&root).metadata()?;
         let name = blake3::hash(root.file_name().unwrap_or_default().as_encoded_bytes()).to_hex();
         SocketAddr::from_abstract_name(format!("tessera/{:x}/{:x}/{}", above.dev(), above.ino(), &name[..32]))

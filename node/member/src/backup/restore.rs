@@ -148,6 +148,8 @@ fn is_bad_sector(error: &(dyn std::error::Error + 'static)) -> bool {
 /// Makes the directory private and empty, locks it, and marks it so that no node starts in it.
 pub(super) fn claim(home: &Home) -> anyhow::Result<fs::File> {
     let root = home.root();
+    // First, because a running node would write into the new directory.
+    home.check_vacant()?;
     create_directory(root)?;
     home.check_owner()?;
     let directory = fs::File::open(root)?;
@@ -158,7 +160,6 @@ pub(super) fn claim(home: &Home) -> anyhow::Result<fs::File> {
         "{} is not empty, and a restore overwrites nothing: move it away, or choose another --dir",
         root.display()
     );
-    home.check_vacant()?;
     directory.set_permissions(fs::Permissions::from_mode(0o700))?;
     replace(&home.restoring(), b"", 0o600)?;
     clear(home)?;
