@@ -67,6 +67,9 @@ async function invite(doctor) {
   assert.equal(await member(doctor, 'surgeon').count(), 0);
   await field(doctor, '医师用户名').fill('surgoen');
   await button(doctor, '发出邀请').waitFor({ state: 'hidden' });
+  await find('surgoen');
+  await see(doctor, /^该医院没有使用此用户名的医师$/);
+  assert.equal(await doctor.getByText('填写的内容不符合要求').count(), 0);
   await find('surgeon');
   await submit(doctor, '发出邀请');
   await see(member(doctor, 'surgeon'), '测试外科医师');

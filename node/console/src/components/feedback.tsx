@@ -13,17 +13,24 @@ export function Said({ text }: { text?: string | null }) {
 
 /** Errors whose cause only the server's message gives. */
 const PARTICULAR = /^(device\.(rejected|tls_)|consultation\.(invalid|not_eligible)|document\.invalid_text|request\.)/;
+/** Errors whose sentence says all that a user needs. */
+const COMPLETE = /^((account|auth|break_glass)\.|console\.unreachable$|consultation\.no_contract$)/;
 
 /** The error's sentence, then its particulars. Those that have no translation, such as a compiler's, are diagnostics. */
 export function Explanation({ error }: { error: unknown }) {
-  const { t, terms, explain, say, language } = useText();
+  const { t, term, terms, explain, say, language } = useText();
   const problem = problemOf(error);
   const { code, field, message } = problem;
   if (code === 'consultation.incomplete') return <div>{t('fieldsMissing', { fields: terms('caseField', message.split(/[:,] /).slice(1)) })}</div>;
+  if (code === 'consultation.invalid') {
+    // The reason is the whole message. The API's name for a field means nothing to a user, so only a label precedes it.
+    const reason = say(message.replace(/^(\w+): /, (prefix, name: string) => (term('caseField', name, '') ? prefix : '')));
+    if (language === 'en' || !hasEnglish(reason)) return <div>{reason.charAt(0).toUpperCase() + reason.slice(1)}</div>;
+  }
   const text = code === 'request.invalid_field' && field === 'file' ? t('fileRefused') : explain(problem);
   // The browser's own messages are not the server's, and have no translation.
   const particulars = code.startsWith('console.') ? message : say(message);
-  if (code === 'console.unreachable' || text.includes(particulars) || /^(account|auth|break_glass)\./.test(code)) return <div>{text}</div>;
+  if (COMPLETE.test(code) || text.includes(particulars)) return <div>{text}</div>;
   const isTranslated = language === 'zh' && particulars !== message && !hasEnglish(particulars);
   return (
     <div>
