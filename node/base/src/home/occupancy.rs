@@ -33,7 +33,8 @@ impl Home {
     pub fn check_vacant(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             self.occupancy_address().and_then(|it| UnixDatagram::unbound()?.connect_addr(&it)).is_err(),
-            "the node that was started in {} is still running and would damage new files there: stop it first",
+            "the node that was started in {} is still running and would damage new files there: stop it first, \
+             then move away anything that it has written there",
             self.root.display()
         );
         Ok(())
