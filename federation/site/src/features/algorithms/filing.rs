@@ -61,7 +61,8 @@ impl Algorithms {
             patient: study.patient,
             attributes: Attributes { name: Some(it.patient_name), sex: Some(it.sex), birth_date: Some(it.birth_date) },
             institution: self.audit.config.site_or_default(&study.site).legal_name.clone(),
-            justification: Justification::new("Tessera", "检查已更正 (corrected study)")?,
+            // The study's correction has logged it.
+            justification: Justification { by: String::new(), reason: String::new() },
         };
         let put = |object| self.put(job, Output { object, ..output.clone() }).map_err(|it| ImageError(it.to_string()));
         Ok(self.images.correct_object(&output.object, &correction, &put)?)

@@ -34,7 +34,12 @@ impl Algorithms {
         loop {
             let changed = future::select(self.catalogue.on_algorithm_work(), self.catalogue.on_study_closed());
             let (this, port) = (self.clone(), port.clone());
-            let next_ms = self.runtime.offload(move || this.round(&*port)).await?;
+            let answered = Backlog::RESULTS.studies(self.catalogue.view())?;
+            let may_journal = !answered.is_empty();
+            let next_ms = self.runtime.offload(move || this.round(&*port, answered)).await?;
+            if may_journal {
+                retry_on_error(self.audit.store.sync().await, "an algorithm's job")?;
+            }
             self.wait(next_ms, changed).await;
             self.runtime.sleep(PAUSE).await;
         }
@@ -49,12 +54,12 @@ impl Algorithms {
     }
 
     /// Returns when the next round is due.
-    fn round(&self, port: &dyn Port) -> Result<Option<u64>> {
+    fn round(&self, port: &dyn Port, answered: Vec<String>) -> Result<Option<u64>> {
         let (view, mut outcomes, mut times) = (self.catalogue.view(), Vec::new(), Vec::<u64>::new());
         for uid in Backlog::IMAGES.studies(view)? {
             outcomes.push(self.plan(&uid));
         }
-        for uid in Backlog::RESULTS.studies(view)? {
+        for uid in answered {
             outcomes.push(self.settle_results(port, &uid).map(|()| None));
         }
         outcomes.push(self.expire());
