@@ -4,16 +4,25 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use tessera_clinical::capture;
 use tessera_storage::engine::View;
 
 use super::forwarded::{has_result_class, is_of, is_picture, is_titled_as_result};
-use super::{Algorithm, Mode, Result, Verdict, all, jobs, key, output};
+use super::{Algorithm, Mode, Result, Task, Verdict, all, jobs, key, output};
 use crate::catalogue::keys::read;
 use crate::catalogue::{self, Description, ObjectRecord, annotations};
 
-/// The series that were results or were kept out, each with its rejection if it has one.
-pub(super) type Suspects = BTreeMap<[u8; 8], Option<Verdict>>;
+/// The series that were results or were kept out.
+pub(super) type Suspects = BTreeMap<[u8; 8], Suspect>;
+
+/// The order of fields is part of the journal's format.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Suspect {
+    pub rejection: Option<Verdict>,
+    /// The label and task of the algorithm that made it, and whether that ran unseen.
+    pub maker: Option<(String, Task, bool)>,
+}
 
 /// Values of Image Type that scanners give their own reconstructions.
 const ROUTINE_TYPES: [&str; 12] =

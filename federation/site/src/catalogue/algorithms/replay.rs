@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
-use super::origin::{self, Suspects};
+use super::origin::{self, Suspect, Suspects};
 use super::{Algorithm, Backlog, Job, Result, STUDY_JOBS_MAX, Verdict};
 use crate::catalogue::keys::store;
 use crate::catalogue::{Catalogue, objects_of};
@@ -77,10 +77,11 @@ impl Catalogue {
             // A result may have taken the UID of its input's series.
             let is_input = !output.is_filed && !objects_of(view, study, Some(&it.series))?.is_empty();
             let id = origin::series_id(it);
-            if (job.is_accepted() && known.contains_key(&id)) || (rejection.is_some() && !is_input) {
-                suspects.insert(id, rejection);
-            } else if !job.is_uncertain() && !is_input && !known.contains_key(&id) {
-                suspects.insert(id, None);
+            let before = known.get(&id).cloned().unwrap_or_default();
+            let maker = (!job.is_uncertain()).then(|| (job.label.clone(), job.task, job.is_shadow)).or(before.maker);
+            if known.contains_key(&id) || (!is_input && (rejection.is_some() || maker.is_some())) {
+                let rejection = rejection.or(before.rejection).filter(|_| !job.is_accepted());
+                suspects.insert(id, Suspect { rejection, maker });
             }
         }
         self.note_exposure(study, suspects)

@@ -16,6 +16,8 @@ use crate::catalogue::{
     arrival,
 };
 
+/// In place of an algorithm's ID, for a known result that has come back. It counts in no version's figures.
+const RETURNED: &str = "returned";
 /// The newest held series that a change of settings applies to.
 const REVIEWED_MAX: usize = 10_000;
 
@@ -24,19 +26,27 @@ pub(super) fn job_for(view: &dyn View, object: &ObjectRecord) -> Result<Option<J
     let (it, receipt) = (&object.description, &object.receipt);
     let (jobs, input) = (jobs(view, &it.study)?, *blake3::hash(it.series.as_bytes()).as_bytes());
     // A rejection covers the series when it comes again, as after a restore.
-    let verdict = origin::suspects(view, &it.study)?.and_then(|mut all| all.remove(&origin::series_id(it))).flatten();
-    if let Some(open) = jobs.iter().rfind(|job| job.is_uncertain() && job.input == input && job.verdict == verdict) {
+    let suspect = origin::suspects(view, &it.study)?.and_then(|mut all| all.remove(&origin::series_id(it)));
+    let origin::Suspect { rejection: verdict, maker } = suspect.unwrap_or_default();
+    let algorithm = if maker.is_some() { RETURNED } else { "" };
+    if let Some(open) =
+        jobs.iter().rfind(|job| job.algorithm == algorithm && job.input == input && job.verdict == verdict)
+    {
         return Ok((open.results < JOB_RESULTS_MAX).then(|| open.clone()));
     }
     let study = catalogue::study(view, &it.study)?.filter(|_| jobs.len() < STUDY_JOBS_MAX);
     let Some((Ok(site), study)) = study.map(|it| (it.site.parse(), it)) else { return Ok(None) };
     let source = [receipt.calling_ae.as_str(), &it.manufacturer, &it.device_model];
+    let source = Vec::from_iter(source.into_iter().filter(|it| !it.is_empty())).join(" · ");
+    let (label, task, is_shadow) = maker.unwrap_or((source, Task::Diagnosis, false));
     Ok(Some(Job {
-        label: Vec::from_iter(source.into_iter().filter(|it| !it.is_empty())).join(" · "),
+        algorithm: algorithm.to_owned(),
+        label,
+        is_shadow,
         // It is never sent, and never overdue.
         is_cancelled: true,
         verdict,
-        ..Job::new(site, &study, jobs.len(), Task::Diagnosis, input, receipt.received_ms)
+        ..Job::new(site, &study, jobs.len(), task, input, receipt.received_ms)
     }))
 }
 

@@ -139,7 +139,7 @@ fn a_document_that_precedes_its_study_waits_only_for_the_algorithms_modality() {
 
 #[test]
 fn a_result_that_looks_acquired_is_known_after_a_restore() {
-    for (is_rejected, expected) in [(false, [1, 1, 0]), (true, [1, 0, 0])] {
+    for is_rejected in [false, true] {
         let mut world = World::new();
         let (backup, worker) = (world.backup_of(A), started(&world));
         scan(&world, &[1]);
@@ -150,7 +150,10 @@ fn a_result_that_looks_acquired_is_known_after_a_restore() {
         start(&world, Vec::new());
         answer(&world, "RIS", unmarked("2", ""));
         answer(&world, "PACS", slice(1));
-        assert_eq!(places(&world), expected);
+        assert_eq!(places(&world), [1, 0, 0]);
+        let jobs = records::jobs(world[A].base.catalogue.view(), STUDY).unwrap();
+        let job = jobs.iter().find(|it| it.results == 1).unwrap();
+        assert_eq!((&*job.label, job.may_become(true)), ("AI 1", !is_rejected));
     }
 }
 
