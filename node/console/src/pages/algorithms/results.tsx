@@ -1,9 +1,11 @@
 // Algorithms' results, for a doctor to accept or reject; and quality findings, for the technologist.
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Card, Popconfirm } from 'antd';
+import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Failure, Loaded, Notice } from '../../components/feedback';
+import { Dialog } from '../../components/form';
 import { Person } from '../../components/people';
 import { DataTable, PAGINATION } from '../../components/table';
 import { formatMinute, formatName } from '../../format';
@@ -14,18 +16,20 @@ type Job = Schema['AlgorithmJob'];
 type Task = Schema['AlgorithmTask'];
 
 const POLL_MS = 3000;
+/** Each of a patient's studies costs a request. */
+export const STUDIES_ASKED_MAX = 10;
 const FINDINGS_A_PAGE = 3;
 const TASKS = {
   diagnosis: { path: '/algorithm-results', reads: 'readings', decides: 'readings', title: 'algorithm-results', flag: 'aiSuspected', ask: 'aiAskAccept' },
   quality: { path: '/quality/algorithm-results', reads: 'quality', decides: 'grading', title: 'aiFindings', flag: 'aiDefect', ask: 'aiAskConfirm' },
 } as const;
 
-function useJobs(task: Task, study?: string) {
+function useJobs(task: Task, study?: string, polls = true) {
   const [{ may }, { isLocked }] = [useAbilities(), useSession()];
   return useQuery({
     queryKey: ['algorithm-jobs', task, study],
     queryFn: () => call(api.GET(TASKS[task].path, { params: { query: { study } }, ...BACKGROUND })),
-    refetchInterval: POLL_MS,
+    refetchInterval: polls && POLL_MS,
     enabled: may(TASKS[task].reads) && !isLocked,
   });
 }
@@ -114,5 +118,24 @@ export function AlgorithmCard({ task, study }: { task: Task; study?: string }) {
         ? <div className="stack">{data.map(job => <Outcome key={job.job} job={job} task={task} refresh={refetch} />)}</div>
         : <Undecided jobs={data} task={task} refresh={refetch} />}
     </Card>
+  );
+}
+
+/** Opens a study's results from the patient's timeline, if it has any. */
+export function AlgorithmAction({ study }: { study: string }) {
+  const { t } = useText();
+  const [isOpen, setOpen] = useState(false);
+  const { data, refetch } = useJobs('diagnosis', study, isOpen);
+  if (!data?.some(job => job.results.length)) return null;
+  const isHeld = data.some(job => job.uncertain && job.state === 'undecided');
+  return (
+    <>
+      <Button size="small" danger={isHeld} onClick={() => setOpen(true)}>{t(isHeld ? 'aiUncertain' : 'algorithm-results')}</Button>
+      {isOpen && (
+        <Dialog title={t('algorithm-results')} onClose={() => setOpen(false)}>
+          <div className="stack">{data.map(job => <Outcome key={job.job} job={job} task="diagnosis" refresh={refetch} />)}</div>
+        </Dialog>
+      )}
+    </>
   );
 }

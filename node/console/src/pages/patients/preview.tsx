@@ -8,7 +8,6 @@ import { Dialog } from '../../components/form';
 import { TransferProgress } from '../../components/transfer';
 import { formatDate } from '../../format';
 import { useText } from '../../i18n';
-import { AlgorithmCard } from '../algorithms/results';
 import { Report } from '../reports/reading';
 import { Opening } from './opening';
 import { usePersonText } from './person';
@@ -51,7 +50,6 @@ export function StudyPreview({ study, preview }: Props) {
           {!error && <Thumbnails study={study} preview={preview} />}
         </div>
       )}
-      {study.here && !closed && !error && <AlgorithmCard task="diagnosis" study={study.study_uid} />}
     </section>
   );
 }

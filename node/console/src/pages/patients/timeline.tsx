@@ -14,6 +14,7 @@ import { Notice } from '../../components/feedback';
 import { IncompleteTag, TransferProgress } from '../../components/transfer';
 import { formatDate, formatModalities, formatName } from '../../format';
 import { type TextKey, useText } from '../../i18n';
+import { AlgorithmAction, STUDIES_ASKED_MAX } from '../algorithms/results';
 import { WriteReport } from '../consultation/own_reading';
 import { isUsable, RequestDialog } from '../consultation/request';
 import { FilmDialog } from '../films/film_dialog';
@@ -51,6 +52,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
   const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
+  const recentOwn = studies.filter(study => study.here).slice(0, STUDIES_ASKED_MAX);
   const names = new Set(studies.map(study => formatName(study.patient_name ?? '')).filter(Boolean));
 
   const action = (label: TextKey, onClick: () => void, isPrimary = false) => <Action label={label} isPrimary={isPrimary} onClick={onClick} />;
@@ -64,6 +66,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       <>
         {may('consultations') && study.here && isUsable(study) && action('requestConsultation', () => setConsulting(study))}
         <ReportActions study={study} />
+        {!isLaunch && recentOwn.includes(study) && <AlgorithmAction study={study.study_uid} />}
         {may('readings') && may('grading') && !isLaunch && study.here && isUsable(study) && <WriteReport study={study.study_uid} />}
         {!!destinations.length && action('sendToPacs', () => setSending(study))}
         {!isLaunch && action('downloadStudy', () => setSaving(study))}
