@@ -50,7 +50,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, steps: &mut Steps) -
     }))?;
     federation.call(A, api::algorithms::save_algorithm(settings.clone()).by("demo")).await?;
 
-    let (patient, directory) = (Patient::new(SEED, federation.members[A].issuer), root.join("scans-algorithm"));
+    let (patient, directory) = (Patient::at(SEED, &federation.members[A]), root.join("scans-algorithm"));
     patient.write(SCAN, &directory)?;
     story::send(federation, A, &directory).await?;
     let objects = federation.status(A).await?.objects;

@@ -98,7 +98,7 @@ async fn enrol(federation: &mut Federation) -> anyhow::Result<Vec<Account>> {
 }
 
 pub async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow::Result<Patient> {
-    let (patient, directory) = (Patient::new(seed, federation.members[C].issuer), root.join(format!("scans-{seed}")));
+    let (patient, directory) = (Patient::at(seed, &federation.members[C]), root.join(format!("scans-{seed}")));
     patient.write(SCAN, &directory)?;
     let call = CrosswalkCall { csv: patient.crosswalk_row(), ..CrosswalkCall::default() };
     let loaded: CrosswalkDone = federation.call(C, api::identity::load_crosswalk(call)).await?;

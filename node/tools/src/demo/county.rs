@@ -66,7 +66,7 @@ pub async fn prepare(federation: &Federation) -> anyhow::Result<Vec<(&'static st
     let (county, mut doctors) = (federation.members[A].name, Vec::new());
     // The city hospital takes the townships' difficult cases.
     contract_among(federation, [B, A], &[county, TOWNSHIPS[0].site, TOWNSHIPS[1].site], "consultation").await?;
-    for Township { site, issuer, doctor, scanner, phone, .. } in TOWNSHIPS {
+    for Township { site, name, issuer, doctor, scanner, phone } in TOWNSHIPS {
         doctors.push((site, account(federation, site, [doctor, "physician", "示例乡镇医师"]).await?));
         let entry = HostingEntry {
             provider: county.into(),
@@ -80,7 +80,7 @@ pub async fn prepare(federation: &Federation) -> anyhow::Result<Vec<(&'static st
         let session =
             account(federation, site, [scanner, "technologist", "模拟设备"]).await?.sign_in(federation).await?;
         tokio::spawn(async move {
-            if let Err(error) = run_scanner(&session, issuer).await {
+            if let Err(error) = run_scanner(&session, issuer, name).await {
                 tracing::warn!("the simulated scanner of {site} has stopped: {error:#}");
             }
         });
@@ -107,7 +107,7 @@ async fn account(
 }
 
 /// Sends generated images for each registered chest CT.
-async fn run_scanner(session: &Session, issuer: &str) -> anyhow::Result<()> {
+async fn run_scanner(session: &Session, issuer: &str, institution: &str) -> anyhow::Result<()> {
     let mut waiting = BTreeMap::<String, Instant>::new();
     loop {
         let Bookings { mut items, .. } = session.get::<Bookings>("/bookings").await?;
@@ -115,7 +115,7 @@ async fn run_scanner(session: &Session, issuer: &str) -> anyhow::Result<()> {
         for booking in items {
             if waiting.entry(booking.accession.clone()).or_insert_with(Instant::now).elapsed() >= SCAN_DELAY {
                 waiting.remove(&booking.accession);
-                for file in booked_slices(&booking, issuer)? {
+                for file in booked_slices(&booking, issuer, institution)? {
                     session.store(file).await?;
                 }
             }

@@ -62,7 +62,7 @@ pub async fn leave_undecided(federation: &mut Federation, root: &Path) -> anyhow
 
 /// Returns when Hospital B's replica has the scans' assessments and knows of the report.
 async fn examine(federation: &mut Federation, root: &Path, seed: u64) -> anyhow::Result<Patient> {
-    let (patient, directory) = (Patient::new(seed, federation.members[A].issuer), root.join(format!("scans-{seed}")));
+    let (patient, directory) = (Patient::at(seed, &federation.members[A]), root.join(format!("scans-{seed}")));
     SCANS.iter().try_for_each(|scan| patient.write(*scan, &directory))?;
     let call = CrosswalkCall { csv: patient.crosswalk_row(), ..CrosswalkCall::default() };
     let loaded: CrosswalkDone = federation.call(A, api::identity::load_crosswalk(call)).await?;

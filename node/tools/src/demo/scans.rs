@@ -1,14 +1,18 @@
 //! Recent chest CTs of generated patients. The phantom's own studies have fixed dates, and have expired.
 
+use std::ops::Range;
 use std::path::Path;
 
 use anyhow::Context;
 use tessera_api::reception::Booking;
 use tessera_base::time::now_ms;
 use tessera_clinical::Day;
+use tessera_dicom::correction::age_at;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::file_head;
 use tessera_dicom::phantom::{PhantomSpec, crosswalk, generate, shared_patient};
+
+use super::federation::Member;
 
 /// China Standard Time, which the default recognition settings use.
 const UTC_OFFSET_HOURS: i8 = 8;
@@ -20,6 +24,7 @@ const SOP_INSTANCE_UID: Header = b"\x08\x00\x18\x00UI";
 const STUDY_INSTANCE_UID: Header = b"\x20\x00\x0D\x00UI";
 const SERIES_INSTANCE_UID: Header = b"\x20\x00\x0E\x00UI";
 const ACCESSION_NUMBER: Header = b"\x08\x00\x50\x00SH";
+const INSTITUTION_NAME: Header = b"\x08\x00\x80\x00LO";
 const SLICE_THICKNESS: Header = b"\x18\x00\x50\x00DS";
 const PATIENT_NAME: Header = b"\x10\x00\x10\x00PN";
 const PATIENT_ID: Header = b"\x10\x00\x20\x00LO";
@@ -41,25 +46,34 @@ pub struct Scan {
 }
 
 /// A generated patient at one hospital. The same seed is the same person at every hospital.
-pub struct Patient(PhantomSpec);
+pub struct Patient {
+    spec: PhantomSpec,
+    /// In place of the phantom's own.
+    institution: Option<&'static str>,
+}
 
 impl Patient {
     pub fn new(seed: u64, issuer: &str) -> Self {
-        Self(PhantomSpec { seed, issuers: vec![issuer.to_owned()], persons: 1, slices: 2 })
+        Self { spec: PhantomSpec { seed, issuers: vec![issuer.to_owned()], persons: 1, slices: 2 }, institution: None }
+    }
+
+    /// A patient whose images name the member's hospital.
+    pub fn at(seed: u64, member: &Member) -> Self {
+        Self { institution: Some(member.legal_name), ..Self::new(seed, member.issuer) }
     }
 
     /// As `KIND:NUMBER`.
     pub fn identifier(&self) -> String {
-        shared_patient(&self.0)
+        shared_patient(&self.spec)
     }
 
     pub fn crosswalk_row(&self) -> String {
-        let lines = crosswalk(&self.0).into_iter();
+        let lines = crosswalk(&self.spec).into_iter();
         lines.map(|it| format!("{},{},{},{}\n", it.issuer, it.patient_id, it.kind, it.value)).collect()
     }
 
     pub fn study_uid(&self, scan: Scan) -> String {
-        format!("2.25.{}{:04}", self.0.seed, scan.number)
+        format!("2.25.{}{:04}", self.spec.seed, scan.number)
     }
 
     /// Writes the scan's slices of 512 x 512 pixels into `directory`.
@@ -75,7 +89,7 @@ impl Patient {
 
     fn slices(&self, scan: Scan, study: &str, stated: &[(Header, String)]) -> anyhow::Result<Vec<Vec<u8>>> {
         let date = Day::at(now_ms(), UTC_OFFSET_HOURS).plus(-i32::from(scan.days_ago)).compact();
-        let spec = PhantomSpec { slices: scan.slices, ..self.0.clone() };
+        let spec = PhantomSpec { slices: scan.slices, ..self.spec.clone() };
         let mut files = Vec::new();
         // The phantom begins with the first person's chest CT.
         for (number, mut object) in (1..=scan.slices).zip(generate(&spec)) {
@@ -84,13 +98,17 @@ impl Patient {
                 (SOP_INSTANCE_UID, instance.clone()),
                 (STUDY_INSTANCE_UID, study.to_owned()),
                 (SERIES_INSTANCE_UID, format!("{study}.1")),
-                (ACCESSION_NUMBER, format!("CT{}-{}", self.0.seed, scan.number)),
+                (ACCESSION_NUMBER, format!("CT{}-{}", self.spec.seed, scan.number)),
                 (SLICE_THICKNESS, scan.thickness_mm.to_string()),
             ];
             let dates = DATES.map(|header| (header, date.clone()));
-            for (header, value) in values.into_iter().chain(dates).chain(stated.iter().cloned()) {
+            let institution = self.institution.map(|name| (INSTITUTION_NAME, name.to_owned()));
+            for (header, value) in values.into_iter().chain(dates).chain(institution).chain(stated.iter().cloned()) {
                 set(&mut object.data_set, header, &value)?;
             }
+            let birth_date = String::from_utf8_lossy(&object.data_set[value_of(&object.data_set, PATIENT_BIRTH_DATE)?]);
+            let age = age_at(&birth_date, &date).unwrap_or_default();
+            set(&mut object.data_set, PATIENT_AGE, &age)?;
             let head = file_head(&object.sop_class, &Uid::parse(&instance)?, &object.transfer_syntax, None);
             files.push([head, object.data_set].concat());
         }
@@ -99,26 +117,49 @@ impl Patient {
 }
 
 /// The files of a short scan, with what a scanner takes from its worklist.
-pub fn booked_slices(booking: &Booking, issuer: &str) -> anyhow::Result<Vec<Vec<u8>>> {
+pub fn booked_slices(booking: &Booking, issuer: &str, institution: &str) -> anyhow::Result<Vec<Vec<u8>>> {
     let stated = [
         (ACCESSION_NUMBER, booking.accession.clone()),
+        (INSTITUTION_NAME, institution.to_owned()),
         (PATIENT_ID, booking.patient_id.clone()),
         (PATIENT_NAME, booking.form.name.clone()),
         (PATIENT_BIRTH_DATE, booking.form.birth_date.clone()),
         (PATIENT_SEX, booking.form.sex.clone()),
-        (PATIENT_AGE, String::new()),
     ];
     let scan = Scan { number: 1, days_ago: 0, thickness_mm: 5, slices: 4 };
     Patient::new(1, issuer).slices(scan, &booking.study_uid, &stated)
 }
 
-/// Replaces the value of a top-level element that the phantom writes. Its first hospital uses GB18030.
-fn set(data_set: &mut Vec<u8>, header: Header, value: &str) -> anyhow::Result<()> {
+/// Finds the value of a top-level element that the phantom writes. Its length is in the two bytes before.
+fn value_of(data_set: &[u8], header: Header) -> anyhow::Result<Range<usize>> {
     let start = data_set.windows(8).position(|window| window.starts_with(header));
-    let length_at = start.context("a generated slice lacks an attribute")? + header.len();
-    let end = length_at + 2 + usize::from(u16::from_le_bytes([data_set[length_at], data_set[length_at + 1]]));
+    let at = start.context("a generated slice lacks an attribute")? + header.len() + 2;
+    Ok(at..at + usize::from(u16::from_le_bytes([data_set[at - 2], data_set[at - 1]])))
+}
+
+/// Replaces such a value. The phantom's first hospital uses GB18030.
+fn set(data_set: &mut Vec<u8>, header: Header, value: &str) -> anyhow::Result<()> {
+    let old = value_of(data_set, header)?;
     let mut bytes = encoding_rs::GB18030.encode(value).0.into_owned();
     bytes.resize(bytes.len().next_multiple_of(2), if header.ends_with(b"UI") { 0 } else { b' ' });
-    data_set.splice(length_at..end, u16::try_from(bytes.len())?.to_le_bytes().into_iter().chain(bytes));
+    data_set.splice(old.start - 2..old.end, u16::try_from(bytes.len())?.to_le_bytes().into_iter().chain(bytes));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use dicom_dictionary_std::tags;
+
+    use super::*;
+
+    #[test]
+    fn a_scan_states_its_hospital_and_the_age_on_its_day() {
+        let patient = Patient { institution: Some("测试东乡卫生院"), ..Patient::new(4, "EAST") };
+        let born = Day::at(now_ms(), UTC_OFFSET_HOURS).plus(-4000).compact();
+        let scan = Scan { number: 1, days_ago: 400, thickness_mm: 5, slices: 2 };
+        let file = patient.slices(scan, "2.25.1", &[(PATIENT_BIRTH_DATE, born)]).unwrap().remove(0);
+        let image = dicom_object::from_reader(&file[128..]).unwrap();
+        let stated = [tags::PATIENT_AGE, tags::INSTITUTION_NAME].map(|it| image.element(it).unwrap().to_str().unwrap());
+        assert_eq!(stated, ["009Y", "测试东乡卫生院"]);
+    }
 }
