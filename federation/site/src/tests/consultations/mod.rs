@@ -4,6 +4,7 @@ mod access;
 mod alarms;
 mod corrections;
 mod editor;
+mod golden;
 mod grounds;
 mod linkability;
 mod marks;
