@@ -69,6 +69,7 @@ pub(super) fn algorithm(device: &str) -> Algorithm {
         alert_codes: vec!["BLEED".into()],
         sends_to_pacs: false,
         trusted_sources: Vec::new(),
+        result_marks: Vec::new(),
     }
 }
 
@@ -371,6 +372,9 @@ fn a_restore_keeps_the_newest_settings() {
     world.restore_from(A, &backup);
     let (sent, _) = start(&world, Vec::new());
     scan(&world, &[1]);
+    assert!(lock(&sent.0).is_empty(), "the ledger may know of later settings");
+    world.journal(A);
+    world.executor.advance(5000);
     assert_eq!(*lock(&sent.0), [("NEW".to_owned(), 1)]);
 }
 
@@ -395,6 +399,7 @@ fn a_restore_keeps_a_rejection_and_accepts_only_what_was_seen() {
         assert_eq!(decide(&world, Task::Diagnosis, 1, is_accepted), None);
         worker.abort();
         world.restore_from(A, &backup);
+        world.journal(A);
         let (sent, _) = start(&world, Vec::new());
         if moment == 0 {
             scan(&world, &[1]);

@@ -27,6 +27,8 @@ export const AI_TEXT = {
   aiPacsYes: ['Yes, or not sure', '是，或不确定'],
   aiPacsNo: ['No, only to this node', '否，只发给本节点'],
   aiSendsToPacsHelp: ['If so, pictures, documents and processed series in studies of its modalities are shared only once a doctor has confirmed them.', '选“是”时，该类检查中的截图、文档和后处理序列，须经医生确认才会共享。'],
+  aiMarks: ['How its images are marked in the PACS', '算法图像在 PACS 中的标识'],
+  aiMarksHelp: ["Needed if it returns images like the scanner's, such as denoised ones. Enter a word of their series description, their series number or their UID root, which the scanner's images must not have.", '算法返回的图像与原始图像同类（如降噪、去骨）时必须填写。填其序列描述中的关键词、序列号或 UID 前缀，原始图像不得带有该标识。'],
   aiTrusted: ['Sources that need no confirmation', '免确认的来源'],
   aiTrustedHelp: ["AE titles, model names or series descriptions, such as the reporting system's model or a scanner's AE title. Name neither the PACS nor the scanner's model, which algorithms copy.", '填 AE 名称、设备型号或序列描述，如报告系统的型号、检查设备的 AE 名称。请勿填写 PACS，也勿填写检查设备的型号（算法常会沿用）。'],
   aiRegister: ['Register an algorithm', '登记算法'],

@@ -91,6 +91,7 @@ fn algorithm(site: SiteId, it: AlgorithmSettings) -> Algorithm {
         alert_codes: trimmed(it.alert_codes),
         sends_to_pacs: it.sends_to_pacs.unwrap_or(true),
         trusted_sources: trimmed(it.trusted_sources),
+        result_marks: trimmed(it.result_marks),
     }
 }
 
@@ -115,6 +116,7 @@ fn version((it, figures): (Algorithm, Figures)) -> AlgorithmVersion {
             alert_codes: it.alert_codes,
             sends_to_pacs: Some(it.sends_to_pacs),
             trusted_sources: it.trusted_sources,
+            result_marks: it.result_marks,
         },
         jobs: figures.jobs,
         answered: figures.answered,

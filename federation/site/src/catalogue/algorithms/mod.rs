@@ -10,6 +10,7 @@ mod forwarded;
 mod origin;
 mod records;
 mod replay;
+mod source;
 mod uncertain;
 
 use tessera_consensus::SiteId;

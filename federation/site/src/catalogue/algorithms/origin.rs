@@ -9,7 +9,7 @@ use tessera_clinical::capture;
 use tessera_storage::engine::View;
 
 use super::forwarded::{has_result_class, is_of, is_picture, is_titled_as_result};
-use super::{Algorithm, Mode, Result, Task, Verdict, all, jobs, key, output};
+use super::{Algorithm, Mode, Result, Task, Verdict, all, jobs, key, output, source};
 use crate::catalogue::keys::read;
 use crate::catalogue::{self, Description, ObjectRecord, annotations};
 
@@ -142,25 +142,40 @@ pub(super) fn is_uncertain(view: &dyn View, object: &ObjectRecord, image_type: &
     if is_suspect(view, it)? {
         return Ok(true);
     }
-    if is_trusted(view, object)? || is_of(&EXEMPT_CLASSES, object) {
+    if is_trusted(view, object)? {
         return Ok(false);
     }
-    let mut series = Vec::from_iter(catalogue::series_of(view, &it.study)?.into_iter().map(|it| it.description));
-    let is_only_series = series.iter().all(|known| known.series == it.series);
-    series.retain(|known| known.rows > 0);
-    let is_alike =
-        |known: &&Description| known.manufacturer == it.manufacturer && known.device_model == it.device_model;
-    let continues = match series.iter().filter(is_alike).find(|known| known.series == it.series) {
-        Some(known) => known.sop_class == it.sop_class && output(view, known)?.is_none(),
-        None => false,
-    };
-    let stands_out = is_titled_as_result(it) || !(series.is_empty() || series.iter().any(|it| is_alike(&it)));
+    if forwarders(view, object)?.iter().flat_map(|by| &by.result_marks).any(|mark| source::has_mark(it, mark)) {
+        return Ok(true);
+    }
+    Ok(!is_of(&EXEMPT_CLASSES, object) && is_unlike_acquisition(view, object, image_type)?)
+}
+
+/// Compares an object with the series that its study has.
+fn is_unlike_acquisition(view: &dyn View, object: &ObjectRecord, image_type: &str) -> Result<bool> {
+    let (it, mut acquired, mut is_only_series) = (&object.description, Vec::<Description>::new(), true);
+    for known in catalogue::series_of(view, &it.study)?.into_iter().map(|it| it.description) {
+        is_only_series &= known.series == it.series;
+        // An accepted result does not vouch for the next one.
+        if known.rows > 0 && output(view, &known)?.is_none() {
+            acquired.push(known);
+        }
+    }
+    let alike = Vec::from_iter(acquired.iter().filter(|known| source::is_same(known, it)));
+    let continues = alike.iter().any(|known| known.series == it.series && known.sop_class == it.sop_class);
+    let has_other_source = alike.is_empty() && !acquired.is_empty();
+    let stands_out = has_other_source || is_titled_as_result(it);
     Ok(match Claim::of(object, image_type) {
         Claim::Derived => true,
         _ if continues => false,
         Claim::Captured => stands_out || !is_only_series,
         Claim::Routine => stands_out,
-        // Until the study was complete, its first series may be the one that stands out.
-        Claim::Acquired => stands_out && jobs(view, &it.study)?.iter().any(|job| job.attempts > 0),
+        // Until the study was complete, its first series may be the result. That is numbered after its input.
+        Claim::Acquired => {
+            let number = |it: &Description| it.series_number.trim().parse::<i64>().ok();
+            let is_input = |known: &Description| known.modality == it.modality && number(known) <= number(it);
+            (has_other_source && acquired.iter().any(is_input))
+                || (stands_out && jobs(view, &it.study)?.iter().any(|job| job.attempts > 0))
+        }
     })
 }

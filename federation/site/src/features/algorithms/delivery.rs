@@ -45,6 +45,11 @@ impl Algorithms {
     /// The job that each idle algorithm gets now. Adds to `times` when others are to be retried.
     fn next_jobs(&self, busy: &BTreeSet<String>, times: &mut Vec<u64>) -> Result<Vec<(Algorithm, Job)>> {
         let (now_ms, mut next) = (self.now_ms(), Vec::new());
+        // Only the ledger may know that an algorithm was stopped after the backup.
+        if self.audit.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger) {
+            times.push(now_ms + RETRY_MS);
+            return Ok(next);
+        }
         for algorithm in self.running()?.into_iter().filter(|it| !busy.contains(&it.id())) {
             let jobs = records::unsent(self.catalogue.view(), &algorithm.id(), CANDIDATES_MAX)?;
             match jobs.iter().find(|it| it.retry_ms <= now_ms) {

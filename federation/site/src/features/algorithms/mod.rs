@@ -91,6 +91,7 @@ fn validate(it: &Algorithm) -> Result<()> {
         ("thickness_max_mm", it.rule.thickness_max_um != Some(0)),
         ("deadline_s", (1..=86_400).contains(&it.deadline_s)),
         ("trusted_sources", are_words(&it.trusted_sources)),
+        ("result_marks", are_words(&it.result_marks)),
         ("alert_codes", are_words(&it.alert_codes)),
     ];
     match checks.into_iter().find(|(_, is_valid)| !is_valid) {

@@ -79,6 +79,53 @@ fn whatever_may_be_a_result_is_held_however_late_but_no_acquisition_is() {
     }
 }
 
+/// An `ORIGINAL` slice with the scanner's equipment.
+fn lookalike(series: &str, number: &str, title: &str) -> Description {
+    let (series, sop_instance) = (series.to_owned(), format!("{series}.1"));
+    Description { series, sop_instance, series_number: number.into(), series_description: title.into(), ..slice(1) }
+}
+
+#[test]
+fn a_copy_of_the_scanners_header_is_known_by_its_uid_or_its_mark() {
+    let (scanned, reconstructed) = (lookalike("1.2.840.9999.1", "2", ""), lookalike("1.2.840.9999.1.3", "3", "AI"));
+    let (foreign, marked) = (lookalike("2.25.7", "900", ""), lookalike("1.2.840.9999.1.9", "2", "胸部降噪"));
+    let pet = Description { modality: "PT".into(), ..foreign.clone() };
+    // The second series arrives before or after the node has sent the first to the algorithm.
+    let table = [
+        (&scanned, &foreign, [false, true].as_slice(), [1, 1, 0]),
+        (&scanned, &marked, &[false, true], [1, 1, 0]),
+        (&marked, &scanned, &[false, true], [1, 1, 0]),
+        (&scanned, &lookalike("1.2.840.9999.2", "3", ""), &[false, true], [2, 0, 0]),
+        (&scanned, &reconstructed, &[false], [2, 0, 0]),
+        (&scanned, &pet, &[false], [2, 0, 0]),
+        (&lookalike("2.25.7", "1", ""), &lookalike("1.2.840.9999.1", "0", ""), &[false], [2, 0, 0]),
+    ];
+    for (row, (first, second, moments, expected)) in table.into_iter().enumerate() {
+        for is_late in moments {
+            let world = World::new();
+            start(
+                &world,
+                vec![Algorithm { sends_to_pacs: true, result_marks: vec!["降噪".into()], ..algorithm("AI") }],
+            );
+            answer(&world, "PACS", first.clone());
+            world.executor.advance(if *is_late { 2 * world[A].base.config.quiet_period_ms } else { 0 });
+            answer(&world, "PACS", second.clone());
+            assert_eq!(places(&world), expected, "row {row}, late: {is_late}");
+            let filed = catalogue::objects_of(world[A].base.catalogue.view(), STUDY, None).unwrap();
+            assert!(filed.iter().all(|it| it.description.series != marked.series));
+        }
+    }
+}
+
+#[test]
+fn an_accepted_series_does_not_vouch_for_the_next_of_its_source() {
+    let world = exposed(World::new());
+    answer(&world, "PACS", lookalike("2.25.7", "900", ""));
+    assert!(confirm(&world, true));
+    answer(&world, "PACS", lookalike("2.25.8", "901", ""));
+    assert_eq!(places(&world), [2, 1, 0]);
+}
+
 #[test]
 fn a_doctor_adds_a_report_even_after_taking_it_for_a_result() {
     let world = exposed(World::new());

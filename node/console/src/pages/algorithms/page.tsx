@@ -91,6 +91,7 @@ function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: (
       <Field name="sends_to_pacs" label="aiSendsToPacs" extra={t('aiSendsToPacsHelp')} required>
         <Radio.Group options={[{ value: true, label: t('aiPacsYes') }, { value: false, label: t('aiPacsNo') }]} />
       </Field>
+      <Field name="result_marks" label="aiMarks" extra={t('aiMarksHelp')}>{words}</Field>
       <Field name="trusted_sources" label="aiTrusted" extra={t('aiTrustedHelp')}>{words}</Field>
       <div className="pair">
         <Field name="stow_path" label="aiStowPath" extra={t('aiStoreOtherwise')}><Input placeholder="/studies" maxLength={64} /></Field>
