@@ -90,7 +90,7 @@ pub struct AlgorithmSettings {
     /// AE titles, model names and series descriptions whose pictures and documents need not wait.
     #[serde(default)]
     pub trusted_sources: Vec<String>,
-    /// What tells its images from the scanner's: a phrase in the series description, manufacturer or model, a series
+    /// What tells its images from the scanner's: a word in the series description, manufacturer or model, a series
     /// number, or the root of the series UID. With `sends_to_pacs`, whatever has one of these awaits a doctor.
     #[serde(default)]
     pub result_marks: Vec<String>,

@@ -19,6 +19,7 @@ use tessera_storage::engine::{Batch, View};
 pub use forwarded::is_picture;
 pub(super) use forwarded::note_equipment;
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
+pub(crate) use source::{folded, narrow};
 pub(crate) use uncertain::{differs, note_early, review_held};
 
 use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
@@ -35,6 +36,8 @@ const JOB_RESULTS_MAX: u32 = 2048;
 const RESULT_RECEIPT: u8 = 2;
 /// The same for an object of [uncertain] origin.
 const UNCERTAIN_RECEIPT: u8 = 3;
+/// The same if nothing but an algorithm's result mark makes it uncertain.
+const MARKED_RECEIPT: u8 = 4;
 
 fn key(kind: u8, first: &str, rest: &[u8]) -> Vec<u8> {
     [&[b'Z', b'A', kind][..], first.as_bytes(), &[0], rest].concat()
@@ -203,7 +206,7 @@ pub(crate) fn is_suspected(view: &dyn View, site: &SiteId, study: &str) -> Resul
 
 /// Queues a study whose image has arrived or was replaced, unless it comes from a PACS's archive.
 pub(super) fn note_image(view: &dyn View, study: &StudyRecord, image: &Description, batch: &mut Batch) -> Result<()> {
-    if study.bytes == 0 && uncertain::has_early(view, &image.study)? {
+    if (study.bytes == 0 && uncertain::has_early(view, &image.study)?) || uncertain::holds_series(view, image)? {
         Backlog::RESULTS.insert(batch, &image.study);
     }
     let is_running = |it: &Algorithm| it.mode != Mode::Stopped && it.site.as_str() == study.site;
@@ -227,7 +230,15 @@ pub(super) fn note_correction(view: &dyn View, study: &str, batch: &mut Batch) -
 
 /// Neither results nor documents are input, so one algorithm never triggers another.
 pub(crate) fn is_input(view: &dyn View, object: &Description) -> Result<bool> {
-    Ok(!super::annotations::is_derived(object) && output(view, object)?.is_none())
+    Ok(!super::annotations::is_derived(object) && !is_result(view, object)?)
+}
+
+/// Whether an object is or may be a result. A doctor adds results too, so only changed settings show that it is none.
+fn is_result(view: &dyn View, object: &Description) -> Result<bool> {
+    let Some(output) = output(view, object)? else { return Ok(false) };
+    let job = job(view, &object.study, output.job)?.filter(|it| it.is_uncertain() && it.is_accepted());
+    let Some(verdict) = job.and_then(|it| it.verdict) else { return Ok(true) };
+    Ok(!verdict.by.is_empty() && !origin::was_marked_wrongly(view, &output.object)?)
 }
 
 /// What an arriving object is to the algorithms.
@@ -295,8 +306,8 @@ pub fn mark_receipt(
         || (forwarded::needs_author(view, &unstored)? && seems_generated(&unstored))
     {
         receipt.version = RESULT_RECEIPT;
-    } else if origin::is_uncertain(view, &unstored, image_type)? {
-        receipt.version = UNCERTAIN_RECEIPT;
+    } else if let Some(version) = origin::doubt(view, &unstored, image_type)? {
+        receipt.version = version;
     }
     Ok(())
 }
@@ -305,7 +316,7 @@ pub fn mark_receipt(
 pub(super) fn keeper(view: &dyn View, object: &ObjectRecord) -> Result<Option<Job>> {
     match intake(view, object)? {
         Intake::Answers(job) => Ok(Some(*job)),
-        _ if object.receipt.version == UNCERTAIN_RECEIPT => uncertain::job_for(view, object),
+        _ if matches!(object.receipt.version, UNCERTAIN_RECEIPT | MARKED_RECEIPT) => uncertain::job_for(view, object),
         _ => Ok(None),
     }
 }
@@ -324,7 +335,9 @@ pub(super) fn orphan_cause(
         (RESULT_RECEIPT, Disposition::Quarantined(Quarantine::StudyOfAnotherPatient)) => {
             Some(Quarantine::ResultOfAnotherPatient)
         }
-        (UNCERTAIN_RECEIPT, Disposition::New) => keeper(view, object)?.is_none().then_some(Quarantine::PossibleResult),
+        (UNCERTAIN_RECEIPT | MARKED_RECEIPT, Disposition::New) => {
+            keeper(view, object)?.is_none().then_some(Quarantine::PossibleResult)
+        }
         _ => None,
     })
 }

@@ -9,7 +9,8 @@ use tessera_clinical::capture;
 use tessera_storage::engine::View;
 
 use super::forwarded::{has_result_class, is_of, is_picture, is_titled_as_result};
-use super::{Algorithm, Mode, Result, Task, Verdict, all, jobs, key, output, source};
+use super::{Algorithm, MARKED_RECEIPT, Mode, Result, Task, UNCERTAIN_RECEIPT, Verdict};
+use super::{all, is_result, jobs, key, output, source};
 use crate::catalogue::keys::read;
 use crate::catalogue::{self, Description, ObjectRecord, annotations};
 
@@ -25,9 +26,23 @@ pub(crate) struct Suspect {
 }
 
 /// Values of Image Type that scanners give their own reconstructions.
-const ROUTINE_TYPES: [&str; 12] =
-    ["LOCALIZER", "REFORMATTED", "MPR", "MIP", "PROJECTION", "PJN", "ADC", "DIFFUSION", "DIXON", "SUB", "DOSE", "PROT"];
-const ROUTINE_TITLES: [&str; 5] = ["DOSE REPORT", "DOSE INFO", "DOSE RECORD", "PATIENT PROTOCOL", "剂量报告"];
+const ROUTINE_TYPES: [&str; 13] = [
+    "LOCALIZER",
+    "REFORMATTED",
+    "MPR",
+    "SPO",
+    "MIP",
+    "PROJECTION",
+    "PJN",
+    "ADC",
+    "DIFFUSION",
+    "DIXON",
+    "SUB",
+    "DOSE",
+    "PROT",
+];
+const ROUTINE_TITLES: [&str; 6] =
+    ["DOSE REPORT", "DOSE INFO", "DOSE RECORD", "EXAM SUMMARY", "PATIENT PROTOCOL", "剂量报告"];
 /// Key object selections and structured dose reports.
 const EXEMPT_CLASSES: [&str; 2] = ["88.59", "88.67"];
 /// These do not tell what was examined.
@@ -109,20 +124,55 @@ pub(super) fn is_exposed(view: &dyn View, object: &ObjectRecord) -> Result<bool>
     Ok(algorithms.iter().any(|by| (by.mode != Mode::Stopped && takes(by)) || was_sent(by)))
 }
 
-/// Whether this node made an object, or an administrator vouches for its sender, model or series description.
-fn is_trusted(view: &dyn View, ObjectRecord { description: it, receipt, .. }: &ObjectRecord) -> Result<bool> {
-    let stated = [&receipt.calling_ae, &it.device_model, &it.series_description];
-    let is_stated = |name: &String| stated.iter().any(|it| it.eq_ignore_ascii_case(name));
-    Ok((receipt.calling_ae.is_empty() && (it.manufacturer == "Tessera" || it.device_model == capture::MODEL))
-        || all(view)?.iter().any(|it| it.site.as_str() == receipt.site && it.trusted_sources.iter().any(is_stated)))
+/// Whether an administrator vouches for one of an object's names.
+fn is_listed(view: &dyn View, object: &ObjectRecord, names: &[&String]) -> Result<bool> {
+    let is_stated = |listed: &String| names.iter().any(|it| source::folded(it) == source::folded(listed));
+    Ok(all(view)?.iter().any(|it| it.site.as_str() == object.receipt.site && it.trusted_sources.iter().any(is_stated)))
 }
 
-/// Whether a held object's source has become trusted, or its study has turned out to be of another modality.
+/// Whether this node made an object, or its sender is trusted.
+fn has_trusted_sender(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+    let (it, sender) = (&object.description, &object.receipt.calling_ae);
+    Ok((sender.is_empty() && (it.manufacturer == "Tessera" || it.device_model == capture::MODEL))
+        || is_listed(view, object, &[sender])?)
+}
+
+/// An algorithm may copy these, so its mark outranks them.
+fn has_trusted_content(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+    is_listed(view, object, &[&object.description.device_model, &object.description.series_description])
+}
+
+fn is_marked(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+    let algorithms = forwarders(view, object)?;
+    Ok(algorithms.iter().flat_map(|it| &it.result_marks).any(|mark| source::has_mark(&object.description, mark)))
+}
+
+/// Whether only a mark had an object held, and that mark is gone.
+pub(super) fn was_marked_wrongly(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
+    Ok(object.receipt.version == MARKED_RECEIPT && !is_marked(view, object)?)
+}
+
+/// Whether the study has got the beginning of a held object's series after all: an operator has released it from the
+/// quarantine, or it came after a mark was corrected. Half a series would pass for a whole one.
+fn completes_series(view: &dyn View, held: &ObjectRecord) -> Result<bool> {
+    let identity =
+        |it: &Description| [&it.series, &it.sop_class, &it.series_number, &it.series_description].map(String::clone);
+    let mut series = catalogue::series_of(view, &held.description.study)?.into_iter().map(|it| it.description);
+    let Some(first) = series.find(|it| identity(it) == identity(&held.description)) else { return Ok(false) };
+    let Some(first) = catalogue::object(view, &first.sop_instance)? else { return Ok(false) };
+    Ok(output(view, &first.description)?.is_none()
+        && (first.receipt.version == held.receipt.version || was_marked_wrongly(view, held)?))
+}
+
+/// Whether a held object no longer needs a doctor. The removal of a mark alone does not show that it was wrong.
 pub(super) fn is_cleared(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
     // Lost or withdrawn settings clear nothing.
     let has_settings = forwarders(view, object)?.iter().any(|it| it.mode != Mode::Stopped);
     Ok(!is_suspect(view, &object.description)?
-        && (is_trusted(view, object)? || (has_settings && !is_exposed(view, object)?)))
+        && (has_trusted_sender(view, object)?
+            || (has_trusted_content(view, object)? && !is_marked(view, object)?)
+            || (has_settings && !is_exposed(view, object)?)
+            || completes_series(view, object)?))
 }
 
 fn annotates_copy(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
@@ -133,22 +183,22 @@ fn annotates_copy(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
     }
 }
 
-/// Whether an arriving object may be a result.
-pub(super) fn is_uncertain(view: &dyn View, object: &ObjectRecord, image_type: &str) -> Result<bool> {
-    let it = &object.description;
+/// The version of an arriving object's receipt, if it may be a result.
+pub(super) fn doubt(view: &dyn View, object: &ObjectRecord, image_type: &str) -> Result<Option<u8>> {
     if object.receipt.fetched_from.is_some() || !is_exposed(view, object)? || annotates_copy(view, object)? {
-        return Ok(false);
+        return Ok(None);
     }
-    if is_suspect(view, it)? {
-        return Ok(true);
+    if is_suspect(view, &object.description)? {
+        return Ok(Some(UNCERTAIN_RECEIPT));
     }
-    if is_trusted(view, object)? {
-        return Ok(false);
+    if has_trusted_sender(view, object)? {
+        return Ok(None);
     }
-    if forwarders(view, object)?.iter().flat_map(|by| &by.result_marks).any(|mark| source::has_mark(it, mark)) {
-        return Ok(true);
+    let is_exempt = is_of(&EXEMPT_CLASSES, object) || has_trusted_content(view, object)?;
+    if !is_exempt && is_unlike_acquisition(view, object, image_type)? {
+        return Ok(Some(UNCERTAIN_RECEIPT));
     }
-    Ok(!is_of(&EXEMPT_CLASSES, object) && is_unlike_acquisition(view, object, image_type)?)
+    Ok(is_marked(view, object)?.then_some(MARKED_RECEIPT))
 }
 
 /// Compares an object with the series that its study has.
@@ -157,7 +207,7 @@ fn is_unlike_acquisition(view: &dyn View, object: &ObjectRecord, image_type: &st
     for known in catalogue::series_of(view, &it.study)?.into_iter().map(|it| it.description) {
         is_only_series &= known.series == it.series;
         // An accepted result does not vouch for the next one.
-        if known.rows > 0 && output(view, &known)?.is_none() {
+        if known.rows > 0 && !is_result(view, &known)? {
             acquired.push(known);
         }
     }

@@ -67,7 +67,7 @@ pub struct Algorithm {
     pub sends_to_pacs: bool,
     /// AE titles, model names and series descriptions that never stand for a result.
     pub trusted_sources: Vec<String>,
-    /// Phrases, series numbers and UID roots that tell its images from the scanner's.
+    /// Words, series numbers and UID roots that tell its images from the scanner's.
     pub result_marks: Vec<String>,
 }
 

@@ -21,10 +21,20 @@ const RETURNED: &str = "returned";
 /// The newest held series that a change of settings applies to.
 const REVIEWED_MAX: usize = 10_000;
 
+fn series_hash(it: &Description) -> [u8; 32] {
+    *blake3::hash(it.series.as_bytes()).as_bytes()
+}
+
+/// Whether objects of this one's series await a doctor.
+pub(super) fn holds_series(view: &dyn View, it: &Description) -> Result<bool> {
+    let holds = |job: &Job| job.is_uncertain() && job.verdict.is_none() && job.input == series_hash(it);
+    Ok(job(view, &it.study, 1)?.is_some() && jobs(view, &it.study)?.iter().any(holds))
+}
+
 /// The job that holds an object's series, or a new one. `None` if the study is missing or has no room.
 pub(super) fn job_for(view: &dyn View, object: &ObjectRecord) -> Result<Option<Job>> {
     let (it, receipt) = (&object.description, &object.receipt);
-    let (jobs, input) = (jobs(view, &it.study)?, *blake3::hash(it.series.as_bytes()).as_bytes());
+    let (jobs, input) = (jobs(view, &it.study)?, series_hash(it));
     // A rejection covers the series when it comes again, as after a restore.
     let suspect = origin::suspects(view, &it.study)?.and_then(|mut all| all.remove(&origin::series_id(it)));
     let origin::Suspect { rejection: verdict, maker } = suspect.unwrap_or_default();

@@ -13,6 +13,12 @@ use crate::ports::{ImageError, StudyCorrection};
 /// The viewer shows the rest of a result's text.
 const TEXT_CHARS_MAX: usize = 4000;
 
+/// The settings' codes are split at blanks, which a code may contain.
+fn has_alert(alerts: &[String], code: &str) -> bool {
+    let code = records::folded(code);
+    !code.trim().is_empty() && code.split_whitespace().all(|part| alerts.iter().any(|it| records::folded(it) == part))
+}
+
 impl Algorithms {
     /// Reads a study's new results, and files the accepted ones.
     pub(super) fn settle_results(&self, port: &dyn Port, uid: &str) -> Result<()> {
@@ -97,7 +103,8 @@ impl Algorithms {
         output.content = Some(content);
         let algorithm = records::all(self.catalogue.view())?.into_iter().find(|it| it.id() == job.algorithm);
         let alerts = algorithm.map(|it| it.alert_codes).unwrap_or_default();
-        let is_flagged = alerts.iter().any(|it| codes.contains(it)) || (job.task == Task::Quality && alerts.is_empty());
+        let is_flagged =
+            codes.iter().any(|code| has_alert(&alerts, code)) || (job.task == Task::Quality && alerts.is_empty());
         let (writing, view, mut batch) = (self.catalogue.lock(), self.catalogue.view(), Batch::new());
         if let Some(job) = records::job(view, &job.study, job.number)?
             && self.is_current(output)?

@@ -100,6 +100,21 @@ fn validate(it: &Algorithm) -> Result<()> {
     }
 }
 
+/// Splits and narrows the lists as people type them. An entry that could never match would fail silently.
+fn normalise(it: &mut Algorithm) {
+    let split = |list: &mut Vec<String>, at_blanks: bool| {
+        let is_separator = |c: char| matches!(c, ',' | ';' | '、') || (at_blanks && c.is_whitespace());
+        let all = records::narrow(&list.join(","));
+        *list = all.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect();
+    };
+    for list in [&mut it.result_marks, &mut it.alert_codes] {
+        split(list, true);
+    }
+    for list in [&mut it.rule.study_words, &mut it.rule.series_words] {
+        split(list, false);
+    }
+}
+
 /// Only its sender tells which version a result is from.
 fn collide(one: &Algorithm, other: &Algorithm) -> bool {
     let share_token = !one.token.is_empty() && one.token == other.token && one.site == other.site;
@@ -132,7 +147,8 @@ impl Algorithms {
     }
 
     /// Registers a version, or changes its settings. It gets the studies that receive images from now on.
-    pub async fn save(&self, caller: &Caller, new: Algorithm) -> Result<()> {
+    pub async fn save(&self, caller: &Caller, mut new: Algorithm) -> Result<()> {
+        normalise(&mut new);
         validate(&new)?;
         if !caller.may_see(new.site.as_str()) {
             return Err(AlgorithmError::NotFound.into());

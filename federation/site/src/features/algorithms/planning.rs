@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(super) const RETRY_MS: u64 = 4000;
 
 fn mentions(text: &str, words: &[String]) -> bool {
-    words.is_empty() || words.iter().any(|word| text.to_uppercase().contains(&word.to_uppercase()))
+    words.is_empty() || words.iter().any(|word| records::folded(text).contains(&records::folded(word)))
 }
 
 pub(super) fn input_hash(study: &StudyRecord, images: &[ObjectRecord]) -> [u8; 32] {

@@ -31,9 +31,7 @@ fn places(world: &World) -> [usize; 3] {
 }
 
 fn trust(world: &World, source: &str) {
-    let settings = Algorithm { sends_to_pacs: true, trusted_sources: vec![source.into()], ..algorithm("AI") };
-    ok(world[A].algorithms().save(&world[A].caller(), settings));
-    world.executor.advance(1000);
+    change(world, marking(&[], &[source]));
 }
 
 fn confirm(world: &World, is_accepted: bool) -> bool {
@@ -55,6 +53,8 @@ fn whatever_may_be_a_result_is_held_however_late_but_no_acquisition_is() {
         ("", unmarked("7", ""), "", true),
         ("PACS", unmarked("2", ""), r"DERIVED\PRIMARY", true),
         ("PACS", unmarked("2", ""), r"DERIVED\PRIMARY\AXIAL\CT_SOM5 MPR", false),
+        ("PACS", unmarked("2", ""), r"DERIVED\PRIMARY\AXIAL\CT_SOM5 SPO", false),
+        ("PACS", unmarked("7", "Exam Summary"), r"DERIVED\SECONDARY\DOSE_INFO", false),
         ("PACS", by("Vendor", "2"), r"DERIVED\SECONDARY\MPR", true),
         ("PACS", unmarked("7", "Dose Report"), r"DERIVED\SECONDARY\SCREEN SAVE", false),
         ("PACS", Description { rows: 0, ..by("Vendor", "66") }, "", true),
@@ -115,6 +115,88 @@ fn a_copy_of_the_scanners_header_is_known_by_its_uid_or_its_mark() {
             assert!(filed.iter().all(|it| it.description.series != marked.series));
         }
     }
+}
+
+fn marking(marks: &[&str], trusted: &[&str]) -> Algorithm {
+    let [result_marks, trusted_sources] = [marks, trusted].map(|all| all.iter().map(|it| (*it).to_owned()).collect());
+    Algorithm { sends_to_pacs: true, result_marks, trusted_sources, ..algorithm("AI") }
+}
+
+fn change(world: &World, settings: Algorithm) {
+    ok(world[A].algorithms().save(&world[A].caller(), settings));
+    world.executor.advance(1000);
+}
+
+#[test]
+fn lists_are_read_as_a_chinese_keyboard_types_them() {
+    let world = World::new();
+    let typed = marking(&["９００１ 9002", "ＤＬＲ；去骨　去金属、", "１。２。８２６"], &[]);
+    start(&world, vec![Algorithm { alert_codes: vec!["x，ＢＬＥＥＤ".into()], ..typed }]);
+    let saved = records::all(world[A].base.catalogue.view()).unwrap().remove(0);
+    assert_eq!(saved.result_marks, ["9001", "9002", "DLR", "去骨", "去金属", "1.2.826"]);
+    scan(&world, &[1]);
+    answer(&world, "AI", result(image(STUDY, 1), 1, "BLEED"));
+    assert_eq!(figures(&world, "AI").flagged, 1);
+}
+
+#[test]
+fn a_mark_outranks_a_trusted_description_but_not_a_trusted_sender() {
+    for (trusted, expected) in [("Thorax", [1, 2, 0]), ("PACS", [3, 0, 0])] {
+        let world = World::new();
+        start(&world, vec![marking(&["9001"], &[])]);
+        answer(&world, "PACS", lookalike("1.2.7", "2", "Thorax"));
+        answer(&world, "PACS", lookalike("1.2.8", "9001", "Thorax"));
+        change(&world, marking(&["9001"], &[trusted]));
+        answer(&world, "PACS", lookalike("1.2.9", "9001", "Thorax"));
+        assert_eq!(places(&world), expected, "{trusted}");
+    }
+}
+
+#[test]
+fn a_wrongly_marked_series_joins_its_study_whole_and_reaches_the_algorithm() {
+    let lung = |number| Description { series_description: "Lung 5mm".into(), ..slice(number) };
+    // After the correction, the scanner goes on, or sends all again, or a doctor adds the series.
+    for (has_scout, later) in [(false, &[1, 2, 3][..]), (false, &[3]), (true, &[3]), (true, &[])] {
+        let (world, scouts) = (World::new(), usize::from(has_scout));
+        let (sent, _) = start(&world, vec![marking(&["5mm"], &[])]);
+        if has_scout {
+            answer(&world, "CT", lookalike("1.2.7", "1", "Scout"));
+        }
+        for number in [1, 2] {
+            answer(&world, "CT", lung(number));
+        }
+        change(&world, marking(&["9001"], &[]));
+        assert_eq!(counts(&world).0, scouts, "a result's mark may have been removed too");
+        for number in later {
+            answer(&world, "CT", lung(*number));
+        }
+        if later.is_empty() {
+            let job = undecided(&world, Task::Diagnosis)[0].job.number;
+            let decision = Decision { study: STUDY.into(), job, results: 2, is_accepted: true };
+            ok(world[A].algorithms().decide(&world[A].caller(), Task::Diagnosis, decision));
+        }
+        world.executor.advance(2 * world[A].base.config.quiet_period_ms);
+        let all = scouts + later.last().map_or(2, |it| *it as usize);
+        assert_eq!((places(&world), sent.to("AI")), ([all, 0, 0], vec![all]), "{has_scout} {later:?}");
+    }
+}
+
+#[test]
+fn an_operators_release_brings_the_whole_series_in() {
+    let world = World::new();
+    start(&world, vec![marking(&["5mm"], &[])]);
+    let lung = |number| Description { series_description: "Lung 5mm".into(), ..slice(number) };
+    let objects = [1, 2, 3].map(|number| received(&world, "CT", lung(number), "", false));
+    for it in &objects[1..] {
+        arrive(&world, it);
+    }
+    let (catalogue, mut batch) = (&world[A].base.catalogue, Batch::new());
+    let mut totals = catalogue::totals(catalogue.view()).unwrap();
+    catalogue::record(catalogue.view(), &objects[0], &Disposition::New, world.now().0, &mut totals, &mut batch)
+        .unwrap();
+    catalogue.submit(batch).unwrap();
+    world.executor.advance(1000);
+    assert_eq!(places(&world), [3, 0, 0]);
 }
 
 #[test]

@@ -14,6 +14,8 @@ import { useText } from '../../i18n';
 type Settings = Schema['AlgorithmSettings'];
 type Version = Schema['AlgorithmVersion'];
 
+const SEPARATORS = [',', '，', '、', ';', '；'];
+
 const acceptance = ({ accepted, rejected }: Version) =>
   accepted + rejected ? `${Math.round((100 * accepted) / (accepted + rejected))}% (${accepted}/${accepted + rejected})` : '—';
 
@@ -67,7 +69,8 @@ export function Algorithms() {
 
 function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: () => void }) {
   const { t, options } = useText();
-  const words = <Select mode="tags" open={false} tokenSeparators={[',', '，', '、']} />;
+  const words = <Select mode="tags" open={false} tokenSeparators={SEPARATORS} />;
+  const codes = <Select mode="tags" open={false} tokenSeparators={[...SEPARATORS, ' ', '\u3000']} />;
   async function save(values: Settings) {
     await call(api.POST('/algorithms', { body: { ...values, device: halfWidth(values.device), modality: halfWidth(values.modality) } }));
     onClose();
@@ -91,7 +94,7 @@ function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: (
       <Field name="sends_to_pacs" label="aiSendsToPacs" extra={t('aiSendsToPacsHelp')} required>
         <Radio.Group options={[{ value: true, label: t('aiPacsYes') }, { value: false, label: t('aiPacsNo') }]} />
       </Field>
-      <Field name="result_marks" label="aiMarks" extra={t('aiMarksHelp')}>{words}</Field>
+      <Field name="result_marks" label="aiMarks" extra={t('aiMarksHelp')}>{codes}</Field>
       <Field name="trusted_sources" label="aiTrusted" extra={t('aiTrustedHelp')}>{words}</Field>
       <div className="pair">
         <Field name="stow_path" label="aiStowPath" extra={t('aiStoreOtherwise')}><Input placeholder="/studies" maxLength={64} /></Field>
@@ -107,7 +110,7 @@ function SettingsDialog({ settings, onClose }: { settings?: Settings; onClose: (
         <Field name="images_min" label="aiImagesMin"><NumberInput min={1} max={65536} precision={0} /></Field>
         <Field name="thickness_max_mm" label="aiThickness"><NumberInput min={0.1} max={100} precision={3} /></Field>
       </div>
-      <Field name="alert_codes" label="aiAlertCodes" extra={t('aiAlertCodesHelp')}>{words}</Field>
+      <Field name="alert_codes" label="aiAlertCodes" extra={t('aiAlertCodesHelp')}>{codes}</Field>
     </FormDialog>
   );
 }
