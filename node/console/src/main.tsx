@@ -7,6 +7,7 @@ import { createRoot } from 'react-dom/client';
 import { newQueryClient } from './api/client';
 import './app.css';
 import { Boundary } from './components/boundary';
+import { ignoreSecondClicks } from './components/form';
 import { useText } from './i18n';
 import { addNonceToNewStyles, nonce } from './nonce';
 import { SessionGate } from './session/gate';
@@ -32,4 +33,5 @@ function Console() {
 }
 
 addNonceToNewStyles();
+ignoreSecondClicks();
 createRoot(document.getElementById('root')!).render(<Console />);

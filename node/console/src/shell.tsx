@@ -165,7 +165,8 @@ export function Shell() {
       <main className="stack">
         <Failure error={signOut.error} />
         <h1>{t(page.id)}</h1>
-        <Boundary resetOn={route}><page.View /></Boundary>
+        {/* Each route gets a new element, so nothing of one patient's page can remain on another's. */}
+        <div key={named ? route : page.id} className="route"><Boundary><page.View /></Boundary></div>
         <Boundary resetOn={route}><Stage /></Boundary>
       </main>
       {page.showsPatients && <Watermark />}

@@ -11,7 +11,7 @@ export function ClassificationTags({ visibility, marks = [] }: { visibility?: st
   return (
     <>
       {visibility && <Tag color={isConcealed(visibility) ? 'orange' : undefined}>{term('visibility', visibility)}</Tag>}
-      {marks.map(mark => <Tag key={mark} color="purple">{term('mark', mark)}</Tag>)}
+      {marks.map((mark, index) => <Tag key={index} color="purple">{term('mark', mark)}</Tag>)}
     </>
   );
 }

@@ -1,7 +1,7 @@
 // Forms that call the API. An error appears at its field, and what was typed stays.
 import { useMutation } from '@tanstack/react-query';
 import { Button, Form, type FormItemProps, Input, Modal } from 'antd';
-import { createContext, isValidElement, type ReactNode, useContext, useEffect, useId } from 'react';
+import { createContext, isValidElement, type MouseEvent, type ReactNode, useContext, useEffect, useId, useRef } from 'react';
 import { problemOf, type Schema } from '../api/client';
 import { type TextKey, useText } from '../i18n';
 import type { NumberRange } from '../numbers';
@@ -9,6 +9,18 @@ import { Explanation, Failure } from './feedback';
 import { NumberInput, useRangeHelp } from './number_input';
 
 const FieldError = createContext<{ field: string; error: unknown } | null>(null);
+
+/** Enter counts once if it is pressed again this soon, with nothing typed in between. */
+const DOUBLE_ENTER_MS = 500;
+
+/** Makes a double click submit or confirm once, even if the answer arrives between the clicks. */
+export function ignoreSecondClicks() {
+  document.addEventListener('click', event => {
+    if (event.detail < 2 || !(event.target instanceof Element) || !event.target.closest('button[type=submit], .ant-popconfirm button')) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }, true);
+}
 
 interface FormProps<Values> {
   action: (values: Values) => Promise<unknown>;
@@ -26,12 +38,28 @@ export function ActionForm<Values extends object>(props: FormProps<Values>) {
   const { action, submit, initial, fieldOf = problem => problem.field, danger, onChange, onCancel, children } = props;
   const { t } = useText();
   const [form] = Form.useForm<Values>();
-  const { mutate, reset, error, isPending } = useMutation({ mutationFn: action });
+  // `isPending` changes only with a later render, which a second submission can precede.
+  const [isSending, lastEnter] = [useRef(false), useRef(-Infinity)];
+  const { mutate, reset, error, isPending } = useMutation({ mutationFn: action, onSettled: () => void (isSending.current = false) });
   const field = error && fieldOf(problemOf(error));
   const atField = field && field in form.getFieldsValue() ? { field, error } : null;
   useEffect(() => {
     if (atField) form.scrollToField(atField.field);
   }, [error]);
+
+  function send(values: Values) {
+    if (isSending.current) return;
+    isSending.current = true;
+    mutate(values);
+  }
+
+  /** Enter reaches the button as a click with a count of 0. */
+  function ignoreSecondEnter(event: MouseEvent) {
+    if (event.detail) return;
+    if (event.timeStamp - lastEnter.current < DOUBLE_ENTER_MS) event.preventDefault();
+    lastEnter.current = event.timeStamp;
+  }
+
   return (
     <Form
       form={form}
@@ -40,8 +68,9 @@ export function ActionForm<Values extends object>(props: FormProps<Values>) {
       autoComplete="off"
       scrollToFirstError
       initialValues={initial}
-      onFinish={values => isPending || mutate(values)}
+      onFinish={send}
       onValuesChange={changed => {
+        lastEnter.current = -Infinity;
         if (error) reset();
         onChange?.(changed);
       }}
@@ -50,7 +79,7 @@ export function ActionForm<Values extends object>(props: FormProps<Values>) {
       <div className="stack">
         {!atField && <Failure error={error} />}
         <div className="row">
-          <Button type="primary" danger={danger} htmlType="submit" loading={isPending}>{t(submit)}</Button>
+          <Button type="primary" danger={danger} htmlType="submit" loading={isPending} onClick={ignoreSecondEnter}>{t(submit)}</Button>
           {onCancel && <Button onClick={onCancel}>{t('cancel')}</Button>}
         </div>
       </div>

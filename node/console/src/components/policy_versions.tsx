@@ -12,7 +12,7 @@ export function PolicyVersions({ used }: { used: Schema['PolicyUsed'][] }) {
   const versionName = useVersionName();
   return (
     <ul className="messages muted">
-      {used.map(({ name, version }) => <li key={name}>{term('document', name)} · {versionName(version)}</li>)}
+      {used.map(({ name, version }, index) => <li key={index}>{term('document', name)} · {versionName(version)}</li>)}
     </ul>
   );
 }

@@ -12,28 +12,31 @@ export const PAGINATION = { hideOnSinglePage: true, pageSize: 25, showSizeChange
 
 type Props<Row> = { columns: Column<Row>[] } & Pick<TableProps<Row>, 'rowSelection' | 'rowClassName' | 'loading' | 'pagination'>;
 
-/** With positions as keys, a reload would move an open confirmation to whichever row took its place. */
-function keysByContent<Row>(rows: Row[]): Map<Row, string> {
+/**
+ * With positions as keys, a reload would move an open confirmation to whichever row took its place.
+ * A key that repeats is numbered, because React would leave its row behind among later ones.
+ */
+function uniqueKeys<Row>(rows: Row[], keyOf: (row: Row) => string): Map<Row, string> {
   const counts = new Map<string, number>();
   return new Map(rows.map(row => {
-    const content = JSON.stringify(row);
-    const count = counts.get(content) ?? 0;
-    counts.set(content, count + 1);
-    return [row, `${count}${content}`];
+    const key = keyOf(row);
+    const count = counts.get(key) ?? 0;
+    counts.set(key, count + 1);
+    return [row, count ? `${key}#${count}` : key];
   }));
 }
 
 export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[]; keyOf?: (row: Row) => string }) {
   const { t } = useText();
-  const { rows, columns, keyOf, ...table } = props;
-  const keys = keysByContent(keyOf ? [] : rows);
+  const { rows, columns, keyOf = (row: Row) => JSON.stringify(row), ...table } = props;
+  const keys = uniqueKeys(rows, keyOf);
   return (
     <Table<Row>
       size="middle"
       pagination={false}
       locale={{ emptyText: t('empty') }}
       dataSource={rows}
-      rowKey={keyOf ?? (row => keys.get(row) ?? '')}
+      rowKey={row => keys.get(row) ?? keyOf(row)}
       columns={columns.map(([key, cell]) => ({
         key,
         title: t(key),
