@@ -1,5 +1,6 @@
 // Walks a referral from the township to the county and back: `node console_referral.mjs SETUP SCREENSHOT_DIR`.
 
+import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { button, dialog, field, fieldError, go, row, see, startDriver, submit, tab } from './console_driver.mjs';
 
@@ -27,15 +28,37 @@ async function refer(page) {
   await field(page, '期望日期').fill(NEXT_WEEK);
   await submit(page, '提交转诊');
   await see(page, '待接诊');
+  await see(page, '本院检查');
+}
+
+/** A double Enter and a double click each send one request, also if a refusal comes back in between. */
+async function submitTwice(page) {
+  const sent = [];
+  page.on('request', request => request.url().endsWith('/actions') && sent.push(request.postDataJSON().date));
+  await field(page, 'Time').fill('09:30');
+  await field(page, 'Place and preparation').fill('门诊二楼');
+  await field(page, 'Date').fill('2020-01-01');
+  await button(dialog(page), 'Confirm').evaluate(it => [it.click(), it.click()]);
+  await fieldError(page, 'Date');
+  await button(dialog(page), 'Confirm').dispatchEvent('click', { detail: 2 });
+  await field(page, 'Date').fill(NEXT_WEEK);
+  await button(dialog(page), 'Confirm').dblclick();
+  await page.getByRole('dialog').waitFor({ state: 'hidden' });
+  assert.deepEqual(sent, ['2020-01-01', NEXT_WEEK]);
+}
+
+/** Not even an element that React has lost track of reaches the next address. */
+async function leave(page) {
+  await page.locator('main .ant-card').first().evaluate(card => card.after(card.cloneNode(true)));
+  await page.evaluate(() => void (window.location.hash = `#/referral/${'0'.repeat(32)}`));
+  await page.locator('main .ant-card').first().waitFor({ state: 'detached' });
 }
 
 async function receive(page) {
   await go(page, 'Referrals');
   await row(page, 'Waiting').getByRole('link').click();
   await button(page, 'Accept with an appointment').click();
-  await field(page, 'Time').fill('09:30');
-  await field(page, 'Place and preparation').fill('门诊二楼');
-  await submit(page, 'Confirm');
+  await submitTwice(page);
   await see(page, 'Images are here');
   await button(page, 'Return the result').click();
   await field(page, 'Result').fill('良性结节。');
@@ -67,6 +90,7 @@ async function referral() {
   const county = await signIn('senior', 'en-GB');
   await receive(county);
   await correct(county);
+  await leave(county);
   await see(township, ADVICE);
   await see(township, `${NEXT_WEEK} 09:30`);
   await driver.captureBoth(township, 'referral');

@@ -151,6 +151,38 @@ fn a_referral_needs_a_contract_a_patient_and_a_date_but_no_study() {
     assert_eq!(world.referral_at(B, &id).letter().consultation.map(|it| it.to_string()), Some(case));
 }
 
+fn accept_at(date: &str, time: &str) -> Act {
+    Act::Accept { date: date.into(), time: time.into(), place: "CT室".into() }
+}
+
+#[test]
+fn a_repeated_step_adds_nothing() {
+    let world = Alliance::new();
+    let id = world.refer(letter("hospital-b", &[])).unwrap();
+    let steps = [accept(), accept_at("2026-06-05", "9:30"), accept(), complete("", &[])];
+    for (step, expected) in steps.into_iter().zip(1..) {
+        world.referral_step(B, &id, step.clone()).unwrap();
+        world.referral_step(B, &id, step).unwrap();
+        assert_eq!([CLINIC, B].map(|node| world.referral_at(node, &id).steps_for(Side::Sender)), [expected; 2]);
+    }
+}
+
+#[test]
+fn an_appointment_is_at_most_an_hour_in_the_past() {
+    // It is about 20:00 on 28 May in the federation's time zone.
+    let world = Alliance::new();
+    let id = world.refer(letter("hospital-b", &[])).unwrap();
+    for (date, time, expected) in [
+        ("2026-05-28", "00:00", Some("consultation.invalid")),
+        ("2026-05-28", "18:50", Some("consultation.invalid")),
+        ("2026-05-28", "19:30", None),
+        ("2026-05-28", "23:59", None),
+        ("2026-05-29", "00:00", None),
+    ] {
+        assert_eq!(error_code(world.referral_step(B, &id, accept_at(date, time))), expected, "{date} {time}");
+    }
+}
+
 #[test]
 fn a_restored_site_gets_its_referral_back_unaltered() {
     for node in [CLINIC, B] {

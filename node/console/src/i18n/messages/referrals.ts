@@ -4,6 +4,7 @@ import type { Entry } from '..';
 export const REFERRALS = {
   'referrals.day': ['choose a day from today to 90 days ahead', '请选择今天起 90 天内的日期'],
   'referrals.time': ['write a time such as 09:30', '请按 09:30 的格式填写时间'],
+  'referrals.time_passed': ['this time has passed; choose a later time or day', '该时间已过，请选择之后的时间或日期'],
   'referrals.no_patient': ['this hospital has no such patient; check the patient ID, or register the patient', '本院没有该患者，请核对患者号，或先登记'],
   'referrals.other_patient': ["this patient's number, name, sex or birth date does not match the referral", '该患者的证件号、姓名、性别或出生日期与转诊单不符'],
   'referrals.many_studies': ['send at most 16 studies', '最多随附 16 项检查'],

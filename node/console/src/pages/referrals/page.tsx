@@ -36,7 +36,7 @@ function ReferralView({ of }: { of: Referral }) {
       {summary.in_doubt && <Notice type="error" title={t('referralDoubtHelp')} />}
       {!!summary.withdrawn && <Notice type="warning" title={t('referralWithdrawn', { count: summary.withdrawn })} />}
       <Steps of={of} />
-      {of.steps.map((it, index) => <Answer key={it.state + it.time} of={it} isReplaced={of.steps.findIndex(({ state }) => state === it.state) < index} />)}
+      {of.steps.map((it, index) => <Answer key={index} of={it} isReplaced={of.steps.findIndex(({ state }) => state === it.state) < index} />)}
       <Card size="small" title={term('referralKind', summary.kind)}>
         <div className="stack tight">
           <strong>{summary.by.site_name} → {summary.to_name} · {summary.wanted}</strong>
@@ -69,7 +69,7 @@ function Answer({ of, isReplaced }: { of: Schema['ReferralStep']; isReplaced: bo
   );
 }
 
-function StudyRow({ of: { summary: { id }, may_fetch }, study }: { of: Referral; study: Study }) {
+function StudyRow({ of: { summary: { id, outgoing }, may_fetch }, study }: { of: Referral; study: Study }) {
   const { t } = useText();
   const [wanted, setWanted] = useState<'images' | 'reports'>();
   // A fetch that ends after the page was left must not open this patient's images over another's page.
@@ -86,11 +86,13 @@ function StudyRow({ of: { summary: { id }, may_fetch }, study }: { of: Referral;
 
   const fetchWhole = () => call(api.POST('/consultations/{id}/fetches', { params: { path: { id } }, body: { study: study.study_uid } }));
   const isOpen = study.here || may_fetch;
+  // The letter's studies are the prior ones.
+  const hereLabel = study.prior === outgoing ? 'referralOwnStudy' : 'referralHere';
   return (
     <>
       <div className="row">
         <span>{labelOf(study)} · {study.holder_name}</span>
-        <span className="tag">{t(study.here ? 'referralHere' : isOpen ? 'referralNotHere' : 'referralAccessEnded')}</span>
+        <span className="tag">{t(study.here ? hereLabel : isOpen ? 'referralNotHere' : 'referralAccessEnded')}</span>
         <Button size="small" disabled={!isOpen} onClick={() => (study.here ? view() : setWanted('images'))}>{t('referralImages')}</Button>
         <Button size="small" disabled={!isOpen} onClick={() => setWanted('reports')}>{t('referralReports')}</Button>
       </div>

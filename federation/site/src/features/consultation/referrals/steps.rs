@@ -23,6 +23,8 @@ const STUDIES_MAX: usize = 16;
 /// Studies that a form offers.
 const OFFERED_MAX: usize = 100;
 const DAYS_AHEAD_MAX: i32 = 90;
+/// How far an appointment may lie in the past, for a patient who is already there.
+const MINUTES_PAST_MAX: u64 = 60;
 /// A larger referral takes no further appointment or result.
 const BYTES_MAX: usize = 128 * 1024;
 
@@ -59,10 +61,10 @@ pub enum Step {
     Seen,
 }
 
-fn time_of_day(text: &str) -> Option<String> {
+fn minute_of_day(text: &str) -> Option<u64> {
     let (hour, minute) = text.trim().split_once([':', '：'])?;
-    let (hour, minute) = (hour.parse::<u8>().ok()?, minute.parse::<u8>().ok()?);
-    (hour < 24 && minute < 60).then(|| format!("{hour:02}:{minute:02}"))
+    let (hour, minute) = (hour.parse::<u64>().ok()?, minute.parse::<u64>().ok()?);
+    (hour < 24 && minute < 60).then(|| 60 * hour + minute)
 }
 
 impl Patient {
@@ -83,6 +85,18 @@ impl Referrals {
         let today = self.cases.standards.today()?;
         let day = Day::parse(text).filter(|it| (0..=DAYS_AHEAD_MAX).contains(&it.since(today)));
         day.map(Day::compact).ok_or_else(|| invalid("date", "choose a day from today to 90 days ahead"))
+    }
+
+    /// An appointment's time as HH:MM, unless it has passed.
+    fn time_on(&self, date: &str, text: &str) -> Result<String> {
+        let minute = minute_of_day(text).ok_or_else(|| invalid("time", "write a time such as 09:30"))?;
+        // On the days that had begun by then, this time has passed.
+        let then = self.cases.clock.now().0.saturating_sub((minute + MINUTES_PAST_MAX) * 60_000);
+        let passed = self.cases.standards.settings()?.value.day_at(then);
+        if Day::parse(date).is_some_and(|it| it.since(passed) <= 0) {
+            return Err(invalid("time", "this time has passed; choose a later time or day"));
+        }
+        Ok(format!("{:02}:{:02}", minute / 60, minute % 60))
     }
 
     /// A patient whose name or studies the caller's site has.
@@ -233,7 +247,7 @@ impl Referrals {
         Ok(match step {
             Step::Accept { date, time, place } => Event::Accepted {
                 date: self.day(&date)?,
-                time: time_of_day(&time).ok_or_else(|| invalid("time", "write a time such as 09:30"))?,
+                time: self.time_on(&date, &time)?,
                 place: required("place", &place, LINE_CHARS_MAX)?,
             },
             Step::Decline { reason } => Event::Declined { reason: required("reason", &reason, LINE_CHARS_MAX)? },
@@ -251,6 +265,7 @@ impl Referrals {
     }
 
     /// Takes a step. `known` is [`Referral::steps_for`] as the caller saw it, so that later steps remain news.
+    /// Repeating the site's last step adds nothing.
     pub async fn act(&self, caller: &Caller, id: &str, step: Step, known: Option<u32>) -> Result<Referral> {
         let (cases, name): (_, &'static str) = (&self.cases, (&step).into());
         let (seen, side) = self.find_for(caller, id, name)?;
@@ -261,23 +276,29 @@ impl Referrals {
             Event::Completed { .. } => Some(Listing::default()),
             _ => None,
         };
-        let (referral, ticket) = {
+        let (referral, ticket, is_new) = {
             let _updating = lock(&self.updating);
             let (mut referral, _) = self.find_for(caller, id, name)?;
             let known = known.unwrap_or(u32::MAX).min(referral.steps_for(side));
             if event == Event::Seen && (known == 0 || referral.entries(side).any(|it| it.known >= known)) {
                 return Ok(referral);
             }
-            let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
-            let entry = Entry { at: cases.clock.now().max(after), by, known, event };
-            referral.parts[side as usize].entries.push(self.tagged("entry", seen.letter(), entry));
+            let is_new = referral.entries(side).rfind(|it| it.event != Event::Seen).is_none_or(|it| it.event != event);
+            if is_new {
+                let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
+                let entry = Entry { at: cases.clock.now().max(after), by, known, event };
+                referral.parts[side as usize].entries.push(self.tagged("entry", seen.letter(), entry));
+            }
             if let Some(listing) = listing {
                 self.set_listing(&mut referral, side, listing);
             }
+            // A repetition is committed too, because the first attempt may not be durable yet.
             let ticket = self.commit(&referral)?;
-            (referral, ticket)
+            (referral, ticket, is_new)
         };
-        cases.audit.record_change(caller, Action::Consultation, referral.subject(), detail).await;
+        if is_new {
+            cases.audit.record_change(caller, Action::Consultation, referral.subject(), detail).await;
+        }
         cases.store.durable(ticket).await.map(|()| referral)
     }
 
