@@ -26,7 +26,10 @@ def lungs(image: Dataset) -> np.ndarray:
 
 def answer(images: list[Dataset]) -> None:
     method = hd.AlgorithmIdentificationSequence("Lungs", codes.DCM.HistogramAnalysis, "1.0")
-    segment = hd.seg.SegmentDescription(1, "Lungs", codes.SCT.Organ, codes.SCT.Lung, "AUTOMATIC", method)
+    segment = hd.seg.SegmentDescription(
+        1, "Lungs", codes.SCT.Organ, codes.SCT.Lung, "AUTOMATIC", method,
+        display_color=hd.color.CIELabColor.from_rgb(230, 80, 80),
+    )
     result = hd.seg.Segmentation(
         images, np.stack([lungs(image) for image in images]), "BINARY", [segment],
         series_instance_uid=hd.UID(), series_number=900, sop_instance_uid=hd.UID(), instance_number=1,

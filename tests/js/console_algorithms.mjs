@@ -34,6 +34,33 @@ function overlay() {
   return found.coloured > 50 && found;
 }
 
+async function view(page, name) {
+  const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: `查看 AI ${name}` }).click()]);
+  return viewer;
+}
+
+/** A result that the viewer cannot place, draws in part or never receives must not look like a negative one. */
+async function undrawn(page) {
+  const OBJECT = /\/instances\/[\d.]+$/;
+  for (const name of ['unreferenced', 'pair', 'lungs']) {
+    if (name === 'lungs') await page.context().route(OBJECT, () => {});
+    const viewer = await view(page, name);
+    await viewer.locator('#tessera-algorithm[data-state=missing]', { hasText: '这不代表结果为阴性' }).waitFor();
+    await screenshot(viewer, shots, `algorithm-undrawn-${name}`);
+    await viewer.close();
+  }
+  await page.context().unroute(OBJECT);
+}
+
+/** A result that is itself a series of images gets no warning. The source series stands in for one. */
+async function plainImages(page) {
+  const viewer = await view(page, 'lungs');
+  const source = await viewer.waitForFunction(() => window.services?.displaySetService.getActiveDisplaySets().find(it => it.Modality === 'CT')?.SeriesInstanceUID);
+  await viewer.goto(viewer.url().replace(/(?<=initialSeriesInstanceUID=)[\d.]+/, await source.jsonValue()));
+  await viewer.locator('#tessera-algorithm[data-state=shown]').waitFor();
+  await viewer.close();
+}
+
 async function review() {
   const page = await driver.signIn({ url, name: 'doctor', password: doctor }, 'zh-CN');
   await go(page, '算法结果');
@@ -41,14 +68,17 @@ async function review() {
   assert.deepEqual(await page.locator('.algorithm .written').allInnerTexts(), ['所见: 气胸']);
   await driver.captureBoth(page, 'algorithm-results');
   for (const name of ['lungs', 'map']) {
-    const [viewer] = await Promise.all([page.context().waitForEvent('page'), page.getByRole('link', { name: `查看 AI ${name}` }).click()]);
-    await viewer.locator('#tessera-algorithm', { hasText: 'Lungs 1.0' }).waitFor();
+    const viewer = await view(page, name);
+    await viewer.locator('#tessera-algorithm[data-state=shown]', { hasText: 'Lungs 1.0' }).waitFor();
     await viewer.locator('canvas.cornerstone-canvas').first().waitFor();
     const found = await (await viewer.waitForFunction(overlay, null, { polling: 500 })).jsonValue();
     await screenshot(viewer, shots, `algorithm-${name}`);
     assert.ok(Math.min(found.onAir, found.onLeft) > 0.8 * found.coloured, JSON.stringify(found));
+    assert.equal(await viewer.getByText('RecommendedDisplayCIELabValue').count(), 0);
     await viewer.close();
   }
+  await undrawn(page);
+  await plainImages(page);
   await confirmed(page, button(page, '采纳'));
   await row(page, 'Lungs').waitFor({ state: 'detached' });
 }

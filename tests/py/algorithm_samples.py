@@ -2,8 +2,9 @@
 
 Fills the left lung of a phantom's CT in place, and the right one's back, more of it in each slice, so that any flip or
 reversal of an overlay shows. Writes OUT/finding.dcm, which reports a pneumothorax, and OUT/stranger.dcm, which does so
-for another patient. OUT/map.dcm is a compressed probability map of the remaining air. OUT/titled.dcm and
-OUT/unmarked.dcm are pictures of 9 MiB that state the scanner's equipment.
+for another patient. OUT/map.dcm is a compressed probability map of the remaining air, and OUT/unreferenced.dcm
+is the same without references to its source images. OUT/pair-1.dcm and OUT/pair-2.dcm are two maps in one series.
+OUT/titled.dcm and OUT/unmarked.dcm are pictures of 9 MiB that state the scanner's equipment.
 """
 
 import sys
@@ -36,6 +37,20 @@ hd.seg.Segmentation(
     hd.UID(), 902, hd.UID(), 1, "Example", "Lungs", "1.0", "1",
     transfer_syntax_uid=pydicom.uid.RLELossless, series_description="AI map", specific_character_set="ISO_IR 192",
 ).save_as(out / "map.dcm")
+
+pair = pydicom.dcmread(out / "map.dcm")
+pair.SeriesInstanceUID, pair.SeriesDescription = hd.UID(), "AI pair"
+for number in (1, 2):
+    pair.SOPInstanceUID = pair.file_meta.MediaStorageSOPInstanceUID = hd.UID()
+    pair.save_as(out / f"pair-{number}.dcm")
+
+bare = pydicom.dcmread(out / "map.dcm")
+bare.SOPInstanceUID = bare.file_meta.MediaStorageSOPInstanceUID = hd.UID()
+bare.SeriesInstanceUID, bare.SeriesDescription = hd.UID(), "AI unreferenced"
+del bare.ReferencedSeriesSequence
+for frame in bare.PerFrameFunctionalGroupsSequence:
+    del frame.DerivationImageSequence
+bare.save_as(out / "unreferenced.dcm")
 
 for name, patient in [("finding", image.PatientID), ("stranger", "OTHER")]:
     root = hd.sr.ContainerContentItem(Code("126000", "DCM", "Imaging Measurement Report"))

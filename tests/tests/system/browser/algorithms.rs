@@ -73,9 +73,10 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
         client.options.extend(["--data-binary".to_owned(), format!("@{}", scratch.path().join(name).display())]);
         client.send("POST", "/dicom-web/studies", None).status
     };
-    assert_eq!(["finding.dcm", "map.dcm", "stranger.dcm"].map(|it| stow(it) == 200), [true, true, false]);
+    let files = ["finding.dcm", "map.dcm", "unreferenced.dcm", "pair-1.dcm", "pair-2.dcm", "stranger.dcm"];
+    assert_eq!(files.map(|it| stow(it) == 200), [true, true, true, true, true, false]);
     node.run(&["quarantine"]).success().says("names another patient than its study");
-    await_results(3);
+    await_results(6);
 
     let path = format!("/dicom-web/studies/{}/instances", study.study);
     let instances = |client: &Client| client.get(&path).json().as_array().map_or(0, Vec::len);
@@ -92,7 +93,7 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
         .args(&passwords)
         .arg(shots);
     run(command).success();
-    wait_until("the accepted results are in the study", WORK_DEADLINE, || (instances(&nurse) == 11).then_some(()));
+    wait_until("the accepted results are in the study", WORK_DEADLINE, || (instances(&nurse) == 14).then_some(()));
     assert_eq!(algorithm.log().matches("segmenting 8 images").count(), 1, "{}", algorithm.log());
 }
 
