@@ -85,7 +85,7 @@ function Identifiers({ of: [first, ...others] }: { of: string[] }) {
       {!!others.length && (
         <details className="muted">
           <summary>{t('otherIds', { count: others.length })}</summary>
-          {others.map(id => <p key={id}>{id}</p>)}
+          {others.map((id, index) => <p key={index}>{id}</p>)}
         </details>
       )}
     </div>
@@ -136,7 +136,7 @@ function Grounds({ of: { basis, rules, policies } }: { of: Schema['Page_Disclosu
   return (
     <div>
       <Tag color={basis === 'break-glass' ? 'red' : undefined}>{term('basis', basis ?? 'unrecorded')}</Tag>
-      {rules.map(rule => <p key={rule} className="small">{ruleName(rule)}</p>)}
+      {rules.map((rule, index) => <p key={index} className="small">{ruleName(rule)}</p>)}
       {!!policies.length && (
         <details className="muted small"><summary>{t('policyVersions')}</summary><PolicyVersions used={policies} /></details>
       )}

@@ -38,7 +38,7 @@ export function Members() {
             columns={[
               ['detail', row => <p className="prose"><Said text={row.what} /></p>],
               ['approvedBy', row => row.approved_by.join(', ')],
-              ['waitsFor', row => row.waits_for.map(it => <p key={it}><Said text={it} /></p>)],
+              ['waitsFor', row => row.waits_for.map((it, index) => <p key={index}><Said text={it} /></p>)],
               ['actions', row => !is_shared && (
                 <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate(row.id)}>
                   <Button size="small" loading={approve.isPending && approve.variables === row.id}>{t('approve')}</Button>

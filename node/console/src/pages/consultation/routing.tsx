@@ -55,7 +55,7 @@ function Assignment({ of: { expert, duty, state, due, choice, taken } }: { of: S
       {!!choice.excluded.length && (
         <details className="muted">
           <summary>{t('notChosen')}</summary>
-          {describe(choice.excluded).map(line => <p key={line}>{line}</p>)}
+          {describe(choice.excluded).map((line, index) => <p key={index}>{line}</p>)}
         </details>
       )}
     </li>

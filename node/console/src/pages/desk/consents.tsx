@@ -104,7 +104,7 @@ function PatientConsents({ search }: { search: Search }) {
               )],
               ['toSite', row => (row.to_site === 'all treating sites' ? t('allSites') : nameOf(row.to_site))],
               ['purpose', row => terms('purpose', row.purposes)],
-              ['study', row => (row.studies.length ? row.studies.map(uid => <p key={uid} className="prose"><StudyName uid={uid} /></p>) : t('allStudies'))],
+              ['study', row => (row.studies.length ? row.studies.map((uid, index) => <p key={index} className="prose"><StudyName uid={uid} /></p>) : t('allStudies'))],
               ['recordedBy', row => nameOf(row.recorded_by)],
               ['until', row => formatTime(row.until)],
               ['actions', revocation],

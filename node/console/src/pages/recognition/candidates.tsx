@@ -58,7 +58,7 @@ function Entry({ candidate, isShown, children }: { candidate: Candidate; isShown
         {!reasons.includes('incomplete') && <AssessmentTags assessment={assessment} />}
       </div>
       <p className="muted">{facts.filter(Boolean).join(' · ')}</p>
-      {reasons.map((code, index) => <p key={code} className="objection">{term('objection', code, explanations[index])}</p>)}
+      {reasons.map((code, index) => <p key={index} className="objection">{term('objection', code, explanations[index])}</p>)}
     </li>
   );
 }

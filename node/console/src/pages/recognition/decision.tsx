@@ -81,7 +81,7 @@ export function Decisions({ decisions }: { decisions: Decided[] }) {
                   <strong>{nameOf(decision.item)}</strong>
                   <span className={decision.accepted ? 'tag good' : 'tag caution'}>{t(decision.accepted ? 'accepted' : 'repeated')}</span>
                 </div>
-                {particulars(decision).map(line => <p key={line} className="muted">{line}</p>)}
+                {particulars(decision).map((line, index) => <p key={index} className="muted">{line}</p>)}
                 {decision.alert && <Notice type="warning" title={term('alert', decision.alert)} />}
               </div>
               <div>{hasLinks && decision.site === ownSite && <a href={`#/${promptRoute(decision.id)}`}>{t('showDecision')}</a>}</div>

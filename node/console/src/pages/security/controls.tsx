@@ -24,7 +24,7 @@ export function Controls() {
                 ['controlRemedy', row => !row.is_met && (
                   <div className="prose">
                     <p>{term('controlRemedy', row.control)}</p>
-                    <div className="row">{row.names.map(name => <Tag key={name}>{name}</Tag>)}</div>
+                    <div className="row">{row.names.map((name, index) => <Tag key={index}>{name}</Tag>)}</div>
                   </div>
                 )],
               ]}

@@ -63,7 +63,7 @@ function Ruling({ allowed, reasons }: Schema['Ruling']) {
         <div key={index}>
           {term(allowed ? 'basis' : 'reasonName', code)}
           <p className="muted small">{[level && term('level', level), rule].filter(Boolean).join(' · ')}</p>
-          {consents.map(consent => <p key={consent} className="muted small">{consent}</p>)}
+          {consents.map((consent, index) => <p key={index} className="muted small">{consent}</p>)}
         </div>
       ))}
     </div>

@@ -83,7 +83,7 @@ function Filing({ patient, person, targets, onChange }: Schema['CaptureTargets']
           <Radio.Group value={study} disabled={kind === 'film'} onChange={event => setStudy(event.target.value as string)}>
             <div className="stack tight">
               <Radio value="">{t('captureOwnStudy')}</Radio>
-              {targets.map(it => <Radio key={it.study_uid} value={it.study_uid}>{formatDate(it.date)} {it.description} {it.accession} {it.is_order && t('captureOrder')}</Radio>)}
+              {targets.map((it, index) => <Radio key={index} value={it.study_uid}>{formatDate(it.date)} {it.description} {it.accession} {it.is_order && t('captureOrder')}</Radio>)}
             </div>
           </Radio.Group>
           {!study && <label className="row">{t('captureDate')}<Input type="date" style={{ width: 'auto' }} value={date} onChange={event => setDate(event.target.value)} /></label>}
