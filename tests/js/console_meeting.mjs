@@ -10,6 +10,7 @@ const { accounts, id, walk, shots } = JSON.parse(readFileSync(process.argv[2], '
 const driver = await startDriver(shots, []);
 const SHOWN = 'iframe[data-reading=shown]';
 const MINUTE = '建议胸腔镜手术。';
+const LATE = '肺功能差，暂不手术。';
 const LINK = 'https://meet.example/room';
 const ROUNDS = 40;
 
@@ -58,19 +59,19 @@ async function drag(page, [dx, dy], button = 'left') {
 }
 
 /** The host sees the full name first, and a change of the user name needs a new search. */
-async function invite(doctor) {
+async function invite(doctor, listed = 0) {
   const find = user => field(doctor, '医师用户名').fill(user).then(() => button(doctor, /查找医师$/).click());
   await button(doctor, '邀请医师').click();
   await choose(doctor, '所在医院', 'city');
   await find('surgeon');
   await see(doctor, '测试外科医师');
-  assert.equal(await member(doctor, 'surgeon').count(), 0);
+  assert.equal(await member(doctor, 'surgeon').count(), listed);
   await field(doctor, '医师用户名').fill('surgoen');
   await button(doctor, '发出邀请').waitFor({ state: 'hidden' });
   await find('surgoen');
   await see(doctor, /^该医院没有使用此用户名的医师$/);
   assert.equal(await doctor.getByText('填写的内容不符合要求').count(), 0);
-  await find('surgeon');
+  await find('ｓｕｒｇｅｏｎ');
   await submit(doctor, '发出邀请');
   await see(member(doctor, 'surgeon'), '测试外科医师');
 }
@@ -89,7 +90,7 @@ async function gather() {
   await surgeon.setViewportSize({ width: 1150, height: 700 });
   await open(doctor);
   await button(doctor, '发起会议').click();
-  await field(doctor, '音视频会议链接').fill(`邀请您参加会议：${LINK} 会议号：123-456`);
+  await field(doctor, '音视频会议链接').fill(`邀请您参加会议：${LINK} #腾讯会议：123-456-789 会议密码：2468 复制该信息`);
   await submit(doctor, '确认');
   const sent = doctor.waitForRequest(it => it.method() === 'POST' && it.url().endsWith('/meeting'));
   await invite(doctor);
@@ -117,6 +118,7 @@ async function gather() {
 async function meeting() {
   const [doctor, reader, surgeon] = await gather();
   assert.equal(await surgeon.getByRole('link', { name: '打开音视频' }).getAttribute('href'), LINK);
+  await see(surgeon, /能否手术\s腾讯会议：123-456-789\s会议密码：2468$/);
   const first = await view(reader);
   await turnTo(reader, 2);
   await button(viewer(reader), 'Lung').click();
@@ -167,10 +169,52 @@ async function meeting() {
   const answer = await surgeon.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/meeting/live`)).json(), id);
   assert.equal(answer.code, 'consultation.not_allowed');
 
+  await invite(doctor, 1);
+  await button(surgeon, '加入会议').click();
+  await nextImage(surgeon);
+  await button(viewer(surgeon), '设为关键图像').waitFor();
+  await afterMeeting(doctor, reader, surgeon);
+}
+
+/** The meeting ends while the surgeon's browser is offline. */
+async function afterMeeting(doctor, reader, surgeon) {
+  const minute = (page, text) => field(page, '会议纪要').fill(text).then(() => button(page, '记入纪要').click());
+  await viewer(surgeon).locator('[data-cy=MeasurementTools-split-button-primary]').click();
+  await surgeon.route('**/meeting', route => (route.request().method() === 'POST' ? route.abort() : route.continue()));
+  await Promise.all([surgeon.waitForEvent('requestfailed', it => it.method() === 'POST'), drag(surgeon, [0, 60])]);
   await confirmed(doctor, button(doctor, '结束会议'));
   for (const text of ['Draft saved', 'Key image 1']) await see(reader, text);
-  assert.equal(await field(reader, 'Impression').inputValue(), MINUTE);
+  assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${MINUTE}`);
   assert.match(await field(reader, 'Advice').inputValue(), /测试外科医师/);
+  await see(surgeon, '参与已结束');
+  assert.equal(await surgeon.getByRole('timer').count(), 0);
+  await surgeon.unroute('**/meeting');
+  await minute(surgeon, LATE);
+  await button(doctor, '查看会议标注').click();
+  await button(doctor, /^[\d.]+ mm$/).nth(1).waitFor();
+
+  const editor = reader.getByRole('region').filter({ has: field(reader, 'Impression') });
+  await see(editor, `later item of the minutes, by 测试外科医师: ${LATE}`);
+  await confirmed(doctor, button(doctor, '划除').first());
+  await reader.locator('del').getByText(MINUTE).waitFor();
+  await see(doctor, /^由 测试乡医.*划除$/);
+  await editor.getByText(`struck item of the minutes, by 测试外科医师: ${MINUTE}`).scrollIntoViewIfNeeded();
+  await screenshot(reader, shots, 'meeting-changed-minutes');
+  await field(reader, 'Findings').fill('Nodule.');
+  await field(reader, 'Impression').fill('');
+  await button(reader, "Insert the meeting's minutes and key images").click();
+  assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${LATE}`);
+  await editor.getByText('The minutes have changed').waitFor({ state: 'hidden' });
+  await field(reader, 'Impression').fill('No surgery for now.');
+  await button(reader, 'Sign and issue').click();
+  await see(reader.getByRole('dialog'), LATE);
+  await submit(reader, 'It is correct: submit');
+
+  await button(doctor, '划除').waitFor({ state: 'hidden' });
+  await minute(surgeon, '建议先行穿刺活检。');
+  await see(reader, 'These minutes came too late');
+  await see(doctor, '测试外科医师：建议先行穿刺活检。');
+  await screenshot(doctor, shots, 'meeting-after-signing');
 }
 
 /** Runs in the viewer. Notes when each slice was first drawn after another. */

@@ -309,7 +309,7 @@ pub struct SubmissionOutcome {
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub struct ReportWarning {
-    /// `side`, `sex`, `template`, `critical`, `body-part`, `unseen`, `study`, `incomplete` or `panel`.
+    /// `side`, `sex`, `template`, `critical`, `body-part`, `unseen`, `study`, `incomplete`, `minutes` or `panel`.
     pub kind: String,
     pub message: String,
     pub message_zh: String,
@@ -353,6 +353,9 @@ pub struct CaseSummary {
     pub pooled: Option<Duty>,
     /// The caller's newest assignment.
     pub own: Option<CaseAssignment>,
+    /// The caller was only a guest of a meeting, and sees the case as it was when the invitation ended.
+    #[serde(default)]
+    pub invitation_ended: bool,
     pub alerts: Vec<CaseAlert>,
     /// The study is now another patient's. An expert learns this only of a case with a critical finding.
     pub moved: Option<MovedStudy>,

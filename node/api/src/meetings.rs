@@ -63,7 +63,7 @@ pub enum MeetingAction {
     Minute {
         text: String,
     },
-    /// Removes an item of the minutes.
+    /// Strikes an item of the minutes through. It stays in the record.
     Strike {
         id: String,
     },
@@ -127,7 +127,10 @@ pub struct Meeting {
     pub link: String,
     pub open: bool,
     pub may_join: bool,
+    /// The caller can add minutes and marks.
     pub may_minute: bool,
+    /// The caller can strike their own minutes and remove their own marks, or anybody's as a host.
+    pub may_strike: bool,
     /// The IDs of the sites whose doctors the caller can invite.
     pub hospitals: Vec<String>,
     pub members: Vec<MeetingMember>,
@@ -155,6 +158,15 @@ pub struct MeetingMinute {
     pub by: Participant,
     pub time: String,
     pub text: String,
+    pub struck: Option<MeetingStrike>,
+    /// It came too late for the newest signed report.
+    pub after_signing: bool,
+}
+
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+pub struct MeetingStrike {
+    pub by: Participant,
+    pub time: String,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]

@@ -85,7 +85,13 @@ impl Consultations {
                 .into(),
             message_zh: "该检查图像不完整：申请医院的 PACS 未能传回全部图像，请在报告中注明".into(),
         });
-        Ok(incomplete.into_iter().chain(changed).chain(found).chain(panel).collect())
+        Ok(incomplete
+            .into_iter()
+            .chain(changed)
+            .chain(state.meeting.warnings(text))
+            .chain(found)
+            .chain(panel)
+            .collect())
     }
 
     /// Submits the caller's report, opinion or correction, unless it has warnings that are not confirmed. Returns whether

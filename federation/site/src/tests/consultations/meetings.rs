@@ -128,6 +128,120 @@ impl Conference {
         assert_eq!(self.step("surgeon", MeetingStep::Minute("建议手术".into())), None);
         assert_eq!(self.step("surgeon", MeetingStep::Mark(length("a", CHEST, "6 mm").into())), None);
     }
+
+    fn minute(&self, user: &str, text: &str) -> Option<&'static str> {
+        self.step(user, MeetingStep::Minute(text.into()))
+    }
+
+    fn strike(&self, position: usize) -> MeetingStep {
+        MeetingStep::Strike(self.alliance.seen_by("doctor", &self.id).state.meeting.minutes[position].id)
+    }
+
+    fn warnings_about_minutes(&self, impression: &str) -> usize {
+        let ((service, reader), text) = (self.user("chest"), Text { impression: impression.into(), ..Text::default() });
+        service.check_report(&reader, &self.id, &text, true).unwrap().iter().filter(|it| it.kind == "minutes").count()
+    }
+
+    /// For the requester and for the signer.
+    fn minutes_after_signing(&self) -> [usize; 2] {
+        ["doctor", "chest"].map(|user| self.alliance.seen_by(user, &self.id).minutes_after_signing().len())
+    }
+}
+
+#[test]
+fn signing_warns_of_minutes_that_changed_after_the_draft_took_them() {
+    let it = Conference::new();
+    assert_eq!([it.minute("doctor", "不建议手术"), it.minute("doctor", "随访")], [None; 2]);
+    assert_eq!(["王：不建议手术", "随访", "保守治疗"].map(|text| it.warnings_about_minutes(text)), [1, 0, 0]);
+    it.alliance.cut_off(&[CLINIC]);
+    assert_eq!([it.minute("surgeon", "建议手术"), it.step("doctor", MeetingStep::End)], [None; 2]);
+    it.alliance.cut_off(&[]);
+    it.alliance.pass(1);
+    let texts = ["王：不建议手术\n王：随访", "保守治疗", "随访\nLi: 建议手术", "建议手术"];
+    assert_eq!(texts.map(|text| it.warnings_about_minutes(text)), [1, 1, 0, 0]);
+    assert_eq!(it.step("doctor", it.strike(1)), None);
+    assert_eq!(texts.map(|text| it.warnings_about_minutes(text)), [2, 1, 1, 0]);
+    it.alliance.fetch("chest", &it.id, CHEST).unwrap();
+    assert_eq!(it.alliance.submit("chest", &it.id, report("右肺上叶结节。")).unwrap(), ["minutes"]);
+    it.alliance.read("chest", &it.id);
+    assert_eq!(it.minutes_after_signing(), [0; 2], "the signer was warned");
+    assert_eq!(it.step("doctor", it.strike(0)), REFUSED);
+}
+
+#[test]
+fn a_minute_that_the_signer_could_not_see_is_shown_until_a_correction() {
+    for is_signer_cut_off in [false, true] {
+        let it = Conference::new();
+        it.alliance.fetch("chest", &it.id, CHEST).unwrap();
+        assert_eq!(it.step("doctor", MeetingStep::End), None);
+        if is_signer_cut_off {
+            it.alliance.cut_off(&[C]);
+            assert_eq!(it.minute("surgeon", "不宜手术"), None);
+            it.alliance.cut_off(&[C, CLINIC]);
+        }
+        assert_eq!(it.alliance.submit("chest", &it.id, report("右肺上叶结节。")).unwrap(), [""; 0]);
+        assert_eq!(it.minute("surgeon", "不宜手术"), None);
+        it.alliance.pass(2);
+        it.alliance.cut_off(&[]);
+        it.alliance.pass(2);
+        assert_eq!(it.minutes_after_signing(), [1; 2]);
+        let correction =
+            Submission {
+                reason: "补充外科意见".into(), is_confirmed: true, ..report("右肺上叶结节，暂不手术。")
+            };
+        it.alliance.submit("chest", &it.id, correction).unwrap();
+        assert_eq!(it.minutes_after_signing(), [0; 2]);
+    }
+}
+
+#[test]
+fn a_struck_minute_stays_and_nothing_leaves_a_closed_case() {
+    let it = Conference::new();
+    it.contribute();
+    assert_eq!(["chest", "doctor", "surgeon"].map(|user| it.step(user, it.strike(0))), [REFUSED, None, None]);
+    assert_eq!(it.minute("surgeon", "建议手术"), None);
+    it.alliance.cut_off(&[CLINIC]);
+    let removals = || [it.strike(1), MeetingStep::Unmark("a".into())];
+    assert_eq!(removals().map(|step| it.step("surgeon", step)), [None; 2]);
+    it.alliance.act("doctor", &it.id, Step::Cancel { reason: "已转院".into() }).unwrap();
+    it.alliance.cut_off(&[]);
+    it.alliance.pass(1);
+    assert_eq!(removals().map(|step| it.step("doctor", step)), [REFUSED; 2]);
+    assert_eq!(it.counts("doctor"), [3, 2, 1]);
+    let case = it.alliance.seen_by("chest", &it.id);
+    assert_eq!(Vec::from_iter(case.state.meeting.struck.values().map(|(by, _)| by.user.as_str())), ["doctor"]);
+}
+
+#[test]
+fn a_guest_who_stayed_to_the_end_can_contribute_for_a_day_and_learns_nothing() {
+    let endings: [fn(&Conference); 2] =
+        [|it| assert_eq!(it.step("doctor", MeetingStep::End), None), |it| it.alliance.read("chest", &it.id)];
+    for end in endings {
+        let it = Conference::new();
+        for user in ["removed", "declined", "absent"] {
+            let guest = it.alliance[B].new_user_at(it.who("surgeon").0.as_str(), user, Role::Physician);
+            assert_eq!(it.invite(B, &guest.user), None);
+        }
+        let step = |user: &str, step: MeetingStep| {
+            let caller = it.alliance[B].signed_in(user, Role::Physician);
+            error_code(ready(it.alliance.at(B).meet(&caller, &it.id, step)).map(|_| it.alliance.settle()))
+        };
+        let remove = |user: &str| MeetingStep::Remove((it.who("surgeon").0, user.into()));
+        assert_eq!(["removed", "declined"].map(|user| step(user, MeetingStep::Join)), [None; 2]);
+        assert_eq!(step("declined", remove("declined")), None);
+        assert_eq!(["removed", "declined"].map(|user| it.step("doctor", remove(user))), [None; 2]);
+        end(&it);
+        assert_eq!(it.minute("doctor", "随访"), None);
+        it.contribute();
+        it.contribute();
+        assert_eq!(["doctor", "surgeon"].map(|user| it.counts(user)), [[5, 2, 1], [5, 1, 1]]);
+        assert!(!it.surgeon_opens_images() && it.scene("surgeon").is_none());
+        assert_eq!(it.step("surgeon", it.strike(1)), REFUSED);
+        let minute = || MeetingStep::Minute("再议".into());
+        assert_eq!(["removed", "declined", "absent"].map(|user| step(user, minute())), [REFUSED; 3]);
+        it.alliance.executor.advance(crate::DAY_MS);
+        assert_eq!(step("surgeon", minute()), REFUSED);
+    }
 }
 
 #[test]

@@ -22,6 +22,7 @@ import { CorrectWithImages, Images, type Show, useIsViewable, type View } from '
 import { useMarks } from './marks';
 import { Material, Question } from './material';
 import { MeetingCard, PlanMeeting } from './meeting/card';
+import { MinutesAfterSigning } from './meeting/report';
 import { useMeeting } from './meeting/state';
 import { useNextCase } from './next';
 import { Reports } from './reports';
@@ -69,6 +70,7 @@ function CaseView({ of }: { of: Case }) {
         <CriticalFindings of={of} />
         <Doubt of={of} />
         <News of={of} />
+        <MinutesAfterSigning record={meeting.record} />
         <Vacancies of={of} />
         {of.undelivered && <Notice type="warning" title={t('caseUndelivered')} />}
         <Question of={of} />

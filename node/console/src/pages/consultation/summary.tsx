@@ -44,10 +44,14 @@ export function Countdown({ until }: { until: string }) {
   return <span role="timer" className={`tag ${tone}`} title={formatMinute(until)}>{t(left < 0 ? 'timeOver' : 'timeLeft', { span })}</span>;
 }
 
+/** A guest hears no more of a case after the meeting, so its state and deadline would be out of date. */
+const hasLeft = (of: Summary) => isOpen(of) && !!of.invitation_ended;
+
 /** The user's own deadlines, or else the case's. */
 export function Deadlines({ of }: { of: Summary }) {
   const { t } = useText();
   const own = isOpenAssignment(of.own) ? of.own : undefined;
+  if (hasLeft(of)) return null;
   if (!own && !isOpen(of)) return of.overdue && of.state === 'reported' && <span className="tag alarm">{t('reportedLate')}</span>;
   return (
     <>
@@ -62,11 +66,12 @@ export function UrgencyTag({ of: { urgency } }: { of: Summary }) {
   return urgency !== 'routine' && <span className={`tag ${urgency === 'emergency' ? 'alarm' : 'caution'}`}>{term('urgency', urgency)}</span>;
 }
 
-export function StateTags({ of: { state, alerts, pooled } }: { of: Summary }) {
-  const { term } = useText();
+export function StateTags({ of }: { of: Summary }) {
+  const [{ t, term }, { state, alerts, pooled }] = [useText(), of];
   return (
     <>
-      <span className={`tag ${STATE_TONES[state] ?? 'own'}`}>{term('consultationState', pooled ? `pooled-${pooled}` : state)}</span>
+      {hasLeft(of) ? <span className="tag plain">{t('meetingPartOver')}</span>
+        : <span className={`tag ${STATE_TONES[state] ?? 'own'}`}>{term('consultationState', pooled ? `pooled-${pooled}` : state)}</span>}
       {alerts.filter(it => it !== state).map(it => <span key={it} className={`tag ${ALERT_TONES[it] ?? 'alarm'}`}>{term('caseAlert', it)}</span>)}
     </>
   );

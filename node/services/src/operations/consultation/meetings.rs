@@ -4,7 +4,7 @@ use tessera_api::Result;
 use tessera_api::consultation::Participant;
 use tessera_api::meetings::{
     Meeting, MeetingAction, MeetingApi, MeetingAttendance, MeetingCommand, MeetingGuest, MeetingMark, MeetingMember,
-    MeetingMinute, MeetingPresence, MeetingScene, MeetingView,
+    MeetingMinute, MeetingPresence, MeetingScene, MeetingStrike, MeetingView,
 };
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
@@ -28,11 +28,17 @@ impl Operations {
             .attendance
             .iter()
             .map(|(it, at)| MeetingAttendance { person: self.participant(it), joined: rfc3339(at.0) });
+        let after_signing = case.minutes_after_signing();
         let minutes = meeting.minutes.iter().map(|it| MeetingMinute {
             id: it.id.to_string(),
             by: self.participant(&it.by),
             time: rfc3339(it.at.0),
             text: it.content.clone(),
+            struck: meeting
+                .struck
+                .get(&it.id)
+                .map(|(by, at)| MeetingStrike { by: self.participant(by), time: rfc3339(at.0) }),
+            after_signing: after_signing.iter().any(|late| late.id == it.id),
         });
         let drawn = case.meeting_marks().map(|it| MeetingMark {
             mark: marks::shown(it.content.clone()),
@@ -45,7 +51,8 @@ impl Operations {
             link: if may_join || case.is_hosted_by(caller) { plan.link.clone() } else { String::new() },
             open: meeting.is_open,
             may_join,
-            may_minute: case.may_minute(caller),
+            may_minute: self.consultations().may_contribute(caller, case),
+            may_strike: case.may_strike(caller),
             hospitals: hospitals.iter().map(ToString::to_string).collect(),
             members: members.collect(),
             attendance: attendance.collect(),

@@ -181,6 +181,8 @@ impl Operations {
                 .or_else(signer)
                 .map(|it| self.participant(it)),
             own: case.assignment_to(caller).and_then(|it| self.case_assignment(state, it.id)),
+            invitation_ended: !case.is_requested_by(caller)
+                && case.assignment_to(caller).is_some_and(|it| it.offer.is_invitation() && !it.has_access),
             alerts: self.consultations().row_alerts(caller, case).into_iter().map(Into::into).collect(),
         }
     }

@@ -10,10 +10,10 @@ use tessera_federation::wire::v2::Message;
 use tessera_policy::Role;
 
 use super::record::NAME_CHARS_MAX;
-use super::wire::{DoctorName, GUEST};
+use super::wire::{DoctorName, GUEST, MeetingEvent};
 use crate::features::audit::Action;
 use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
-use crate::features::consultation::wire::{Event, Offer, Person};
+use crate::features::consultation::wire::{Entry, Event, Offer, Person};
 use crate::features::consultation::{
     Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, Identity, invalid,
 };
@@ -27,6 +27,8 @@ const INVITED_MAX: usize = 21;
 /// How often an invitation is decided anew because the case changed meanwhile.
 const ATTEMPTS_MAX: usize = 8;
 const ANSWER_WAIT: Duration = Duration::from_secs(10);
+/// How long after a meeting its guests can deliver what their browsers had not sent.
+const GRACE_MS: u64 = crate::DAY_MS;
 const NO_DOCTOR: &str = "that hospital has no doctor with this user name";
 
 impl Offer {
@@ -123,9 +125,29 @@ impl Case {
     pub fn may_minute(&self, caller: &Caller) -> bool {
         self.state.meeting.plan.is_some() && (self.is_hosted_by(caller) || self.seat_of(caller).is_some())
     }
+
+    /// Nothing leaves the record of a signed or cancelled case.
+    pub fn may_strike(&self, caller: &Caller) -> bool {
+        self.state.is_open && self.may_minute(caller)
+    }
+
+    /// The entry that ended the meeting or signed the case, if the caller had joined and was a guest until then.
+    fn end_of_attendance(&self, caller: &Caller) -> Option<&Entry> {
+        let is_caller = |it: &Person| is_doctor(caller) && it.is(&caller.site, &caller.user);
+        let own = self.state.assignments.iter().rfind(|it| it.offer.is_invitation() && is_caller(&it.offer.expert))?;
+        let has_joined = self.state.meeting.attendance.iter().any(|(it, _)| is_caller(it));
+        let end = self.entries().nth(own.ended?)?;
+        (has_joined && matches!(end.event, Event::Meeting(MeetingEvent::Ended) | Event::Reported(_))).then_some(end)
+    }
 }
 
 impl Consultations {
+    /// Whether the caller may add minutes and marks. A guest still may for a while after the meeting, without access.
+    pub fn may_contribute(&self, caller: &Caller, case: &Case) -> bool {
+        case.may_minute(caller)
+            || case.end_of_attendance(caller).is_some_and(|end| self.clock.now().since(end.logged) < GRACE_MS)
+    }
+
     /// The sites whose doctors the caller can invite.
     pub fn guest_sites(&self, caller: &Caller, case: &Case) -> Result<Vec<SiteId>> {
         if !case.is_hosted_by(caller) {

@@ -4,6 +4,7 @@
 //! Attendance, annotations and minutes are entries of the case's log. The presenter's view is relayed and never stored.
 
 mod invitations;
+mod minutes;
 mod record;
 mod relay;
 mod steps;

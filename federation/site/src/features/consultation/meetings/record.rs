@@ -1,5 +1,7 @@
 //! What a case's log says of its meetings. A later meeting adds to the same record.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use tessera_consensus::UnixMillis;
 
 use super::wire::{MeetingEvent, Plan};
@@ -24,7 +26,12 @@ pub struct Meeting {
     pub is_open: bool,
     /// Who joined each meeting, and when.
     pub attendance: Vec<(Person, UnixMillis)>,
+    /// With the struck items.
     pub minutes: Vec<Contribution<String>>,
+    /// Who struck an item of the minutes, and when.
+    pub struck: BTreeMap<EntryId, (Person, UnixMillis)>,
+    /// The items that arrived when the meeting was over.
+    pub(super) late: BTreeSet<EntryId>,
     pub marks: Vec<Contribution<Mark>>,
     /// How much of the attendance is that of earlier meetings.
     earlier: usize,
@@ -76,8 +83,17 @@ impl CaseState {
                 meeting.attendance.push((Person { name, ..by }, at));
             }
             MeetingEvent::Planned(_) | MeetingEvent::Joined(_) => {}
-            MeetingEvent::Minuted(text) => meeting.minutes.push(Contribution { id, by, at, content: text.clone() }),
-            MeetingEvent::Struck(id) => meeting.minutes.retain(|it| it.id != *id || !(is_host || is_author(&it.by))),
+            MeetingEvent::Minuted(text) => {
+                meeting.late.extend((!meeting.is_open).then_some(id));
+                meeting.minutes.push(Contribution { id, by, at, content: text.clone() });
+            }
+            // It waited on its author's node while the case was closed.
+            MeetingEvent::Struck(_) | MeetingEvent::Unmarked(_) if !self.is_open => {}
+            MeetingEvent::Struck(id) => {
+                if meeting.minutes.iter().any(|it| it.id == *id && (is_host || is_author(&it.by))) {
+                    meeting.struck.entry(*id).or_insert((by, at));
+                }
+            }
             MeetingEvent::Marked(mark) => {
                 let new = Contribution { id, by: by.clone(), at, content: (**mark).clone() };
                 match meeting.marks.iter().position(|it| it.content.id == mark.id) {

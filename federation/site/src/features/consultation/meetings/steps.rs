@@ -46,14 +46,16 @@ impl Case {
         if used_percent + reserve_percent < 100 { Ok(()) } else { Err(ConsultationError::CaseFull.into()) }
     }
 
-    fn allows(&self, caller: &Caller, step: &MeetingStep) -> bool {
+    fn allows(&self, caller: &Caller, step: &MeetingStep, may_contribute: bool) -> bool {
         let (meeting, is_host) = (&self.state.meeting, self.is_hosted_by(caller));
         let may_remove = |author: &Person| is_host || author.is(&caller.site, &caller.user);
         match step {
             MeetingStep::Plan(_) => is_host && self.state.is_open,
             MeetingStep::End => is_host,
             MeetingStep::Join => self.may_join(caller),
-            _ if !self.may_minute(caller) => false,
+            MeetingStep::Minute(_) | MeetingStep::Mark(_) if !may_contribute => false,
+            MeetingStep::Strike(_) | MeetingStep::Unmark(_) if !self.may_strike(caller) => false,
+            MeetingStep::Remove(_) if !self.may_minute(caller) => false,
             MeetingStep::Remove((site, user)) => {
                 self.state.participant(site, user).is_none_or(|it| it.is_invited() && may_remove(&it.offer.expert))
             }
@@ -86,7 +88,7 @@ impl Consultations {
         let name: &'static str = (&step).into();
         let (case, ticket) = {
             let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
-            if !case.allows(caller, &step) {
+            if !case.allows(caller, &step, self.may_contribute(caller, &case)) {
                 return Err(ConsultationError::NotAllowed(name).into());
             }
             let reader = case.seat_of(caller).filter(|it| !it.is_invited()).map(|it| Ok(it.offer.expert.clone()));
@@ -120,9 +122,13 @@ impl Consultations {
                 case.require_meeting_room(0)?;
                 let text = required("text", &text, TEXT_CHARS_MAX)?;
                 let last = meeting.minutes.iter().rfind(|it| it.by.is(&by.site, &by.user));
-                last.is_none_or(|it| it.content != text).then_some(MeetingEvent::Minuted(text))
+                last.is_none_or(|it| it.content != text || meeting.struck.contains_key(&it.id))
+                    .then_some(MeetingEvent::Minuted(text))
             }
-            MeetingStep::Strike(id) => meeting.minutes.iter().any(|it| it.id == id).then_some(MeetingEvent::Struck(id)),
+            MeetingStep::Strike(id) => {
+                let stands = meeting.minutes.iter().any(|it| it.id == id) && !meeting.struck.contains_key(&id);
+                stands.then_some(MeetingEvent::Struck(id))
+            }
             MeetingStep::Mark(mark) => marking(case, *mark)?,
             MeetingStep::Unmark(id) => {
                 meeting.marks.iter().any(|it| it.content.id == id).then_some(MeetingEvent::Unmarked(id))
@@ -141,7 +147,7 @@ impl Consultations {
         let link = checked("link", &plan.link, LINK_CHARS_MAX)?;
         let is_address = ["https://", "http://"].iter().any(|scheme| link.starts_with(scheme));
         if !link.is_empty() && (!is_address || link.contains(char::is_whitespace)) {
-            return Err(invalid("link", "enter only the meeting's web address"));
+            return Err(invalid("link", "enter only the meeting's web address, beginning with https://"));
         }
         let plan = Plan { at: plan.at, agenda: required("agenda", &plan.agenda, TEXT_CHARS_MAX)?, link };
         let state = &case.state;

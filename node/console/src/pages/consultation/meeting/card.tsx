@@ -8,7 +8,7 @@ import { type Case, isOpen } from '../../../api/consultation';
 import { useSites } from '../../../api/sites';
 import { Failure, Notice } from '../../../components/feedback';
 import { ActionForm, Dialog, Field, FormDialog, TextField } from '../../../components/form';
-import { formatMinute } from '../../../format';
+import { formatMinute, halfWidth } from '../../../format';
 import { type TextKey, useText } from '../../../i18n';
 import { type Show, useIsViewable } from '../images';
 import { usePersonName } from '../summary';
@@ -16,6 +16,8 @@ import { isSame, type Who } from './live';
 import type { Meeting, MeetingRecord } from './state';
 
 const CHARS_MAX = 2000;
+/** A meeting's number or password in an invitation: its label, and its value. */
+const DIAL_IN = /((?:会议|入会|参会)?密码|会议号|会议 ?ID|腾讯会议|Meeting (?:ID|number|password)|Passcode|Password) *[:：] *(\d{3,4}(?:[ -]\d{3,4}){2}|(?!https?:)[!-~]+)/gi;
 const STATES: { [state: string]: TextKey } = { declined: 'meetingDeclined', 'access-ended': 'meetingRemoved' };
 
 interface Props {
@@ -28,6 +30,13 @@ interface Props {
 function addressIn(text: string) {
   const found = text.match(/https?:\/\/[^\s，。；）]+/g);
   return found?.length === 1 ? found[0] : text;
+}
+
+/** The link keeps only the address, so the agenda takes the number and the password, in place of earlier ones. */
+function withDialIn(agenda: string, invitation: string) {
+  const found = [...invitation.replace(/https?:\/\/[!-~]+/g, ' ').matchAll(DIAL_IN)];
+  const isReplaced = (line: string) => [...line.matchAll(DIAL_IN)].some(([whole, label]) => whole === line && found.some(it => it[1] === label));
+  return [...agenda.split('\n').filter(it => !isReplaced(it)), ...new Set(found.map(it => it[0]))].join('\n');
 }
 
 const useIsHost = (of: Case) => useAbilities().may('readings') && of.outgoing;
@@ -46,7 +55,8 @@ export function PlanMeeting({ of, meeting: { record, act } }: { of: Case; meetin
   if (!useIsHost(of) || !isOpen(of.summary)) return null;
   const [title, time] = record?.open ? [t('meetingChange'), record.time] : [t('meetingPlan'), new Date().toISOString()];
   const initial = { time: formatMinute(time).replace(' ', 'T'), agenda: record?.agenda ?? of.question, link: record?.link ?? '' };
-  const send = (plan: typeof initial) => act({ action: 'plan', ...plan, link: addressIn(plan.link), time: new Date(plan.time).toISOString() }).then(() => setAsking(false));
+  const send = ({ time, agenda, link }: typeof initial) =>
+    act({ action: 'plan', agenda: withDialIn(agenda, link), link: addressIn(link), time: new Date(time).toISOString() }).then(() => setAsking(false));
   return (
     <div>
       <Button size="small" onClick={() => setAsking(true)}>{title}</Button>
@@ -81,7 +91,7 @@ function InviteDialog({ id, meeting: { act }, record, close }: Props & { id: str
   return (
     <Dialog title={t('meetingInvite')} onClose={close}>
       <div className="stack">
-        <ActionForm<Who> submit="meetingFind" action={who => find(who)} onChange={reset} onCancel={close}>
+        <ActionForm<Who> submit="meetingFind" action={who => find({ ...who, user: halfWidth(who.user) })} onChange={reset} onCancel={close}>
           <Field name="site" label="meetingHospital" extra={t('meetingHospitalHelp')} required>
             <Select showSearch={{ optionFilterProp: 'label' }} options={record.hospitals.map(value => ({ value, label: sites.nameOf(value) }))} />
           </Field>
@@ -188,13 +198,14 @@ function Minutes({ meeting: { act, own }, record, isHost }: Props) {
         {record.attendance.map((it, at) => <p key={at} className="small">{nameOf(it.person)} · {formatMinute(it.joined)}</p>)}
       </details>
       <ol className="entries">
-        {record.minutes.map(({ id, by, time, text }) => (
+        {record.minutes.map(({ id, by, time, text, struck }) => (
           <li key={id}>
             <div className="row">
               <span className="muted small">{nameOf(by)} · {formatMinute(time)}</span>
-              {record.may_minute && (isHost || isSame(by, own)) && <Step label="meetingStrike" question="meetingAskStrike" run={() => act({ action: 'strike', id })} />}
+              {record.may_strike && !struck && (isHost || isSame(by, own)) && <Step label="meetingStrike" question="meetingAskStrike" run={() => act({ action: 'strike', id })} />}
             </div>
-            <p className="written">{text}</p>
+            <p className="written">{struck ? <del>{text}</del> : text}</p>
+            {struck && <p className="muted small">{t('meetingStruckBy', { name: nameOf(struck.by), time: formatMinute(struck.time) })}</p>}
           </li>
         ))}
       </ol>

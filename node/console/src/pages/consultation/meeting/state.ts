@@ -65,7 +65,7 @@ export function useMeeting(of: Case) {
     return answer;
   };
   const marks = useKeptMarks(of, `${id}/meeting`, !!record?.may_minute, () => new SharedMarks(id, own, act)) as SharedMarks;
-  marks.mayRemove = mark => of.outgoing || !marks.isLocked(mark);
+  marks.mayRemove = mark => !!record?.may_strike && (of.outgoing || !marks.isLocked(mark));
   useEffect(() => {
     marks.take(record);
     marks.tell(marks.hint);
