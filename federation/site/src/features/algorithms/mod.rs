@@ -102,10 +102,16 @@ fn validate(it: &Algorithm) -> Result<()> {
 
 /// Splits and narrows the lists as people type them. An entry that could never match would fail silently.
 fn normalise(it: &mut Algorithm) {
+    let is_padding = |c: char| c.is_whitespace() || "\"'`“”‘’「」『』《》*\u{200B}\u{FEFF}".contains(c);
     let split = |list: &mut Vec<String>, at_blanks: bool| {
         let is_separator = |c: char| matches!(c, ',' | ';' | '、') || (at_blanks && c.is_whitespace());
         let all = records::narrow(&list.join(","));
-        *list = all.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect();
+        *list = all
+            .split(is_separator)
+            .map(|it| it.trim_matches(is_padding))
+            .filter(|it| !it.is_empty())
+            .map(str::to_owned)
+            .collect();
     };
     for list in [&mut it.result_marks, &mut it.alert_codes] {
         split(list, true);

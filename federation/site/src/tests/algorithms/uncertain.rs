@@ -130,7 +130,7 @@ fn change(world: &World, settings: Algorithm) {
 #[test]
 fn lists_are_read_as_a_chinese_keyboard_types_them() {
     let world = World::new();
-    let typed = marking(&["９００１ 9002", "ＤＬＲ；去骨　去金属、", "１。２。８２６"], &[]);
+    let typed = marking(&["９００１ 9002", "*ＤＬＲ*；“去骨”　「去金属」、", "１。２。８２６"], &[]);
     start(&world, vec![Algorithm { alert_codes: vec!["x，ＢＬＥＥＤ".into()], ..typed }]);
     let saved = records::all(world[A].base.catalogue.view()).unwrap().remove(0);
     assert_eq!(saved.result_marks, ["9001", "9002", "DLR", "去骨", "去金属", "1.2.826"]);
