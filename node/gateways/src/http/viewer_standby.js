@@ -9,7 +9,29 @@ function tesseraStandby() {
   const STANDBY = '/viewer-standby';
   /** OHIF keeps the attributes of every study that it has opened. */
   const STUDIES_MAX = 30;
-  let [isStarted, turn] = [false, 0];
+  const STALL_SECONDS = 15;
+  let [isStarted, turn, requests] = [false, 0, 0];
+
+  const send = XMLHttpRequest.prototype.send;
+  XMLHttpRequest.prototype.send = function (body) {
+    send.call(this, body);
+    requests++;
+    this.addEventListener('loadend', () => requests--, { once: true });
+  };
+
+  /** OHIF can stop halfway through an opening, without an error. Reloads once for an address if it waits for nothing. */
+  function reloadIfStalled() {
+    const [address, ownTurn] = [frame?.getAttribute('data-address') ?? '', turn];
+    let idleSeconds = 0;
+    const timer = setInterval(() => {
+      const isOver = document.querySelector('[data-cy=viewport-pane], #tessera-closed');
+      if (isOver || ownTurn !== turn || frame?.getAttribute('data-reloaded') === address) return clearInterval(timer);
+      idleSeconds = requests ? 0 : idleSeconds + 1;
+      if (idleSeconds < STALL_SECONDS) return;
+      frame?.setAttribute('data-reloaded', address);
+      window.location.reload();
+    }, 1000);
+  }
 
   /** @param {string} address */
   function navigate(address) {
@@ -38,6 +60,7 @@ function tesseraStandby() {
     ohif.services.uiViewportDialogService.hide();
     navigate(address);
     window.dispatchEvent(new Event('tessera-open'));
+    reloadIfStalled();
   }
 
   /** A study that was refused ahead of time may be open to its reader now. @param {MutationRecord[]} changes */
