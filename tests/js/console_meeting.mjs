@@ -11,6 +11,7 @@ const driver = await startDriver(shots, []);
 const SHOWN = 'iframe[data-reading=shown]';
 const MINUTE = '建议胸腔镜手术。';
 const LATE = '肺功能差，暂不手术。';
+const LATER = '心功能也差。';
 const LINK = 'https://meet.example/room';
 const ROUNDS = 40;
 
@@ -38,6 +39,7 @@ function isPointerOnTop() {
   return top === dot;
 }
 
+const open = page => page.evaluate(id => (window.location.hash = `#/consultation/${id}`), id);
 const view = async page => (await frame(page)).evaluate(viewOf);
 const turnTo = async (page, slice) => (await frame(page)).evaluate(async imageIndex => {
   const [{ viewport }, began] = [window.cornerstone.getEnabledElements()[0], Date.now()];
@@ -86,7 +88,6 @@ async function unseat(doctor, step) {
 async function gather() {
   const pages = await Promise.all(accounts.map(it => driver.signIn(it, it.name === 'reader' ? 'en-US' : 'zh-CN')));
   const [doctor, reader, surgeon] = pages;
-  const open = page => page.evaluate(id => (window.location.hash = `#/consultation/${id}`), id);
   await surgeon.setViewportSize({ width: 1150, height: 700 });
   await open(doctor);
   await button(doctor, '发起会议').click();
@@ -169,11 +170,23 @@ async function meeting() {
   const answer = await surgeon.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/meeting/live`)).json(), id);
   assert.equal(answer.code, 'consultation.not_allowed');
 
+  await go(surgeon, '阅片任务');
   await invite(doctor, 1);
+  await see(surgeon, /^会议邀请$/);
+  await open(surgeon);
   await button(surgeon, '加入会议').click();
   await nextImage(surgeon);
   await button(viewer(surgeon), '设为关键图像').waitFor();
   await afterMeeting(doctor, reader, surgeon);
+  await stall(doctor);
+}
+
+/** A viewer that stops halfway through an opening recovers by itself. */
+async function stall(page) {
+  await (await frame(page)).evaluate(() => (window.services.hangingProtocolService.run = () => {}));
+  await button(page, '调阅图像').first().click();
+  await page.locator('iframe[data-reloaded]').waitFor({ state: 'attached' });
+  await nextImage(page);
 }
 
 /** The meeting ends while the surgeon's browser is offline. */
@@ -208,9 +221,13 @@ async function afterMeeting(doctor, reader, surgeon) {
   await field(reader, 'Impression').fill('No surgery for now.');
   await button(reader, 'Sign and issue').click();
   await see(reader.getByRole('dialog'), LATE);
+  await minute(surgeon, LATER);
+  await reader.getByText(LATER, { exact: true }).waitFor();
+  await button(reader.getByRole('dialog'), 'It is correct: submit').click();
+  for (const text of ['Not sent: there is a new warning', LATER]) await see(reader.getByRole('dialog'), text);
   await submit(reader, 'It is correct: submit');
 
-  await button(doctor, '划除').waitFor({ state: 'hidden' });
+  await button(doctor, '划除').first().waitFor({ state: 'hidden' });
   await minute(surgeon, '建议先行穿刺活检。');
   await see(reader, 'These minutes came too late');
   await see(doctor, '测试外科医师：建议先行穿刺活检。');

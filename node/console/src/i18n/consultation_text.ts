@@ -161,6 +161,7 @@ export const CONSULTATION_TEXT = {
   signCorrection: ['Sign the correction', '签发更正报告'],
   sendOpinion: ['Send the opinion', '提交意见'],
   checkReport: ['Check the report before it is sent', '提交前请核对报告'],
+  checkReportAgain: ['Not sent: there is a new warning. Check the report again', '尚未提交：出现了新的提示，请再次核对'],
   backToReport: ['Back to the report', '返回修改'],
   submitAnyway: ['It is correct: submit', '确认无误，继续提交'],
   reportSuperseded: ['Superseded', '已被取代'],

@@ -11,12 +11,15 @@ import { studyOf } from './summary';
 import { hasViewed } from './viewed';
 import { outdatedLines } from './wording';
 
-/** If the page has a warning, the node's come with it, because one confirmation covers all. Otherwise the submission gives them. */
+/**
+ * If the page has a warning, the node's come with it, because one confirmation covers all. Otherwise the submission gives them.
+ * A confirmed submission gives none, so they are fetched once more before it.
+ */
 export function useChecks(id: string) {
   const [{ t }, client] = [useText(), useQueryClient()];
   return async ({ text, confirmed }: Schema['ReportSubmission']): Promise<Schema['ReportWarning'][]> => {
     const of = client.getQueryData<Case>(caseKey(id));
-    if (!of || confirmed) return [];
+    if (!of) return [];
     const ignored = lastReturn(of)?.edits.filter(it => (text[it.name] ?? '').trim() === it.before) ?? [];
     const outdated = outdatedLines(SECTIONS.map(([name]) => text[name]).join('\n'), marksOf(client, id).all.map(it => it.text));
     const messages = [
@@ -25,7 +28,7 @@ export function useChecks(id: string) {
       ...of.studies.filter(it => it.prior && it.withdrawn).map(it => t('priorWithdrawn', { study: `${formatDate(it.study_date)} ${studyOf(it)}` })),
     ];
     const viewed = hasViewed(of.studies[0]!.study_uid);
-    if (viewed && !messages.length) return [];
+    if (viewed && !messages.length && !confirmed) return [];
     const others = await call(api.POST('/consultations/{id}/report-checks', { params: { path: { id } }, body: { text, viewed } }));
     return [...messages.map(message => ({ kind: 'page', message, message_zh: message })), ...others];
   };

@@ -64,11 +64,15 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
   const [isChecked, setChecked] = useState(false);
   const [isFilling, setFilling] = useState(false);
   const [warnings, setWarnings] = useState<Schema['ReportWarning'][]>();
-  const submit = useSubmission(id, draft, setWarnings, onClose);
+  const [hasNewWarnings, setHasNewWarnings] = useState(false);
+  const submit = useSubmission(id, draft, (found, areNew = false) => {
+    setWarnings(found);
+    setHasNewWarnings(areNew);
+  }, onClose);
   const values = { advice: '', ...text, reason };
   const required = { findings: task !== 'opinion', impression: true, advice: false, reason: task === 'correction' };
   const isMissing = (name: keyof typeof required) => required[name] && !values[name].trim();
-  const send = (confirmed: boolean, next?: () => void) => submit.mutate({ body: { text, reason: required.reason ? reason : '', confirmed }, next });
+  const send = (confirmed: boolean, next?: () => void) => submit.mutate({ body: { text, reason: required.reason ? reason : '', confirmed }, seen: confirmed ? warnings : undefined, next });
   const field = (name: keyof typeof required, label: TextKey, onChange: (value: string) => void) => (
     <Section key={name} {...{ label, onChange }} value={values[name]} charsMax={CHARS_MAX[name]} rows={ROWS[name]}
       required={required[name]} isMissing={isChecked && isMissing(name)} readOnly={!task || submit.isPending} />
@@ -118,7 +122,7 @@ function Editor({ of, task, onClose, onSigned }: Props & { task?: Task; onClose:
         )}
       </div>
       {warnings && (
-        <Warnings of={of} text={text} warnings={warnings} error={submit.error} isPending={submit.isPending}
+        <Warnings of={of} text={text} warnings={warnings} areNew={hasNewWarnings} error={submit.error} isPending={submit.isPending}
           onConfirm={() => send(true, submit.variables?.next)} onBack={() => setWarnings(undefined)} />
       )}
     </Card>
@@ -149,14 +153,15 @@ function Return({ id, draft, onReturned }: { id: string; draft: Draft; onReturne
   );
 }
 
-function useSubmission(id: string, draft: Draft, onWarnings: (warnings?: Schema['ReportWarning'][]) => void, onSubmitted: () => void) {
+function useSubmission(id: string, draft: Draft, onWarnings: (warnings?: Schema['ReportWarning'][], areNew?: boolean) => void, onSubmitted: () => void) {
   const [client, check] = [useQueryClient(), useChecks(id)];
   return useMutation({
-    async mutationFn({ body, next }: { body: Schema['ReportSubmission']; next?: () => void }) {
+    async mutationFn({ body, seen, next }: { body: Schema['ReportSubmission']; seen?: Schema['ReportWarning'][]; next?: () => void }) {
       // A save that arrived after the report would begin the draft of a correction.
       await draft.flush();
       const found = await check(body);
-      if (found.length) return onWarnings(found);
+      // A confirmation covers only the warnings that were on the screen.
+      if (found.some(it => !seen?.some(({ message }) => message === it.message))) return onWarnings(found, !!seen);
       const params = { path: { id }, query: { revision: draft.state.revision } };
       const outcome = await call(api.POST('/consultations/{id}/reports', { params, body }));
       if (!outcome.submitted) return onWarnings(outcome.warnings);
@@ -207,18 +212,20 @@ interface WarningsProps {
   of: Case;
   text: Text;
   warnings: Schema['ReportWarning'][];
+  /** One of them arose while the dialog was open. */
+  areNew: boolean;
   error: unknown;
   isPending: boolean;
   onConfirm: () => void;
   onBack: () => void;
 }
 
-function Warnings({ of, text, warnings, error, isPending, onConfirm, onBack }: WarningsProps) {
+function Warnings({ of, text, warnings, areNew, error, isPending, onConfirm, onBack }: WarningsProps) {
   const { t, language } = useText();
   return (
     <Dialog title={patientOf(of.summary)} width={640} onClose={onBack}>
       <div className="stack">
-        <Notice type="warning" title={t('checkReport')} lines={warnings.map(it => (language === 'zh' ? it.message_zh : it.message))} />
+        <Notice type="warning" title={t(areNew ? 'checkReportAgain' : 'checkReport')} lines={warnings.map(it => (language === 'zh' ? it.message_zh : it.message))} />
         <ReportSections text={text} />
         <Failure error={error} />
         <div className="row">
