@@ -13,6 +13,7 @@ function tesseraStandby() {
   let [isStarted, turn, requests] = [false, 0, 0];
 
   const send = XMLHttpRequest.prototype.send;
+  /** @param {Document | XMLHttpRequestBodyInit | null} [body] */
   XMLHttpRequest.prototype.send = function (body) {
     send.call(this, body);
     requests++;
