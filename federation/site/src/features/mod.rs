@@ -1,43 +1,24 @@
 //! The workflows, one module for each feature.
+//!
+//! The folders are layers, lowest first. A feature imports only from its own layer and from those below it.
 
-pub mod accounts;
-pub mod activity;
-pub mod algorithms;
-pub mod assessment;
-pub mod audit;
-pub mod break_glass;
-pub mod committee;
-pub mod consent;
-pub mod consultation;
-pub mod contracts;
-pub mod deidentified;
-pub mod disclosure;
-pub mod encounters;
-pub mod film;
-pub mod governance;
-pub mod harvest;
-pub mod history;
-pub mod identity;
-pub mod indicators;
-pub mod laboratory;
-pub mod launch;
-pub mod media;
-pub mod messages;
-pub mod orders;
-pub mod peer_review;
-pub mod policy;
-pub mod prefetch;
-pub mod recalls;
-pub mod recognition;
-pub mod reconciliation;
-pub mod registration;
-pub mod reports;
-pub mod research;
-pub mod restrictions;
-pub mod results;
-pub mod retention;
-pub mod sensitivity;
-pub mod statistics;
-pub mod teaching;
-pub mod transfers;
-pub mod validity;
+mod base;
+pub use base::*;
+
+mod access;
+pub use access::*;
+
+mod ordering;
+pub use ordering::*;
+
+mod reading;
+pub use reading::*;
+
+mod secondary_use;
+pub use secondary_use::*;
+
+mod patient;
+pub use patient::*;
+
+mod upkeep;
+pub use upkeep::*;

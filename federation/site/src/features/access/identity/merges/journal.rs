@@ -26,7 +26,7 @@ fn patient_of(StudyRecord { patient, description, .. }: &StudyRecord) -> Patient
 impl Merges {
     /// Journals a merge, or refuses it. The message gives the survivor the documents `stated`, describes the retired
     /// patient by `described`, and takes away `replaced`. The caller holds [`Self::changing`].
-    pub(in crate::features::identity) fn journal(
+    pub(in super::super) fn journal(
         &self,
         caller: &Caller,
         (retired, survivor, named): (&Identifier, &Identifier, &PatientRecord),
@@ -76,7 +76,7 @@ impl Merges {
     }
 
     /// Refuses to join again what an operator has separated, or to retire one ID for two patients.
-    pub(in crate::features::identity) fn admit(
+    pub(in super::super) fn admit(
         &self,
         retired: &Identifier,
         own: &BTreeSet<Identifier>,

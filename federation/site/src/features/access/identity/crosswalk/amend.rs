@@ -10,7 +10,7 @@ use crate::features::identity::IdentityError;
 use crate::features::identity::rows::Row;
 
 /// What is to change for one patient ID.
-pub(in crate::features::identity) struct Amendment {
+pub(in super::super) struct Amendment {
     pub local: Identifier,
     /// Rows, with the fields of [`super::LoadCrosswalk`].
     pub added: Vec<Vec<String>>,
@@ -19,7 +19,7 @@ pub(in crate::features::identity) struct Amendment {
 
 impl CrosswalkLoader {
     /// Returns the report, and whether any row has changed. The change is durable when this returns.
-    pub(in crate::features::identity) async fn amend(
+    pub(in super::super) async fn amend(
         self: &Arc<Self>,
         amendment: Amendment,
     ) -> Result<(CrosswalkReport, bool)> {

@@ -57,7 +57,7 @@ impl Merges {
     }
 
     /// Undoes the merges whose rows are among those that an operator removes.
-    pub(in crate::features::identity) async fn undo_by_rows(
+    pub(in super::super) async fn undo_by_rows(
         self: &Arc<Self>,
         caller: &Caller,
         rows: &[Row],
@@ -256,7 +256,7 @@ impl Merges {
     }
 
     /// Boxed, because a decision can load rows, and removing rows can move a study.
-    pub(in crate::features::identity) fn move_study<'a>(
+    pub(in super::super) fn move_study<'a>(
         &'a self,
         caller: &'a Caller,
         study: &'a StudyRecord,

@@ -1,4 +1,4 @@
-//! Hands prefetches to the [transfer queue](super::transfers), which shows their progress and resumes them.
+//! Hands prefetches to the [transfer queue](crate::features::transfers), which shows their progress and resumes them.
 
 use futures::future::BoxFuture;
 use tessera_federation::ConsultationId;
@@ -9,9 +9,9 @@ use crate::features::orders::OrderId;
 use crate::{Caller, Result};
 
 pub enum Prefetch {
-    /// The queue makes each attempt with [`OrderFollowUp::fetch_prior`](super::orders::OrderFollowUp::fetch_prior).
+    /// The queue makes each attempt with [`OrderFollowUp::fetch_prior`](crate::features::orders::OrderFollowUp::fetch_prior).
     Prior { order: OrderId, request: FetchStudy },
-    /// The queue makes each attempt with [`Consultations::fetch_locked`](super::consultation::Consultations::fetch_locked).
+    /// The queue makes each attempt with [`Consultations::fetch_locked`](crate::features::consultation::Consultations::fetch_locked).
     Case { case: ConsultationId, study: Box<Study>, is_urgent: bool },
 }
 

@@ -35,7 +35,7 @@ fn fill(mut rows: Vec<Row>, mut more: Vec<Row>) -> Vec<Row> {
 
 impl Merges {
     /// The patient IDs that merges join with this one, and itself.
-    pub(in crate::features::identity) fn group(&self, id: &Identifier) -> Result<Identifiers> {
+    pub(in super::super) fn group(&self, id: &Identifier) -> Result<Identifiers> {
         let (mut group, mut open) = (BTreeSet::new(), vec![id.clone()]);
         while let Some(id) = open.pop().filter(|_| group.len() < GROUP_MAX) {
             if group.insert(id.clone()) {

@@ -1,0 +1,18 @@
+//! Who a patient is, who holds which study, and who may see it.
+
+pub mod accounts;
+pub mod audit;
+pub mod break_glass;
+pub mod consent;
+pub mod disclosure;
+pub mod encounters;
+pub mod harvest;
+pub mod history;
+pub mod identity;
+pub mod messages;
+pub mod policy;
+pub mod recalls;
+pub mod registration;
+pub mod reports;
+pub mod sensitivity;
+pub mod validity;

@@ -1,0 +1,4 @@
+//! What patients receive.
+
+pub mod film;
+pub mod media;

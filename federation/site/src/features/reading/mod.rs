@@ -1,0 +1,8 @@
+//! Cases, their reports and their quality.
+
+pub mod activity;
+pub mod algorithms;
+pub mod committee;
+pub mod consultation;
+pub mod peer_review;
+pub mod results;
