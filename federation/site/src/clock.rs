@@ -9,19 +9,26 @@ use tessera_consensus::clock::{BootId, ClockError, ClockFloor, TrustedClock};
 use tessera_consensus::replica::Replica;
 
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
 /// Bounds how much elapsed time a restart can forget. Saving with every certificate would mean ten writes a second.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
-const FLOOR: &[u8] = b"floor of two clocks";
+
+tables! {
+    /// The lower bound of the trusted clock.
+    pub(crate) CLOCK_FLOOR: Table<(), ClockFloor> {
+        number: Prefix::Clock, scope: Node, key: Fixed(b"floor of two clocks"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// The clock's state. A core node also dates its batches by it.
 pub type SharedClock = Arc<Mutex<TrustedClock>>;
 
 /// Restores the clock's state from the previous run. `boot` identifies the present boot of the machine.
 pub fn load(store: &Store, replica: &Replica, boot: BootId, wall: UnixMillis) -> Result<SharedClock> {
-    let floor: Option<ClockFloor> = store.get(Prefix::Clock, FLOOR)?;
+    let floor: Option<ClockFloor> = CLOCK_FLOOR.get(store, &())?;
     let certified = replica.certificate().map(|certificate| certificate.time());
     Ok(Arc::new(Mutex::new(TrustedClock::new(floor.unwrap_or_default(), certified, boot, wall))))
 }
@@ -85,7 +92,7 @@ impl Clock {
     pub fn save(&self) -> Result<()> {
         let floor = lock(&self.state).floor(self.runtime.clocks());
         if floor.certified.0 > 0 {
-            self.store.write(Prefix::Clock, FLOOR, &floor)?;
+            CLOCK_FLOOR.write(&self.store, &(), &floor)?;
         }
         Ok(())
     }

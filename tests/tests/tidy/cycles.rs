@@ -32,7 +32,7 @@ fn imports<'a>(tree: &'a Tree, folder: &str) -> Imports<'a> {
 }
 
 /// The first segment of each path that continues `root`, outside comments.
-fn named_after<'a>(code: &'a str, root: &str) -> Vec<&'a str> {
+pub fn named_after<'a>(code: &'a str, root: &str) -> Vec<&'a str> {
     let word = |text: &'a str| text.trim_start().split(|c: char| !c.is_alphanumeric() && c != '_').next();
     let is_comment = |at: usize| code[..at].rsplit('\n').next().is_some_and(|line| line.contains("//"));
     let mut names = Vec::new();

@@ -8,6 +8,7 @@ mod crates;
 mod cycles;
 mod documents;
 mod files;
+mod layers;
 mod purity;
 mod tree;
 
@@ -26,6 +27,11 @@ fn crates_know_only_whom_they_may() {
 #[test]
 fn modules_of_the_node_import_one_way() {
     none(cycles::cycles(&Tree::workspace()));
+}
+
+#[test]
+fn features_of_the_site_import_downwards() {
+    none(layers::upward_imports(&Tree::workspace()));
 }
 
 #[test]

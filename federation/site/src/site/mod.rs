@@ -135,6 +135,7 @@ fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base) -> Arc<
 impl Site {
     /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
     pub fn open(setup: SiteSetup) -> Result<Self> {
+        setup.store.build_indexes()?;
         reopen_if_federation_changed(&setup.catalogue, &setup.store, setup.replica.federation())?;
         let base = Base::open(&setup)?;
         let Base { config, catalogue, store, ledger, clock, commands, ports, .. } = &base;
@@ -170,6 +171,7 @@ impl Site {
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality, &feeds.follow_up.orders)?;
         users.audit.upgrade_views(&exchange.consultations.book)?;
+        lookups.log.try_chain_staged();
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = contracts(&base);
         let statistics =

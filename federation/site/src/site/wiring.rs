@@ -265,6 +265,7 @@ impl LookupServices {
             runtime: base.ports.runtime.clone(),
             appending: Default::default(),
             appended: Default::default(),
+            staged: Default::default(),
         });
         let unreadable = Arc::new(UnreadableRecords::default());
         let gate = LookupGate {

@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_storage::engine::{Batch, Pairs, prefix_end};
 
-use super::vault::shorten;
-use super::{NameHash, Prefix, Store, VAULT};
+use super::schema::Schema;
+use super::vault::{name_hash_of, number_bytes};
+use super::{NameHash, Store, Table, VAULT, tables};
 use crate::Result;
 
 /// The bytes that a key omits from the end of its term's hash.
@@ -31,9 +32,17 @@ struct Build {
     from: Option<Vec<u8>>,
 }
 
+tables! {
+    /// An index's number: how far it covers the records of earlier releases.
+    INDEX_BUILDS: Table<u16, Build> {
+        number: Prefix::IndexProgress, scope: Node, key: By(|it| number_bytes(*it)), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each index"),
+    }
+}
+
 pub(crate) struct Index<'a, Term> {
     store: &'a Store,
-    prefix: Prefix,
+    table: &'a Schema,
     term: PhantomData<fn(&Term)>,
 }
 
@@ -42,12 +51,12 @@ fn entry_of(key: &[u8]) -> Entry {
 }
 
 impl<'a, Term: Serialize> Index<'a, Term> {
-    pub fn new(store: &'a Store, prefix: Prefix) -> Self {
-        Self { store, prefix, term: PhantomData }
+    pub(super) fn of(store: &'a Store, table: &'a Schema) -> Self {
+        Self { store, table, term: PhantomData }
     }
 
     fn key(&self, term: &Term, entry: Entry) -> Vec<u8> {
-        let mut key = self.store.vault.key(self.prefix, &encode(&(self.prefix as u8, term)));
+        let mut key = self.store.vault.key_in(self.table, &[number_bytes(self.table.number), encode(term)].concat());
         key.truncate(key.len() - OMITTED_BYTES);
         key.extend(entry.to_be_bytes());
         key
@@ -67,7 +76,7 @@ impl<'a, Term: Serialize> Index<'a, Term> {
 
     /// Adds a text, encrypted, unless the term has it. Its entry is a keyed hash.
     pub fn add_text(&self, batch: &mut Batch, term: &Term, text: &str) -> Result<()> {
-        let entry = entry_of(&self.store.vault.key(self.prefix, &encode(&(term, text))));
+        let entry = entry_of(&self.store.vault.key_in(self.table, &encode(&(term, text))));
         if !self.contains(term, entry)? {
             self.store.vault.seal(batch, self.key(term, entry), &text);
         }
@@ -109,30 +118,30 @@ impl<'a, Term: Serialize> Index<'a, Term> {
 
     /// Indexes the next records under `source` with `add`, and returns whether more remain. An index that was built on
     /// another `basis` is emptied first.
-    pub fn build_page<T: Serialize + DeserializeOwned>(
+    pub fn build_page<K: ?Sized, T: Serialize + DeserializeOwned>(
         &self,
-        source: Prefix,
+        source: &Table<K, T>,
         basis: &str,
         mut add: impl FnMut(&mut Batch, NameHash, T) -> Result<()>,
     ) -> Result<bool> {
-        let (store, name, mut batch) = (self.store, [self.prefix as u8], Batch::new());
-        let start = store.vault.key_prefix(source);
-        let from = match store.get::<Build>(Prefix::IndexProgress, &name)? {
+        let (store, mut batch) = (self.store, Batch::new());
+        let from = match INDEX_BUILDS.get(store, &self.table.number)? {
             Some(build) if build.basis == basis => build.from,
             outdated => {
-                if outdated.is_some() {
-                    batch.delete_range(VAULT, name, [name[0] + 1]);
+                let start = store.vault.start_of(self.table);
+                if let Some(end) = outdated.and(prefix_end(&start)) {
+                    batch.delete_range(VAULT, start, end);
                 }
-                Some(start.clone())
+                Some(store.vault.start_of(&source.schema))
             }
         };
         let Some(from) = from else { return Ok(false) };
-        let page = store.engine.scan(VAULT, &from, prefix_end(&start).as_deref(), BUILD_PAGE)?;
-        for (key, sealed) in &page {
-            add(&mut batch, shorten(&key[start.len()..]), store.vault.open(key, sealed)?)?;
+        let page = store.records(&source.schema, &[], Some(from)).take(BUILD_PAGE).collect::<Result<Vec<_>>>()?;
+        for (key, content) in &page {
+            add(&mut batch, name_hash_of(key), source.decode(content)?)?;
         }
         let from = page.get(BUILD_PAGE - 1).map(|(last, _)| [last.as_slice(), b"\0"].concat());
-        store.put(&mut batch, Prefix::IndexProgress, &name, &Build { basis: basis.to_owned(), from });
+        INDEX_BUILDS.put(store, &mut batch, &self.table.number, &Build { basis: basis.to_owned(), from });
         match store.submit(batch) {
             Err(error) if error.is_disk_full() && page.is_empty() => Ok(false),
             submitted => submitted.map(|_| page.len() == BUILD_PAGE),

@@ -3,7 +3,12 @@
 
 mod index;
 pub(crate) mod journal;
+mod ordered;
+mod page;
 mod prefix;
+mod records;
+pub(crate) mod schema;
+mod table;
 mod vault;
 
 use std::sync::Arc;
@@ -15,7 +20,12 @@ use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
 
 pub(crate) use index::{Entry, Index};
 pub use journal::{JournalFiles, MemoryFiles, Restore};
+pub(crate) use ordered::Ordered;
+pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
+pub(crate) use schema::{OwnStudy, tables};
+pub use table::{NodeValue, Table};
+pub(crate) use vault::decode_record;
 pub use vault::{NameHash, VAULT, Vault, VaultError};
 
 use crate::Result;
@@ -49,12 +59,16 @@ impl Store {
     }
 
     pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
-        self.journal_put(batch, prefix, name, value);
+        if let Some(table) = self.table_of(&self.vault.key(prefix, name)) {
+            return self.change(batch, table, name, Some(&tessera_consensus::wire::encode(value)));
+        }
         self.vault.put(batch, prefix, name, value);
     }
 
     pub fn delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
-        self.journal_delete(batch, prefix, name);
+        if let Some(table) = self.table_of(&self.vault.key(prefix, name)) {
+            return self.change(batch, table, name, None);
+        }
         self.vault.delete(batch, prefix, name);
     }
 

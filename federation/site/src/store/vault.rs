@@ -17,11 +17,14 @@ use tessera_storage::engine::{Batch, EngineError, Table, View};
 use zeroize::Zeroizing;
 
 use super::Prefix;
+use super::schema::{Schema, Scope};
 use crate::lock;
 
 pub const VAULT: Table = "member";
 
 const VALUE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The first byte of the keys of a table whose number needs two more.
+const ESCAPE: u8 = u8::MAX;
 const NONCE_BYTES: usize = 24;
 /// Records that are read for one [`NameHash`].
 const COLLISIONS_MAX: usize = 8;
@@ -64,6 +67,19 @@ impl Vault {
         key
     }
 
+    pub(crate) fn key_in(&self, table: &Schema, name: &[u8]) -> Vec<u8> {
+        [&self.start_of(table)[..], blake3::keyed_hash(&self.name_key, name).as_bytes()].concat()
+    }
+
+    /// What the keys of a table start with.
+    pub(crate) fn start_of(&self, table: &Schema) -> Vec<u8> {
+        let mut bytes = number_bytes(table.number);
+        if table.scope == Scope::Federation {
+            bytes.extend_from_slice(self.federation.hash().as_bytes());
+        }
+        bytes
+    }
+
     pub(super) fn key_prefix(&self, prefix: Prefix) -> Vec<u8> {
         let mut bytes = vec![prefix as u8];
         if prefix.is_per_federation() {
@@ -77,13 +93,7 @@ impl Vault {
     }
 
     pub(super) fn seal<T: Serialize>(&self, batch: &mut Batch, key: Vec<u8>, value: &T) {
-        let nonce: [u8; NONCE_BYTES] = lock(&self.nonces).random();
-        let plain = Zeroizing::new(encode(value));
-        let sealed = self
-            .cipher()
-            .encrypt(XNonce::from_slice(&nonce), Payload { msg: &plain, aad: &key })
-            .expect("records are far below the cipher's limit");
-        batch.put(VAULT, key, [nonce.as_slice(), &sealed].concat());
+        batch.put(VAULT, &key, self.seal_bytes(&key, &Zeroizing::new(encode(value))));
     }
 
     pub fn delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
@@ -163,11 +173,36 @@ impl Vault {
     }
 
     pub(super) fn open<T: Serialize + DeserializeOwned>(&self, key: &[u8], sealed: &[u8]) -> Result<T, VaultError> {
-        let (nonce, body) = sealed.split_at_checked(NONCE_BYTES).ok_or(VaultError::Corrupt)?;
-        let plain = self.cipher().decrypt(XNonce::from_slice(nonce), Payload { msg: body, aad: key });
-        let plain = Zeroizing::new(plain.map_err(|_| VaultError::Corrupt)?);
-        decode("member entry", &plain, VALUE_BYTES_MAX).map_err(|_| VaultError::Corrupt)
+        decode_record(&self.open_record(key, sealed)?)
     }
+
+    pub(super) fn open_record(&self, key: &[u8], sealed: &[u8]) -> Result<Zeroizing<Vec<u8>>, VaultError> {
+        self.open_bytes(key, sealed).map(Zeroizing::new).ok_or(VaultError::Corrupt)
+    }
+}
+
+pub(crate) fn decode_record<T: Serialize + DeserializeOwned>(plain: &[u8]) -> Result<T, VaultError> {
+    decode("member entry", plain, VALUE_BYTES_MAX).map_err(|_| VaultError::Corrupt)
+}
+
+pub(super) fn number_bytes(number: u16) -> Vec<u8> {
+    match number.to_be_bytes() {
+        [0, low] if low != ESCAPE => vec![low],
+        [high, low] => vec![ESCAPE, high, low],
+    }
+}
+
+/// The number of the table that a key belongs to.
+pub(super) fn number_of(key: &[u8]) -> u16 {
+    match *key {
+        [ESCAPE, high, low, ..] => u16::from_be_bytes([high, low]),
+        [low, ..] => low.into(),
+        [] => 0,
+    }
+}
+
+pub(super) fn name_hash_of(key: &[u8]) -> NameHash {
+    shorten(&key[key.len().saturating_sub(blake3::OUT_LEN)..])
 }
 
 pub(super) fn shorten(hashed_name: &[u8]) -> NameHash {

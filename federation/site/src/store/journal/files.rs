@@ -9,11 +9,21 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{self, Entry, PIECE_BYTES, Reader};
 use super::{PAGE, Source};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, SiteError, lock};
 
-/// How many files the database knows the content of.
-const FILES: &[u8] = b"files";
+tables! {
+    /// Journal entry: itself, to be copied to a file.
+    UNFILED: Table<[u8], Entry> {
+        number: Prefix::UnfiledRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Kept, deletion: When("it is in a file"),
+    }
+    /// How many of the journal's files have been read.
+    KNOWN_FILES: Table<(), usize> {
+        number: Prefix::RestrictionState, scope: Node, key: Fixed(b"files"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again"), correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// A set of sealed files that only grows. Every method may block.
 pub trait JournalFiles: Send + Sync + 'static {
@@ -65,14 +75,14 @@ fn unreadable(error: io::Error) -> SiteError {
 impl Store {
     pub(super) fn queue_for_file(&self, batch: &mut Batch, entry: &Entry) {
         self.journal.unfiled.fetch_add(1, Ordering::SeqCst);
-        self.put(batch, Prefix::UnfiledRestrictions, &entry.id(), entry);
+        UNFILED.put(self, batch, &entry.id(), entry);
         self.journal.recorded.fire();
     }
 
     /// Merges the files if they may differ from the database.
     pub(crate) fn open_files(&self, files: Arc<dyn JournalFiles>, was_restored: bool) -> Result<()> {
         let files = self.journal.files.get_or_init(|| files);
-        let queued = self.all::<Entry>(Prefix::UnfiledRestrictions, usize::MAX)?.len();
+        let queued = UNFILED.count(self)?;
         self.journal.unfiled.fetch_add(queued, Ordering::SeqCst);
         if was_restored || files.count().map_err(unreadable)? != self.known_files()? {
             self.merge_files(was_restored, files.is_complete() && !self.awaits_confirmation())?;
@@ -81,7 +91,7 @@ impl Store {
     }
 
     fn known_files(&self) -> Result<usize> {
-        Ok(self.get(Prefix::RestrictionState, FILES)?.unwrap_or(0))
+        Ok(KNOWN_FILES.get(self, &())?.unwrap_or(0))
     }
 
     /// Takes from the files what the database lacks, and queues for them what they lack.
@@ -107,7 +117,7 @@ impl Store {
             self.queue_for_file(batch, entry);
             Ok(())
         })?;
-        self.write(Prefix::RestrictionState, FILES, &all.len()).map(drop)
+        KNOWN_FILES.write(self, &(), &all.len()).map(drop)
     }
 
     /// Why restrictions are in the database alone.
@@ -118,7 +128,7 @@ impl Store {
     /// Files the new entries, if there are any.
     pub(crate) async fn file_new_entries(&self) -> Result<()> {
         let may_have = self.journal.files.get().is_some() && self.journal.unfiled.load(Ordering::SeqCst) > 0;
-        if may_have && !self.all::<Entry>(Prefix::UnfiledRestrictions, 1)?.is_empty() {
+        if may_have && !UNFILED.is_empty(self)? {
             Box::pin(self.update_files()).await?;
         }
         Ok(())
@@ -132,7 +142,7 @@ impl Store {
         };
         let _filing = self.journal.filing.lock().await;
         let filed = loop {
-            let entries = self.all::<Entry>(Prefix::UnfiledRestrictions, PAGE)?;
+            let entries = UNFILED.scan(self).take(PAGE).collect::<Result<Vec<_>>>()?;
             if entries.is_empty() {
                 break Ok(());
             }
@@ -153,10 +163,10 @@ impl Store {
 
     fn note_filed(&self, entries: &[Entry]) -> Result<()> {
         let mut batch = Batch::new();
-        entries.iter().for_each(|entry| self.delete(&mut batch, Prefix::UnfiledRestrictions, &entry.id()));
+        entries.iter().for_each(|entry| UNFILED.delete(self, &mut batch, &entry.id()));
         self.submit(batch)?;
         self.journal.unfiled.fetch_sub(entries.len(), Ordering::SeqCst);
-        match self.write(Prefix::RestrictionState, FILES, &(self.known_files()? + 1)) {
+        match KNOWN_FILES.write(self, &(), &(self.known_files()? + 1)) {
             // The next start reads the files again.
             Err(error) if error.is_disk_full() => Ok(()),
             written => written.map(drop),

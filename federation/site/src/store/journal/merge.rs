@@ -7,12 +7,10 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
 use tessera_storage::engine::Batch;
 
-use super::Newest;
 use super::wire::Entry;
-use crate::store::{Prefix, Store};
+use super::{LATEST_RESTORE, Newest, RESTRICTIONS, UNAPPLIED, UNPUBLISHED};
+use crate::store::Store;
 use crate::{Result, lock};
-
-pub(super) const RESTORE: &[u8] = b"restore";
 
 /// The latest restore or rebuild. The order of fields is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +65,7 @@ impl Store {
 
     pub(crate) fn set_restore(&self, restore: Restore) -> Result<()> {
         if self.restored() != Some(restore) {
-            self.write(Prefix::RestrictionState, RESTORE, &restore)?;
+            LATEST_RESTORE.write(self, &(), &restore)?;
             *lock(&self.journal.restore) = Some(restore);
             self.journal.replayed.notify(usize::MAX);
         }
@@ -78,7 +76,7 @@ impl Store {
     pub(crate) fn merge(&self, entries: &BTreeSet<Entry>, source: Source) -> Result<()> {
         self.write_each(entries.iter().rev(), |batch, entry| {
             if source == Source::Ledger {
-                self.delete(batch, Prefix::UnpublishedRestrictions, &entry.id());
+                UNPUBLISHED.delete(self, batch, &entry.id());
             }
             match self.newest(&entry.name())? {
                 Some(known) if known.entry.at >= entry.at => {}
@@ -102,11 +100,11 @@ impl Store {
             self.set_restore(Restore { known_until, replayed: it.replayed + 1, ..it })?;
         }
         match source {
-            Source::Files => self.put(batch, Prefix::UnpublishedRestrictions, &entry.id(), entry),
+            Source::Files => UNPUBLISHED.put(self, batch, &entry.id(), entry),
             Source::Ledger => self.queue_for_file(batch, entry),
         }
-        self.put(batch, Prefix::Restrictions, &entry.name(), &Newest { entry: entry.clone(), run: 0 });
-        self.put(batch, Prefix::UnappliedRestrictions, &entry.name(), &entry.name());
+        RESTRICTIONS.put(self, batch, &entry.name(), &Newest { entry: entry.clone(), run: 0 });
+        UNAPPLIED.put(self, batch, &entry.name(), &entry.name());
         Ok(())
     }
 }

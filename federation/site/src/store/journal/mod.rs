@@ -21,30 +21,44 @@ pub use self::files::{JournalFiles, MemoryFiles};
 pub use self::merge::Restore;
 pub(crate) use self::merge::Source;
 use self::wire::{Entry, Kind, Record};
-use super::{Prefix, Store, VAULT};
+use super::schema::{self, OnRestore, Schema};
+use super::vault::number_bytes;
+use super::{Store, VAULT, tables};
 use crate::ports::Runtime;
 use crate::retry::Trigger;
 use crate::{Result, lock};
 
-/// Every change of these records is journalled, and a replay writes it back as it was.
-const JOURNALLED: &[Prefix] = &[
-    Prefix::SensitivityOverrides,
-    Prefix::Erasures,
-    Prefix::ExternalAccounts,
-    Prefix::Devices,
-    Prefix::LocalRevocations,
-    Prefix::FormerIdentifiers,
-    Prefix::Separations,
-    Prefix::UndoneMerges,
-    Prefix::CopyRecalls,
-    Prefix::LegalHolds,
-    Prefix::Deletions,
-    Prefix::ReleasedDevices,
-    Prefix::DeviceMasks,
-];
 /// Entries in one file or one write.
 pub(crate) const PAGE: usize = 256;
-const SEEDED: &[u8] = b"seeded";
+
+tables! {
+    /// Subject: its newest entry in the restriction journal.
+    RESTRICTIONS: Table<[u8], Newest> {
+        number: Prefix::Restrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Merged from its copies"), correction: Kept,
+        deletion: Never("any backup may need it"),
+    }
+    /// Journal entry: itself, to be copied to the ledger.
+    pub(crate) UNPUBLISHED: Table<[u8], Entry> {
+        number: Prefix::UnpublishedRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Queued again"), correction: Kept, deletion: When("it is in the outbox"),
+    }
+    /// Subject: itself, if its entry is to be replayed.
+    pub(crate) UNAPPLIED: Table<[u8], Vec<u8>> {
+        number: Prefix::UnappliedRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Kept, deletion: When("the entry is in force"),
+    }
+    /// The latest restore.
+    LATEST_RESTORE: Table<(), Restore> {
+        number: Prefix::RestrictionState, scope: Node, key: Fixed(b"restore"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Replaced"), correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// That the restrictions of earlier releases were journalled.
+    JOURNAL_SEEDED: Table<(), ()> {
+        number: Prefix::RestrictionState, scope: Node, key: Fixed(b"seeded"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct Journal {
@@ -75,7 +89,7 @@ impl Store {
     pub(crate) fn open_journal(&self, runtime: &Arc<dyn Runtime>) -> Result<()> {
         let nonce = self.vault.seal_bytes(b"", b"");
         self.journal.runtime.get_or_init(|| (runtime.clone(), self.vault.name_hash(&nonce)));
-        *lock(&self.journal.restore) = self.get(Prefix::RestrictionState, merge::RESTORE)?;
+        *lock(&self.journal.restore) = LATEST_RESTORE.get(self, &())?;
         Ok(())
     }
 
@@ -107,13 +121,11 @@ impl Store {
 
     /// The newest entry of every subject.
     pub(crate) fn journal_entries(&self) -> Result<Vec<Entry>> {
-        let mut all = Vec::new();
-        self.vault.for_each(&*self.engine, Prefix::Restrictions, |_, it: Newest| all.push(it.entry))?;
-        Ok(all)
+        RESTRICTIONS.scan(self).map(|found| Ok(found?.entry)).collect()
     }
 
     fn newest(&self, name: &[u8]) -> Result<Option<Newest>> {
-        self.get(Prefix::Restrictions, name)
+        RESTRICTIONS.get(self, name)
     }
 
     fn time_and_run(&self) -> (u64, u64) {
@@ -122,61 +134,45 @@ impl Store {
 
     fn append(&self, batch: &mut Batch, entry: Entry, run: u64) {
         self.queue_for_file(batch, &entry);
-        self.put(batch, Prefix::UnpublishedRestrictions, &entry.id(), &entry);
-        self.put(batch, Prefix::Restrictions, &entry.name(), &Newest { entry, run });
+        UNPUBLISHED.put(self, batch, &entry.id(), &entry);
+        RESTRICTIONS.put(self, batch, &entry.name(), &Newest { entry, run });
     }
 
-    pub(super) fn journal_put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
-        if JOURNALLED.contains(&prefix) {
-            self.journal_as(batch, prefix, name, value);
-        }
-    }
-
-    /// Has a replay write this value as the record.
-    pub(crate) fn journal_as<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
-        self.journal_record(batch, &self.vault.key(prefix, name), name, Some(encode(value)));
-    }
-
-    /// A token is journalled only when it is revoked, and a notice without its patient's name.
-    pub(super) fn journal_delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
-        if JOURNALLED.contains(&prefix) || matches!(prefix, Prefix::Tokens | Prefix::RecallNotices) {
-            let key = self.vault.key(prefix, name);
-            if self.engine.get(VAULT, &key) != Ok(None) {
-                self.journal_record(batch, &key, name, None);
-            }
-        }
-    }
-
-    fn journal_record(&self, batch: &mut Batch, key: &[u8], name: &[u8], content: Option<Vec<u8>>) {
+    pub(crate) fn journal_record(&self, batch: &mut Batch, key: &[u8], name: &[u8], content: Option<Vec<u8>>) {
         self.restrict(batch, Kind::Record, key, &Record { name: name.to_vec(), content });
     }
 
     /// Writes a journalled record back.
     pub(crate) fn replay_record(&self, batch: &mut Batch, key: &[u8], record: &Record) {
-        match &record.content {
-            Some(content) => batch.put(VAULT, key, self.vault.seal_bytes(key, content)),
-            None => batch.delete(VAULT, key),
-        };
+        if let Some(table) = self.table_of(key) {
+            self.reindex(batch, table, key, record.content.as_deref());
+        }
+        self.set_raw(batch, key, record.content.as_deref());
     }
 
     /// Journals what an earlier release has stored, once. `features` adds what is no plain record.
     pub(crate) fn seed_journal(&self, features: impl FnOnce() -> Result<()>) -> Result<()> {
-        if self.get::<()>(Prefix::RestrictionState, SEEDED)?.is_some() {
+        if JOURNAL_SEEDED.contains(self, &())? {
             return Ok(());
         }
         self.journal.is_seeding.store(true, Ordering::SeqCst);
-        let seeded = JOURNALLED.iter().try_for_each(|prefix| self.seed_records(*prefix)).and_then(|()| features());
+        let mut tables = schema::all().iter().map(|it| it.schema()).filter(|it| it.restore == OnRestore::Restriction);
+        let seeded = tables.try_for_each(|it| self.seed_records(it)).and_then(|()| features());
         self.journal.is_seeding.store(false, Ordering::SeqCst);
-        seeded.and_then(|()| self.write(Prefix::RestrictionState, SEEDED, &()).map(drop))
+        seeded.and_then(|()| JOURNAL_SEEDED.write(self, &(), &()).map(drop))
     }
 
-    fn seed_records(&self, prefix: Prefix) -> Result<()> {
-        self.write_each(self.engine.scan_prefix(VAULT, &[prefix as u8], usize::MAX)?, |batch, (key, sealed)| {
-            if let Some(content) = self.vault.open_bytes(&key, &sealed) {
-                self.journal_record(batch, &key, b"", Some(content));
-            }
-            Ok(())
-        })
+    fn seed_records(&self, table: &Schema) -> Result<()> {
+        self.write_each(
+            self.engine.scan_prefix(VAULT, &number_bytes(table.number), usize::MAX)?,
+            |batch, (key, sealed)| {
+                let is_own = self.table_of(&key).is_some_and(|it| it.schema().name == table.name);
+                if let Some(content) = self.vault.open_bytes(&key, &sealed).filter(|_| is_own) {
+                    self.journal_record(batch, &key, b"", Some(content));
+                }
+                Ok(())
+            },
+        )
     }
 
     /// Submits each item's changes on their own, so that no batch grows with the journal.

@@ -216,7 +216,7 @@ pub(super) fn happen(scene: &Scene, event: &str, consent: ConsentId) {
     }
 }
 
-fn spread(scene: &Scene) {
+pub(super) fn spread(scene: &Scene) {
     scene.replicate();
     scene.settle_cases();
     scene.recall();

@@ -16,7 +16,8 @@ use std::sync::{Arc, Mutex};
 
 use tessera_consensus::wire::encode;
 use tessera_consensus::{Hash, UnixMillis};
-use tessera_storage::engine::Ticket;
+use tessera_policy::Identifier;
+use tessera_storage::engine::{Batch, Ticket};
 
 pub use accesses::StudyAccessRecord;
 pub(crate) use accesses::index_with;
@@ -180,7 +181,29 @@ impl Audit {
         self.append(caller, Action::Export, self.subjects(caller, Action::Export, about)?, &detail).await
     }
 
-    /// Records what has already happened, and so cannot be refused any more.
+    /// Adds the record of a change to its batch, so that both are stored or neither. Submit the batch in any way, and
+    /// then call [`Self::durable`].
+    pub fn stage(
+        &self,
+        batch: &mut Batch,
+        caller: &Caller,
+        action: Action,
+        about: &Concerning,
+        detail: &str,
+    ) -> Result<()> {
+        for subject in self.subjects(caller, action, about)? {
+            let (event, identifiers) = event_of(caller, action, subject, detail);
+            self.log.stage(batch, caller, event, identifiers);
+        }
+        Ok(())
+    }
+
+    /// Waits until a change is durable and its staged record is in the trail.
+    pub async fn durable(&self, ticket: Ticket) -> Result<()> {
+        self.store.durable(ticket.max(self.log.try_chain_staged())).await
+    }
+
+    /// Records what has happened outside this node's database, and so cannot be refused any more.
     pub async fn record_change(&self, caller: &Caller, action: Action, about: Concerning, detail: String) {
         let append = async { self.append(caller, action, self.subjects(caller, action, &about)?, &detail).await };
         log_failure(append.await, caller, action);
@@ -196,8 +219,8 @@ impl Audit {
     }
 
     fn submit(&self, caller: &Caller, action: Action, subject: Subject, detail: &str) -> Result<Ticket> {
-        let (Subject { site, study, identifiers }, detail) = (subject, detail.chars().take(DETAIL_CHARS_MAX).collect());
-        self.log.submit_event(caller, Event { site, study, detail, ..Event::by(caller, action) }, identifiers)
+        let (event, identifiers) = event_of(caller, action, subject, detail);
+        self.log.submit_event(caller, event, identifiers)
     }
 
     fn is_repeat(&self, print: &Fingerprint, within_ms: u64) -> bool {
@@ -212,6 +235,11 @@ impl Audit {
         }
         recent.extend(prints.into_iter().map(|it| (it.access, (it.patient, now))));
     }
+}
+
+fn event_of(caller: &Caller, action: Action, subject: Subject, detail: &str) -> (Event, Vec<Identifier>) {
+    let (Subject { site, study, identifiers }, detail) = (subject, detail.chars().take(DETAIL_CHARS_MAX).collect());
+    (Event { site, study, detail, ..Event::by(caller, action) }, identifiers)
 }
 
 fn unless_disk_full(written: Result<()>, caller: &Caller, action: Action) -> Result<()> {

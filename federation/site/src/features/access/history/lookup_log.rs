@@ -8,6 +8,7 @@
 //! 3. Days end by [`Clock::lower_bound`], so a wall clock that is ahead ends no day that still receives records.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::log_digest::Running;
+use super::log_staging::Unchained;
 use super::{LogTerm, LookupError, Person};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Event, index_with};
@@ -41,7 +43,6 @@ const RETURNED_MAX: usize = 1000;
 const VERIFIED_MAX: u64 = if cfg!(test) { 20 } else { 20_000 };
 /// Anchors of this node that are read: a century's.
 pub(super) const ANCHORS_MAX: usize = 36_525;
-const USER_CHARS_MAX: usize = 200;
 const HEAD: &[u8] = b"head";
 
 /// Why a patient was looked up.
@@ -181,6 +182,8 @@ pub struct LookupLog {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) appending: Mutex<()>,
     pub(crate) appended: Trigger,
+    /// How many records this process has staged.
+    pub(crate) staged: AtomicU64,
 }
 
 impl LookupLog {
@@ -240,18 +243,23 @@ impl LookupLog {
 
     fn write(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>, studies: u32) -> Result<Ticket> {
         let _appending = lock(&self.appending);
-        let head = self.head()?;
+        self.append(self.unchained(caller, event, identifiers), studies, Batch::new())
+    }
+
+    /// Writes a record together with `entries`. Hold the append lock.
+    pub(super) fn append(&self, record: Unchained, studies: u32, mut entries: Batch) -> Result<Ticket> {
+        let (head, Unchained { time_ms, user, event, identifiers }) = (self.head()?, record);
         let accesses = index_with(&self.store, &event, head.count)?;
         let lookup = Lookup {
             previous: head.hash,
-            time_ms: self.clock.now().0,
+            time_ms,
             chain_ms: self.clock.lower_bound().0.max(head.chain_ms),
             subject: Subject::Event(event),
-            user: caller.user.trim().chars().take(USER_CHARS_MAX).collect(),
+            user,
             identifiers,
             studies,
         };
-        let entries = self.entries_of_new(head.count, &lookup)?;
+        entries.extend(self.entries_of_new(head.count, &lookup)?);
         let batch = |head: Head, digest: Option<Running>| {
             let mut batch = entries.clone();
             self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
@@ -301,7 +309,7 @@ impl LookupLog {
     pub(crate) async fn run_anchoring(self: Arc<Self>) -> Result<()> {
         loop {
             self.runtime.sleep(DAY_END_CHECK).await;
-            match self.anchor_finished_day(self.clock.lower_bound()) {
+            match self.chain_staged().and_then(|_| self.anchor_finished_day(self.clock.lower_bound())) {
                 Ok(true) => {}
                 Ok(false) => self.appended.fired().await,
                 Err(error) => tracing::warn!(why = %error, "failed to anchor the day's lookups; will retry"),

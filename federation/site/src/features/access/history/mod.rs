@@ -8,6 +8,7 @@
 mod concealed;
 mod log_digest;
 mod log_index;
+mod log_staging;
 mod lookup_log;
 mod newer;
 mod person;

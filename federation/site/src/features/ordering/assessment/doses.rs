@@ -6,12 +6,20 @@ use tessera_storage::engine::Batch;
 
 use super::Assessor;
 use crate::Result;
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
+
+tables! {
+    /// Study UID: the dose that its objects state.
+    DOSES: Table<str, Vec<Dose>> {
+        number: Prefix::Doses, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
 
 impl Assessor {
     /// In the order of series numbers.
     pub fn doses(&self, study: &str) -> Result<Vec<Dose>> {
-        Ok(self.store.get(Prefix::Doses, study.as_bytes())?.unwrap_or_default())
+        Ok(DOSES.get(&self.store, study)?.unwrap_or_default())
     }
 
     /// Replaces the study's doses with those of the objects that were checked.
@@ -20,7 +28,7 @@ impl Assessor {
         checked.iter().flat_map(|it| &it.doses).for_each(|dose| dose.merge_into(&mut doses));
         doses.sort_by_key(|it| it.series_number);
         if doses != self.doses(study)? {
-            self.store.put(batch, Prefix::Doses, study.as_bytes(), &doses);
+            DOSES.put(&self.store, batch, study, &doses);
         }
         Ok(())
     }

@@ -65,6 +65,8 @@ impl CaseBook {
         for it in &case.state.studies {
             delete(Prefix::Grounds, &Derived::Case.name_of(&super::grounds::name_of(*id, &it.uid)));
         }
+        self.store.delete_owned(&mut batch, &*case)?;
+        self.store.delete_owned(&mut batch, id)?;
         self.store.submit(batch)?;
         self.publish(&case, false);
         Ok(true)

@@ -8,8 +8,17 @@ use super::Restrictions;
 use crate::Result;
 use crate::catalogue::{self, declared::Presence};
 use crate::retry::{Round, retry_on_error};
-use crate::store::Prefix;
+use crate::store::journal::UNAPPLIED;
 use crate::store::journal::wire::{Entry, Kind, Record};
+use crate::store::{Prefix, Table, tables};
+
+tables! {
+    /// Subject: itself, if its replayed entry needs a command.
+    UNSUBMITTED: Table<[u8], Vec<u8>> {
+        number: Prefix::UnsubmittedRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Queued again"), correction: Kept, deletion: When("it is in the outbox"),
+    }
+}
 
 fn is_record(entry: &Entry, prefix: Prefix) -> bool {
     entry.kind == Kind::Record && entry.subject.first() == Some(&(prefix as u8))
@@ -23,9 +32,9 @@ fn has_command(entry: &Entry) -> bool {
 
 impl Restrictions {
     /// The newest entries of the subjects in a queue. Rows need their former identifiers, and an undo needs its rows.
-    fn queued(&self, queue: Prefix) -> Result<Vec<Entry>> {
+    fn queued(&self, queue: &Table<[u8], Vec<u8>>) -> Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        for name in self.store.all::<Vec<u8>>(queue, usize::MAX)? {
+        for name in queue.all(&self.store)? {
             entries.extend(self.store.newest_entry(&name)?);
         }
         entries.sort_by_key(|it| (is_record(it, Prefix::UndoneMerges), it.kind, it.at));
@@ -33,16 +42,16 @@ impl Restrictions {
     }
 
     pub(super) fn apply_queued(&self) -> Result<()> {
-        let entries = self.queued(Prefix::UnappliedRestrictions)?;
+        let entries = self.queued(&UNAPPLIED)?;
         if entries.is_empty() {
             return Ok(());
         }
         let apply = |batch: &mut Batch, entry: &Entry| {
             // Somebody may have decided again while the earlier entries were applied.
             self.store.newest_entry(&entry.name())?.iter().try_for_each(|newest| self.apply(newest))?;
-            self.store.delete(batch, Prefix::UnappliedRestrictions, &entry.name());
+            UNAPPLIED.delete(&self.store, batch, &entry.name());
             if has_command(entry) {
-                self.store.put(batch, Prefix::UnsubmittedRestrictions, &entry.name(), &entry.name());
+                UNSUBMITTED.put(&self.store, batch, &entry.name(), &entry.name());
             }
             Ok(())
         };
@@ -111,9 +120,9 @@ impl Restrictions {
 
     pub(super) async fn resubmit_queued(&self) -> Result<Round> {
         let mut round = Round::Done;
-        for entry in self.queued(Prefix::UnsubmittedRestrictions)? {
+        for entry in self.queued(&UNSUBMITTED)? {
             match self.resubmit(&entry).await.or_else(|error| retry_on_error(Err(error), "a restriction"))? {
-                Round::Done => _ = self.store.remove(Prefix::UnsubmittedRestrictions, &entry.name())?,
+                Round::Done => _ = UNSUBMITTED.remove(&self.store, &entry.name())?,
                 Round::Retry => round = Round::Retry,
             }
         }

@@ -11,15 +11,23 @@ use tessera_storage::engine::Batch;
 use super::Restrictions;
 use crate::Result;
 use crate::retry::Round;
-use crate::store::Prefix;
-use crate::store::journal::wire::{self, Entry, Reader};
-use crate::store::journal::{PAGE, Source};
+use crate::store::journal::wire::{self, Reader};
+use crate::store::journal::{PAGE, Source, UNPUBLISHED};
+use crate::store::tables;
 use crate::submission::CommandContext;
 
-/// How many of this node's pieces have been read.
-const CURSOR: &[u8] = b"cursor";
-/// The ID of the piece that was queued last.
-const LAST: &[u8] = b"last";
+tables! {
+    /// How many of the journal's pieces in the ledger have been read.
+    PIECES_READ: Table<(), u64> {
+        number: Prefix::RestrictionLedger, scope: Federation, key: Fixed(b"cursor"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The ID of the piece that was queued last.
+    LAST_PIECE: Table<(), [u8; 16]> {
+        number: Prefix::RestrictionLedger, scope: Federation, key: Fixed(b"last"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 impl Restrictions {
     /// The ledger of a node on its own is lost with its disk.
@@ -29,24 +37,25 @@ impl Restrictions {
 
     /// Whether the core has certified every entry.
     pub fn is_in_ledger(&self) -> Result<bool> {
-        let has_begun = self.store.get::<u64>(Prefix::RestrictionLedger, CURSOR)?.is_some();
-        if !has_begun || !self.store.all::<Entry>(Prefix::UnpublishedRestrictions, 1)?.is_empty() {
+        let has_begun = PIECES_READ.get(&self.store, &())?.is_some();
+        if !has_begun || !UNPUBLISHED.is_empty(&self.store)? {
             return Ok(false);
         }
-        let Some(last) = self.store.get::<[u8; 16]>(Prefix::RestrictionLedger, LAST)? else { return Ok(true) };
+        let Some(last) = LAST_PIECE.get(&self.store, &())? else { return Ok(true) };
         let index = journal::appended_at(self.ledger.state(), &self.ledger.node(), &last)?;
         Ok(index.is_some_and(|index| self.ledger.is_certified(index)))
     }
 
     pub(super) fn publish(&self) -> Result<Round> {
-        let (entries, mut batch) = (self.store.all::<Entry>(Prefix::UnpublishedRestrictions, PAGE)?, Batch::new());
+        let (entries, mut batch) =
+            (UNPUBLISHED.scan(&self.store).take(PAGE).collect::<Result<Vec<_>>>()?, Batch::new());
         if entries.is_empty() || !self.can_publish()? {
             return Ok(Round::Done);
         }
-        entries.iter().for_each(|entry| self.store.delete(&mut batch, Prefix::UnpublishedRestrictions, &entry.id()));
+        entries.iter().for_each(|entry| UNPUBLISHED.delete(&self.store, &mut batch, &entry.id()));
         let draft = |piece| {
             let id: [u8; 16] = self.runtime.random();
-            self.store.put(&mut batch, Prefix::RestrictionLedger, LAST, &id);
+            LAST_PIECE.put(&self.store, &mut batch, &(), &id);
             // A flood of corrections must not use up the quota for revocations.
             CommandContext::None.draft(Lane::Bulk, JOURNAL_ENTRY, JournalEntryPublic::new(id, piece).to_bytes(), None)
         };
@@ -59,11 +68,11 @@ impl Restrictions {
     pub(super) fn read_ledger(&self) -> Result<()> {
         let (state, node) = (self.ledger.state(), self.ledger.node());
         let length = journal::len(state, &node)?;
-        let cursor = self.store.get::<u64>(Prefix::RestrictionLedger, CURSOR)?.filter(|it| *it <= length);
+        let cursor = PIECES_READ.get(&self.store, &())?.filter(|it| *it <= length);
         if cursor.is_none() {
             // The federation is new to this node, or its core was recovered without some entries.
             self.store.write_each(self.store.journal_entries()?, |batch, entry| {
-                self.store.put(batch, Prefix::UnpublishedRestrictions, &entry.id(), &entry);
+                UNPUBLISHED.put(&self.store, batch, &entry.id(), &entry);
                 Ok(())
             })?;
         }
@@ -78,7 +87,7 @@ impl Restrictions {
         }
         self.store.merge(&entries, Source::Ledger)?;
         if cursor != Some(read) {
-            self.store.write(Prefix::RestrictionLedger, CURSOR, &read)?;
+            PIECES_READ.write(&self.store, &(), &read)?;
         }
         Ok(())
     }

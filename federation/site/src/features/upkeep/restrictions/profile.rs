@@ -4,16 +4,25 @@ use tessera_storage::engine::Batch;
 
 use super::Restrictions;
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
-const IS_ON: &[u8] = b"on";
-/// Not journalled: only a node that has enforced the profile since its latest restore can switch it off.
-const ENFORCED_AFTER: &[u8] = b"enforced";
+tables! {
+    /// Whether the level-3 profile is on.
+    IS_LEVEL_3: Table<(), bool> {
+        number: Prefix::SecurityProfile, scope: Node, key: Fixed(b"on"), format: Frozen, indexes: [],
+        owner: Node, restore: Restriction, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The restore after which the profile was last enforced. Only then can it be switched off.
+    ENFORCED_AFTER: Table<(), u64> {
+        number: Prefix::SecurityProfile, scope: Node, key: Fixed(b"enforced"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("the profile is switched off"),
+    }
+}
 
 impl Restrictions {
     fn is_profile_journalled(&self) -> Result<bool> {
-        Ok(self.store.get::<bool>(Prefix::SecurityProfile, IS_ON)? == Some(true))
+        Ok(IS_LEVEL_3.get(&self.store, &())? == Some(true))
     }
 
     fn restore_time(&self) -> u64 {
@@ -24,7 +33,7 @@ impl Restrictions {
     pub fn is_profile_lost(&self) -> Result<bool> {
         Ok(!self.accounts.is_level_3()
             && self.is_profile_journalled()?
-            && self.store.get::<u64>(Prefix::SecurityProfile, ENFORCED_AFTER)? != Some(self.restore_time()))
+            && ENFORCED_AFTER.get(&self.store, &())? != Some(self.restore_time()))
     }
 
     /// Audits and journals the profile with which the node starts. Call it after [`Self::open`].
@@ -37,21 +46,19 @@ impl Restrictions {
             (true, false) if !self.is_profile_lost()? => "level-3 profile switched off",
             _ => return Ok(()),
         };
-        for site in self.audit.config.site_ids() {
-            let caller = Caller::anonymous(site);
-            self.audit.record_access(&caller, Action::SettingsChanged, Concerning::Nobody, detail.into()).await?;
-        }
         let mut batch = Batch::new();
-        self.store.journal_as(&mut batch, Prefix::SecurityProfile, IS_ON, &is_on);
-        self.store.put(&mut batch, Prefix::SecurityProfile, IS_ON, &is_on);
+        for caller in self.audit.config.site_ids().into_iter().map(Caller::anonymous) {
+            self.audit.stage(&mut batch, &caller, Action::SettingsChanged, &Concerning::Nobody, detail)?;
+        }
+        IS_LEVEL_3.put(&self.store, &mut batch, &(), &is_on);
         match is_on {
-            true => self.store.put(&mut batch, Prefix::SecurityProfile, ENFORCED_AFTER, &self.restore_time()),
-            false => self.store.delete(&mut batch, Prefix::SecurityProfile, ENFORCED_AFTER),
+            true => ENFORCED_AFTER.put(&self.store, &mut batch, &(), &self.restore_time()),
+            false => ENFORCED_AFTER.delete(&self.store, &mut batch, &()),
         }
         match self.store.submit(batch) {
             // A full disk does not stop a start, unless that would lift the profile without a record.
             Err(error) if is_on && error.is_disk_full() => Ok(()),
-            submitted => self.store.durable(submitted?).await,
+            submitted => self.audit.durable(submitted?).await,
         }
     }
 }

@@ -15,7 +15,7 @@ use super::{Hold, Item, Listed, Plan, PlanState, Retention};
 use crate::catalogue::{self, evidence, removal};
 use crate::features::audit::Action;
 use crate::retry::{Round, run_rounds};
-use crate::store::{Prefix, Store};
+use crate::store::{OwnStudy, Prefix, Store};
 use crate::{Caller, Result};
 
 /// The order of fields is part of the disk format.
@@ -156,6 +156,7 @@ impl Retention {
         } else if let Item::Study(uid) = &deletion.item
             && let Some(study) = catalogue::study(view, uid)?
         {
+            self.store.delete_owned(&mut batch, &OwnStudy(uid.clone()))?;
             removal::delete(view, study, &mut batch)?;
         }
         self.store.submit(batch).map(|_| true)

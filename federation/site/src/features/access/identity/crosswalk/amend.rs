@@ -19,10 +19,7 @@ pub(in super::super) struct Amendment {
 
 impl CrosswalkLoader {
     /// Returns the report, and whether any row has changed. The change is durable when this returns.
-    pub(in super::super) async fn amend(
-        self: &Arc<Self>,
-        amendment: Amendment,
-    ) -> Result<(CrosswalkReport, bool)> {
+    pub(in super::super) async fn amend(self: &Arc<Self>, amendment: Amendment) -> Result<(CrosswalkReport, bool)> {
         let this = self.clone();
         let (report, is_changed) = self.runtime.offload(move || this.store_amendment(amendment)).await?;
         if is_changed {

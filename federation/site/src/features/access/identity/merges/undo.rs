@@ -57,11 +57,7 @@ impl Merges {
     }
 
     /// Undoes the merges whose rows are among those that an operator removes.
-    pub(in super::super) async fn undo_by_rows(
-        self: &Arc<Self>,
-        caller: &Caller,
-        rows: &[Row],
-    ) -> Result<()> {
+    pub(in super::super) async fn undo_by_rows(self: &Arc<Self>, caller: &Caller, rows: &[Row]) -> Result<()> {
         for row in rows.iter().filter(|row| row.is_merge()) {
             let id = row.parsed.local().clone();
             // An ID with two surviving IDs was merged into neither.

@@ -1,0 +1,80 @@
+//! Pages of an ordered list. A cursor stays valid while records are added and removed.
+
+use std::fmt;
+use std::num::ParseIntError;
+use std::str::FromStr;
+
+use crate::Result;
+
+/// A place in a list: a position, and a number that tells equal positions apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cursor(pub(super) u128);
+
+impl Cursor {
+    pub const fn new(position: u64, tiebreak: u64) -> Self {
+        Self((position as u128) << 64 | tiebreak as u128)
+    }
+
+    pub(crate) const fn position(self) -> u64 {
+        (self.0 >> 64) as u64
+    }
+
+    pub(super) const fn tiebreak(self) -> u64 {
+        self.0 as u64
+    }
+}
+
+impl fmt::Display for Cursor {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:032x}", self.0)
+    }
+}
+
+impl FromStr for Cursor {
+    type Err = ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIntError> {
+        u128::from_str_radix(text, 16).map(Self)
+    }
+}
+
+/// Which page is wanted.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Paging {
+    pub after: Option<Cursor>,
+    pub limit: usize,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Page<T> {
+    pub items: Vec<T>,
+    /// Where the next page starts; `None` if this is the last.
+    pub next: Option<Cursor>,
+}
+
+impl Paging {
+    pub const ALL: Self = Self::new(None, usize::MAX);
+
+    pub const fn new(after: Option<Cursor>, limit: usize) -> Self {
+        Self { after, limit }
+    }
+
+    /// This page of a list that is filtered and ordered already.
+    pub fn take<T>(self, list: impl IntoIterator<Item = Result<(Cursor, T)>>) -> Result<Page<T>> {
+        let (mut items, mut last) = (Vec::new(), self.after);
+        for found in list {
+            let (cursor, item) = found?;
+            if Some(cursor) <= self.after {
+                continue;
+            }
+            if items.len() >= self.limit.max(1) {
+                return Ok(Page { items, next: last });
+            }
+            items.push(item);
+            last = Some(cursor);
+        }
+        Ok(Page { items, next: None })
+    }
+}
