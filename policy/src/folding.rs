@@ -22,11 +22,19 @@ pub(crate) fn fold(text: &str) -> String {
     folded
 }
 
+/// The ASCII form of a full-width letter, digit or punctuation mark. Every other character stays as it is.
+///
+/// Stored keys depend on it, so it cannot change.
+pub fn half_width(character: char) -> char {
+    match character {
+        '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(character) - 0xFEE0).unwrap_or(character),
+        _ => character,
+    }
+}
+
 /// The narrow form of a character, or nothing for a character that can't be seen.
 fn fold_char(character: char) -> Option<char> {
     match character {
-        // Full-width forms are the ASCII block, shifted.
-        '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(character) - 0xFEE0),
         '\u{3000}' | '\u{00A0}' | '\u{2000}'..='\u{200A}' | '\u{202F}' | '\t' => Some(' '),
         '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{FE63}' | '\u{FE58}' => Some('-'),
         // The dot between the parts of a transcribed name has several codes.
@@ -37,13 +45,13 @@ fn fold_char(character: char) -> Option<char> {
         | '\u{2060}'..='\u{2064}'
         | '\u{2066}'..='\u{2069}'
         | '\u{FEFF}' => None,
-        other => Some(other),
+        other => Some(half_width(other)),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::fold;
+    use super::{fold, half_width};
     use proptest::prelude::*;
 
     #[test]
@@ -59,6 +67,12 @@ mod tests {
         ] {
             assert_eq!(fold(typed), expected, "{typed:?}");
         }
+    }
+
+    #[test]
+    fn only_the_full_width_forms_of_ascii_change_their_width() {
+        let changed = (char::MIN..=char::MAX).map(|it| (it, half_width(it))).filter(|(wide, narrow)| wide != narrow);
+        assert!(changed.eq(('！'..='～').zip('!'..='~')));
     }
 
     proptest! {

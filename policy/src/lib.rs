@@ -50,6 +50,7 @@ pub use decision::{
     KnownConsent, Level, RULE_ID_CHARS_MAX, Request, Resource, RuleId, RuleIdError, Standing, StudyFacts,
 };
 pub use demographics::{Demographics, Disagreement, EmptyName, PersonName, Sex};
+pub use folding::half_width;
 pub use identifier::{
     CheckMode, Defect, IDENTIFIER_VALUE_CHARS_MAX, ISSUER_CHARS_MAX, Identifier, IdentifierError, IdentifierKind,
     Issuer, NumberFault, ResidentFacts,

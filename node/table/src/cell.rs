@@ -133,10 +133,9 @@ pub fn fold_width(text: &str) -> String {
         return text.to_owned();
     }
     let narrow = |character| match character {
-        '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),
         '\u{3000}' | '\u{a0}' | '\u{202f}' => ' ',
         '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
-        _ => character,
+        _ => tessera_policy::half_width(character),
     };
     text.chars().map(narrow).collect()
 }

@@ -45,11 +45,7 @@ pub struct Mask {
 pub struct KnownValues(BTreeSet<String>);
 
 fn words(text: &str) -> Vec<String> {
-    let narrow = |it: char| match it {
-        '！'..='～' => char::from_u32(u32::from(it) - 0xFEE0).unwrap_or(it),
-        _ => it,
-    };
-    let plain: String = text.chars().map(narrow).flat_map(char::to_lowercase).collect();
+    let plain: String = text.chars().map(crate::mapping::narrow).flat_map(char::to_lowercase).collect();
     plain.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }
 

@@ -8,11 +8,7 @@ use super::matching::Pattern;
 
 /// Maps full-width ASCII to ASCII, and upper case to lower case.
 fn folded(text: &str) -> impl Iterator<Item = char> {
-    let narrow = |c: char| match c {
-        '！'..='～' => char::from_u32(u32::from(c) - 0xFEE0).unwrap_or(c),
-        c => c,
-    };
-    text.chars().map(narrow).flat_map(char::to_lowercase)
+    text.chars().map(tessera_policy::half_width).flat_map(char::to_lowercase)
 }
 
 fn is_separator(c: char) -> bool {

@@ -75,8 +75,7 @@ impl ConsultationConfig {
 
 /// The first mainland mobile number in a text that may also hold names and landlines.
 pub fn mobile_number(text: &str) -> Option<String> {
-    let narrow = |c: char| ('０'..='９').zip('0'..='9').find(|it| it.0 == c).map_or(c, |it| it.1);
-    let text = String::from_iter(text.chars().map(narrow));
+    let text = String::from_iter(text.chars().map(tessera_policy::half_width));
     let groups = Vec::from_iter(text.split(|c: char| !c.is_ascii_digit()).filter(|it| !it.is_empty()));
     (0..groups.len()).find_map(|at| {
         let first = groups[at].trim_start_matches("00").strip_prefix("86").unwrap_or(groups[at]);

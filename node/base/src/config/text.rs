@@ -91,7 +91,7 @@ fn lookalike(character: char) -> Option<String> {
     let (name, ascii) = match character {
         '“' | '”' | '„' | '「' | '」' => ("curly quote", '"'),
         '‘' | '’' => ("curly quote", '\''),
-        '\u{ff01}'..='\u{ff5e}' => ("full-width character", char::from_u32(u32::from(character) - 0xfee0)?),
+        '\u{ff01}'..='\u{ff5e}' => ("full-width character", tessera_policy::half_width(character)),
         '。' => ("full-width character", '.'),
         '、' => ("full-width character", ','),
         '【' => ("full-width character", '['),

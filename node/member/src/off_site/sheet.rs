@@ -90,11 +90,7 @@ fn checksum(number: usize, bytes: &[u8]) -> [u8; 32] {
 
 /// The letters and digits of a line, in the code's alphabet.
 fn normalise(line: &str) -> String {
-    let narrow = |it: char| match it {
-        '\u{ff01}'..='\u{ff5e}' => char::from((u32::from(it) - 0xfee0) as u8),
-        _ => it,
-    };
-    let kept: String = line.chars().map(narrow).filter(char::is_ascii_alphanumeric).collect();
+    let kept: String = line.chars().map(tessera_policy::half_width).filter(char::is_ascii_alphanumeric).collect();
     kept.to_ascii_uppercase().replace('O', "0").replace(['I', 'L'], "1")
 }
 

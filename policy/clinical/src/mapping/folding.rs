@@ -15,7 +15,7 @@ const MINUS: char = '−';
 static SIMPLIFIED: LazyLock<BTreeMap<char, char>> =
     LazyLock::new(|| SCRIPT_PAIRS.chars().step_by(2).zip(SCRIPT_PAIRS.chars().skip(1).step_by(2)).collect());
 
-/// The ASCII form of a full-width character.
+/// The ASCII form of a full-width character. This crate may not depend on `tessera_policy::half_width`.
 pub(crate) fn narrow(c: char) -> char {
     match c {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(c as u32 - 0xfee0).unwrap_or(c),

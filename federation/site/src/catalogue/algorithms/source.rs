@@ -37,10 +37,9 @@ pub(super) fn is_same(one: &Description, other: &Description) -> bool {
 /// Makes the full-width characters of a Chinese keyboard what they mean.
 pub(crate) fn narrow(text: &str) -> String {
     let narrow = |it: char| match it {
-        '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(it) - 0xFEE0).unwrap_or(it),
         '\u{3000}' => ' ',
         '。' => '.',
-        _ => it,
+        _ => tessera_policy::half_width(it),
     };
     text.chars().map(narrow).collect()
 }

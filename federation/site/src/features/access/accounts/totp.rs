@@ -44,9 +44,7 @@ impl SecondFactor {
     /// The factor with this code used up, or `None` if the code is not valid now. Blanks and full-width digits are
     /// accepted, as apps show and Chinese input methods type them.
     pub fn redeem(&self, typed: &str, now: UnixMillis) -> Option<Self> {
-        let narrow =
-            |c: char| ('０'..='９').position(|wide| wide == c).map_or(c, |digit| char::from(b'0' + digit as u8));
-        let code: String = typed.chars().filter(|c| !c.is_whitespace()).map(narrow).collect();
+        let code: String = typed.chars().filter(|c| !c.is_whitespace()).map(tessera_policy::half_width).collect();
         let step = self.generator().check(&code, now.seconds()).filter(|step| *step > self.last_step)?;
         Some(Self { last_step: step, ..*self })
     }

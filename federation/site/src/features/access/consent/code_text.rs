@@ -4,8 +4,6 @@ use tessera_consensus::SiteId;
 use tessera_federation::confirmation::PatientCode;
 
 const CODE_CHARS: usize = 16;
-/// Distance from a full-width form to its ASCII character.
-const FULL_WIDTH_OFFSET: u32 = 0xFEE0;
 
 /// Why a text is not a consent code. The code is secret, so no message repeats it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -47,8 +45,7 @@ fn normalise(character: char) -> Option<char> {
         '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{30FC}' | '\u{FE58}' | '\u{FE63}' => Some('-'),
         // Chinese input methods type the enumeration comma on the slash key.
         '\u{3001}' | '\u{2215}' => Some('/'),
-        '\u{FF01}'..='\u{FF5E}' => char::from_u32(u32::from(character) - FULL_WIDTH_OFFSET),
-        _ => Some(character),
+        _ => Some(tessera_policy::half_width(character)),
     }
 }
 

@@ -45,12 +45,8 @@ const IS_PARTIAL: [bool; 5] = [true, false, false, true, false];
 /// Lower case and half width, with only letters and digits, and a space before each Latin word. So `hiv` is found in
 /// `HIV-test` and not in `archive`, and `产科` is found in `产 科`.
 pub(super) fn folded(text: &str) -> String {
-    let narrow = |c: char| match u32::from(c) {
-        wide @ 0xFF01..=0xFF5E => char::from_u32(wide - 0xFEE0).unwrap_or(c),
-        _ => c,
-    };
     let (mut folded, mut is_in_word) = (String::new(), false);
-    for c in text.chars().map(narrow).flat_map(char::to_lowercase) {
+    for c in text.chars().map(tessera_policy::half_width).flat_map(char::to_lowercase) {
         if c.is_ascii_alphabetic() && !is_in_word {
             folded.push(' ');
         }

@@ -117,8 +117,7 @@ impl Token {
 
 /// Chinese keyboards may type full-width digits.
 pub(super) fn digits(typed: &str) -> String {
-    let digit = |it: char| ('０'..='９').zip('0'..='9').find(|(wide, _)| *wide == it).map_or(it, |pair| pair.1);
-    typed.chars().map(digit).filter(char::is_ascii_digit).collect()
+    typed.chars().map(tessera_policy::half_width).filter(char::is_ascii_digit).collect()
 }
 
 pub(super) fn new_code(runtime: &dyn Runtime) -> String {
