@@ -10,6 +10,7 @@ mod caller;
 pub mod catalogue;
 pub mod clock;
 mod config;
+mod copy_port;
 mod error;
 pub mod features;
 pub mod ledger;

@@ -27,8 +27,7 @@ use crate::catalogue::copies::CopyId;
 use crate::catalogue::corrections::Corrected;
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{LocalPatient, ObjectRecord, StudyRecord};
-use crate::features::deidentified::port::CopyImages;
-use crate::features::identity::Attributes;
+use crate::copy_port::CopyImages;
 use crate::ledger::Changes;
 
 /// Time, tasks and randomness.
@@ -104,6 +103,14 @@ pub trait Peers: Send + Sync + 'static {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct ImageError(pub String);
+
+/// New patient attributes; `None` keeps one, and an empty one clears it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Attributes {
+    pub name: Option<String>,
+    pub sex: Option<String>,
+    pub birth_date: Option<String>,
+}
 
 /// The patient data that every object of a study is to have.
 #[derive(Clone, Debug)]

@@ -14,19 +14,12 @@ use crate::catalogue::moves::{MovedReports, is_document};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, Description, LocalPatient, ObjectRecord, StudyRecord, holds, summary};
 use crate::features::reports::ReportError;
+pub use crate::ports::Attributes;
 use crate::ports::{OnProgress, Progress, Stage, StudyCorrection};
 use crate::{Caller, Result, SiteError};
 
 /// DICOM's limit for a patient ID and for each group of a name (PS3.5 table 6.2-1).
 pub(super) const TEXT_CHARS_MAX: usize = 64;
-
-/// New patient attributes; `None` keeps one, and an empty one clears it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Attributes {
-    pub name: Option<String>,
-    pub sex: Option<String>,
-    pub birth_date: Option<String>,
-}
 
 #[derive(Debug)]
 pub struct IdentityDecision {

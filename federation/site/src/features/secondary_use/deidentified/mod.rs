@@ -9,12 +9,16 @@ mod devices;
 mod fetching;
 mod lost;
 mod making;
-pub mod port;
 mod reading;
 mod record;
 mod review;
 mod serving;
 pub(crate) mod wire;
+
+/// What de-identified copies need from the pixel store.
+pub mod port {
+    pub use crate::copy_port::{CopyImages, Incoming, Job, Outcome, Secret};
+}
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, Weak};

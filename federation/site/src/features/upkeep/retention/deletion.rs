@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use futures::future;
-use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_storage::engine::Batch;
 
@@ -14,23 +13,10 @@ use super::survey::{Survey, Verdict};
 use super::{Hold, Item, Listed, Plan, PlanState, Retention};
 use crate::catalogue::{self, evidence, removal};
 use crate::features::audit::Action;
+use crate::features::deletions::Deletion;
 use crate::retry::{Round, run_rounds};
-use crate::store::{OwnStudy, Prefix, Store};
+use crate::store::{OwnStudy, Prefix};
 use crate::{Caller, Result};
-
-/// The order of fields is part of the disk format.
-#[derive(Serialize, Deserialize)]
-struct Deletion {
-    item: Item,
-    plan: String,
-    /// When the item last changed. One that has changed later was received again, and stays.
-    changed_ms: u64,
-}
-
-/// Whether a plan has deleted an item that last changed at this time.
-pub(crate) fn was_deleted(store: &Store, item: &Item, changed_ms: u64) -> Result<bool> {
-    Ok(store.get::<Deletion>(Prefix::Deletions, &encode(item))?.is_some_and(|it| changed_ms <= it.changed_ms))
-}
 
 impl Retention {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {

@@ -13,7 +13,7 @@ use super::{Retention, RetentionError};
 use crate::catalogue::quarantine::{self, ItemId, Justification, Selection};
 use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
-use crate::features::consultation::Dispute;
+use crate::features::consultation::{DISPUTES, Dispute};
 use crate::store::Prefix;
 use crate::{Caller, Result};
 
@@ -62,7 +62,8 @@ impl Hold {
 impl Retention {
     /// Durably places a hold. Nothing that it covers is deleted after this returns.
     pub async fn place_hold(&self, caller: &Caller, target: Target, reason: &str) -> Result<Hold> {
-        let justification = Justification::new(&caller.user, reason)?;
+        let mut justification = Justification::new(&caller.user, reason)?;
+        Dispute::escape(&mut justification.reason);
         let _changing = self.changing.lock().await;
         let ((target, mut identifiers, studies), mut is_incomplete) = (self.resolve(caller, target)?, false);
         if let Target::Patient(typed) = &target {
@@ -79,9 +80,9 @@ impl Retention {
 
     /// Durably places the holds of new disputes. Repeating it after a crash places the same ones.
     pub async fn hold_disputes(&self) -> Result<()> {
-        for Dispute { hold: id, case, site, by, reason } in self.stored::<Dispute>(Prefix::Disputes)? {
-            let (_changing, name) = (self.changing.lock().await, id.clone().into_bytes());
-            if self.store.get::<Dispute>(Prefix::Disputes, &name)?.is_some() && self.cases.get(&case)?.is_some() {
+        for Dispute { hold: id, case, site, by, reason } in DISPUTES.all(&self.store)? {
+            let (_changing, name) = (self.changing.lock().await, id.clone());
+            if DISPUTES.contains(&self.store, &name)? && self.cases.get(&case)?.is_some() {
                 let caller = Caller::anonymous(site.clone());
                 let (target, identifiers, studies) = self.resolve(&caller, Target::Case(case.to_string()))?;
                 let (justification, at, studies_found) =
@@ -90,7 +91,7 @@ impl Retention {
                     Hold { id, site, target, justification, at, studies_found, identifiers, is_incomplete: false };
                 self.put_hold(&caller, &hold).await?;
             }
-            self.store.remove(Prefix::Disputes, &name)?;
+            DISPUTES.remove(&self.store, &name)?;
         }
         Ok(())
     }

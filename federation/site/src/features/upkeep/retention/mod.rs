@@ -11,11 +11,11 @@ mod survey;
 
 use std::sync::Arc;
 
-pub(crate) use self::deletion::was_deleted;
 pub use self::holds::{Hold, Target};
 pub use self::plans::{Plan, PlanState};
+pub use self::survey::Listed;
+pub use crate::features::deletions::Item;
 
-pub use self::survey::{Item, Listed};
 use crate::catalogue::Catalogue;
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;

@@ -6,10 +6,9 @@ use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
-use tessera_federation::ConsultationId;
 use tessera_policy::Identifier;
 
-use super::{Hold, INPATIENT_YEARS, Retention};
+use super::{Hold, INPATIENT_YEARS, Item, Retention};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::{self, LocalPatient, StudyRecord, declared, evidence, removal, summary};
 use crate::features::consultation::Case;
@@ -28,15 +27,6 @@ const CREDIBLE_FROM: u32 = 19_850_000;
 const LATE_OBJECT_MS: u64 = 365 * DAY_MS;
 /// The days end latest in this time zone.
 const EASTMOST_HOURS: i8 = 14;
-
-/// What can be deleted, in the order of deletion. That order is part of the disk format.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Item {
-    Evidence(String, CopyId),
-    Case(ConsultationId),
-    Study(String),
-    Referral(ConsultationId),
-}
 
 /// An item as a plan lists it. The order of fields is part of the disk format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

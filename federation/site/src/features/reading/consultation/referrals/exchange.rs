@@ -11,11 +11,10 @@ use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::wire::{Letter, Listing, REFERRAL, REFERRAL_FIGURES, Referral, Tagged};
-use super::{Referrals, Side};
+use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side};
 use crate::features::consultation::Consultations;
+use crate::features::deletions::{Item, was_deleted};
 use crate::features::messages::{MessageHandler, Parties};
-use crate::features::retention::{Item, was_deleted};
-use crate::store::Prefix;
 use crate::{Result, lock};
 
 /// It leaves room in a message for this site's next entry.
@@ -63,8 +62,7 @@ impl Referrals {
     }
 
     /// Stores and sends a change that was made here. Hold the lock.
-    pub(super) fn commit(&self, referral: &Referral) -> Result<Ticket> {
-        let mut batch = Batch::new();
+    pub(super) fn commit(&self, mut batch: Batch, referral: &Referral) -> Result<Ticket> {
         self.cases.send_referral(&mut batch, referral)?;
         self.journal_sending(&mut batch, referral);
         self.journal_endings(&mut batch, referral);
@@ -79,8 +77,8 @@ impl Referrals {
             let mut sites = Side::BOTH.into_iter().map(|side| referral.site(side));
             sites.any(|site| !referral.shared_with(site, now).starts_with(before.shared_with(site, now)))
         });
-        cases.store.put(&mut batch, Prefix::Referrals, id.as_bytes(), referral);
-        cases.store.put(&mut batch, Prefix::RecentReferrals, id.as_bytes(), &id);
+        REFERRALS.put(&cases.store, &mut batch, &id, referral);
+        RECENT_REFERRALS.put(&cases.store, &mut batch, &id, &id);
         let ticket = cases.messages.submit(batch)?;
         if ends_access {
             cases.writer.changes.local_change();

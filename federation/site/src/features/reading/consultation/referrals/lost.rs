@@ -7,7 +7,7 @@ use tessera_storage::engine::Batch;
 
 use super::wire::Referral;
 use super::{Referrals, Side};
-use crate::features::retention::{Item, was_deleted};
+use crate::features::deletions::{Item, was_deleted};
 use crate::store::journal::wire::Kind;
 use crate::{Caller, DAY_MS, Result};
 

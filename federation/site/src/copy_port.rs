@@ -2,8 +2,8 @@
 
 use tessera_clinical::deidentification::{KnownValues, Mask};
 
-use super::CopyKey;
 use crate::catalogue::ObjectRecord;
+use crate::catalogue::deidentified::CopyKey;
 use crate::ports::ImageError;
 
 /// One holder's secret for one set.
@@ -11,7 +11,7 @@ use crate::ports::ImageError;
 pub struct Secret(pub [u8; 32]);
 
 impl Secret {
-    pub(super) fn number(&self, parts: &[&str]) -> u128 {
+    pub(crate) fn number(&self, parts: &[&str]) -> u128 {
         let hash = blake3::keyed_hash(&self.0, parts.join("\0").as_bytes());
         hash.as_bytes().first_chunk().map_or(0, |it| u128::from_be_bytes(*it))
     }
