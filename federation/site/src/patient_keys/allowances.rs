@@ -11,7 +11,6 @@ use tessera_federation::wire::v2::{Scope, Subject};
 
 use crate::clock::Clock;
 use crate::features::governance::Documents;
-use crate::features::policy::PolicyDocument;
 use crate::ledger::Ledger;
 use crate::{Result, lock};
 
@@ -56,6 +55,9 @@ pub struct LookupAllowances {
 }
 
 impl LookupAllowances {
+    /// The governed document's type in the ledger.
+    pub(crate) const DOCUMENT_TYPE: u8 = 15;
+
     /// An error is a text for the author.
     pub fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error| {
@@ -118,7 +120,7 @@ impl Allowances {
     }
 
     fn in_force(&self) -> Result<Option<Arc<LookupAllowances>>> {
-        let subject = Subject { document_type: PolicyDocument::LookupAllowances as u8, scope: Scope::Federation };
+        let subject = Subject { document_type: LookupAllowances::DOCUMENT_TYPE, scope: Scope::Federation };
         let Some(document) = self.documents.in_force(&subject)? else { return Ok(None) };
         let mut loaded = lock(&self.loaded);
         if loaded.as_ref().is_none_or(|(id, _)| *id != document.id) {

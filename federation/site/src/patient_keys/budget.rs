@@ -7,10 +7,16 @@ use tessera_consensus::UnixMillis;
 use tessera_federation::blind::{OverBudget, Pool, Priority, Spent};
 
 use super::{Allowances, KeyError};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
-const SPENT: &[u8] = b"spent";
+tables! {
+    /// What this node has used of its lookup budget today.
+    KEYS_SPENT: Table<(), Spent> {
+        number: Prefix::KeysSpent, scope: Federation, key: Fixed(b"spent"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// Today's keys of one pool, under the yearly key that was used most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +49,7 @@ pub struct LookupBudget {
 
 impl LookupBudget {
     pub(crate) fn open(allowances: Arc<Allowances>, store: Arc<Store>) -> Result<Self> {
-        let spent = Mutex::new(store.get(Prefix::KeysSpent, SPENT)?.unwrap_or_default());
+        let spent = Mutex::new(KEYS_SPENT.get(&store, &())?.unwrap_or_default());
         Ok(Self { allowances, store, spent, refusals: AtomicU64::new(0) })
     }
 
@@ -97,6 +103,6 @@ impl LookupBudget {
 
     /// Neither durable nor required: the core's count is the one that binds, and a full disk must not stop an emergency.
     fn save(&self, spent: &Spent) {
-        drop(self.store.write(Prefix::KeysSpent, SPENT, spent));
+        drop(KEYS_SPENT.write(&self.store, &(), spent));
     }
 }

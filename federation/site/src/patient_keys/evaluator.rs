@@ -17,11 +17,35 @@ use super::{Allowances, KeyError};
 use crate::clock::{Clock, year_of};
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, SiteError, lock};
 
-const RECEIVED_KEYS: &[u8] = b"index key";
 const OBTAIN_PAUSE: Duration = Duration::from_secs(2);
+
+tables! {
+    /// The blinding keys that another core node sealed to this one.
+    RECEIVED_BLINDING_KEYS: Table<(), HpkeSealed> {
+        number: Prefix::Voter, scope: Federation, key: Fixed(b"index key"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// Node: what this core node has evaluated for it today, by year.
+    KEYS_EVALUATED: Table<NodeId, Evaluated> {
+        number: Prefix::KeysEvaluated, scope: Federation, key: By(|it| it.hash().as_bytes().to_vec()), format: Frozen,
+        indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each node"),
+    }
+    /// Node: what this core node has evaluated for it today with its shares of keys, by year.
+    SHARES_EVALUATED: Table<NodeId, Evaluated> {
+        number: Prefix::SharesEvaluated, scope: Federation, key: By(|it| it.hash().as_bytes().to_vec()), format: Frozen,
+        indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each node"),
+    }
+    /// Node: its lookup budget as release 8905e2b counted it. Neither read nor written any more.
+    BUDGETS: Table<NodeId, ()> {
+        number: Prefix::Budgets, scope: Node, key: By(|it| it.hash().as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each node"),
+    }
+}
 
 pub struct KeyEvaluator {
     store: Arc<Store>,
@@ -57,7 +81,7 @@ impl KeyEvaluator {
         allowances: Arc<Allowances>,
     ) -> Result<Self> {
         let (domain, node) = (ledger.domain(), ledger.node());
-        let received: Option<HpkeSealed> = store.get(Prefix::Voter, RECEIVED_KEYS)?;
+        let received: Option<HpkeSealed> = RECEIVED_BLINDING_KEYS.get(&store, &())?;
         let received = received.and_then(|sealed| {
             // They date from an earlier membership of this hospital; the core will seal them again.
             let warn = |error: &BlindError| tracing::warn!(%error, "the stored blinding keys belong to another node");
@@ -159,18 +183,18 @@ impl KeyEvaluator {
         let now = self.allowances.now();
         let Some(allowance) = self.allowances.of(&asking, now)? else { return Ok(Ok(None)) };
         // A shared key takes several answers, so each holder grants that many times as much, in a count of its own.
-        let (prefix, answers) = match keys {
-            Keys::Whole(_) => (Prefix::KeysEvaluated, 1),
+        let (table, answers) = match keys {
+            Keys::Whole(_) => (&KEYS_EVALUATED, 1),
             Keys::Shares(shares) => {
-                (Prefix::SharesEvaluated, shares.iter().map(|(_, it)| it.commitment().threshold()).fold(1, usize::max))
+                (&SHARES_EVALUATED, shares.iter().map(|(_, it)| it.commitment().threshold()).fold(1, usize::max))
             }
         };
         let seats = kernel::core(self.ledger.state())?.seats.len().max(answers);
         let share = allowance.share(seats).saturating_mul(answers as u64);
-        let (_charging, name) = (lock(&self.charging), asking.hash().as_bytes());
-        let mut evaluated: Evaluated = self.store.get(prefix, name)?.unwrap_or_default();
+        let _charging = lock(&self.charging);
+        let mut evaluated: Evaluated = table.get(&self.store, &asking)?.unwrap_or_default();
         match evaluated.charge(now, request, share) {
-            Ok(()) => Ok(Ok(Some(self.store.write(prefix, name, &evaluated)?))),
+            Ok(()) => Ok(Ok(Some(table.write(&self.store, &asking, &evaluated)?))),
             Err(over) => Ok(Err(over)),
         }
     }
@@ -194,7 +218,7 @@ impl KeyEvaluator {
                 let Ok(Some(sealed)) = self.peers.blinding_keys(node).await else { continue };
                 match OwnShare::open(self.ledger.domain(), &self.ledger.node(), &self.sealing, sealed) {
                     Ok(share) => {
-                        let Ok(ticket) = self.store.write(Prefix::Voter, RECEIVED_KEYS, &share.sealed) else { break };
+                        let Ok(ticket) = RECEIVED_BLINDING_KEYS.write(&self.store, &(), &share.sealed) else { break };
                         self.store.durable(ticket).await?;
                         tracing::info!(from = self.ledger.node_name(&node), "received the blinding keys");
                         self.share.get_or_init(|| share);

@@ -40,11 +40,20 @@ use crate::catalogue::StudyRecord;
 use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, SiteError, lock};
 
 /// A study that is older than this, or undated, is registered as backfill.
 const LIVE_DAYS: i32 = 7;
+
+tables! {
+    /// Identifier and year: the key under which the ledger has that identifier's records.
+    PATIENT_KEYS: Table<(Identifier, u16), Vec<u8>> {
+        number: Prefix::PatientKeys, scope: Federation, key: By(cache_name), format: Frozen, indexes: [],
+        owner: Patient, restore: Recovered("The core computes a missing key again"), correction: Kept,
+        deletion: Never("revocations must work without the core"),
+    }
+}
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "keys.", serialize_all = "snake_case")]
@@ -129,7 +138,7 @@ impl Failures {
     }
 }
 
-fn cache_name(identifier: &Identifier, year: u16) -> Vec<u8> {
+fn cache_name((identifier, year): &(Identifier, u16)) -> Vec<u8> {
     [identifier.canonical_bytes(), year.to_be_bytes().to_vec()].concat()
 }
 
@@ -265,7 +274,7 @@ impl PatientKeys {
     }
 
     pub fn cached(&self, identifier: &Identifier, year: u16) -> Result<Option<IdentifierKey>> {
-        let secret: Option<Vec<u8>> = self.store.get(Prefix::PatientKeys, &cache_name(identifier, year))?;
+        let secret: Option<Vec<u8>> = PATIENT_KEYS.get(&self.store, &(identifier.clone(), year))?;
         secret.map(|secret| stored_key(year, secret)).transpose()
     }
 
@@ -393,7 +402,7 @@ impl PatientKeys {
         let mut batch = Batch::new();
         for key in keys {
             let secret = Zeroizing::new(key.secret_bytes().to_vec());
-            self.store.put(&mut batch, Prefix::PatientKeys, &cache_name(identifier, key.year()), &*secret);
+            PATIENT_KEYS.put(&self.store, &mut batch, &(identifier.clone(), key.year()), &secret);
         }
         self.store.submit(batch).map(drop)
     }

@@ -24,12 +24,14 @@ pub use clinical_wiring::{ExchangeServices, QualityServices, RecognitionServices
 pub use feed_wiring::FeedServices;
 pub use wiring::{Base, ConsentServices, IdentityServices, LookupServices, RegistrationServices, UserServices};
 
-use crate::catalogue::Catalogue;
+use crate::catalogue::{Catalogue, LocalPatient};
 use crate::clock::{Clock, SharedClock};
 use crate::features::activity::Activity;
 use crate::features::algorithms::Algorithms;
 use crate::features::assessment::Assessor;
+use crate::features::audit::Audit;
 use crate::features::committee::Committee;
+use crate::features::consultation::CaseBook;
 use crate::features::consultation::meetings::wire::GUEST;
 use crate::features::consultation::priors::Priors;
 use crate::features::consultation::referrals::Referrals;
@@ -132,6 +134,16 @@ fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base) -> Arc<
     })
 }
 
+/// Tells the audit trail whose studies the other sites' cases show.
+fn note_foreign_cases(audit: &Audit, cases: &CaseBook) -> Result<()> {
+    cases.for_each(|case| {
+        let (state, since) = (&case.state, case.entries().next().map_or(0, |it| it.at.0));
+        let patient = LocalPatient::of(&state.patient.issuer, &state.patient.id);
+        let mut foreign = state.studies.iter().filter(|_| !case.is_own());
+        foreign.try_for_each(|it| audit.note_patient(it.uid.as_str(), since, state.owner().as_str(), &patient))
+    })
+}
+
 impl Site {
     /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
     pub fn open(setup: SiteSetup) -> Result<Self> {
@@ -170,7 +182,7 @@ impl Site {
         });
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality, &feeds.follow_up.orders)?;
-        users.audit.upgrade_views(&exchange.consultations.book)?;
+        users.audit.upgrade_views(|| note_foreign_cases(&users.audit, &exchange.consultations.book))?;
         lookups.log.try_chain_staged();
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = contracts(&base);
@@ -252,6 +264,7 @@ impl Site {
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("repeated examination", &self.repeats(), Repeats::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
+            supervisor.spawn("identity check", &self.identity.reconciler, Reconciler::follow_patients);
             supervisor.spawn("identity doubt", &self.identity.reconciler, Reconciler::watch_doubts);
             supervisor.spawn("retention", &self.retention, Retention::run);
             supervisor.spawn("dispute hold", &self.retention, Retention::run_disputes);

@@ -3,12 +3,15 @@
 
 mod index;
 pub(crate) mod journal;
+pub mod node_tables;
 mod ordered;
 mod page;
 mod prefix;
 mod records;
 pub(crate) mod schema;
 mod table;
+#[cfg(test)]
+mod tests;
 mod vault;
 
 use std::sync::Arc;
@@ -23,7 +26,7 @@ pub use journal::{JournalFiles, MemoryFiles, Restore};
 pub(crate) use ordered::Ordered;
 pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
-pub(crate) use schema::{OwnStudy, tables};
+pub(crate) use schema::{OwnStudy, WithdrawnStudy, tables};
 pub use table::{NodeValue, Table};
 pub(crate) use vault::decode_record;
 pub use vault::{NameHash, VAULT, Vault, VaultError};

@@ -27,6 +27,7 @@ use tessera_base::home::replace;
 use tessera_base::locked;
 use tessera_consensus::checkpoint::SigningGuard;
 use tessera_consensus::{Epoch, kernel};
+use tessera_site::store::node_tables::seat_name;
 use tessera_site::store::{Prefix, Vault};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
@@ -34,12 +35,6 @@ use crate::member::Member;
 
 /// The file that is never copied: a small one that lives as long as the seat.
 const ANCHOR: &str = "watermark";
-/// The record's name in the vault, before the epoch's number.
-const SEAT: &[u8] = b"seat";
-
-fn name(epoch: Epoch) -> Vec<u8> {
-    [SEAT, &epoch.0.to_be_bytes()].concat()
-}
 
 /// The certifier's memory of what it signed. It is made before the anchor: where that is, this was.
 pub const GUARD: &str = "guard";
@@ -89,7 +84,7 @@ pub fn forgotten(
     epoch: Epoch,
     directory: &Path,
 ) -> anyhow::Result<Option<String>> {
-    Ok(match vault.get(archive, Prefix::Voter, &name(epoch))? {
+    Ok(match vault.get(archive, Prefix::Voter, &seat_name(&epoch))? {
         Some(Record::Lost { why, knows: false }) => Some(why),
         Some(Record::Held(birth) | Record::Recovering(birth)) if Birth::of(&directory.join(ANCHOR))? != Some(birth) => {
             Some(PUT_BACK.to_owned())
@@ -107,7 +102,7 @@ pub fn admit_to_recovery(archive: &dyn Engine, vault: &Vault, epoch: Epoch, dire
 /// Unbinds a seat from its files, so that this directory and all its copies count as restored. Returns whether the
 /// node held the seat.
 pub fn release_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, directory: &Path) -> anyhow::Result<bool> {
-    let (record, found) = (vault.get(archive, Prefix::Voter, &name(epoch))?, Birth::of(&directory.join(ANCHOR))?);
+    let (record, found) = (vault.get(archive, Prefix::Voter, &seat_name(&epoch))?, Birth::of(&directory.join(ANCHOR))?);
     if found.is_none() || record != found.map(Record::Held) {
         return Ok(false);
     }
@@ -139,7 +134,7 @@ pub fn forfeit_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, why: &str
 
 fn keep_seat(archive: &dyn Engine, vault: &Vault, epoch: Epoch, record: &Record) -> anyhow::Result<()> {
     let mut batch = Batch::new();
-    vault.put(&mut batch, Prefix::Voter, &name(epoch), record);
+    vault.put(&mut batch, Prefix::Voter, &seat_name(&epoch), record);
     Ok(wait_durable(archive, archive.submit(batch)?)?)
 }
 
@@ -148,7 +143,7 @@ impl Member {
     pub fn take_seat(&self, directory: &Path) -> anyhow::Result<bool> {
         let engine = &**self.archive.engine();
         let epoch = self.replica.core()?.epoch();
-        let record: Option<Record> = self.vault().get(engine, Prefix::Voter, &name(epoch))?;
+        let record: Option<Record> = self.vault().get(engine, Prefix::Voter, &seat_name(&epoch))?;
         let anchor = directory.join(ANCHOR);
         let found = Birth::of(&anchor)?;
         let guarded = directory.join(GUARD).try_exists()?;
@@ -209,7 +204,7 @@ impl Member {
 
     /// Whoever has a seat in the epoch before, and what it signed, has one in this one too.
     pub fn carry_seat_over(&self, before: Epoch, old: &Path, new: &Path) -> anyhow::Result<()> {
-        let record: Option<Record> = self.vault().get(&**self.archive.engine(), Prefix::Voter, &name(before))?;
+        let record: Option<Record> = self.vault().get(&**self.archive.engine(), Prefix::Voter, &seat_name(&before))?;
         let is_held = matches!(record, Some(Record::Held(birth)) if Birth::of(&old.join(ANCHOR))? == Some(birth));
         if is_held && !new.join(GUARD).try_exists()? {
             replace(&new.join(GUARD), &std::fs::read(old.join(GUARD))?, 0o600)?;
@@ -220,7 +215,7 @@ impl Member {
     /// Gives the seat up for good, and remembers why, and whether this node still knows what it signed; the first time counts.
     pub fn lose_seat(&self, why: &str, knows: bool) -> anyhow::Result<()> {
         let (engine, epoch) = (&**self.archive.engine(), self.replica.core()?.epoch());
-        let why = match self.vault().get(engine, Prefix::Voter, &name(epoch))? {
+        let why = match self.vault().get(engine, Prefix::Voter, &seat_name(&epoch))? {
             Some(Record::Lost { why, .. }) => why,
             Some(Record::Recovering(_)) => RECOVERING.to_owned(),
             Some(Record::Held(_)) | None => {

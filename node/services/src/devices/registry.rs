@@ -1,4 +1,4 @@
-//! Adds and removes devices: durable first, then in effect, then audited. Also keeps their host names resolved.
+//! Adds and removes devices: durable and audited first, then in effect. Also keeps their host names resolved.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -10,8 +10,9 @@ use tessera_api::devices::{EchoDone, NewDevice, TlsFiles};
 use tessera_archive::devices::{Device, Devices};
 use tessera_dicom::identifiers::AeTitle;
 use tessera_site::features::audit::{Action, Audit, Concerning};
-use tessera_site::store::{Prefix, Store};
-use tessera_site::{Caller, Site, SiteConfig};
+use tessera_site::store::{Prefix, Store, Table, node_tables};
+use tessera_site::{Caller, Result, Site, SiteConfig};
+use tessera_storage::engine::Batch;
 use tokio::sync::Mutex;
 
 use super::address::parse_address;
@@ -24,6 +25,8 @@ const ADDRESSES_MAX: usize = 16;
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(60);
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
+static DEVICES: Table<str, Device> = node_tables::DEVICES.holding();
+
 pub struct Registry {
     devices: Arc<Devices>,
     config: Arc<SiteConfig>,
@@ -34,9 +37,9 @@ pub struct Registry {
 
 impl Registry {
     /// Loads the stored devices into `devices`.
-    pub fn open(devices: Arc<Devices>, site: &Site, home: &Path) -> tessera_site::Result<Arc<Self>> {
+    pub fn open(devices: Arc<Devices>, site: &Site, home: &Path) -> Result<Arc<Self>> {
         let (config, store, audit) = (site.base.config.clone(), site.base.store.clone(), site.users.audit.clone());
-        devices.load(home, store.all(Prefix::Devices, DEVICES_MAX)?);
+        devices.load(home, DEVICES.all(&store)?);
         Ok(Arc::new(Self { devices, config, store, audit, changing: Mutex::default() }))
     }
 
@@ -74,9 +77,7 @@ impl Registry {
             None if count >= DEVICES_MAX => return Err(DeviceError::Full(count)),
             _ => {}
         }
-        self.store.durable(self.store.write(Prefix::Devices, device.title.as_str().as_bytes(), &device)?).await?;
-        self.devices.set(device.title.as_str(), Some(device.clone()));
-        self.record(caller, if known.is_some() { "replaced" } else { "added" }, &device).await;
+        self.change(caller, if known.is_some() { "replaced" } else { "added" }, &device, Some(&device)).await?;
         Ok(device)
     }
 
@@ -106,7 +107,7 @@ impl Registry {
     }
 
     /// Bypasses the restriction journal: a change in the DNS must not overrule a removal that is yet to be replayed.
-    async fn put_addresses(&self, device: Device) -> tessera_site::Result<()> {
+    async fn put_addresses(&self, device: Device) -> Result<()> {
         let (title, mut batch) = (device.title.to_string(), Default::default());
         self.store.vault().put(&mut batch, Prefix::Devices, title.as_bytes(), &device);
         self.store.durable(self.store.submit(batch)?).await?;
@@ -117,19 +118,21 @@ impl Registry {
     pub async fn remove(&self, caller: &Caller, title: &str) -> Result<(), DeviceError> {
         let _changing = self.changing.lock().await;
         let device = self.get(caller, title)?;
-        self.store.durable(self.store.remove(Prefix::Devices, device.title.as_str().as_bytes())?).await?;
-        self.devices.set(device.title.as_str(), None);
-        self.record(caller, "removed", &device).await;
-        Ok(())
+        Ok(self.change(caller, "removed", &device, None).await?)
     }
 
-    async fn record(&self, caller: &Caller, change: &str, device: &Device) {
+    async fn change(&self, caller: &Caller, change: &str, device: &Device, new: Option<&Device>) -> Result<()> {
         let (title, address, services) = (&device.title, device.address(), device.services());
         let tls = if device.tls.is_some() { " over TLS" } else { "" };
         // The auditors of the device's site must see what the node's operator did to it.
         let caller = Caller { site: device.site.clone().unwrap_or_else(|| caller.site.clone()), ..caller.clone() };
         let detail = format!("{change} {title} at {address}{tls} [{services}]");
-        self.audit.record_change(&caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
+        let mut batch = Batch::new();
+        DEVICES.set(&self.store, &mut batch, title.as_str(), new);
+        self.audit.stage(&mut batch, &caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
+        self.audit.durable(self.store.submit(batch)?).await?;
+        self.devices.set(title.as_str(), new.cloned());
+        Ok(())
     }
 
     pub async fn echo(&self, caller: &Caller, title: &str) -> Result<EchoDone, DeviceError> {
@@ -143,11 +146,11 @@ impl Registry {
     }
 
     /// Puts into effect the changes that are replayed after a restore.
-    pub async fn follow_replays(self: Arc<Self>) -> tessera_site::Result<()> {
+    pub async fn follow_replays(self: Arc<Self>) -> Result<()> {
         loop {
             let replayed = self.store.on_replay();
             let changing = self.changing.lock().await;
-            let stored: Vec<Device> = self.store.all(Prefix::Devices, DEVICES_MAX)?;
+            let stored: Vec<Device> = DEVICES.all(&self.store)?;
             let titles = Vec::from_iter(self.devices.registered().keys().cloned());
             for title in titles.iter().filter(|title| stored.iter().all(|it| it.title.as_str() != title.as_str())) {
                 self.devices.set(title, None);

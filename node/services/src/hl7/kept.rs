@@ -5,12 +5,13 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
-use serde_bytes::{ByteBuf, Bytes};
+use serde_bytes::ByteBuf;
 use tessera_base::locked;
 use tessera_hl7::Fault;
 use tessera_site::Result;
 use tessera_site::features::orders::ReportSubject;
-use tessera_site::store::{Prefix, Store};
+use tessera_site::store::node_tables::{self, HL7_KEPT_MESSAGES};
+use tessera_site::store::{Store, Table};
 use tessera_storage::engine::Batch;
 use tokio::sync::Notify;
 
@@ -18,6 +19,8 @@ use tokio::sync::Notify;
 const REVIEW_MAX: (usize, u64) = (1_000, 128 << 20);
 /// Reports that wait. They were acknowledged, so none is deleted; further ones are refused.
 const WAITING_MAX: (usize, u64) = (10_000, 1 << 30);
+
+static HL7_KEPT: Table<KeptId, Kept> = node_tables::HL7_KEPT.holding();
 
 pub type KeptId = [u8; 8];
 
@@ -82,9 +85,7 @@ pub struct KeptMessages {
 
 impl KeptMessages {
     pub fn open(store: Arc<Store>) -> Result<Self> {
-        let mut summaries = BTreeMap::new();
-        let add = |_, kept: Kept| drop(summaries.insert(kept.id, Arc::new(kept)));
-        store.vault().for_each(&**store.engine(), Prefix::Hl7Kept, add)?;
+        let summaries = HL7_KEPT.all(&store)?.into_iter().map(|kept| (kept.id, Arc::new(kept))).collect();
         Ok(Self { store, summaries: Mutex::new(summaries), added: Notify::new() })
     }
 
@@ -104,12 +105,12 @@ impl KeptMessages {
     }
 
     pub fn message(&self, id: &KeptId) -> Result<Option<Vec<u8>>> {
-        Ok(self.store.get(Prefix::Hl7KeptMessages, id)?.map(ByteBuf::into_vec))
+        Ok(HL7_KEPT_MESSAGES.get(&self.store, id)?.map(ByteBuf::into_vec))
     }
 
     fn delete(&self, batch: &mut Batch, id: &KeptId) {
-        self.store.delete(batch, Prefix::Hl7Kept, id);
-        self.store.delete(batch, Prefix::Hl7KeptMessages, id);
+        HL7_KEPT.delete(&self.store, batch, id);
+        HL7_KEPT_MESSAGES.delete(&self.store, batch, id);
     }
 
     /// Returns `false`, and changes nothing, if no more reports can wait.
@@ -133,8 +134,8 @@ impl KeptMessages {
             return Ok(false);
         }
         evicted.iter().for_each(|id| self.delete(&mut batch, id));
-        self.store.put(&mut batch, Prefix::Hl7Kept, &kept.id, &kept);
-        self.store.put(&mut batch, Prefix::Hl7KeptMessages, &kept.id, &Bytes::new(message));
+        HL7_KEPT.put(&self.store, &mut batch, &kept.id, &kept);
+        HL7_KEPT_MESSAGES.put(&self.store, &mut batch, &kept.id, &ByteBuf::from(message));
         self.store.submit(batch)?;
         evicted.iter().for_each(|id| drop(summaries.remove(id)));
         summaries.insert(kept.id, Arc::new(kept));

@@ -57,7 +57,7 @@ pub struct Gateway {
     senders: Vec<Sender>,
     receipts: Receipts,
     /// Locked while a JSON row is applied.
-    row_versions: Mutex<Receipts>,
+    row_versions: Mutex<Receipts<rows::Version>>,
     kept: KeptMessages,
     traffic: Traffic,
 }

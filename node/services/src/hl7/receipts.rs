@@ -6,19 +6,23 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tessera_base::locked;
 use tessera_site::Result;
-use tessera_site::store::{Prefix, Store};
+use tessera_site::store::{Store, Table, node_tables};
 use tessera_storage::engine::Batch;
+
+use super::rows::Version;
 
 /// About a hundred days of a large hospital's feed.
 const RECEIPTS_MAX: u64 = 2_000_000;
-const COUNT: &[u8] = b"count";
 
 pub type Digest = [u8; 32];
 
-pub struct Receipts {
+/// The digest in each slot, and how many were ever written.
+type Ring = (&'static Table<u64, Digest>, &'static Table<(), u64>);
+
+pub struct Receipts<T: 'static = ()> {
     store: Arc<Store>,
-    values: Prefix,
-    ring: Prefix,
+    values: &'static Table<Digest, T>,
+    ring: Ring,
     /// How many were ever written.
     count: Mutex<u64>,
     slots: u64,
@@ -26,43 +30,48 @@ pub struct Receipts {
 
 impl Receipts {
     pub fn open(store: Arc<Store>) -> Result<Self> {
-        Self::at(store, Prefix::Hl7Receipts, Prefix::Hl7ReceiptRing)
-    }
-
-    pub fn of_rows(store: Arc<Store>) -> Result<Self> {
-        Self::at(store, Prefix::RowVersions, Prefix::RowVersionRing)
-    }
-
-    fn at(store: Arc<Store>, values: Prefix, ring: Prefix) -> Result<Self> {
-        let count = store.get(ring, COUNT)?.unwrap_or(0);
-        Ok(Self { store, values, ring, count: Mutex::new(count), slots: RECEIPTS_MAX })
-    }
-
-    pub fn get<T: Serialize + DeserializeOwned>(&self, digest: &Digest) -> Result<Option<T>> {
-        self.store.get(self.values, digest)
-    }
-
-    pub fn contains(&self, digest: &Digest) -> Result<bool> {
-        Ok(self.get::<()>(digest)?.is_some())
+        Self::at(store, &node_tables::HL7_RECEIPTS, (&node_tables::HL7_RECEIPT_RING, &node_tables::HL7_RECEIPT_COUNT))
     }
 
     pub fn add(&self, digest: &Digest) -> Result<()> {
         self.put(digest, &())
     }
+}
+
+impl Receipts<Version> {
+    pub fn of_rows(store: Arc<Store>) -> Result<Self> {
+        static ROW_VERSIONS: Table<Digest, Version> = node_tables::ROW_VERSIONS.holding();
+        Self::at(store, &ROW_VERSIONS, (&node_tables::ROW_VERSION_RING, &node_tables::ROW_VERSION_COUNT))
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> Receipts<T> {
+    fn at(store: Arc<Store>, values: &'static Table<Digest, T>, ring: Ring) -> Result<Self> {
+        let count = ring.1.get(&store, &())?.unwrap_or(0);
+        Ok(Self { store, values, ring, count: Mutex::new(count), slots: RECEIPTS_MAX })
+    }
+
+    pub fn get(&self, digest: &Digest) -> Result<Option<T>> {
+        self.values.get(&self.store, digest)
+    }
+
+    pub fn contains(&self, digest: &Digest) -> Result<bool> {
+        self.values.contains(&self.store, digest)
+    }
 
     /// A digest that is known keeps its slot.
-    pub fn put<T: Serialize + DeserializeOwned>(&self, digest: &Digest, value: &T) -> Result<()> {
+    pub fn put(&self, digest: &Digest, value: &T) -> Result<()> {
         let (mut count, mut batch) = (locked(&self.count), Batch::new());
-        if self.get::<T>(digest)?.is_some() {
-            return self.store.write(self.values, digest, value).map(drop);
+        if self.contains(digest)? {
+            return self.values.write(&self.store, digest, value).map(drop);
         }
-        let slot = (*count % self.slots).to_be_bytes();
-        if let Some(oldest) = self.store.get::<Digest>(self.ring, &slot)? {
-            self.store.delete(&mut batch, self.values, &oldest);
+        let (slot, (ring, written)) = (*count % self.slots, self.ring);
+        if let Some(oldest) = ring.get(&self.store, &slot)? {
+            self.values.delete(&self.store, &mut batch, &oldest);
         }
-        self.store.put(&mut batch, self.values, digest, value);
-        self.store.put(&mut batch, self.ring, &slot, digest);
-        self.store.put(&mut batch, self.ring, COUNT, &(*count + 1));
+        self.values.put(&self.store, &mut batch, digest, value);
+        ring.put(&self.store, &mut batch, &slot, digest);
+        written.put(&self.store, &mut batch, &(), &(*count + 1));
         self.store.submit(batch)?;
         *count += 1;
         Ok(())

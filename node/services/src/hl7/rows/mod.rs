@@ -25,7 +25,7 @@ const HL7_REMEDY: &str = ", or set resident_id_field or resident_id_type";
 
 /// The last applied state of a record. The order of fields is part of the disk format.
 #[derive(Serialize, Deserialize)]
-struct Version {
+pub(super) struct Version {
     changed: String,
     stage: Stage,
 }
@@ -61,7 +61,7 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     let receipt = digest([key.as_slice(), serde_json::to_vec(row).map_err(Error::internal)?.as_slice()]);
 
     let versions = gateway.row_versions.lock().await;
-    let last = versions.get::<Version>(&key)?;
+    let last = versions.get(&key)?;
     if gateway.receipts.contains(&receipt)? {
         return Ok(IntakeResult { outcome: IntakeOutcome::Repeated, warnings: Vec::new() });
     }

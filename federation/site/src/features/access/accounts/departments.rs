@@ -3,8 +3,16 @@
 use super::directory::{DISPLAY_NAME_CHARS_MAX, key_of};
 use super::{AccountError, Accounts};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
+
+tables! {
+    /// User name in lower case: the department.
+    pub(super) DEPARTMENTS: Table<str, String> {
+        number: Prefix::Departments, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
 
 impl Accounts {
     /// A user's full name, or else the user name.
@@ -14,7 +22,7 @@ impl Accounts {
 
     /// Empty if none is set.
     pub fn department(&self, user: &str) -> Result<String> {
-        Ok(self.store.get::<String>(Prefix::Departments, key_of(user).as_bytes())?.unwrap_or_default())
+        Ok(DEPARTMENTS.get(&self.store, &key_of(user))?.unwrap_or_default())
     }
 
     pub async fn set_department(&self, caller: &Caller, user: &str, department: &str) -> Result<()> {
@@ -25,7 +33,7 @@ impl Accounts {
         if department.chars().count() > DISPLAY_NAME_CHARS_MAX || department.chars().any(char::is_control) {
             return Err(AccountError::InvalidDisplayName.into());
         }
-        let ticket = self.store.write(Prefix::Departments, key.as_bytes(), &department)?;
+        let ticket = DEPARTMENTS.write(&self.store, &key, &department)?;
         self.store.durable(ticket).await?;
         let detail = format!("department of {key} set to {}", if department.is_empty() { "-" } else { &department });
         self.audit

@@ -18,11 +18,20 @@ use super::{AccountError, Password, Principal, tokens};
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 pub(super) const DISPLAY_NAME_CHARS_MAX: usize = 100;
 pub(super) const ACCOUNTS_MAX: usize = 20_000;
+
+tables! {
+    /// User name in lower case: the account.
+    pub(super) ACCOUNTS: Table<str, Stored> {
+        number: Prefix::Accounts, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Account, restore: Recovered("New accounts, roles, credentials and disabling are journalled"),
+        correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Stored {
@@ -143,7 +152,7 @@ impl Accounts {
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
         Ok(Self {
-            exist: AtomicBool::new(!store.all::<Stored>(Prefix::Accounts, 1)?.is_empty()),
+            exist: AtomicBool::new(!ACCOUNTS.is_empty(&store)?),
             hasher: Hasher::new(runtime.clone()),
             sessions: Mutex::new(Sessions::new(config.session_idle_ms)),
             lockout: Mutex::default(),
@@ -167,8 +176,7 @@ impl Accounts {
     }
 
     pub(super) fn check_room(&self) -> Result<()> {
-        let count = self.store.all::<Stored>(Prefix::Accounts, ACCOUNTS_MAX)?.len();
-        if count < ACCOUNTS_MAX { Ok(()) } else { Err(AccountError::TooMany.into()) }
+        if ACCOUNTS.count(&self.store)? < ACCOUNTS_MAX { Ok(()) } else { Err(AccountError::TooMany.into()) }
     }
 
     pub async fn add(&self, caller: &Caller, request: NewAccount) -> Result<Account> {
@@ -254,14 +262,13 @@ impl Accounts {
 
     /// The accounts of the caller's sites, by name.
     pub fn list(&self, caller: &Caller) -> Result<Vec<Account>> {
-        let mut all: Vec<Stored> = self.store.all(Prefix::Accounts, ACCOUNTS_MAX)?;
-        all.retain(|stored| caller.may_see(stored.site.as_str()));
+        let mut all = ACCOUNTS.select(&self.store, |stored| caller.may_see(stored.site.as_str()))?;
         all.sort_by_cached_key(|stored| key_of(stored.name.as_str()));
         Ok(all.into_iter().map(|stored| self.account(stored)).collect())
     }
 
     pub(super) fn get(&self, key: &str) -> Result<Option<Stored>> {
-        self.store.get(Prefix::Accounts, key.as_bytes())
+        ACCOUNTS.get(&self.store, key)
     }
 
     /// An account of a site that has left this node cannot be used.

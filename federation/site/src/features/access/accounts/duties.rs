@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use tessera_consensus::SiteId;
 use tessera_policy::Role;
 
-use super::directory::{ACCOUNTS_MAX, Stored, key_of};
+use super::directory::{ACCOUNTS, Stored, key_of};
 use super::{AccountError, Accounts, Tokens, initial};
-use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
 /// An account that has several, from before the profile, a staff list or an identity provider, acts only in the first.
@@ -48,9 +47,7 @@ impl Accounts {
     }
 
     fn usable(&self) -> Result<Vec<Stored>> {
-        let mut all: Vec<Stored> = self.store.all(Prefix::Accounts, ACCOUNTS_MAX)?;
-        all.retain(|it| self.is_usable(it));
-        Ok(all)
+        ACCOUNTS.select(&self.store, |it| self.is_usable(it))
     }
 
     pub(super) fn roles_in_force(&self, roles: &BTreeSet<Role>) -> BTreeSet<Role> {

@@ -14,7 +14,7 @@ use super::directory::key_of;
 use super::tokens::USER_SUFFIX;
 use super::{AccountError, Accounts};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
 /// Studies that anybody may export within 24 hours.
@@ -25,6 +25,16 @@ const DAYS_MAX: u32 = 365;
 const TEXT_CHARS_MAX: usize = 200;
 /// A request waits this long for a decision.
 const PENDING_MS: u64 = 7 * DAY_MS;
+
+tables! {
+    /// Site, user and kind of export: the newest request for approval.
+    BULK_EXPORTS: Table<(SiteId, String, ExportKind), BulkExport> {
+        number: Prefix::BulkExports, scope: Node,
+        key: By(|(site, user, kind)| format!("{}/{site}/{}", *kind as u8, key_of(user)).into_bytes()), format: Frozen,
+        indexes: [], owner: Account, restore: Recovered("Decisions and their use are journalled"),
+        correction: Impersonal, deletion: Never("the next request replaces it"),
+    }
+}
 
 /// By user: the studies of the last 24 hours, and when each was first exported, in monotonic time.
 pub(super) type Exported = BTreeMap<String, BTreeMap<String, UnixMillis>>;
@@ -72,10 +82,6 @@ pub struct ExportDecision {
     pub studies: Option<u32>,
     /// How long the decision holds. One if absent.
     pub days: Option<u32>,
-}
-
-fn record_name(site: &SiteId, user: &str, kind: ExportKind) -> Vec<u8> {
-    format!("{}/{site}/{}", kind as u8, key_of(user)).into_bytes()
 }
 
 impl BulkExport {
@@ -147,8 +153,8 @@ impl Accounts {
     }
 
     fn open_export(&self, caller: &Caller, kind: ExportKind) -> Result<Option<BulkExport>> {
-        let name = record_name(&caller.site, &caller.user, kind);
-        Ok(self.store.get::<BulkExport>(Prefix::BulkExports, &name)?.filter(|it| self.is_open(it)))
+        let name = (caller.site.clone(), caller.user.clone(), kind);
+        Ok(BULK_EXPORTS.get(&self.store, &name)?.filter(|it| self.is_open(it)))
     }
 
     async fn use_or_request(&self, caller: &Caller, kind: ExportKind, of_user: String) -> Result<()> {
@@ -192,18 +198,17 @@ impl Accounts {
 
     /// The journal keeps a restore from reviving an approval that was used or withdrawn.
     fn save_export(&self, export: &BulkExport) -> Result<Ticket> {
-        let (mut batch, name) = (Batch::new(), record_name(&export.site, &export.user, export.kind));
+        let (mut batch, name) = (Batch::new(), (export.site.clone(), export.user.clone(), export.kind));
         if export.state != ExportState::Pending {
-            self.store.journal_as(&mut batch, Prefix::BulkExports, &name, export);
+            BULK_EXPORTS.journal_as(&self.store, &mut batch, &name, export);
         }
-        self.store.put(&mut batch, Prefix::BulkExports, &name, export);
+        BULK_EXPORTS.put(&self.store, &mut batch, &name, export);
         self.store.submit(batch)
     }
 
     /// The requests and the decisions in force at the caller's sites, newest first.
     pub fn bulk_exports(&self, caller: &Caller) -> Result<Vec<BulkExport>> {
-        let mut all: Vec<BulkExport> = self.store.all(Prefix::BulkExports, usize::MAX)?;
-        all.retain(|it| caller.may_see(it.site.as_str()) && self.is_open(it));
+        let mut all = BULK_EXPORTS.select(&self.store, |it| caller.may_see(it.site.as_str()) && self.is_open(it))?;
         all.sort_by_key(|it| Reverse(it.requested));
         Ok(all)
     }

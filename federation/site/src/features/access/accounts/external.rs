@@ -10,7 +10,7 @@ use super::directory::{DISPLAY_NAME_CHARS_MAX, Stored, key_of, role_list};
 use super::steps::Passed;
 use super::{AccountError, Accounts, Activity, SessionKey, SignIn, SignedIn, tokens};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
 
 /// For this long after the provider checked a user's credentials, the session stands in for a password.
@@ -18,6 +18,14 @@ pub(super) const RECENT_MS: u64 = 5 * 60_000;
 /// Follows a name that another account already has.
 const NAME_SUFFIX: &str = "@oidc";
 const NAMESAKES_MAX: u32 = 99;
+
+tables! {
+    /// Issuer and subject at an identity provider: the account's user name in lower case.
+    EXTERNAL_ACCOUNTS: Table<ExternalUser, String> {
+        number: Prefix::ExternalAccounts, scope: Node, key: By(ExternalUser::record_name), format: Frozen, indexes: [],
+        owner: Account, restore: Restriction, correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
 
 /// What a provider has confirmed about a person. The gateway has verified it.
 #[derive(Clone, Debug)]
@@ -56,7 +64,7 @@ impl ExternalUser {
 
 impl Accounts {
     fn get_external(&self, user: &ExternalUser) -> Result<Option<Stored>> {
-        let key: Option<String> = self.store.get(Prefix::ExternalAccounts, &user.record_name())?;
+        let key: Option<String> = EXTERNAL_ACCOUNTS.get(&self.store, user)?;
         key.map_or(Ok(None), |key| self.get(&key))
     }
 
@@ -94,7 +102,7 @@ impl Accounts {
                 return Ok((before, after));
             }
             let mut batch = Batch::new();
-            self.store.put(&mut batch, Prefix::ExternalAccounts, &user.record_name(), &key);
+            EXTERNAL_ACCOUNTS.put(&self.store, &mut batch, user, &key);
             let ticket = self.submit(batch, &key, &after)?;
             (before, after, ticket)
         };

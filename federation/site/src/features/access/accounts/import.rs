@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use tessera_policy::{Role, Title, UserId};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::directory::{ACCOUNTS_MAX, Stored, checked_display_name, key_of, role_list};
+use super::departments::DEPARTMENTS;
+use super::directory::{ACCOUNTS, ACCOUNTS_MAX, Stored, checked_display_name, key_of, role_list};
 use super::{AccountError, Accounts, initial, tokens};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
 use crate::{Caller, Result, lock};
 
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl Accounts {
     /// Returns one result for each employee, in order.
     pub async fn import(&self, caller: &Caller, staff: &[Employee], options: ImportOptions) -> Result<Vec<Imported>> {
         let site = self.config.site_managed_by(caller, None)?;
-        let all: Vec<Stored> = self.store.all(Prefix::Accounts, ACCOUNTS_MAX)?;
+        let all: Vec<Stored> = ACCOUNTS.all(&self.store)?;
         let mut keys: BTreeSet<String> = all.iter().map(|it| key_of(it.name.as_str())).collect();
         keys.extend(staff.iter().map(|it| key_of(&it.name)));
         if keys.len() > ACCOUNTS_MAX {
@@ -117,7 +117,7 @@ impl Run<'_> {
             (initial_password, stored.password_hash) = (Some(password), hash);
         }
         if has_moved {
-            accounts.store.put(&mut batch, Prefix::Departments, key.as_bytes(), &it.department);
+            DEPARTMENTS.put(&accounts.store, &mut batch, &key, &it.department);
         }
         self.ticket = Some(accounts.submit(batch, &key, &stored)?);
         accounts.note_existence();

@@ -2,8 +2,8 @@
 
 use tessera_policy::Role;
 
-use super::directory::{Stored, key_of};
-use crate::store::{Prefix, Store};
+use super::directory::{ACCOUNTS, key_of};
+use crate::store::Store;
 use crate::{Caller, Result};
 
 /// The caller with their present title; `None` if their account is disabled or has lost the role.
@@ -12,7 +12,7 @@ pub(crate) fn present_caller(store: &Store, caller: &Caller) -> Result<Option<Ca
     if !caller.is_confined || matches!(caller.role, Role::Service | Role::Patient) {
         return Ok(Some(caller.clone()));
     }
-    Ok(match store.get::<Stored>(Prefix::Accounts, key_of(&caller.user).as_bytes())? {
+    Ok(match ACCOUNTS.get(store, &key_of(&caller.user))? {
         Some(account) if account.is_disabled || !account.roles.contains(&caller.role) => None,
         account => Some(Caller { title: account.map_or(caller.title, |it| it.title), ..caller.clone() }),
     })

@@ -5,8 +5,7 @@ use tessera_consensus::wire::encode;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::Accounts;
-use super::directory::{Stored, key_of};
-use crate::store::Prefix;
+use super::directory::{ACCOUNTS, Stored, key_of};
 use crate::store::journal::wire::{Entry, Kind};
 use crate::{Result, lock};
 
@@ -31,7 +30,7 @@ impl Accounts {
     /// Submits a batch with an account and its journal entries. The caller holds the writer lock.
     pub(super) fn submit(&self, mut batch: Batch, key: &str, account: &Stored) -> Result<Ticket> {
         self.journal(&mut batch, self.get(key)?.as_ref(), account);
-        self.store.put(&mut batch, Prefix::Accounts, key.as_bytes(), account);
+        ACCOUNTS.put(&self.store, &mut batch, key, account);
         self.store.submit(batch)
     }
 
@@ -49,7 +48,7 @@ impl Accounts {
     }
 
     pub(crate) fn seed_journal(&self) -> Result<()> {
-        self.store.write_each(self.store.all::<Stored>(Prefix::Accounts, usize::MAX)?, |batch, account| {
+        self.store.write_each(ACCOUNTS.all(&self.store)?, |batch, account| {
             self.journal(batch, None, &account);
             Ok(())
         })
@@ -65,7 +64,7 @@ impl Accounts {
                 copy(&mut account, newest);
             }
         }
-        self.store.write(Prefix::Accounts, key.as_bytes(), &account)?;
+        ACCOUNTS.write(&self.store, &key, &account)?;
         self.note_existence();
         lock(&self.sessions).end_all_of(&key, None);
         Ok(())

@@ -6,10 +6,18 @@ use tessera_consensus::UnixMillis;
 use super::directory::{Stored, key_of};
 use super::{AccountError, Accounts, Activity, SignIn, SignedIn};
 use crate::features::audit::Action;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{DAY_MS, Result, SiteError, lock};
 
 const PASSWORD_MS: u64 = 90 * DAY_MS;
+
+tables! {
+    /// User name in lower case: the hash of the password that the user chose, and when.
+    CHOSEN_PASSWORDS: Table<str, (String, UnixMillis)> {
+        number: Prefix::ChosenPasswords, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
 
 /// In the order in which they are taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -48,7 +56,7 @@ impl Accounts {
     pub(super) fn note_chosen_password(&self, stored: &Stored) -> Result<()> {
         if self.config.is_level_3 {
             let chosen = (stored.password_hash.clone(), self.runtime.clocks().wall);
-            self.store.write(Prefix::ChosenPasswords, key_of(stored.name.as_str()).as_bytes(), &chosen)?;
+            CHOSEN_PASSWORDS.write(&self.store, &key_of(stored.name.as_str()), &chosen)?;
         }
         Ok(())
     }
@@ -56,7 +64,7 @@ impl Accounts {
     /// False also for a password that somebody else set, or whose age is unknown.
     pub(super) fn is_password_current(&self, stored: &Stored) -> Result<bool> {
         let (key, now) = (key_of(stored.name.as_str()), self.runtime.clocks().wall);
-        let chosen: Option<(String, UnixMillis)> = self.store.get(Prefix::ChosenPasswords, key.as_bytes())?;
+        let chosen = CHOSEN_PASSWORDS.get(&self.store, &key)?;
         Ok(chosen.is_some_and(|(hash, at)| hash == stored.password_hash && now.0.abs_diff(at.0) < PASSWORD_MS))
     }
 }

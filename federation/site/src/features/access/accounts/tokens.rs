@@ -13,7 +13,7 @@ use super::duties::{DUTIES, suits_token};
 use super::{AccountError, Accounts, Principal};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Concerning};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, lock};
 
 /// Follows a token's name wherever a user name is recorded, so that no program passes for a person.
@@ -22,6 +22,20 @@ pub(super) const DAYS_MAX: u32 = 3_660;
 /// Lets secret scanners recognise a token.
 const SECRET_PREFIX: &str = "tessera_";
 const TOKENS_MAX: usize = 10_000;
+
+tables! {
+    /// A token's hash: the token.
+    TOKENS: Table<[u8; 32], Token> {
+        number: Prefix::Tokens, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Account, restore: Removal("A revoked token stays revoked, and a newer one is lost"),
+        correction: Impersonal, deletion: When("it is revoked"),
+    }
+    /// A token's hash: that it has the launch permission.
+    LAUNCH_TOKENS: Table<[u8; 32], bool> {
+        number: Prefix::LaunchTokens, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Impersonal, deletion: With(|token: &Token| [token.hash]),
+    }
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Token {
@@ -98,17 +112,17 @@ impl Tokens {
         };
         let ticket = {
             let _writing = lock(&self.writing);
-            let all: Vec<Token> = self.store.all(Prefix::Tokens, TOKENS_MAX)?;
+            let all: Vec<Token> = TOKENS.all(&self.store)?;
             if all.iter().any(|other| key_of(&other.name) == key_of(&token.name)) {
                 return Err(AccountError::NameTaken(token.name).into());
             }
-            if all.len() == TOKENS_MAX {
+            if all.len() >= TOKENS_MAX {
                 return Err(AccountError::TooMany.into());
             }
             let mut batch = Batch::new();
-            self.store.put(&mut batch, Prefix::Tokens, &token.hash, &token);
+            TOKENS.put(&self.store, &mut batch, &token.hash, &token);
             if may_launch {
-                self.store.put(&mut batch, Prefix::LaunchTokens, &token.hash, &true);
+                LAUNCH_TOKENS.put(&self.store, &mut batch, &token.hash, &true);
             }
             self.store.submit(batch)?
         };
@@ -123,8 +137,7 @@ impl Tokens {
 
     /// The tokens of the caller's sites, by name.
     pub fn list(&self, caller: &Caller) -> Result<Vec<Token>> {
-        let mut all: Vec<Token> = self.store.all(Prefix::Tokens, TOKENS_MAX)?;
-        all.retain(|token| caller.may_see(token.site.as_str()));
+        let mut all = TOKENS.select(&self.store, |token| caller.may_see(token.site.as_str()))?;
         all.sort_by_cached_key(|token| key_of(&token.name));
         Ok(all)
     }
@@ -135,8 +148,8 @@ impl Tokens {
         let token = all.iter().find(|token| token.id() == wanted).or_else(by_name);
         let token = token.ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?;
         let mut batch = Batch::new();
-        self.store.delete(&mut batch, Prefix::Tokens, &token.hash);
-        self.store.delete(&mut batch, Prefix::LaunchTokens, &token.hash);
+        TOKENS.delete(&self.store, &mut batch, &token.hash);
+        self.store.delete_owned(&mut batch, token)?;
         let ticket = self.store.submit(batch)?;
         let detail = format!("{} ({})", token.name, token.id());
         self.accounts
@@ -153,7 +166,7 @@ impl Tokens {
     }
 
     pub fn may_launch(&self, token: &Token) -> Result<bool> {
-        Ok(self.store.get::<bool>(Prefix::LaunchTokens, &token.hash)?.unwrap_or_default())
+        Ok(LAUNCH_TOKENS.get(&self.store, &token.hash)?.unwrap_or_default())
     }
 
     pub(crate) fn with_secret(&self, secret: &str) -> Result<Token> {
@@ -168,6 +181,6 @@ impl Tokens {
         // Setting the wall clock back does not revive a token.
         let now = self.clock.wall().max(self.clock.lower_bound());
         let is_valid = |token: &Token| now < token.expires && self.accounts.config.is_own(&token.site);
-        Ok(self.store.get::<Token>(Prefix::Tokens, hash)?.filter(is_valid))
+        Ok(TOKENS.get(&self.store, hash)?.filter(is_valid))
     }
 }

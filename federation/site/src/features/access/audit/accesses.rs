@@ -7,12 +7,20 @@ use super::disclosures::REPORTS_ONLY;
 use super::{Action, Audit, Event};
 use crate::Result;
 use crate::catalogue::StudyRecord;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 
 /// The newest accesses that are indexed for a study.
 const INDEXED_MAX: usize = 1_000;
 /// Those among them through the patient portal, so that a link's holder cannot push the others out.
 const PORTAL_INDEXED_MAX: usize = 200;
+
+tables! {
+    /// Study UID: the numbers of the audit records of its newest accesses.
+    pub(crate) STUDY_ACCESSES: Table<str, Index> {
+        number: Prefix::StudyAccesses, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Checked, deletion: Never("it is part of the audit trail"),
+    }
+}
 
 /// Oldest first: each record's number, and whether the access was through the portal.
 type Index = Vec<(u64, bool)>;
@@ -28,7 +36,7 @@ pub struct StudyAccessRecord {
 }
 
 pub(super) fn indexed(store: &Store, study: &str) -> Result<Index> {
-    Ok(store.get(Prefix::StudyAccesses, study.as_bytes())?.unwrap_or_default())
+    Ok(STUDY_ACCESSES.get(store, study)?.unwrap_or_default())
 }
 
 fn through_portal(index: &Index) -> usize {

@@ -10,15 +10,35 @@ use tessera_federation::retrieve::wire::v1::{Challenge, RetrievalRequest, Signed
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
+use super::disclosures::{DISCLOSED_PATIENTS, DISCLOSURE_GROUNDS, DISCLOSURES};
 use super::{Action, Audit, Disclosed};
 use crate::catalogue::{self, LocalPatient};
 use crate::retry::{Backoff, ROUND_PAUSE};
-use crate::store::{Entry, Index, NameHash, Prefix};
+use crate::store::{Entry, NameHash, tables};
 use crate::{Caller, Result};
 
 /// Matching disclosures that one call returns.
 const RETURNED_MAX: usize = 200_000;
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(3600);
+
+tables! {
+    /// Disclosure: who received a de-identified copy.
+    DEIDENTIFIED_DISCLOSURES: Table<DisclosureId, Disclosed> {
+        number: Prefix::DeidentifiedDisclosures, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Study, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+    /// Disclosure: the request, unsigned, as its requester returned it after a restore.
+    RETURNED_DISCLOSURES: Table<DisclosureId, RetrievalRequest> {
+        number: Prefix::ReturnedDisclosures, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Study, restore: Recovered("The requesters return their disclosures"), correction: Kept,
+        deletion: Never("it is evidence"),
+    }
+    /// Patient, user or site: its disclosures, newest first.
+    DISCLOSURE_INDEX: Table<Term, ()> {
+        number: Prefix::DisclosureIndex, scope: Node, key: By(encoded), format: Entries, indexes: [],
+        owner: Node, restore: Recovered("Follows its records"), correction: Kept, deletion: Never("its records stay"),
+    }
+}
 
 /// The order is part of the disk format.
 #[derive(Serialize)]
@@ -35,14 +55,10 @@ fn user_of(request: &RetrievalRequest) -> String {
 }
 
 impl Audit {
-    fn disclosure_index(&self) -> Index<'_, Term> {
-        Index::new(&self.store, Prefix::DisclosureIndex)
-    }
-
     /// Adds a disclosure to a batch, under the patient whom its study has now.
     pub fn put_disclosure(&self, batch: &mut Batch, id: DisclosureId, signed: &SignedRequest) -> Result<()> {
-        let (record, patient) = (self.store.vault().name_hash(id.as_bytes()), self.present_patient(&signed.request)?);
-        self.store.put(batch, Prefix::Disclosures, id.as_bytes(), signed);
+        let (record, patient) = (DISCLOSURES.name_hash(&self.store, &id), self.present_patient(&signed.request)?);
+        DISCLOSURES.put(&self.store, batch, &id, signed);
         self.index_disclosure(batch, record, &signed.request, patient);
         Ok(())
     }
@@ -51,12 +67,12 @@ impl Audit {
     pub(crate) fn put_deidentified(&self, batch: &mut Batch, id: DisclosureId, mut it: Disclosed) -> Result<()> {
         it.patient =
             catalogue::study(self.catalogue.view(), &it.study)?.map(|it| self.of_study(&it)).unwrap_or_default();
-        self.store.put(batch, Prefix::DeidentifiedDisclosures, id.as_bytes(), &it);
-        let record = self.store.vault().name_hash(id.as_bytes());
+        DEIDENTIFIED_DISCLOSURES.put(&self.store, batch, &id, &it);
+        let record = DEIDENTIFIED_DISCLOSURES.name_hash(&self.store, &id);
         let newest_first = (Entry::from(!it.requested.0) << NameHash::BITS) | Entry::from(record);
         let terms = [Term::All, Term::Site(it.holder), Term::User(it.user.user().as_str().to_lowercase())];
         for term in it.patient.into_iter().map(Term::Patient).chain(terms) {
-            self.disclosure_index().add(batch, &term, newest_first);
+            DISCLOSURE_INDEX.index(&self.store).add(batch, &term, newest_first);
         }
         Ok(())
     }
@@ -64,18 +80,14 @@ impl Audit {
     fn disclosures_at(&self, record: NameHash) -> Result<Vec<Disclosed>> {
         let requests = self.requests_at(record)?;
         if requests.is_empty() {
-            return Ok(self.store.vault().by_name_hash(
-                &**self.store.engine(),
-                Prefix::DeidentifiedDisclosures,
-                record,
-            )?);
+            return DEIDENTIFIED_DISCLOSURES.by_name_hash(&self.store, record);
         }
         requests.into_iter().map(|it| self.describe_disclosure(it)).collect()
     }
 
     /// Lists a disclosure again that a restore has lost, under the patient ID that its requester saw, if it saw one.
     pub(crate) fn put_returned(&self, id: DisclosureId, request: &RetrievalRequest, seen_id: &str) -> Result<()> {
-        if self.store.get::<RetrievalRequest>(Prefix::ReturnedDisclosures, id.as_bytes())?.is_some() {
+        if RETURNED_DISCLOSURES.contains(&self.store, &id)? {
             return Ok(());
         }
         // The challenge is lost. Here it only names the request's other records.
@@ -88,17 +100,16 @@ impl Audit {
             Some(moved) => self.of_filed(site, uid, &LocalPatient::of(&moved.patient.issuer, seen_id))?,
             None => self.of_filed(site, uid, &LocalPatient::of(usual, seen_id))?,
         };
-        self.store.put(&mut batch, Prefix::ReturnedDisclosures, id.as_bytes(), &request);
-        self.index_disclosure(&mut batch, self.store.vault().name_hash(id.as_bytes()), &request, patient);
+        RETURNED_DISCLOSURES.put(&self.store, &mut batch, &id, &request);
+        self.index_disclosure(&mut batch, RETURNED_DISCLOSURES.name_hash(&self.store, &id), &request, patient);
         self.store.submit(batch)?;
         self.submit_sent(&request, Action::Disclosed, "sent before the restore")
     }
 
     fn requests_at(&self, record: NameHash) -> Result<Vec<RetrievalRequest>> {
-        let (vault, engine) = (self.store.vault(), &**self.store.engine());
-        let signed: Vec<SignedRequest> = vault.by_name_hash(engine, Prefix::Disclosures, record)?;
+        let signed = DISCLOSURES.by_name_hash(&self.store, record)?;
         match signed.is_empty() {
-            true => Ok(vault.by_name_hash(engine, Prefix::ReturnedDisclosures, record)?),
+            true => RETURNED_DISCLOSURES.by_name_hash(&self.store, record),
             false => Ok(signed.into_iter().map(|it| it.request).collect()),
         }
     }
@@ -110,17 +121,17 @@ impl Audit {
         request: &RetrievalRequest,
         patient: Vec<Identifier>,
     ) {
-        self.store.put(batch, Prefix::DisclosedPatients, request.challenge.as_bytes(), &patient);
+        DISCLOSED_PATIENTS.put(&self.store, batch, &request.challenge, &patient);
         let newest_first = (Entry::from(!request.created.0) << NameHash::BITS) | Entry::from(record);
         let terms = [Term::All, Term::Site(request.study.site.clone()), Term::User(user_of(request))];
         for term in patient.into_iter().map(Term::Patient).chain(terms) {
-            self.disclosure_index().add(batch, &term, newest_first);
+            DISCLOSURE_INDEX.index(&self.store).add(batch, &term, newest_first);
         }
     }
 
     /// Indexes some disclosures of earlier releases, and returns whether more remain.
     fn index_old_disclosures(&self) -> Result<bool> {
-        self.disclosure_index().build_page(Prefix::Disclosures, "", |batch, record, signed: SignedRequest| {
+        DISCLOSURE_INDEX.index(&self.store).build_page(&DISCLOSURES, "", |batch, record, signed: SignedRequest| {
             self.index_disclosure(batch, record, &signed.request, self.disclosed_patient(&signed.request)?);
             Ok(())
         })
@@ -186,7 +197,7 @@ impl Audit {
         };
         while self.index_old_disclosures()? {}
         let mut found = Vec::new();
-        for entry in self.disclosure_index().entries(terms, 0) {
+        for entry in DISCLOSURE_INDEX.index(&self.store).entries(terms, 0) {
             for disclosed in self.disclosures_at(entry? as NameHash)? {
                 if !caller.may_see(disclosed.holder.as_str())
                     || user.as_ref().is_some_and(|it| *it != disclosed.user.user().as_str().to_lowercase())
@@ -205,7 +216,7 @@ impl Audit {
     fn describe_disclosure(&self, request: RetrievalRequest) -> Result<Disclosed> {
         Ok(Disclosed {
             patient: self.disclosed_patient(&request)?,
-            grounds: self.store.get(Prefix::DisclosureGrounds, request.challenge.as_bytes())?,
+            grounds: DISCLOSURE_GROUNDS.get(&self.store, &request.challenge)?,
             requested: request.created,
             study: request.study.study_uid.to_string(),
             holder: request.study.site,

@@ -2,16 +2,36 @@
 
 use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::retrieve::wire::v1::{Receipt, RetrievalRequest, SignedRequest};
+use tessera_federation::DisclosureId;
+use tessera_federation::retrieve::wire::v1::{Challenge, Receipt, RetrievalRequest, SignedRequest};
 use tessera_policy::{Identifier, Purpose, UserAssertion};
 
 use super::{Action, Audit, Concerning, Subject, accesses, log_failure};
 use crate::features::disclosure::Grounds;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, catalogue};
 
 /// How the detail of a holder's `report_read` begins.
 pub(super) const REPORTS_ONLY: &str = "only the reports were sent";
+
+tables! {
+    /// Disclosure: the signed request that led to it.
+    pub(crate) DISCLOSURES: Table<DisclosureId, SignedRequest> {
+        number: Prefix::Disclosures, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+    /// A request's challenge: the rules and document versions that allowed its disclosure.
+    pub(crate) DISCLOSURE_GROUNDS: Table<Challenge, Grounds> {
+        number: Prefix::DisclosureGrounds, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Study, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+    /// A request's challenge: the patient's identifiers at the time of its disclosure.
+    pub(super) DISCLOSED_PATIENTS: Table<Challenge, Vec<Identifier>> {
+        number: Prefix::DisclosedPatients, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Recovered("The requesters return their disclosures"), correction: Kept,
+        deletion: Never("it is evidence"),
+    }
+}
 
 /// One of this node's studies that another site received. It is stored for research copies, so add no field.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -39,9 +59,8 @@ impl Audit {
     /// The transfer does not wait for this record, because the disclosure itself is durable already.
     pub fn record_disclosed(&self, request: &RetrievalRequest, objects: u32) {
         let record = || {
-            let name = request.challenge.as_bytes();
-            if self.store.get::<Vec<Identifier>>(Prefix::DisclosedPatients, name)?.is_none() {
-                self.store.write(Prefix::DisclosedPatients, name, &self.present_patient(request)?)?;
+            if !DISCLOSED_PATIENTS.contains(&self.store, &request.challenge)? {
+                DISCLOSED_PATIENTS.write(&self.store, &request.challenge, &self.present_patient(request)?)?;
             }
             self.submit_sent(request, Action::Disclosed, &format!("{objects} objects"))
         };
@@ -56,7 +75,7 @@ impl Audit {
     /// Records that a disclosure ended with only the reports sent, if the holder's receipt shows it. A request is always
     /// for the whole study. Blocks for the disk.
     pub fn record_receipt(&self, receipt: &Receipt) -> Result<()> {
-        let signed = self.store.get(Prefix::Disclosures, receipt.disclosure.as_bytes())?;
+        let signed = DISCLOSURES.get(&self.store, &receipt.disclosure)?;
         let Some(SignedRequest { request, .. }) = signed.filter(|_| receipt.complete) else { return Ok(()) };
         let (view, uid) = (self.catalogue.view(), request.study.study_uid.as_str());
         if catalogue::study(view, uid)?.is_none_or(|study| receipt.objects >= study.objects) {
@@ -86,7 +105,7 @@ impl Audit {
 
     /// Release 35aa1ad named the patient only in the audit record, and release 8905e2b nowhere.
     pub(super) fn disclosed_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
-        if let Some(patient) = self.store.get(Prefix::DisclosedPatients, request.challenge.as_bytes())? {
+        if let Some(patient) = DISCLOSED_PATIENTS.get(&self.store, &request.challenge)? {
             return Ok(patient);
         }
         let (user, numbers) =

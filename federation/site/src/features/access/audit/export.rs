@@ -6,9 +6,15 @@ use tessera_consensus::UnixMillis;
 
 use super::{Audit, AuditRecord};
 use crate::Result;
-use crate::store::Prefix;
+use crate::store::tables;
 
-const CURSOR: &[u8] = b"next";
+tables! {
+    /// The first audit record that has not been exported.
+    AUDIT_EXPORT: Table<(), u64> {
+        number: Prefix::AuditExport, scope: Node, key: Fixed(b"next"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 impl Audit {
     /// The number of records, which is also the number of the next one.
@@ -18,11 +24,11 @@ impl Audit {
 
     /// The first record that has not been exported.
     pub fn export_cursor(&self) -> Result<u64> {
-        Ok(self.store.get(Prefix::AuditExport, CURSOR)?.unwrap_or(0))
+        Ok(AUDIT_EXPORT.get(&self.store, &())?.unwrap_or(0))
     }
 
     pub async fn set_export_cursor(&self, next: u64) -> Result<()> {
-        self.store.durable(self.store.write(Prefix::AuditExport, CURSOR, &next)?).await
+        self.store.durable(AUDIT_EXPORT.write(&self.store, &(), &next)?).await
     }
 
     /// At most `limit` records of all sites, from `first` on. They are durable, so no crash can reuse their numbers.

@@ -5,7 +5,16 @@ use tessera_consensus::UnixMillis;
 
 use super::Audit;
 use crate::Result;
-use crate::store::Prefix;
+use crate::store::tables;
+
+tables! {
+    /// The number of the first audit record after a restore: the period whose records are lost.
+    AUDIT_GAPS: Table<u64, AuditGap> {
+        number: Prefix::AuditGaps, scope: Node, key: By(|it| it.to_be_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("The restore adds its own period"), correction: Impersonal,
+        deletion: Never("it is evidence"),
+    }
+}
 
 /// The order of fields is part of the disk format.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -21,12 +30,12 @@ impl Audit {
         let count = self.count()?;
         let last = count.checked_sub(1).and_then(|number| self.log.record(number).ok());
         let gap = AuditGap { from: last.map(|it| UnixMillis(it.time_ms)), until };
-        self.store.write(Prefix::AuditGaps, &count.to_be_bytes(), &gap).map(drop)
+        AUDIT_GAPS.write(&self.store, &count, &gap).map(drop)
     }
 
     /// Oldest first.
     pub fn gaps(&self) -> Result<Vec<AuditGap>> {
-        let mut gaps: Vec<AuditGap> = self.store.all(Prefix::AuditGaps, usize::MAX)?;
+        let mut gaps: Vec<AuditGap> = AUDIT_GAPS.all(&self.store)?;
         // A rollback of the whole machine is noticed only after the start.
         let late = self.store.restored().filter(|restore| gaps.iter().all(|it| it.until != restore.at));
         gaps.extend(late.map(|it| AuditGap { from: None, until: it.at }));

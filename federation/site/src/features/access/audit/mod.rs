@@ -20,8 +20,9 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
 pub use accesses::StudyAccessRecord;
-pub(crate) use accesses::index_with;
+pub(crate) use accesses::{STUDY_ACCESSES, index_with};
 pub use disclosures::Disclosed;
+pub(crate) use disclosures::{DISCLOSURE_GROUNDS, DISCLOSURES};
 pub use event::{Action, Event};
 pub use gaps::AuditGap;
 pub use search::{AuditFilter, AuditPage, AuditRecord};

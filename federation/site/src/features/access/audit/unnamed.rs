@@ -4,18 +4,30 @@ use tessera_policy::Identifier;
 
 use super::{Action, Audit, Event};
 use crate::catalogue::{self, LocalPatient, StudyRecord, copies};
-use crate::features::consultation::CaseBook;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{DAY_MS, Result};
 
 /// How long after opening a copy somebody may still have saved an object into it.
 const SAVED_WITHIN_MS: u64 = 7 * DAY_MS;
 
+tables! {
+    /// Study UID: whose it was when release 0.2 showed it to an expert.
+    VIEWED_PATIENTS: Table<str, Patients> {
+        number: Prefix::ViewedPatients, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+    /// That the patients whom release 0.2 showed to experts were stored.
+    VIEWED_PATIENTS_NOTED: Table<(), Patients> {
+        number: Prefix::ViewedPatients, scope: Node, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
+
 /// Whose a study was from each time on, oldest first.
 type Patients = Vec<(u64, Identifier)>;
 
 fn patients(store: &Store, study: &str) -> Result<Patients> {
-    Ok(store.get(Prefix::ViewedPatients, study.as_bytes())?.unwrap_or_default())
+    Ok(VIEWED_PATIENTS.get(store, study)?.unwrap_or_default())
 }
 
 /// The patient of a record that names a study and nobody, as those of an expert's views did.
@@ -26,23 +38,21 @@ pub fn inferred_patient(store: &Store, event: &Event, time_ms: u64) -> Result<Ve
 }
 
 impl Audit {
-    /// Brings the data of release 0.2 up to date. On a full disk it waits for the next start.
-    pub(crate) fn upgrade_views(&self, cases: &CaseBook) -> Result<()> {
+    /// Brings the data of release 0.2 up to date. On a full disk it waits for the next start. `note_cases` calls
+    /// [`Self::note_patient`] for the studies of other sites' cases.
+    pub(crate) fn upgrade_views(&self, note_cases: impl FnOnce() -> Result<()>) -> Result<()> {
         let repair = |()| self.catalogue.repair_annotations(|study| self.follows_view_of_copy(study));
-        self.note_viewed_patients(cases).and_then(repair).or_else(|it| if it.is_disk_full() { Ok(()) } else { Err(it) })
+        self.note_viewed_patients(note_cases)
+            .and_then(repair)
+            .or_else(|it| if it.is_disk_full() { Ok(()) } else { Err(it) })
     }
 
     /// Stores, once, whose studies the other sites' cases and the remaining copies show.
-    fn note_viewed_patients(&self, cases: &CaseBook) -> Result<()> {
-        if self.store.get::<Patients>(Prefix::ViewedPatients, b"")?.is_some() {
+    fn note_viewed_patients(&self, note_cases: impl FnOnce() -> Result<()>) -> Result<()> {
+        if VIEWED_PATIENTS_NOTED.get(&self.store, &())?.is_some() {
             return Ok(());
         }
-        cases.for_each(|case| {
-            let (state, since) = (&case.state, case.entries().next().map_or(0, |it| it.at.0));
-            let patient = LocalPatient::of(&state.patient.issuer, &state.patient.id);
-            let mut foreign = state.studies.iter().filter(|_| !case.is_own());
-            foreign.try_for_each(|it| self.note_patient(it.uid.as_str(), since, state.owner().as_str(), &patient))
-        })?;
+        note_cases()?;
         for copy in copies::all(self.catalogue.view())? {
             if let Some(it) = copies::any_object(self.catalogue.view(), &copy.id)?.map(|it| it.description) {
                 self.note_patient(
@@ -53,15 +63,15 @@ impl Audit {
                 )?;
             }
         }
-        self.store.write(Prefix::ViewedPatients, b"", &Patients::new()).map(drop)
+        VIEWED_PATIENTS_NOTED.write(&self.store, &(), &Patients::new()).map(drop)
     }
 
-    fn note_patient(&self, study: &str, since_ms: u64, holder: &str, patient: &LocalPatient) -> Result<()> {
+    pub(crate) fn note_patient(&self, study: &str, since_ms: u64, holder: &str, patient: &LocalPatient) -> Result<()> {
         let mut all = patients(&self.store, study)?;
         all.extend(self.input.filed_as(holder, patient).map(|it| (since_ms, it)));
         all.sort();
         all.dedup_by(|later, earlier| later.1 == earlier.1);
-        self.store.write(Prefix::ViewedPatients, study.as_bytes(), &all).map(drop)
+        VIEWED_PATIENTS.write(&self.store, study, &all).map(drop)
     }
 
     /// Whether a study with this UID was opened here shortly before the own one began.

@@ -20,11 +20,20 @@ use crate::clock::Clock;
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig};
 
 /// Unexpired codes of one patient. It bounds the work of a decision.
 pub(super) const CODES_MAX: usize = 64;
+
+tables! {
+    /// Identifier: the consent codes issued to the patient.
+    pub(super) CODES: Table<Identifier, Vec<HandedOut>> {
+        number: Prefix::Codes, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Follows,
+        deletion: When("it has expired and the patient gets another code"),
+    }
+}
 
 #[derive(Debug)]
 pub struct IssueCode {
@@ -76,7 +85,7 @@ impl Codes {
         if scope.to_site == caller.site {
             return Err(ConsentError::OwnSite(scope.to_site).into());
         }
-        crate::features::research::note_consent(&self.store, &identifier, &scope.terms(until)?)?;
+        super::note_consent(&self.store, &identifier, &scope.terms(until)?)?;
         let code = PatientCode::from_bytes(self.runtime.random());
         let ticket = {
             let _changing = self.last_redemption.lock().await;
@@ -87,14 +96,14 @@ impl Codes {
                 return Err(ConsentError::TooManyCodes.into());
             }
             codes.push(HandedOut::new(&code, caller.site.clone(), scope.terms(until)?, redeem_by));
-            self.store.write(Prefix::Codes, &identifier.canonical_bytes(), &codes)?
+            CODES.write(&self.store, &identifier, &codes)?
         };
         self.store.durable(ticket).await?;
         Ok(IssuedCode { site: caller.site.clone(), code, valid_days, until })
     }
 
     pub(crate) fn issued_to(&self, identifier: &Identifier) -> Result<Vec<HandedOut>> {
-        Ok(self.store.get(Prefix::Codes, &identifier.canonical_bytes())?.unwrap_or_default())
+        Ok(CODES.get(&self.store, identifier)?.unwrap_or_default())
     }
 
     /// Those of `found` that a code issued here under one of `identifiers` confirms. Their codes are redeemed durably.
@@ -139,7 +148,7 @@ impl Codes {
             let before = redeemed(&codes);
             confirmed.extend(codes.iter_mut().filter_map(|code| code.confirmed(&candidates)));
             if redeemed(&codes) != before {
-                self.store.put(&mut redemptions, Prefix::Codes, &identifier.canonical_bytes(), &codes);
+                CODES.put(&self.store, &mut redemptions, identifier, &codes);
             }
         }
         Ok((confirmed, redemptions))

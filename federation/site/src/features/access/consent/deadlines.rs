@@ -24,7 +24,7 @@ use tessera_policy::ConsentId;
 use tessera_storage::engine::{Batch, Ticket, prefix_end};
 
 use crate::ledger::Ledger;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
 /// The core's clocks may differ from each other, and the holder's from theirs.
@@ -33,6 +33,14 @@ const SKEW_MS: u64 = 2 * CLOCK_SKEW_MS_MAX;
 const DEADLINE_PREFIX: &[u8] = b"refusal deadline/";
 const CURSOR_KEY: &[u8] = b"refusal cursor";
 const RECORD_BYTES_MAX: usize = 64;
+
+tables! {
+    /// Consent: the deadline that the patient was given for its revocation.
+    REVOCATION_TIMES: Table<ConsentId, (UnixMillis, UnixMillis)> {
+        number: Prefix::RevocationTimes, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+}
 
 /// The times of a revocation or denial; `None` until its entry is certified.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -123,15 +131,14 @@ impl Deadlines {
         let Some(newest) = newest else { return Ok(None) };
         let mut last_fixed = lock(&self.last_fixed);
         // The first time is unused; earlier versions showed it as the recorded time.
-        let fixed: Option<(UnixMillis, UnixMillis)> = self.store.get(Prefix::RevocationTimes, consent.as_bytes())?;
-        if let Some((_, deadline)) = fixed {
+        if let Some((_, deadline)) = REVOCATION_TIMES.get(&self.store, consent)? {
             return Ok(Some(deadline));
         }
         let deadline = self.noted_deadline(index)?.map_or_else(|| self.deadline_after(newest.time()), Ok)?;
         // A certificate may be dated slightly before the entry, by another node's clock.
         let recorded = self.recorded_time(index)?.unwrap_or_default();
         let deadline = deadline.max(recorded.plus_ms(self.ledger.domain().freshness_limit_ms + SKEW_MS));
-        *last_fixed = self.store.write(Prefix::RevocationTimes, consent.as_bytes(), &(recorded, deadline))?;
+        *last_fixed = REVOCATION_TIMES.write(&self.store, consent, &(recorded, deadline))?;
         Ok(Some(deadline))
     }
 

@@ -6,13 +6,13 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::history::FoundConsent;
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
 use tessera_federation::{policy_site, policy_time};
-use tessera_policy::{ConsentId, ConsentTerms, Grantee, Identifier, Purpose, Uid};
+use tessera_policy::{ConsentId, ConsentTerms, Grantee, Purpose, Uid};
 
+use super::records::CONSENTS;
 use super::terms::{includes, is_denial, overlap};
 use super::{ConsentError, Consents, RevokeConsent};
 use crate::features::history::{Occasion, Person};
 use crate::ledger::Ledger;
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 /// A denial in force. Only its author can lift it.
@@ -70,7 +70,7 @@ impl Consents {
         caller: &Caller,
         request: &RevokeConsent,
     ) -> Result<AccessAfterLifting> {
-        let identifier = match self.store.get::<Identifier>(Prefix::Consents, request.consent.as_bytes())? {
+        let identifier = match CONSENTS.get(&self.store, &request.consent)? {
             Some(identifier) => identifier,
             None => self.input.parse(request.patient.as_ref().ok_or(ConsentError::PatientRequired)?)?,
         };

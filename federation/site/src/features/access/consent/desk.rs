@@ -11,10 +11,18 @@ use super::grant::Awaited;
 use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
 use crate::patient_keys::{Caching, Priority};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, SiteError};
 
 pub(super) const FORM_CHARS_MAX: usize = 100;
+
+tables! {
+    /// Denial: the size of the ledger when it was last declared again.
+    pub(super) REPEATED_DENIALS: Table<ConsentId, u64> {
+        number: Prefix::RepeatedDenials, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Kept, deletion: Never("undoing a merge needs it"),
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct OptedOut {
@@ -86,7 +94,7 @@ impl Consents {
         if let Some(denial) = self.earlier_opt_out(site, &under, terms).await? {
             // After a wrong merge, it may be a second person who asks.
             let size = self.ledger.replica().size().0;
-            self.store.durable(self.store.write(Prefix::RepeatedDenials, denial.as_bytes(), &size)?).await?;
+            self.store.durable(REPEATED_DENIALS.write(&self.store, &denial, &size)?).await?;
             return Ok(denial);
         }
         let denial = self.recorder.record(site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;

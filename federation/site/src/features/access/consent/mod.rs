@@ -35,6 +35,7 @@ pub use grant::{GrantConsent, Submitted};
 pub use list::{ConsentEntry, ConsentState, Effect};
 pub use recorder::Recorder;
 pub use records::ConsentRecords;
+pub(crate) use records::{RESEARCH_PATIENTS, note_consent};
 pub use revoke::{NoDenial, RevokeConsent, Revoked};
 pub use terms::GrantScope;
 pub(crate) use terms::validity_start;

@@ -16,7 +16,7 @@ use tessera_federation::wire::v1::{self, ConsentDetails, ConsentPublic, Evidence
 use tessera_policy::{ConsentId, ConsentTerms, Identifier};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::records::{PendingConsent, PendingState};
+use super::records::{CONSENTS, PendingConsent, PendingState};
 use super::terms::is_denial;
 use super::{ConsentRecords, Deadlines};
 use crate::clock::Clock;
@@ -24,7 +24,7 @@ use crate::ledger::Ledger;
 use crate::patient_keys::{PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator};
 use crate::{Result, SiteError};
 
@@ -84,7 +84,7 @@ impl Recorder {
             recorded_at,
         };
         details.validate()?;
-        crate::features::research::note_consent(&self.store, &identifier, &details.terms)?;
+        super::note_consent(&self.store, &identifier, &details.terms)?;
         let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await;
         let pending = PendingConsent { identifier, details, state: PendingState::Queued, is_revoked: false };
         let ticket = match key {
@@ -111,7 +111,7 @@ impl Recorder {
 
     fn batch_of(&self, pending: &PendingConsent) -> Batch {
         let mut batch = Batch::new();
-        self.store.put(&mut batch, Prefix::Consents, pending.details.consent.as_bytes(), &pending.identifier);
+        CONSENTS.put(&self.store, &mut batch, &pending.details.consent, &pending.identifier);
         self.records.put_pending(&mut batch, pending);
         self.journal(&mut batch, pending);
         batch

@@ -6,16 +6,39 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::LedgerSize;
 use tessera_consensus::kernel::Rejection;
 use tessera_federation::wire::v1::ConsentDetails;
-use tessera_policy::{ConsentId, Identifier};
+use tessera_policy::{ConsentId, ConsentTerms, Identifier, Purpose};
 use tessera_storage::engine::Batch;
 
 use super::terms::is_denial;
 use crate::ledger::Ledger;
-use crate::store::{Prefix, Store, VaultError};
+use crate::store::{Store, VaultError, tables};
 use crate::{Result, SiteError, StorageError, lock};
 
-/// Pending consents that are read at a time.
-const PENDING_MAX: usize = 100_000;
+tables! {
+    /// Consent: the identifier that it was recorded under.
+    pub(super) CONSENTS: Table<ConsentId, Identifier> {
+        number: Prefix::Consents, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Recovered("Denials are journalled"), correction: Kept,
+        deletion: Never("it is evidence"),
+    }
+    /// Consent: what this node recorded, until the ledger accepts it.
+    PENDING_CONSENTS: Table<ConsentId, PendingConsent> {
+        number: Prefix::PendingConsents, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Recovered("Denials are journalled"), correction: Follows,
+        deletion: When("the ledger has it"),
+    }
+    /// Consent: that it was revoked at this site, whatever the ledger says.
+    LOCAL_REVOCATIONS: Table<ConsentId, LocalRevocation> {
+        number: Prefix::LocalRevocations, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Restriction, correction: Kept, deletion: Never("it is a restriction"),
+    }
+    /// Identifier: itself, if the patient has had a code or a grant for research.
+    pub(crate) RESEARCH_PATIENTS: Table<Identifier, Identifier> {
+        number: Prefix::ResearchPatients, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen,
+        indexes: [],
+        owner: Patient, restore: Backup, correction: Kept, deletion: Never("it only says whose consents to check"),
+    }
+}
 
 /// A consent that this node recorded, until the ledger accepts it.
 #[derive(Serialize, Deserialize)]
@@ -52,6 +75,14 @@ pub struct ConsentRecords {
     updating: Mutex<()>,
 }
 
+/// Notes the patient of a code or a grant, if it is for research.
+pub(crate) fn note_consent(store: &Store, patient: &Identifier, terms: &ConsentTerms) -> Result<()> {
+    if !is_denial(terms) && terms.purposes().covers(Purpose::Research) {
+        RESEARCH_PATIENTS.write(store, patient, patient)?;
+    }
+    Ok(())
+}
+
 impl ConsentRecords {
     pub(crate) fn new(store: Arc<Store>, ledger: Arc<Ledger>) -> Self {
         Self { size_at_start: ledger.replica().size(), store, ledger, updating: Mutex::default() }
@@ -63,11 +94,11 @@ impl ConsentRecords {
     }
 
     pub(crate) fn pending(&self, consent: &ConsentId) -> Result<Option<PendingConsent>> {
-        self.store.get(Prefix::PendingConsents, consent.as_bytes())
+        PENDING_CONSENTS.get(&self.store, consent)
     }
 
     pub(super) fn all_pending(&self) -> Result<Vec<PendingConsent>> {
-        self.store.all(Prefix::PendingConsents, PENDING_MAX)
+        PENDING_CONSENTS.all(&self.store)
     }
 
     /// The denials that the ledger does not have yet, under the identifiers that `is_wanted` accepts.
@@ -82,11 +113,11 @@ impl ConsentRecords {
     }
 
     pub(super) fn put_pending(&self, batch: &mut Batch, pending: &PendingConsent) {
-        self.store.put(batch, Prefix::PendingConsents, pending.details.consent.as_bytes(), pending);
+        PENDING_CONSENTS.put(&self.store, batch, &pending.details.consent, pending);
     }
 
     pub(super) fn delete_pending(&self, batch: &mut Batch, consent: &ConsentId) {
-        self.store.delete(batch, Prefix::PendingConsents, consent.as_bytes());
+        PENDING_CONSENTS.delete(&self.store, batch, consent);
     }
 
     pub fn is_revoked_here(&self, consent: &ConsentId) -> Result<bool> {
@@ -105,7 +136,7 @@ impl ConsentRecords {
     /// A record that cannot be read still shows that the patient revoked. It counts as made when this process started,
     /// so that it closes the copies that were fetched before.
     fn local_revocation(&self, consent: &ConsentId) -> Result<Option<LocalRevocation>> {
-        match self.store.get(Prefix::LocalRevocations, consent.as_bytes()) {
+        match LOCAL_REVOCATIONS.get(&self.store, consent) {
             Err(SiteError::Storage(StorageError::Vault(VaultError::Corrupt))) => {
                 Ok(Some(LocalRevocation { rejected: None, size: self.size_at_start.0 }))
             }
@@ -122,7 +153,7 @@ impl ConsentRecords {
     ) -> Result<()> {
         let size = self.revoked_here_at(consent)?.unwrap_or_else(|| self.ledger.replica().size().0);
         let revocation = LocalRevocation { rejected: rejected.map(|rejection| rejection.0), size };
-        self.store.put(batch, Prefix::LocalRevocations, consent.as_bytes(), &revocation);
+        LOCAL_REVOCATIONS.put(&self.store, batch, consent, &revocation);
         Ok(())
     }
 }

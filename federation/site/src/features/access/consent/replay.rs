@@ -7,10 +7,9 @@ use tessera_storage::engine::Batch;
 
 use super::Recorder;
 use super::recorder::revocation_draft;
-use super::records::{PendingConsent, PendingState};
+use super::records::{CONSENTS, PendingConsent, PendingState};
 use super::terms::is_denial;
 use crate::Result;
-use crate::store::Prefix;
 use crate::store::journal::wire::Kind;
 
 impl Recorder {
@@ -39,7 +38,7 @@ impl Recorder {
 
     fn restore_denial(&self, (identifier, details): (Identifier, ConsentDetails), state: PendingState) -> Result<()> {
         let (_updating, mut batch, consent) = (self.records.lock(), Batch::new(), details.consent);
-        self.store.put(&mut batch, Prefix::Consents, consent.as_bytes(), &identifier);
+        CONSENTS.put(&self.store, &mut batch, &consent, &identifier);
         if machine::consent(self.ledger.state(), &consent)?.is_some() || self.records.is_revoked_here(&consent)? {
             self.records.delete_pending(&mut batch, &consent);
         } else {

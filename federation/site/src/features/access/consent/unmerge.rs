@@ -7,12 +7,13 @@ use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
 use tessera_federation::{history, policy_site, policy_time};
 use tessera_policy::{ConsentId, Grantee, Identifier};
 
+use super::codes::CODES;
+use super::desk::REPEATED_DENIALS;
 use super::recorder::revocation_draft;
 use super::records::PendingState;
 use super::terms::is_denial;
 use super::{Codes, Consents};
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 /// The consents that existed at some moment. It depends on no clock.
@@ -143,7 +144,7 @@ impl Consents {
             let codes = self.codes.issued_to(identifier)?.into_iter();
             let (codes, ended): (Vec<_>, Vec<_>) = codes.partition(|code| kept.contains(&code.fingerprint()));
             if !ended.is_empty() {
-                self.store.write(Prefix::Codes, &identifier.canonical_bytes(), &codes)?;
+                CODES.write(&self.store, identifier, &codes)?;
                 self.changes.local_change();
             }
             for code in ended {
@@ -169,7 +170,7 @@ impl Consents {
             // The other patient may have lifted it.
             return Ok(own.contains(&denial.under) && period.since.has(denial) && period.had_begun(lifted));
         }
-        let is_repeated = period.had_begun(self.store.get(Prefix::RepeatedDenials, consent.as_bytes())?);
+        let is_repeated = period.had_begun(REPEATED_DENIALS.get(&self.store, consent)?);
         let is_declared_meanwhile = is_ours && (is_repeated || !period.since.has(denial));
         Ok(!own.contains(&denial.under) && (is_declared_meanwhile || !has_owner))
     }

@@ -14,10 +14,16 @@ use tessera_storage::engine::Batch;
 use super::lookup_log::{ANCHORS_MAX, Head};
 use super::{ChainCheck, LookupLog};
 use crate::Result;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::submission::CommandContext;
 
-const OPEN: &[u8] = b"open";
+tables! {
+    /// The SM3 digest of the audit records that await their anchor.
+    AUDIT_DIGEST: Table<(), Running> {
+        number: Prefix::AuditDigest, scope: Node, key: Fixed(b"open"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// The digest of the records `first..end`.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -44,13 +50,13 @@ impl LookupLog {
         if !self.config.is_level_3 {
             return Ok(None);
         }
-        let stored = self.store.get::<Running>(Prefix::AuditDigest, OPEN)?.filter(|it| it.end == head.count);
+        let stored = AUDIT_DIGEST.get(&self.store, &())?.filter(|it| it.end == head.count);
         Ok(Some(stored.unwrap_or(Running::starting_at(head.count))))
     }
 
     pub(super) fn put_digest(&self, batch: &mut Batch, digest: Option<Running>) {
         if let Some(digest) = digest {
-            self.store.put(batch, Prefix::AuditDigest, OPEN, &digest);
+            AUDIT_DIGEST.put(&self.store, batch, &(), &digest);
         }
     }
 

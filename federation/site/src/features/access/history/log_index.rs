@@ -11,14 +11,27 @@ use tessera_storage::engine::Batch;
 use super::{Lookup, LookupLog};
 use crate::catalogue::LocalPatient;
 use crate::features::audit::{Action, inferred_patient};
-use crate::store::{Entry, Index, Prefix};
+use crate::store::{Entry, Index, tables};
 use crate::{Result, lock};
 
-const PROGRESS: &[u8] = &[Prefix::AuditIndex as u8];
 /// Old records that are indexed in one write.
 const BUILD_PAGE: u64 = if cfg!(test) { 16 } else { 2048 };
 /// Issuers of one site's records that are examined.
 const ISSUERS_MAX: usize = 4096;
+
+tables! {
+    /// Patient, user or site: its audit records, newest first.
+    AUDIT_INDEX: Table<LogTerm, ()> {
+        number: Prefix::AuditIndex, scope: Node, key: By(encoded), format: Entries, indexes: [],
+        owner: Node, restore: Recovered("Follows its records"), correction: Kept, deletion: Never("its records stay"),
+    }
+    /// How many audit records of earlier releases are not indexed yet.
+    AUDIT_INDEX_PROGRESS: Table<(), u64> {
+        number: Prefix::IndexProgress, scope: Node, key: Fixed(&[Prefix::AuditIndex as u8]), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered("Indexing continues from the backup"), correction: Impersonal,
+        deletion: Never("there is only one"),
+    }
+}
 
 /// The order is part of the disk format.
 #[derive(Serialize)]
@@ -48,7 +61,7 @@ fn entry(number: u64) -> Entry {
 
 impl LookupLog {
     fn index(&self) -> Index<'_, LogTerm> {
-        Index::new(&self.store, Prefix::AuditIndex)
+        AUDIT_INDEX.index(&self.store)
     }
 
     /// The patient that a record names, or else the one that was inferred for it.
@@ -78,8 +91,8 @@ impl LookupLog {
     /// What must be written together with a new record. Hold the append lock.
     pub(super) fn entries_of_new(&self, number: u64, record: &Lookup) -> Result<Batch> {
         let mut batch = Batch::new();
-        if self.store.get::<u64>(Prefix::IndexProgress, PROGRESS)?.is_none() {
-            self.store.put(&mut batch, Prefix::IndexProgress, PROGRESS, &number);
+        if AUDIT_INDEX_PROGRESS.get(&self.store, &())?.is_none() {
+            AUDIT_INDEX_PROGRESS.put(&self.store, &mut batch, &(), &number);
         }
         self.add_entries(&mut batch, number, record, false).map(|()| batch)
     }
@@ -94,7 +107,7 @@ impl LookupLog {
     /// How many of the oldest records are not indexed yet.
     pub(crate) fn unindexed(&self) -> Result<u64> {
         let count = self.head()?.count;
-        Ok(self.store.get(Prefix::IndexProgress, PROGRESS)?.unwrap_or(count))
+        Ok(AUDIT_INDEX_PROGRESS.get(&self.store, &())?.unwrap_or(count))
     }
 
     /// Indexes some old records, and returns whether more remain.
@@ -105,7 +118,7 @@ impl LookupLog {
         }
         let first = end.saturating_sub(BUILD_PAGE);
         (first..end).try_for_each(|number| self.add_entries(&mut batch, number, &self.record(number)?, false))?;
-        self.store.put(&mut batch, Prefix::IndexProgress, PROGRESS, &first);
+        AUDIT_INDEX_PROGRESS.put(&self.store, &mut batch, &(), &first);
         let _appending = lock(&self.appending);
         self.store.submit(batch).map(|_| first > 0)
     }

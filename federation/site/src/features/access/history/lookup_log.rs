@@ -26,12 +26,12 @@ use super::log_digest::Running;
 use super::log_staging::Unchained;
 use super::{LogTerm, LookupError, Person};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Event, index_with};
+use crate::features::audit::{Action, Event, STUDY_ACCESSES, index_with};
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::Trigger;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError, lock};
 
@@ -43,7 +43,19 @@ const RETURNED_MAX: usize = 1000;
 const VERIFIED_MAX: u64 = if cfg!(test) { 20 } else { 20_000 };
 /// Anchors of this node that are read: a century's.
 pub(super) const ANCHORS_MAX: usize = 36_525;
-const HEAD: &[u8] = b"head";
+
+tables! {
+    /// Sequence number: a record of the audit trail.
+    LOOKUPS: Table<u64, Lookup> {
+        number: Prefix::Lookups, scope: Node, key: By(|it| it.to_be_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+    /// The head of the audit trail's hash chain.
+    LOOKUP_HEAD: Table<(), Head> {
+        number: Prefix::LookupHead, scope: Node, key: Fixed(b"head"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// Why a patient was looked up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -238,7 +250,7 @@ impl LookupLog {
     }
 
     pub(crate) fn record(&self, number: u64) -> Result<Lookup> {
-        Ok(self.store.get(Prefix::Lookups, &number.to_be_bytes())?.ok_or(LookupError::RecordMissing(number))?)
+        Ok(LOOKUPS.get(&self.store, &number)?.ok_or(LookupError::RecordMissing(number))?)
     }
 
     fn write(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>, studies: u32) -> Result<Ticket> {
@@ -262,11 +274,11 @@ impl LookupLog {
         entries.extend(self.entries_of_new(head.count, &lookup)?);
         let batch = |head: Head, digest: Option<Running>| {
             let mut batch = entries.clone();
-            self.store.put(&mut batch, Prefix::Lookups, &head.count.to_be_bytes(), &lookup);
-            self.store.put(&mut batch, Prefix::LookupHead, HEAD, &head.after(&lookup));
+            LOOKUPS.put(&self.store, &mut batch, &head.count, &lookup);
+            LOOKUP_HEAD.put(&self.store, &mut batch, &(), &head.after(&lookup));
             self.put_digest(&mut batch, digest.map(|it| it.after(&encode(&lookup))));
             if let Some((study, numbers)) = &accesses {
-                self.store.put(&mut batch, Prefix::StudyAccesses, study.as_bytes(), numbers);
+                STUDY_ACCESSES.put(&self.store, &mut batch, study, numbers);
             }
             batch
         };
@@ -282,7 +294,7 @@ impl LookupLog {
     }
 
     pub(crate) fn head(&self) -> Result<Head> {
-        Ok(self.store.get(Prefix::LookupHead, HEAD)?.unwrap_or_default())
+        Ok(LOOKUP_HEAD.get(&self.store, &())?.unwrap_or_default())
     }
 
     /// The command that anchors `head`, if it has unanchored records and their day is over.
@@ -300,7 +312,7 @@ impl LookupLog {
         let head = self.head()?;
         let Some(anchor) = self.anchor(&head, now) else { return Ok(head.unanchored > 0) };
         let mut batch = Batch::new();
-        self.store.put(&mut batch, Prefix::LookupHead, HEAD, &Head { unanchored: 0, ..head });
+        LOOKUP_HEAD.put(&self.store, &mut batch, &(), &Head { unanchored: 0, ..head });
         let (drafts, digest) = self.with_digest(anchor, &head)?;
         self.put_digest(&mut batch, digest);
         self.commands.enqueue(drafts, batch).map(|_| false)

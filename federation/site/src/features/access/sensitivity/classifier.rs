@@ -11,8 +11,28 @@ use super::rule::{Attributes, folded};
 use super::{Class, Rule};
 use crate::catalogue::declared::State;
 use crate::catalogue::{self, Catalogue, StudyRecord};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
+
+tables! {
+    /// Site: its rules for sensitive studies.
+    pub(super) SENSITIVITY_RULES: Table<str, Vec<Rule>> {
+        number: Prefix::SensitivityRules, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Each rule is journalled"), correction: Impersonal,
+        deletion: Never("there is one for each site"),
+    }
+    /// Study UID: its class as it was set by hand.
+    pub(super) SENSITIVITY_OVERRIDES: Table<str, Override> {
+        number: Prefix::SensitivityOverrides, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Restriction, correction: Kept, deletion: When("the override is removed"),
+    }
+    /// Study UID: its visibility in the ledger, unless that is open.
+    PUBLISHED_VISIBILITY: Table<str, VisibilityClass> {
+        number: Prefix::PublishedVisibility, scope: Federation, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Recovered("The study is registered again"), correction: Impersonal,
+        deletion: When("the study is open again"),
+    }
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Override {
@@ -47,7 +67,7 @@ impl Classifier {
                 found.rules.push(rule.name.clone());
             }
         }
-        found.overridden = self.store.get(Prefix::SensitivityOverrides, study.description.study.as_bytes())?;
+        found.overridden = SENSITIVITY_OVERRIDES.get(&self.store, &study.description.study)?;
         found.class = found.overridden.as_ref().map_or(found.class, |by_hand| by_hand.class.clone());
         Ok(found)
     }
@@ -58,22 +78,22 @@ impl Classifier {
 
     /// The visibility with which the registrar last closed the study.
     pub(crate) fn published(&self, study: &str) -> Result<VisibilityClass> {
-        Ok(self.store.get(Prefix::PublishedVisibility, study.as_bytes())?.unwrap_or(VisibilityClass::Open))
+        Ok(PUBLISHED_VISIBILITY.get(&self.store, study)?.unwrap_or(VisibilityClass::Open))
     }
 
     pub(crate) fn put_published(&self, batch: &mut Batch, study: &str, visibility: VisibilityClass) {
         match visibility {
-            VisibilityClass::Open => self.store.delete(batch, Prefix::PublishedVisibility, study.as_bytes()),
-            _ => self.store.put(batch, Prefix::PublishedVisibility, study.as_bytes(), &visibility),
+            VisibilityClass::Open => PUBLISHED_VISIBILITY.delete(&self.store, batch, study),
+            _ => PUBLISHED_VISIBILITY.put(&self.store, batch, study, &visibility),
         }
     }
 
-    pub(super) fn rules(&self, site: &str) -> Result<Arc<Vec<Rule>>> {
+    pub(crate) fn rules(&self, site: &str) -> Result<Arc<Vec<Rule>>> {
         let mut cached = lock(&self.cached_rules);
         if let Some(rules) = cached.get(site) {
             return Ok(rules.clone());
         }
-        let rules: Vec<Rule> = self.store.get(Prefix::SensitivityRules, site.as_bytes())?.unwrap_or_default();
+        let rules: Vec<Rule> = SENSITIVITY_RULES.get(&self.store, site)?.unwrap_or_default();
         Ok(cached.entry(site.to_owned()).or_insert(Arc::new(rules)).clone())
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::classifier::{SENSITIVITY_OVERRIDES, SENSITIVITY_RULES};
 use super::{Class, Classification, Classifier, Override, Rule, SensitivityError};
 use crate::catalogue::{self, Catalogue, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning};
@@ -14,14 +15,22 @@ use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, run_rounds};
 use crate::store::journal::wire::Kind;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 pub(super) const RULES_MAX: usize = 100;
 pub(super) const REASON_CHARS_MAX: usize = 500;
 /// Studies that are checked under one hold of the catalogue's lock.
 const SCAN_PAGE: usize = 50;
-const CURSOR: &[u8] = b"cursor";
+
+tables! {
+    /// How far the stored studies were checked against changed rules.
+    SENSITIVITY_SCAN: Table<(), String> {
+        number: Prefix::SensitivityScan, scope: Node, key: Fixed(b"cursor"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("A replayed rule or override starts the check again"), correction: Impersonal,
+        deletion: When("all are checked"),
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct ClassifiedStudy {
@@ -57,7 +66,7 @@ impl Sensitivity {
 
     /// Whether stored studies are still being checked against changed rules.
     pub fn is_applying(&self) -> Result<bool> {
-        Ok(self.store.get::<String>(Prefix::SensitivityScan, CURSOR)?.is_some())
+        SENSITIVITY_SCAN.contains(&self.store, &())
     }
 
     /// Adds a rule, or replaces the one with its name.
@@ -92,8 +101,8 @@ impl Sensitivity {
         let mut rules = Vec::clone(&before);
         change(&mut rules)?;
         self.journal_rules(&mut batch, site, &before, &rules);
-        self.store.put(&mut batch, Prefix::SensitivityRules, site.as_str().as_bytes(), &rules);
-        self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &String::new());
+        SENSITIVITY_RULES.put(&self.store, &mut batch, site.as_str(), &rules);
+        SENSITIVITY_SCAN.put(&self.store, &mut batch, &(), &String::new());
         let mut cached = lock(&self.classifier.cached_rules);
         let ticket = self.store.submit(batch)?;
         cached.insert(site.to_string(), Arc::new(rules));
@@ -127,7 +136,7 @@ impl Sensitivity {
     /// Submits a batch, and has every study's visibility checked again.
     pub(crate) fn rescan(&self, mut batch: Batch) -> Result<()> {
         let _writing = self.catalogue.lock();
-        self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &String::new());
+        SENSITIVITY_SCAN.put(&self.store, &mut batch, &(), &String::new());
         self.store.submit(batch).map(|_| self.rules_changed.fire())
     }
 
@@ -148,10 +157,8 @@ impl Sensitivity {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
             let mut study = self.own_study(caller, uid)?;
             let uid = study.description.study.clone();
-            match class.map(|class| Override { class, by: caller.user.clone(), reason: reason.to_owned() }) {
-                Some(by_hand) => self.store.put(&mut batch, Prefix::SensitivityOverrides, uid.as_bytes(), &by_hand),
-                None => self.store.delete(&mut batch, Prefix::SensitivityOverrides, uid.as_bytes()),
-            }
+            let by_hand = class.map(|class| Override { class, by: caller.user.clone(), reason: reason.to_owned() });
+            SENSITIVITY_OVERRIDES.set(&self.store, &mut batch, &uid, by_hand.as_ref());
             // If the visibility stays the same, the registrar finds nothing to write.
             catalogue::reopen(&mut study, &mut batch);
             (uid, self.store.submit(batch)?)
@@ -223,12 +230,9 @@ impl Sensitivity {
     /// Reopens those of the next studies whose visibility has changed. Returns whether more remain.
     pub(crate) fn scan_page(&self) -> Result<bool> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        let Some(after) = self.store.get::<String>(Prefix::SensitivityScan, CURSOR)? else { return Ok(false) };
+        let Some(after) = SENSITIVITY_SCAN.get(&self.store, &())? else { return Ok(false) };
         let studies = catalogue::studies_after(self.catalogue.view(), &after, SCAN_PAGE)?;
-        match studies.last() {
-            Some(last) => self.store.put(&mut batch, Prefix::SensitivityScan, CURSOR, &last.description.study),
-            None => self.store.delete(&mut batch, Prefix::SensitivityScan, CURSOR),
-        }
+        SENSITIVITY_SCAN.set(&self.store, &mut batch, &(), studies.last().map(|it| &it.description.study));
         let has_more = !studies.is_empty();
         for mut study in studies.into_iter().filter(|study| study.fetched_from.is_none()) {
             if self.classifier.visibility(&study)? != self.classifier.published(&study.description.study)? {
