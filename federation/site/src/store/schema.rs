@@ -98,6 +98,9 @@ pub(crate) enum OnDeletion<K: ?Sized> {
 /// The owner of an own study's records, by its UID.
 pub(crate) struct OwnStudy(pub String);
 
+/// The same for records that are needed, or written again, until the registrar has withdrawn the emptied study.
+pub(crate) struct WithdrawnStudy(pub String);
+
 /// How a key becomes a record's name, which the vault hashes. Part of the disk format.
 pub(crate) enum Key<K: ?Sized> {
     By(fn(&K) -> Vec<u8>),

@@ -17,7 +17,6 @@ use tessera_base::http_client::HttpClient;
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_member::status::CERTIFICATE_LATE_MS;
-use tessera_site::store::Prefix;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -186,7 +185,7 @@ fn recognition(context: &Context) -> Checks {
         check(Condition::CatalogueConfirmed, catalogue.version > 0),
         check(Condition::Accredited, catalogue.accreditation_version == 0 || is_listed),
         check(Condition::EncounterAccess, base.policy.in_force(site)?.settings.encounter_access),
-        check(Condition::CrosswalkLoaded, !base.store.all::<Vec<Vec<String>>>(Prefix::Crosswalk, 1)?.is_empty()),
+        check(Condition::CrosswalkLoaded, context.site().identity.identities.has_rows()?),
     ])
 }
 

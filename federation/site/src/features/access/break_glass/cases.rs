@@ -10,13 +10,30 @@ use tessera_policy::{Identifier, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
-use crate::store::{Prefix, Store, side_name};
+use crate::store::{Ordered, Store, side_name, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
 
 /// How long a case opens images.
 const LIFETIME_MS: u64 = DAY_MS;
 const REVIEW_WITHIN_MS: u64 = 3 * DAY_MS;
-const LISTED_MAX: usize = 100_000;
+
+/// A case, and whether this is the holder's record of a case between two sites of this node.
+type Side = (BreakGlassId, bool);
+
+static NEWEST: Ordered<Case> = Ordered { name: "newest", terms: |_| vec![Vec::new()], position: |it| !it.opened.0 };
+
+tables! {
+    /// Break-glass case and side: the case, until it is reviewed.
+    UNREVIEWED_CASES: Table<Side, Case> {
+        number: Prefix::UnreviewedCases, scope: Node, key: By(|it| side_name(it.0.as_bytes(), it.1)), format: Frozen,
+        indexes: [], owner: Patient, restore: Backup, correction: Kept, deletion: When("it is reviewed"),
+    }
+    /// Break-glass case and side: the case with its review.
+    REVIEWED_CASES: Table<Side, Case> {
+        number: Prefix::ReviewedCases, scope: Node, key: By(|it| side_name(it.0.as_bytes(), it.1)), format: Frozen,
+        indexes: [NEWEST], owner: Patient, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+}
 
 /// The order of variants is part of the disk format.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -107,27 +124,27 @@ impl Cases {
 
     /// Between two sites of this node, it is the requester's record.
     pub fn get(&self, id: &BreakGlassId) -> Result<Option<Case>> {
-        self.named(id.as_bytes())
+        self.named(&(*id, false))
     }
 
     /// What is stored where the holder keeps a case of this requester.
     pub(crate) fn at_holder(&self, id: &BreakGlassId, requester: &SiteId) -> Result<Option<Case>> {
-        self.named(&side_name(id.as_bytes(), self.config.is_own(requester)))
+        self.named(&(*id, self.config.is_own(requester)))
     }
 
     /// The record of each party at this node.
     pub(super) fn sides(&self, id: &BreakGlassId) -> Result<Vec<Case>> {
-        Ok(self.get(id)?.into_iter().chain(self.named(&side_name(id.as_bytes(), true))?).collect())
+        Ok(self.get(id)?.into_iter().chain(self.named(&(*id, true))?).collect())
     }
 
-    fn name_of(&self, case: &Case) -> Vec<u8> {
-        side_name(case.id().as_bytes(), case.is_incoming && self.config.is_own(&case.requester))
+    fn name_of(&self, case: &Case) -> Side {
+        (case.id(), case.is_incoming && self.config.is_own(&case.requester))
     }
 
-    fn named(&self, name: &[u8]) -> Result<Option<Case>> {
-        match self.store.get(Prefix::UnreviewedCases, name)? {
+    fn named(&self, name: &Side) -> Result<Option<Case>> {
+        match UNREVIEWED_CASES.get(&self.store, name)? {
             Some(case) => Ok(Some(case)),
-            None => self.store.get(Prefix::ReviewedCases, name),
+            None => REVIEWED_CASES.get(&self.store, name),
         }
     }
 
@@ -138,20 +155,21 @@ impl Cases {
     }
 
     pub fn unreviewed(&self) -> Result<Vec<Case>> {
-        self.store.all(Prefix::UnreviewedCases, LISTED_MAX)
+        UNREVIEWED_CASES.all(&self.store)
     }
 
-    pub(super) fn reviewed(&self) -> Result<Vec<Case>> {
-        self.store.all(Prefix::ReviewedCases, LISTED_MAX)
+    /// Newest first.
+    pub(super) fn reviewed(&self) -> Result<impl Iterator<Item = Result<Case>>> {
+        Ok(REVIEWED_CASES.ordered(&self.store, &NEWEST, vec![Vec::new()], None)?.map(|found| Ok(found?.1)))
     }
 
     pub(crate) fn put(&self, batch: &mut Batch, case: &Case) {
         let name = self.name_of(case);
         if case.review.is_none() {
-            return self.store.put(batch, Prefix::UnreviewedCases, &name, case);
+            return UNREVIEWED_CASES.put(&self.store, batch, &name, case);
         }
-        self.store.delete(batch, Prefix::UnreviewedCases, &name);
-        self.store.put(batch, Prefix::ReviewedCases, &name, case);
+        UNREVIEWED_CASES.delete(&self.store, batch, &name);
+        REVIEWED_CASES.put(&self.store, batch, &name, case);
     }
 
     /// Stores the holder's newest answer durably.

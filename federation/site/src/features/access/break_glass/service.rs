@@ -159,7 +159,9 @@ impl BreakGlass {
 
     /// The caller's own cases that still open images, newest first.
     pub fn active_cases(&self, caller: &Caller) -> Result<Vec<Case>> {
-        let mut cases = [self.cases.unreviewed()?, self.cases.reviewed()?].concat();
+        let has_expired = |case: &Case| case.expires() <= self.clock.wall();
+        let recent = self.cases.reviewed()?.take_while(|found| !found.as_ref().is_ok_and(has_expired));
+        let mut cases = [self.cases.unreviewed()?, recent.collect::<Result<_>>()?].concat();
         cases.retain(|case| case.is_opened_by(caller) && self.cases.is_active(case));
         cases.sort_by_key(|case| Reverse(case.opened));
         Ok(cases)
@@ -170,9 +172,7 @@ impl BreakGlass {
         let mut cases = self.cases.unreviewed()?;
         cases.sort_by_key(|case| case.opened);
         if with_reviewed {
-            let mut reviewed = self.cases.reviewed()?;
-            reviewed.sort_by_key(|case| Reverse(case.opened));
-            cases.extend(reviewed);
+            cases.extend(self.cases.reviewed()?.collect::<Result<Vec<_>>>()?);
         }
         cases.retain(|case| caller.may_see(case.own_site().as_str()));
         if !cases.is_empty() {

@@ -278,7 +278,6 @@ impl WorkingCopies {
         let evicted = self.images.evict_expired_copies(self.clock.lower_bound())?;
         if !evicted.is_empty() {
             for copy in &evicted {
-                self.forget_grounds(copy)?;
                 self.origins.forget(copy)?;
             }
             tracing::info!(copies = evicted.len(), "evicted expired working copies");

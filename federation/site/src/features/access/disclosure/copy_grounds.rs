@@ -6,15 +6,26 @@ use tessera_consensus::SiteId;
 use tessera_federation::history::{self, FoundLink};
 use tessera_federation::retrieve::Intent;
 use tessera_policy::{Duty, Modality, Purpose, ReleaseState, Uid};
-use tessera_storage::engine::Batch;
 
 use super::download::Entitlement;
-use super::{Fetcher, WorkingCopies};
+use super::{EvictedCopy, Fetcher, WorkingCopies};
 use crate::Result;
 use crate::catalogue::copies::{self, Authorisation, CopyId, CopyRecord};
 use crate::features::history::Person;
 use crate::features::registration::modalities;
 use crate::features::validity::{Derived, Ground, Permission, WITHOUT_CONSENTS};
+use crate::store::tables;
+
+tables! {
+    /// Working copy, purpose and site: the facts that its authorisation rests on.
+    COPY_GROUNDS: Table<[u8], Vec<Ground>> {
+        number: Prefix::Grounds, scope: Node, key: By(|id| Derived::WorkingCopy.name_of(id)), format: Frozen,
+        indexes: [], owner: Copy, restore: Backup, correction: Checked,
+        deletion: With(|store, copy: &EvictedCopy| {
+            copy.names(store, &Vec::from_iter(Purpose::ALL.iter().map(|it| name(&copy.0, *it))))?
+        }),
+    }
+}
 
 fn name(copy: &CopyId, purpose: Purpose) -> Vec<u8> {
     [&copy.bytes(), purpose.as_str().as_bytes()].concat()
@@ -38,7 +49,7 @@ impl WorkingCopies {
             Ground::Consents { copy: copy.clone(), study: record.study.description.study.clone(), seen },
             Ground::Disclosure { copy: copy.clone(), id: disclosure },
         ];
-        let stored = self.validity.stored(Derived::WorkingCopy, &fetcher.name(name(copy, purpose)))?;
+        let stored = COPY_GROUNDS.get(&self.store, &fetcher.name(name(copy, purpose)))?;
         grounds.extend(stored.map_or_else(|| self.derived_grounds(record, authorisation), Ok)?);
         // A copy's own modalities are known only once it is complete.
         if let Some(Ground::Rules(permission)) = grounds.last_mut() {
@@ -91,10 +102,8 @@ impl WorkingCopies {
             }
             Entitlement::Assigned(limit) => vec![rules(limit.duty(), BTreeSet::new())?],
         };
-        let mut batch = Batch::new();
         let fetcher = self.origins.fetcher_at(&intent.site, copy, intent.purpose)?;
-        self.validity.put(&mut batch, Derived::WorkingCopy, &fetcher.name(name(copy, intent.purpose)), &grounds);
-        self.store.submit(batch).map(drop)
+        COPY_GROUNDS.write(&self.store, &fetcher.name(name(copy, intent.purpose)), &grounds).map(drop)
     }
 
     /// The grounds of a copy that an earlier release fetched: the links that were in force then, and the present rules.
@@ -137,17 +146,5 @@ impl WorkingCopies {
             Ok(Some(why)) if why.is_final() => self.origins.clear_viewers(site, copy, purpose),
             _ => Ok(()),
         }
-    }
-
-    pub(super) fn forget_grounds(&self, copy: &CopyId) -> Result<()> {
-        let mut batch = Batch::new();
-        let later = self.origins.later_fetchers(copy)?;
-        for plain in Purpose::ALL.iter().map(|it| name(copy, *it)) {
-            self.validity.delete(&mut batch, Derived::WorkingCopy, &plain);
-            for fetcher in &later {
-                self.validity.delete(&mut batch, Derived::WorkingCopy, &fetcher.name(plain.clone()));
-            }
-        }
-        self.store.submit(batch).map(drop)
     }
 }

@@ -25,7 +25,7 @@ use super::offers::break_glass_of;
 use super::{AccessRequest, Authoriser, Claim, Grounds, HeldStudy, PinStage, Review, Verdict};
 use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
-use crate::features::audit::Audit;
+use crate::features::audit::{Audit, DISCLOSURE_GROUNDS};
 use crate::features::break_glass::Cases;
 use crate::features::consultation::CaseBook;
 use crate::features::peer_review::Assignments;
@@ -34,7 +34,7 @@ use crate::features::registration::Registrations;
 use crate::features::validity::{Ground, Validity, Viewer};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
 use crate::{Result, SiteError, lock};
 
@@ -325,7 +325,7 @@ impl Holder {
         let grounds = self.watch(public.disclosure, &disclosure.signed.request)?;
         let mut batch = Batch::new();
         self.audit.put_disclosure(&mut batch, public.disclosure, &disclosure.signed)?;
-        self.store.put(&mut batch, Prefix::DisclosureGrounds, challenge.as_bytes(), &grounds);
+        DISCLOSURE_GROUNDS.put(&self.store, &mut batch, &challenge, &grounds);
         let draft = |kind, public| CommandContext::None.draft(Lane::Bulk, kind, public, None);
         let mut drafts = vec![draft(v1::DISCLOSURE, public.to_bytes())];
         if self.ledger.has_protocol_2()? {

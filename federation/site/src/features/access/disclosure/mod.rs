@@ -54,10 +54,11 @@ pub use grounds::Grounds;
 pub use holder::Holder;
 pub use offers::Offers;
 pub use origins::CopyOrigins;
-pub(crate) use origins::Fetcher;
+pub(crate) use origins::{COPY_RECALLS, EvictedCopy, Fetcher};
 pub use pinning::PinStage;
 pub(crate) use priors::PriorOf;
 pub use receipts::Receipts;
+pub(crate) use receipts::SIGNED_RECEIPTS;
 pub use retrieval::{FetchStudy, Fetched, Retrieval};
 
 use crate::catalogue::copies::Closed;

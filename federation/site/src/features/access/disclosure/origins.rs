@@ -23,11 +23,41 @@ use crate::features::encounters::{EncounterBook, EncounterId};
 use crate::features::peer_review::Assignments;
 use crate::features::policy::Policy;
 use crate::features::recalls::{Cause, Position};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 /// The unregistered copies that are remembered for one identifier; evicted ones are forgotten first.
 const UNREGISTERED_MAX: usize = 256;
+
+tables! {
+    /// Working copy: the patient and the sites that it was fetched for.
+    COPY_ORIGINS: Table<CopyId, Origin> {
+        number: Prefix::CopyOrigins, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+    /// Working copy and site: the users that it is limited to.
+    COPY_VIEWERS: Table<[u8], Viewers> {
+        number: Prefix::CopyViewers, scope: Federation, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Checked,
+        deletion: With(|store, copy: &EvictedCopy| copy.names(store, &[copy.0.bytes()])?),
+    }
+    /// Working copy: its disclosures to sites that fetched it after another site of this node.
+    COPY_SIBLINGS: Table<CopyId, BTreeMap<DisclosureId, SiteId>> {
+        number: Prefix::CopySiblings, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Impersonal, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+    /// Working copy: its recalled disclosures.
+    pub(crate) COPY_RECALLS: Table<CopyId, BTreeMap<DisclosureId, (Cause, Vec<Position>)>> {
+        number: Prefix::CopyRecalls, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Restriction, correction: Kept, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+    /// Identifier: the patient's working copies that no ledger record names.
+    UNREGISTERED_COPIES: Table<Identifier, Vec<CopyId>> {
+        number: Prefix::UnregisteredCopies, scope: Federation, key: By(Identifier::canonical_bytes), format: Frozen,
+        indexes: [], owner: Patient, restore: Backup, correction: Checked,
+        deletion: When("the last of them is evicted"),
+    }
+}
 
 #[derive(Default, Serialize, Deserialize)]
 struct Origin {
@@ -46,6 +76,18 @@ impl Fetcher {
     /// The name of one of its records. The first site's is the same as on a node with one site.
     pub(super) fn name(&self, plain: Vec<u8>) -> Vec<u8> {
         if self.is_first { plain } else { [plain, format!("\0{}", self.site).into_bytes()].concat() }
+    }
+}
+
+/// The owner of a working copy's records.
+pub(crate) struct EvictedCopy(pub CopyId);
+
+impl EvictedCopy {
+    /// The names of these records for every site that fetched the copy.
+    pub(super) fn names(&self, store: &Store, plain: &[Vec<u8>]) -> Result<Vec<Vec<u8>>> {
+        let sites = COPY_SIBLINGS.get(store, &self.0)?.unwrap_or_default().into_values();
+        let later = sites.map(|site| Fetcher { site, is_first: false });
+        Ok(later.flat_map(|it| plain.iter().map(move |name| it.name(name.clone()))).chain(plain.to_vec()).collect())
     }
 }
 
@@ -95,20 +137,16 @@ pub struct CopyOrigins {
 
 impl CopyOrigins {
     fn get(&self, copy: &CopyId) -> Result<Origin> {
-        Ok(self.store.get(Prefix::CopyOrigins, &copy.bytes())?.unwrap_or_default())
+        Ok(COPY_ORIGINS.get(&self.store, copy)?.unwrap_or_default())
     }
 
     fn viewers(&self, copy: &CopyId, fetcher: &Fetcher) -> Result<Viewers> {
-        Ok(self.store.get(Prefix::CopyViewers, &fetcher.name(copy.bytes()))?.unwrap_or_default())
+        Ok(COPY_VIEWERS.get(&self.store, &fetcher.name(copy.bytes()))?.unwrap_or_default())
     }
 
     /// Any other disclosure was to the first site, so an entry must stay until the copy is evicted.
     fn siblings(&self, copy: &CopyId) -> Result<BTreeMap<DisclosureId, SiteId>> {
-        Ok(self.store.get(Prefix::CopySiblings, &copy.bytes())?.unwrap_or_default())
-    }
-
-    pub(super) fn later_fetchers(&self, copy: &CopyId) -> Result<Vec<Fetcher>> {
-        Ok(self.siblings(copy)?.into_values().map(|site| Fetcher { site, is_first: false }).collect())
+        Ok(COPY_SIBLINGS.get(&self.store, copy)?.unwrap_or_default())
     }
 
     pub(crate) fn first_fetcher(&self, copy: &CopyId, purpose: Purpose) -> Result<Fetcher> {
@@ -152,26 +190,26 @@ impl CopyOrigins {
         if !is_first {
             let mut siblings = self.siblings(copy)?;
             siblings.insert(disclosure, caller.site.clone());
-            self.store.put(&mut batch, Prefix::CopySiblings, &copy.bytes(), &siblings);
+            COPY_SIBLINGS.put(&self.store, &mut batch, copy, &siblings);
         }
         // An emergency knows only some of the patient's identifiers, and a reviewer none.
         if origin.identifiers.is_empty() || matches!(limit, None | Some(Limit::Encounter { .. } | Limit::Prior { .. }))
         {
             origin.identifiers = identifiers.to_vec();
         }
-        self.store.put(&mut batch, Prefix::CopyOrigins, &copy.bytes(), &origin);
+        COPY_ORIGINS.put(&self.store, &mut batch, copy, &origin);
         if let Some(limit) = limit {
             let fetcher = Fetcher { site: caller.site.clone(), is_first };
             let mut viewers = self.viewers(copy, &fetcher)?;
             viewers.entry(purpose).or_default().insert(caller.user.clone(), limit);
-            self.store.put(&mut batch, Prefix::CopyViewers, &fetcher.name(copy.bytes()), &viewers);
+            COPY_VIEWERS.put(&self.store, &mut batch, &fetcher.name(copy.bytes()), &viewers);
         }
         for identifier in identifiers.iter().filter(|_| copy.revision == UNREGISTERED) {
             let mut listed = self.unregistered_of(identifier)?;
             listed.retain(|other| other != copy);
             listed.insert(0, copy.clone());
             listed.truncate(UNREGISTERED_MAX);
-            self.store.put(&mut batch, Prefix::UnregisteredCopies, &identifier.canonical_bytes(), &listed);
+            UNREGISTERED_COPIES.put(&self.store, &mut batch, identifier, &listed);
         }
         self.store.submit(batch).map(drop)
     }
@@ -181,7 +219,7 @@ impl CopyOrigins {
         let (_listing, mut origin) = (lock(&self.listing), self.get(copy)?);
         if origin.identifiers.is_empty() {
             origin.identifiers = identifiers.to_vec();
-            self.store.write(Prefix::CopyOrigins, &copy.bytes(), &origin)?;
+            COPY_ORIGINS.write(&self.store, copy, &origin)?;
         }
         Ok(())
     }
@@ -191,7 +229,7 @@ impl CopyOrigins {
         let fetcher = self.fetcher_at(site, copy, purpose)?;
         let mut viewers = self.viewers(copy, &fetcher)?;
         if viewers.remove(&purpose).is_some() {
-            self.store.write(Prefix::CopyViewers, &fetcher.name(copy.bytes()), &viewers)?;
+            COPY_VIEWERS.write(&self.store, &fetcher.name(copy.bytes()), &viewers)?;
         }
         Ok(())
     }
@@ -201,32 +239,22 @@ impl CopyOrigins {
         let fetcher = self.fetcher_at(site, copy, purpose)?;
         let (_listing, mut viewers) = (lock(&self.listing), self.viewers(copy, &fetcher)?);
         viewers.insert(purpose, BTreeMap::new());
-        self.store.write(Prefix::CopyViewers, &fetcher.name(copy.bytes()), &viewers).map(drop)
+        COPY_VIEWERS.write(&self.store, &fetcher.name(copy.bytes()), &viewers).map(drop)
     }
 
     /// The copy's disclosures that its holder has recalled.
     pub(crate) fn recalls(&self, copy: &CopyId) -> Result<BTreeMap<DisclosureId, (Cause, Vec<Position>)>> {
-        Ok(self.store.get(Prefix::CopyRecalls, &copy.bytes())?.unwrap_or_default())
+        Ok(COPY_RECALLS.get(&self.store, copy)?.unwrap_or_default())
     }
 
     pub(super) fn forget(&self, copy: &CopyId) -> Result<()> {
         let (_listing, mut batch) = (lock(&self.listing), Batch::new());
         for identifier in self.identifiers(copy)?.iter().filter(|_| copy.revision == UNREGISTERED) {
-            let (name, mut listed) = (identifier.canonical_bytes(), self.unregistered_of(identifier)?);
+            let mut listed = self.unregistered_of(identifier)?;
             listed.retain(|other| other != copy);
-            match listed.is_empty() {
-                true => self.store.delete(&mut batch, Prefix::UnregisteredCopies, &name),
-                false => self.store.put(&mut batch, Prefix::UnregisteredCopies, &name, &listed),
-            }
+            UNREGISTERED_COPIES.set(&self.store, &mut batch, identifier, (!listed.is_empty()).then_some(&listed));
         }
-        for fetcher in self.later_fetchers(copy)? {
-            self.store.delete(&mut batch, Prefix::CopyViewers, &fetcher.name(copy.bytes()));
-        }
-        for prefix in
-            [Prefix::CopySiblings, Prefix::CopyOrigins, Prefix::CopyViewers, Prefix::CopyKeys, Prefix::CopyRecalls]
-        {
-            self.store.delete(&mut batch, prefix, &copy.bytes());
-        }
+        self.store.delete_owned(&mut batch, &EvictedCopy(copy.clone()))?;
         self.store.submit(batch).map(drop)
     }
 
@@ -236,7 +264,7 @@ impl CopyOrigins {
 
     /// A patient's copies that no ledger record names, newest first.
     pub(crate) fn unregistered_of(&self, patient: &Identifier) -> Result<Vec<CopyId>> {
-        Ok(self.store.get(Prefix::UnregisteredCopies, &patient.canonical_bytes())?.unwrap_or_default())
+        Ok(UNREGISTERED_COPIES.get(&self.store, patient)?.unwrap_or_default())
     }
 
     /// The copy with only those authorisations that were given for the caller.

@@ -20,14 +20,26 @@ use tessera_storage::engine::Batch;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
-use crate::store::{Prefix, Store, side_name};
+use crate::store::{Store, side_name, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{DAY_MS, Result};
 
-/// Waiting receipts that are read at a time.
-const WAITING_MAX: usize = 10_000;
-/// A holder may have lost the disclosure with its machine, and receipts that wait for ever would crowd out others.
+/// A holder may have lost the disclosure with its machine.
 const WAIT_MS_MAX: u64 = 30 * DAY_MS;
+
+tables! {
+    /// Disclosure, and whether as the holder for another site of this node: the signed receipt.
+    pub(crate) SIGNED_RECEIPTS: Table<(DisclosureId, bool), SignedReceipt> {
+        number: Prefix::SignedReceipts, scope: Node, key: By(|it| side_name(it.0.as_bytes(), it.1)), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Kept, deletion: Never("the ledger has only its hash"),
+    }
+    /// Disclosure: this node's receipt as the requester, until it is queued for the ledger.
+    PENDING_RECEIPTS: Table<DisclosureId, ReceiptPublic> {
+        number: Prefix::PendingReceipts, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal,
+        deletion: When("the disclosure is certified, or after 30 days"),
+    }
+}
 
 pub struct Receipts {
     pub(crate) commands: Arc<Commands>,
@@ -45,8 +57,8 @@ impl Receipts {
     fn with_signed(&self, receipt: &SignedReceipt) -> Batch {
         let mut batch = Batch::new();
         let it = &receipt.receipt;
-        let name = side_name(it.disclosure.as_bytes(), it.holder == it.requester && it.by == Party::Holder);
-        self.store.put(&mut batch, Prefix::SignedReceipts, &name, receipt);
+        let name = (it.disclosure, it.holder == it.requester && it.by == Party::Holder);
+        SIGNED_RECEIPTS.put(&self.store, &mut batch, &name, receipt);
         batch
     }
 
@@ -58,7 +70,7 @@ impl Receipts {
     /// Stores the requester's receipt durably. The worker queues it later.
     pub(crate) async fn record_as_requester(&self, receipt: &SignedReceipt) -> Result<()> {
         let (mut batch, public) = (self.with_signed(receipt), ReceiptPublic::of(receipt));
-        self.store.put(&mut batch, Prefix::PendingReceipts, public.disclosure.as_bytes(), &public);
+        PENDING_RECEIPTS.put(&self.store, &mut batch, &public.disclosure, &public);
         let ticket = self.store.submit(batch)?;
         self.added.fire();
         self.store.durable(ticket).await
@@ -66,7 +78,7 @@ impl Receipts {
 
     /// The requester's receipts that are not queued yet.
     pub fn waiting(&self) -> Result<Vec<ReceiptPublic>> {
-        self.store.all(Prefix::PendingReceipts, WAITING_MAX)
+        PENDING_RECEIPTS.all(&self.store)
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -78,7 +90,7 @@ impl Receipts {
         let mut round = Round::Done;
         for receipt in self.waiting()? {
             let mut batch = Batch::new();
-            self.store.delete(&mut batch, Prefix::PendingReceipts, receipt.disclosure.as_bytes());
+            PENDING_RECEIPTS.delete(&self.store, &mut batch, &receipt.disclosure);
             // An uncertified disclosure could follow its receipt after a recovery of the core.
             let disclosure = machine::disclosure(self.ledger.state(), &receipt.disclosure)?;
             let written = if disclosure.is_some_and(|disclosure| self.ledger.is_certified(disclosure.index)) {
@@ -97,7 +109,7 @@ impl Receipts {
     }
 
     fn has_timed_out(&self, disclosure: &DisclosureId) -> Result<bool> {
-        let signed: Option<SignedReceipt> = self.store.get(Prefix::SignedReceipts, disclosure.as_bytes())?;
+        let signed = SIGNED_RECEIPTS.get(&self.store, &(*disclosure, false))?;
         let Some(SignedReceipt { receipt, .. }) = signed else { return Ok(true) };
         // By the core's clocks, because this node's may be a month ahead for an hour.
         let has_timed_out = self.ledger.certified_at().unwrap_or_default().since(receipt.time) > WAIT_MS_MAX;

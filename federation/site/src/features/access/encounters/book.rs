@@ -12,10 +12,23 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::EncounterError;
 use crate::clock::Clock;
 use crate::store::journal::wire::Kind;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, lock};
 
 pub(super) const OPEN_MAX: usize = 200_000;
+
+tables! {
+    /// Encounter: its patient, clinician and period.
+    ENCOUNTERS: Table<EncounterId, Encounter> {
+        number: Prefix::Encounters, scope: Node, key: By(|id| id.0.to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Follows, deletion: When("it is closed or has expired"),
+    }
+    /// Identifier, and whether as an inpatient: the time of the patient's last visit.
+    pub(crate) LAST_VISITS: Table<(Identifier, bool), u64> {
+        number: Prefix::LastVisits, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Kept, deletion: Never("retention periods run from it"),
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct EncounterId(pub(super) [u8; 16]);
@@ -96,7 +109,7 @@ pub(super) const fn is_clinician(role: Role) -> bool {
 impl EncounterBook {
     pub(crate) fn open(store: Arc<Store>, clock: Arc<Clock>) -> Result<Self> {
         let mut index = Index::default();
-        store.all(Prefix::Encounters, OPEN_MAX)?.into_iter().for_each(|encounter| index.insert(encounter));
+        ENCOUNTERS.all(&store)?.into_iter().for_each(|encounter| index.insert(encounter));
         Ok(Self { store, clock, index: Mutex::new(index) })
     }
 
@@ -140,8 +153,7 @@ impl EncounterBook {
     }
 
     fn put_visit(&self, batch: &mut Batch, patient: &Identifier, is_inpatient: bool) {
-        let name = tessera_consensus::wire::encode(&(patient, is_inpatient));
-        self.store.put(batch, Prefix::LastVisits, &name, &self.now().0);
+        LAST_VISITS.put(&self.store, batch, &(patient.clone(), is_inpatient), &self.now().0);
     }
 
     /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
@@ -159,8 +171,8 @@ impl EncounterBook {
         if index.by_id.len() - expired.len() >= OPEN_MAX {
             return Err(EncounterError::TooMany.into());
         }
-        expired.iter().for_each(|id| self.store.delete(&mut batch, Prefix::Encounters, &id.0));
-        self.store.put(&mut batch, Prefix::Encounters, &new.id.0, &new);
+        expired.iter().for_each(|id| ENCOUNTERS.delete(&self.store, &mut batch, id));
+        ENCOUNTERS.put(&self.store, &mut batch, &new.id, &new);
         aliases.iter().for_each(|patient| self.put_visit(&mut batch, patient, false));
         let ticket = self.store.submit(batch)?;
         expired.iter().for_each(|id| index.remove(id));
@@ -179,7 +191,7 @@ impl EncounterBook {
         if is_restriction {
             self.store.restrict(&mut batch, Kind::ClosedEncounter, &id.0, id);
         }
-        self.store.delete(&mut batch, Prefix::Encounters, &id.0);
+        ENCOUNTERS.delete(&self.store, &mut batch, id);
         let ticket = self.store.submit(batch)?;
         index.remove(id);
         Ok(ticket)

@@ -1,15 +1,22 @@
 //! Applies a visit's events by the time at which they were sent, however they arrive.
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::wire::encode;
 use tessera_policy::Identifier;
 
 use super::{EncounterError, Encounters, Visit};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 /// Events that are remembered for one program and patient.
 const EVENTS_MAX: usize = 64;
+
+tables! {
+    /// Site, program and patient ID: the program's latest events about the patient's visits.
+    VISIT_EVENTS: Table<(String, String, Identifier), Vec<Reported>> {
+        number: Prefix::VisitEvents, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Kept, deletion: Never("a late message must not reopen a visit"),
+    }
+}
 
 /// The order of variants is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,13 +56,13 @@ struct Reported {
     is_notice_given: bool,
 }
 
-fn name(program: &Caller, patient: &Identifier) -> Vec<u8> {
-    encode(&(program.site.as_str(), &program.user, patient))
+fn name(program: &Caller, patient: &Identifier) -> (String, String, Identifier) {
+    (program.site.as_str().to_owned(), program.user.clone(), patient.clone())
 }
 
 impl Encounters {
     fn reported(&self, program: &Caller, patient: &Identifier) -> Result<Vec<Reported>> {
-        Ok(self.store.get(Prefix::VisitEvents, &name(program, patient))?.unwrap_or_default())
+        Ok(VISIT_EVENTS.get(&self.store, &name(program, patient))?.unwrap_or_default())
     }
 
     /// The visit's events that follow this one, the last one last. `None` if the others make it void.
@@ -92,7 +99,7 @@ impl Encounters {
         });
         all.drain(..all.len().saturating_sub(EVENTS_MAX - 1));
         all.push(Reported { event, sent: sent.to_owned(), reference, clinician, is_inpatient, is_notice_given });
-        self.store.write(Prefix::VisitEvents, &name(program, &patient), &all).map(drop)
+        VISIT_EVENTS.write(&self.store, &name(program, &patient), &all).map(drop)
     }
 
     /// What [`Self::report_visit`] would return. It changes nothing.

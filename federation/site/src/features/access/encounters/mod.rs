@@ -12,6 +12,7 @@ mod visits;
 
 use strum::{IntoStaticStr, VariantNames};
 
+pub(crate) use book::LAST_VISITS;
 pub use book::{Encounter, EncounterBook, EncounterId};
 pub use events::VisitEvent;
 pub use service::{Encounters, OpenEncounter};

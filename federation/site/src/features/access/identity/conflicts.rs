@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use tessera_consensus::wire::encode;
 use tessera_policy::{Demographics, Disagreement, Identifier, IdentifierKind, Resolution, UnlinkedReason};
 use tessera_storage::engine::Batch;
 
@@ -13,10 +12,28 @@ use super::Identities;
 use super::feed::compete;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, declared, holds, summary};
-use crate::store::Prefix;
+use crate::store::{WithdrawnStudy, tables};
 
 /// Identifiers of one person that are followed; the same bound as that of a holder's decision.
 pub(super) const IDENTIFIERS_MAX: usize = 256;
+
+tables! {
+    /// Two contradicting statements about a patient: an operator accepted them as one person's.
+    SAME_PERSON: Table<[(Identifier, Demographics); 2], ()> {
+        number: Prefix::SamePerson, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Kept, deletion: Never("it is a decision"),
+    }
+    /// Study UID: itself, while the study's identity may need review.
+    pub(super) IDENTITY_REVIEW: Table<str, String> {
+        number: Prefix::IdentityReview, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+    }
+    /// Study UID: itself, while its ledger record must show a doubt about its patient.
+    pub(super) DOUBTS: Table<str, String> {
+        number: Prefix::Doubts, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study, restore: Backup,
+        correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+    }
+}
 
 /// What a study, or the crosswalk row of a patient without studies, says about the person with a local patient ID.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,9 +75,8 @@ pub(super) fn may_be_borrowed(resolution: &Resolution) -> bool {
     resolution.linked.is_empty() && resolution.stopped.iter().any(is_doubtful)
 }
 
-fn acceptance_name(one: &Statement, other: &Statement) -> Vec<u8> {
-    let (first, second) = (one.min(other), one.max(other));
-    encode(&(&first.local, &first.said, &second.local, &second.said))
+fn acceptance_name(one: &Statement, other: &Statement) -> [(Identifier, Demographics); 2] {
+    [one.min(other), one.max(other)].map(|it| (it.local.clone(), it.said.clone()))
 }
 
 impl Identities {
@@ -128,7 +144,7 @@ impl Identities {
 
     pub(super) fn is_accepted(&self, one: &Statement, other: &Statement) -> Result<bool> {
         let name = acceptance_name(one, other);
-        Ok(self.store.get::<()>(Prefix::SamePerson, &name)?.is_some())
+        SAME_PERSON.contains(&self.store, &name)
     }
 
     /// Records that these statements are of one person. Returns whether any of them contradicted another.
@@ -136,7 +152,7 @@ impl Identities {
         let pairs = statements.iter().flat_map(|one| statements.iter().map(move |other| (one, other)));
         let contradicting: Vec<_> = pairs.filter(|(one, other)| !one.said.conflicts(&other.said).is_empty()).collect();
         for (one, other) in &contradicting {
-            self.store.put(batch, Prefix::SamePerson, &acceptance_name(one, other), &());
+            SAME_PERSON.put(&self.store, batch, &acceptance_name(one, other), &());
         }
         !contradicting.is_empty()
     }
@@ -164,12 +180,12 @@ impl Identities {
     /// Marks a study for the operator's review, or removes its mark. Returns whether it needs review.
     pub(crate) fn update_review_mark(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         let uid = &study.description.study;
-        let is_marked = self.store.get::<String>(Prefix::IdentityReview, uid.as_bytes())?.is_some();
+        let is_marked = IDENTITY_REVIEW.contains(&self.store, uid)?;
         let needs_review = self.needs_review(study, resolution)?;
         if needs_review != is_marked {
             match needs_review {
-                true => self.store.write(Prefix::IdentityReview, uid.as_bytes(), uid)?,
-                false => self.store.remove(Prefix::IdentityReview, uid.as_bytes())?,
+                true => IDENTITY_REVIEW.write(&self.store, uid, uid)?,
+                false => IDENTITY_REVIEW.remove(&self.store, uid)?,
             };
             self.changes.local_change();
         }
@@ -196,7 +212,7 @@ impl Identities {
 
     /// Whether the study's ledger record shows a doubt, or is about to.
     pub(crate) fn has_noted_doubt(&self, uid: &str) -> Result<bool> {
-        Ok(self.store.get::<String>(Prefix::Doubts, uid.as_bytes())?.is_some())
+        DOUBTS.contains(&self.store, uid)
     }
 
     /// Reopens a study whose doubt has begun or ended, so that the registrar publishes that.
@@ -205,10 +221,7 @@ impl Identities {
             return Ok(());
         }
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        match is_in_doubt {
-            true => self.store.put(&mut batch, Prefix::Doubts, uid.as_bytes(), &uid),
-            false => self.store.delete(&mut batch, Prefix::Doubts, uid.as_bytes()),
-        }
+        DOUBTS.set(&self.store, &mut batch, uid, is_in_doubt.then_some(&uid.to_owned()));
         if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
             catalogue::reopen(&mut study, &mut batch);
         }

@@ -6,17 +6,24 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::wire::encode;
 use tessera_policy::{Identifier, is_placeholder_patient_id};
 
 use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
 use crate::features::orders::{OrderRequest, Unapplied};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, SiteError};
 
 /// Documents that are remembered for one program and patient ID.
 const DOCUMENTS_MAX: usize = 32;
+
+tables! {
+    /// Site, program and patient ID: what the program last said about the patient, and when.
+    PATIENT_EVENTS: Table<(String, String, Identifier), Said> {
+        number: Prefix::PatientEvents, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Kept, deletion: Never("a late message must not undo a correction"),
+    }
+}
 
 /// What a program last said about a patient ID. The order of fields is part of the disk format.
 #[derive(Default, Serialize, Deserialize)]
@@ -54,13 +61,13 @@ fn values(patient: &mut PatientRecord) -> [&mut String; 3] {
     [&mut patient.name, &mut patient.sex, &mut patient.birth_date]
 }
 
-fn name(program: &Caller, local: &Identifier) -> Vec<u8> {
-    encode(&(program.site.as_str(), &program.user, local))
+fn name(program: &Caller, local: &Identifier) -> (String, String, Identifier) {
+    (program.site.as_str().to_owned(), program.user.clone(), local.clone())
 }
 
 impl IdentityFeed {
     fn said(&self, program: &Caller, local: &Identifier) -> Result<Said> {
-        Ok(self.merges.store.get(Prefix::PatientEvents, &name(program, local))?.unwrap_or_default())
+        Ok(PATIENT_EVENTS.get(&self.merges.store, &name(program, local))?.unwrap_or_default())
     }
 
     fn later(&self, program: &Caller, patient: &PatientRecord, sent: &str) -> Result<Later> {
@@ -114,10 +121,7 @@ impl IdentityFeed {
         if dropped.is_some() && !later.has_merge {
             said.merged.clone_from(sent);
         }
-        self.merges
-            .store
-            .write(Prefix::PatientEvents, &name(program, &later.local), &Said { patient, ..said })
-            .map(drop)
+        PATIENT_EVENTS.write(&self.merges.store, &name(program, &later.local), &Said { patient, ..said }).map(drop)
     }
 
     /// Repeats the merge that has overtaken a message, so that it covers that message's documents and orders too.

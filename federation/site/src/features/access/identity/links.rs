@@ -24,14 +24,30 @@ use crate::ledger::{ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator};
 use crate::{Result, SiteConfig};
 
 /// The evidence class of a link whose identifier has a defect and was confirmed by an operator.
 pub(crate) const CONFIRMED: EvidenceClass = EvidenceClass::SignedForm;
-/// Queued retries and pending removals that are read at a time.
-const QUEUE_MAX: usize = 100_000;
+
+tables! {
+    /// Two identifiers: the tag of their link, pending or in the ledger.
+    LINKS: Table<Pair, Tag> {
+        number: Prefix::Links, scope: Federation, key: By(pair_name), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Follows, deletion: When("the link is removed"),
+    }
+    /// Two identifiers: both, while their link must be submitted again.
+    LINK_RETRIES: Table<Pair, Pair> {
+        number: Prefix::LinkRetries, scope: Federation, key: By(pair_name), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Checked, deletion: When("the link is queued, or no row states it"),
+    }
+    /// Two identifiers: both, while the removal of their link is pending.
+    PENDING_UNLINKS: Table<Pair, Pair> {
+        number: Prefix::PendingUnlinks, scope: Federation, key: By(pair_name), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Follows, deletion: When("the removal is certified"),
+    }
+}
 
 type Pair = (Identifier, Identifier);
 
@@ -65,7 +81,11 @@ pub struct Links {
     pub(crate) retry: Trigger,
 }
 
-fn pair_name(local: &Identifier, other: &Identifier) -> Vec<u8> {
+fn pair(local: &Identifier, other: &Identifier) -> Pair {
+    (local.clone(), other.clone())
+}
+
+fn pair_name((local, other): &Pair) -> Vec<u8> {
     [local.canonical_bytes(), other.canonical_bytes()].concat()
 }
 
@@ -87,7 +107,7 @@ impl Links {
             }
         }
         related.extend(self.identities.own_former_identifiers(identifier)?.into_iter().map(|former| (former, false)));
-        for (one, other) in self.store.all::<Pair>(Prefix::PendingUnlinks, QUEUE_MAX)? {
+        for (one, other) in PENDING_UNLINKS.all(&self.store)? {
             if one == *identifier {
                 related.push((other, false));
             } else if other == *identifier {
@@ -112,7 +132,7 @@ impl Links {
 
     /// Whether this node's link is pending or in force.
     pub(super) fn is_linked(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
-        let Some(tag) = self.store.get::<Tag>(Prefix::Links, &pair_name(local, other))? else { return Ok(false) };
+        let Some(tag) = LINKS.get(&self.store, &pair(local, other))? else { return Ok(false) };
         // After a restore from backup, the ledger may know of a removal that this node does not.
         let is_in_force = match machine::tag(self.ledger.state(), &tag)? {
             Some(record) => record.ended.is_none(),
@@ -123,7 +143,7 @@ impl Links {
     }
 
     pub(super) fn is_being_removed(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
-        Ok(self.store.get::<Pair>(Prefix::PendingUnlinks, &pair_name(local, other))?.is_some())
+        PENDING_UNLINKS.contains(&self.store, &pair(local, other))
     }
 
     /// Links a patient ID with its identifiers, and those with each other, as far as rows state it. Returns whether any
@@ -164,7 +184,7 @@ impl Links {
         }
         let reading_keys = self.keys.for_reading_as(other, Caching::Store, priority).await?;
         let keys = [self.keys.for_writing_as(local, priority).await?, self.keys.for_writing_as(other, priority).await?];
-        let (name, site) = (pair_name(local, other), &self.config.default_site().id);
+        let (name, site) = (pair(local, other), &self.config.default_site().id);
         let allocator = self.commands.allocator();
         // Another task may have changed either while the keys were awaited.
         if self.is_linked(local, other)? || (basis == Basis::Rows && !self.rows_state(local, other)?) {
@@ -179,7 +199,7 @@ impl Links {
                 return self.queue_retry(local, other).map(|()| false);
             }
             // It was written before a restore from backup.
-            return self.store.write(Prefix::Links, &name, &link.place.tag).map(|_| false);
+            return LINKS.write(&self.store, &name, &link.place.tag).map(|_| false);
         }
         let is_confirmed = basis == Basis::Rows && local.defect().or(other.defect()).is_some();
         let evidence = if is_confirmed { CONFIRMED } else { EvidenceClass::StaffAttestation };
@@ -194,7 +214,7 @@ impl Links {
                 halves => halves?,
             };
         let mut batch = Batch::new();
-        self.store.put(&mut batch, Prefix::Links, &name, &first.0.tag);
+        LINKS.put(&self.store, &mut batch, &name, &first.0.tag);
         let public = LinkPublic { version: v1::VERSION, halves: [first.0, second.0] }.to_bytes();
         let sealed = LinkSealed { version: v1::VERSION, halves: [first.1, second.1] }.to_bytes();
         let context = CommandContext::Link { local: local.clone(), other: other.clone() };
@@ -228,7 +248,7 @@ impl Links {
         });
         // While this node's link is pending or not downloaded yet, those that were found may be earlier ones.
         for (one, another) in [(local, other), (other, local)] {
-            let own = self.store.get::<Tag>(Prefix::Links, &pair_name(one, another))?;
+            let own = LINKS.get(&self.store, &pair(one, another))?;
             let is_in_replica = own.map(|tag| machine::tag(self.ledger.state(), &tag)).transpose()?.flatten().is_some();
             if (links.is_empty() || !is_in_replica) && self.is_linked(one, another)? {
                 return Ok(Unlinked::NotYet);
@@ -249,20 +269,20 @@ impl Links {
             result = result.min(foreign.map_or(Unlinked::Done, Unlinked::Refused));
         }
         let mut batch = Batch::new();
-        for name in [pair_name(local, other), pair_name(other, local)] {
-            self.store.delete(&mut batch, Prefix::Links, &name);
-            self.store.delete(&mut batch, Prefix::LinkRetries, &name);
+        for name in [pair(local, other), pair(other, local)] {
+            LINKS.delete(&self.store, &mut batch, &name);
+            LINK_RETRIES.delete(&self.store, &mut batch, &name);
         }
         if drafts.is_empty() {
             return self.store.submit(batch).map(|_| result);
         }
-        self.store.put(&mut batch, Prefix::PendingUnlinks, &pair_name(local, other), &(local.clone(), other.clone()));
+        PENDING_UNLINKS.put(&self.store, &mut batch, &pair(local, other), &pair(local, other));
         self.commands.enqueue(drafts, batch).map(|_| result)
     }
 
     /// Rows that state the link again may have been loaded while its removal was pending.
     fn on_unlinked(&self, local: &Identifier, other: &Identifier) -> Result<()> {
-        self.store.remove(Prefix::PendingUnlinks, &pair_name(local, other))?;
+        PENDING_UNLINKS.remove(&self.store, &pair(local, other))?;
         if self.is_backed(local, other)? {
             self.queue_retry(local, other)?;
         }
@@ -270,9 +290,9 @@ impl Links {
     }
 
     pub(crate) fn queue_retry(&self, local: &Identifier, other: &Identifier) -> Result<()> {
-        let (name, mut batch) = (pair_name(local, other), Batch::new());
-        self.store.delete(&mut batch, Prefix::Links, &name);
-        self.store.put(&mut batch, Prefix::LinkRetries, &name, &(local.clone(), other.clone()));
+        let (name, mut batch) = (pair(local, other), Batch::new());
+        LINKS.delete(&self.store, &mut batch, &name);
+        LINK_RETRIES.put(&self.store, &mut batch, &name, &pair(local, other));
         self.store.submit(batch)?;
         self.retry.fire();
         Ok(())
@@ -280,7 +300,7 @@ impl Links {
 
     /// How many links wait to be resubmitted.
     pub fn queued_retries(&self) -> Result<u64> {
-        Ok(self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)?.len() as u64)
+        Ok(LINK_RETRIES.count(&self.store)? as u64)
     }
 
     pub(crate) async fn run_retries(self: Arc<Self>) -> Result<()> {
@@ -289,10 +309,10 @@ impl Links {
 
     pub(crate) async fn retry_round(&self) -> Result<Round> {
         let mut round = Round::Done;
-        for (local, other) in self.store.all::<Pair>(Prefix::LinkRetries, QUEUE_MAX)? {
+        for (local, other) in LINK_RETRIES.all(&self.store)? {
             // Its row may have been removed since.
             let linked = self.link(&local, &other, Basis::Rows, Priority::Live).await;
-            let dequeued = linked.and_then(|_| self.store.remove(Prefix::LinkRetries, &pair_name(&local, &other)));
+            let dequeued = linked.and_then(|_| LINK_RETRIES.remove(&self.store, &pair(&local, &other)));
             round = round.and(retry_on_error(dequeued.map(drop), "a link")?);
         }
         Ok(round)

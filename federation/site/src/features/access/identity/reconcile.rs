@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
+use super::conflicts::DOUBTS;
 use super::{Identities, Links};
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, Catalogue, StudyRecord, holds, summary};
 use crate::clock::Clock;
 use crate::features::registration::Registrations;
@@ -19,7 +21,7 @@ use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, retry_on_error};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{DAY_MS, Result};
 
 /// Raised when the identity rules change, so that every stored study is checked again.
@@ -30,11 +32,16 @@ const SCAN_PAGE: usize = 256;
 const SCAN_KEYS_PER_DAY: u64 = 1_000;
 /// How often a scan that has used its keys looks whether a new day has begun.
 const NEW_DAY_CHECK: Duration = Duration::from_secs(600);
-/// Doubts that are evaluated again after a change.
-const DOUBTS_MAX: usize = 100_000;
-/// That is followed by a pause this many times as long.
+/// An evaluation of the doubts is followed by a pause this many times as long.
 const PAUSE_FACTOR: u64 = 20;
-const SCAN: &[u8] = b"scan";
+
+tables! {
+    /// How far the stored studies were checked against the present identity rules.
+    IDENTITY_SCAN: Table<(), Scan> {
+        number: Prefix::IdentityScan, scope: Federation, key: Fixed(b"scan"), format: Frozen, indexes: [], owner: Node,
+        restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// How far the stored studies have been checked against the present rules and configuration.
 #[derive(Serialize, Deserialize)]
@@ -75,6 +82,17 @@ impl Reconciler {
             self.identities.studies_of(id)?.iter().try_for_each(|study| self.check(study))?;
         }
         Ok(())
+    }
+
+    /// Whoever changes rows checks their patient at once. This covers a crash before that, and the other IDs in them.
+    pub(crate) async fn follow_patients(self: Arc<Self>) -> Result<()> {
+        self.ledger.caught_up().await;
+        self.catalogue.feed.follow(Follower::Identity, &*self.runtime, |it| self.on_change(it)).await
+    }
+
+    pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
+        let (Change::Patient(identifier), this) = (change, self.clone()) else { return Ok(()) };
+        self.runtime.offload(move || this.check_patient(&identifier)).await
     }
 
     /// Marks a study for review if it needs that, and reopens it if its ledger records are out of date.
@@ -129,8 +147,8 @@ impl Reconciler {
     }
 
     pub(crate) fn update_doubts(&self) -> Result<()> {
-        let (view, noted) = (self.catalogue.view(), self.store.all::<String>(Prefix::Doubts, DOUBTS_MAX)?);
-        for uid in holds::studies_with_resends(view, DOUBTS_MAX)?.iter().chain(&noted) {
+        let (view, noted) = (self.catalogue.view(), DOUBTS.all(&self.store)?);
+        for uid in holds::studies_with_resends(view, usize::MAX)?.iter().chain(&noted) {
             let is_in_doubt =
                 catalogue::study(view, uid)?.map_or(Ok(false), |it| self.identities.is_under_review(&it))?;
             self.identities.note_doubt(uid, is_in_doubt)?;
@@ -161,7 +179,7 @@ impl Reconciler {
 
     pub(crate) fn scan_round(&self) -> Result<ScanState> {
         let (rules, today) = ((RULES_VERSION, self.identities.issuers.fingerprint()), self.clock.now().0 / DAY_MS);
-        let stored = self.store.get::<Scan>(Prefix::IdentityScan, SCAN)?.filter(|scan| scan.rules == rules);
+        let stored = IDENTITY_SCAN.get(&self.store, &())?.filter(|scan| scan.rules == rules);
         let mut scan =
             stored.unwrap_or(Scan { rules, after: Some(String::new()), spent: (today, 0), is_repeated: false });
         if scan.spent.0 != today {
@@ -197,7 +215,7 @@ impl Reconciler {
             }
         }
         scan.after = studies.last().filter(|_| studies.len() == SCAN_PAGE).map(|last| last.description.study.clone());
-        self.store.put(&mut batch, Prefix::IdentityScan, SCAN, &scan);
+        IDENTITY_SCAN.put(&self.store, &mut batch, &(), &scan);
         self.store.submit(batch)?;
         Ok(self.catalogue.refresh_stale_studies()?)
     }

@@ -9,16 +9,25 @@ use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate,
 
 use super::conflicts::{IDENTIFIERS_MAX, Statement};
 use super::issuers::Issuers;
-use super::rows::{Rows, crosswalk_from};
+use super::rows::{CROSSWALK, Rows, crosswalk_from};
 use crate::catalogue::{self, Catalogue, Description, LocalPatient, StudyRecord, summary};
 use crate::ledger::AccessChanges;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, SiteConfig, lock};
 
 /// Studies of one patient ID that are looked at.
 const STUDIES_MAX: usize = 10_000;
 /// Former identifiers that are kept for one patient ID.
 const FORMER_MAX: usize = 32;
+
+tables! {
+    /// Patient ID: the identifiers that it was once registered or linked under.
+    FORMER_IDENTIFIERS: Table<Identifier, Vec<Identifier>> {
+        number: Prefix::FormerIdentifiers, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen,
+        indexes: [], owner: Patient, restore: Restriction, correction: Kept,
+        deletion: Never("denials under them still count"),
+    }
+}
 
 pub struct Identities {
     pub(super) catalogue: Arc<Catalogue>,
@@ -44,6 +53,11 @@ impl Identities {
         let issuers = Arc::new(Issuers::of(config)?);
         let rows = Rows::load(store.clone(), issuers.clone())?;
         Ok(Self { catalogue, store, changes, issuers, rows, updating_former: Mutex::default() })
+    }
+
+    /// Whether the crosswalk has any row.
+    pub fn has_rows(&self) -> Result<bool> {
+        Ok(!CROSSWALK.is_empty(&self.store)?)
     }
 
     /// Grows whenever crosswalk rows are removed.
@@ -203,7 +217,7 @@ impl Identities {
 
     /// Identifiers under which a patient's studies were once registered or linked. Denials under them still count.
     pub(crate) fn former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
-        Ok(self.store.get(Prefix::FormerIdentifiers, &local.canonical_bytes())?.unwrap_or_default())
+        Ok(FORMER_IDENTIFIERS.get(&self.store, local)?.unwrap_or_default())
     }
 
     pub(crate) fn add_former(&self, local: &Identifier, former: &Identifier) -> Result<()> {
@@ -214,6 +228,6 @@ impl Identities {
         }
         all.insert(0, former.clone());
         all.truncate(FORMER_MAX);
-        self.store.write(Prefix::FormerIdentifiers, &local.canonical_bytes(), &all).map(drop)
+        FORMER_IDENTIFIERS.write(&self.store, local, &all).map(drop)
     }
 }

@@ -8,19 +8,17 @@ use std::sync::Arc;
 
 use tessera_policy::{Defect, Disagreement, Identifier, Resolution, UnlinkedReason};
 
-use super::conflicts::may_be_borrowed;
+use super::conflicts::{IDENTITY_REVIEW, may_be_borrowed};
 use super::{CrosswalkLoader, Identities, PatientInput, Reconciler};
 use crate::catalogue::corrections::{self, LoggedDecision};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord, holds};
 use crate::ledger::AccessChanges;
 use crate::ports::{Images, Runtime};
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::{Caller, Result, SiteConfig};
 
-/// Items that one request returns, and marks that it evaluates.
+/// Items that one request returns.
 const LISTED_MAX: usize = 10_000;
-/// Marks that the status evaluates.
-const SAMPLED_MAX: usize = 16;
 
 /// The first items of a list.
 #[derive(Debug)]
@@ -87,7 +85,7 @@ impl IdentityReview {
     /// Everything that awaits review at the caller's site.
     pub async fn issues(self: &Arc<Self>, caller: &Caller, limit: usize) -> Result<Page<IdentityIssue>> {
         let (this, caller, limit) = (self.clone(), caller.clone(), limit.min(LISTED_MAX));
-        let read = if self.config.hides_sites_from(&caller) { LISTED_MAX } else { limit + 1 };
+        let read = if self.config.hides_sites_from(&caller) { usize::MAX } else { limit + 1 };
         let find = move || -> Result<Vec<IdentityIssue>> {
             this.find_issues(read)?.into_iter().filter_map(|it| this.issue_seen_by(&caller, it).transpose()).collect()
         };
@@ -98,7 +96,7 @@ impl IdentityReview {
     pub async fn decisions(&self, caller: &Caller, limit: usize) -> Result<Page<LoggedDecision>> {
         let (catalogue, limit) = (self.catalogue.clone(), limit.min(LISTED_MAX));
         let is_confined = self.config.hides_sites_from(caller);
-        let read = if is_confined { LISTED_MAX } else { limit + 1 };
+        let read = if is_confined { usize::MAX } else { limit + 1 };
         let all = self.runtime.offload(move || corrections::logged(catalogue.view(), read)).await?;
         let seen = all.into_iter().filter(|it| !is_confined || self.is_decision_of(caller, it));
         Ok(Page::of(seen.take(limit + 1).collect(), limit))
@@ -106,10 +104,9 @@ impl IdentityReview {
 
     /// A quick check for the status. It may block.
     pub fn open_reviews(&self) -> Result<OpenReviews> {
-        let mut conflicts = false;
-        for study in self.marked_studies(SAMPLED_MAX)? {
-            conflicts = conflicts || self.is_still_marked(&study, &self.identities.resolve(&study)?)?;
-        }
+        let is_open = |study: StudyRecord| self.is_still_marked(&study, &self.identities.resolve(&study)?);
+        let mut marks = self.marked_studies().map(|study| is_open(study?));
+        let conflicts = marks.find(|it| !matches!(it, Ok(false))).unwrap_or(Ok(false))?;
         Ok(OpenReviews {
             resends: !holds::studies_with_resends(self.catalogue.view(), 1)?.is_empty(),
             conflicts,
@@ -132,10 +129,9 @@ impl IdentityReview {
         Ok(issues)
     }
 
-    fn marked_studies(&self, limit: usize) -> Result<Vec<StudyRecord>> {
-        let uids = self.store.all::<String>(Prefix::IdentityReview, limit)?;
-        let studies = uids.iter().filter_map(|uid| catalogue::study(self.catalogue.view(), uid).transpose());
-        Ok(studies.collect::<Result<_, _>>()?)
+    fn marked_studies(&self) -> impl Iterator<Item = Result<StudyRecord>> {
+        let study = |uid: String| Ok(catalogue::study(self.catalogue.view(), &uid)?);
+        IDENTITY_REVIEW.scan(&self.store).filter_map(move |uid| uid.and_then(study).transpose())
     }
 
     /// Evaluates a mark again, and removes it if it no longer applies.
@@ -157,7 +153,9 @@ impl IdentityReview {
     /// Conflicts first, then competing numbers, then crosswalk mismatches, each by patient.
     fn conflict_issues(&self) -> Result<Vec<IdentityIssue>> {
         let (mut issues, mut listed) = (Vec::new(), BTreeSet::new());
-        for study in self.marked_studies(LISTED_MAX)? {
+        let mut marked = self.marked_studies().collect::<Result<Vec<_>>>()?;
+        marked.sort_by(|one, other| one.description.study.cmp(&other.description.study));
+        for study in marked {
             let resolution = self.identities.resolve(&study)?;
             let patient = resolution.local.clone();
             if may_be_borrowed(&resolution) {

@@ -1,6 +1,6 @@
 //! The stored crosswalk. Rows stay encrypted on disk, where an index leads to the few around one identifier.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
@@ -10,14 +10,34 @@ use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defe
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
+use crate::catalogue::feed;
 use crate::store::journal::wire::Kind;
-use crate::store::{Entry, Index, NameHash, Prefix, Store};
+use crate::store::{Entry, NameHash, Store, tables};
 use crate::{Result, lock};
 
 /// Rows that are loaded for one identifier. A holder refuses to decide on a patient with a quarter as many.
 const PAIRS_PER_IDENTIFIER_MAX: usize = 1024;
 /// Raise it when parsing, defects or unified forms of identifiers change, so that the index is rebuilt.
 const INDEX_VERSION: u32 = 1;
+
+tables! {
+    /// Patient ID and identifier: the crosswalk rows about them.
+    pub(super) CROSSWALK: Table<[u8], Vec<Vec<String>>> {
+        number: Prefix::Crosswalk, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
+        restore: Recovered("Removed and corrected rows are replayed; new rows are lost"), correction: Follows,
+        deletion: When("its rows are removed"),
+    }
+    /// Identifier, defect or merge: the crosswalk rows that have it.
+    CROSSWALK_INDEX: Table<Term, ()> {
+        number: Prefix::CrosswalkIndex, scope: Node, key: By(encoded), format: Entries, indexes: [], owner: Patient,
+        restore: Recovered("Follows its rows"), correction: Follows, deletion: When("its rows are removed"),
+    }
+    /// Patient ID and identifier: an operator confirmed the identifier despite its defect.
+    CONFIRMED_IDENTIFIERS: Table<CrosswalkRow, ()> {
+        number: Prefix::ConfirmedIdentifiers, scope: Node, key: By(confirmation_name), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Kept, deletion: When("its rows are removed"),
+    }
+}
 
 /// One row, with the fields that it is stored as.
 #[derive(Clone)]
@@ -89,10 +109,6 @@ fn terms(row: &CrosswalkRow) -> Vec<Term> {
     mentioned.into_iter().map(Term::Mentions).chain(kinds).collect()
 }
 
-fn index(store: &Store) -> Index<'_, Term> {
-    Index::new(store, Prefix::CrosswalkIndex)
-}
-
 pub(super) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
@@ -116,7 +132,8 @@ fn confirmation_name(row: &CrosswalkRow) -> Vec<u8> {
 impl Rows {
     /// Builds the index after an upgrade or a change of the configured issuers. No identity is decided without it.
     pub fn load(store: Arc<Store>, issuers: Arc<Issuers>) -> Result<Self> {
-        let (index, basis) = (index(&store), format!("{INDEX_VERSION}/{}", issuers.typed_fingerprint()));
+        let (index, basis) =
+            (CROSSWALK_INDEX.index(&store), format!("{INDEX_VERSION}/{}", issuers.typed_fingerprint()));
         let add = |batch: &mut Batch, record: NameHash, statements: Vec<Vec<String>>| -> Result<()> {
             // A row whose patient ID is now recognised as a placeholder has no effect.
             if let Some(Ok(row)) = statements.into_iter().next().map(|fields| Row::parse(fields, &issuers)) {
@@ -124,9 +141,9 @@ impl Rows {
             }
             Ok(())
         };
-        if index.build_page(Prefix::Crosswalk, &basis, add)? {
+        if index.build_page(&CROSSWALK, &basis, add)? {
             tracing::info!("indexing the crosswalk; this happens once");
-            while index.build_page(Prefix::Crosswalk, &basis, add)? {}
+            while index.build_page(&CROSSWALK, &basis, add)? {}
         }
         Ok(Self { store, issuers, editing: Mutex::default(), removals: Default::default() })
     }
@@ -135,7 +152,7 @@ impl Rows {
     pub fn parse(&self, fields: Vec<String>) -> Result<Row> {
         let mut row = Row::parse(fields, &self.issuers)?;
         if row.parsed.defect().is_some_and(Defect::can_be_confirmed)
-            && self.store.get::<()>(Prefix::ConfirmedIdentifiers, &confirmation_name(&row.parsed))?.is_some()
+            && CONFIRMED_IDENTIFIERS.contains(&self.store, &row.parsed)?
         {
             row.parsed = row.parsed.confirmed();
         }
@@ -143,18 +160,16 @@ impl Rows {
     }
 
     pub fn confirm(&self, batch: &mut Batch, row: &CrosswalkRow) {
-        self.store.put(batch, Prefix::ConfirmedIdentifiers, &confirmation_name(row), &());
+        CONFIRMED_IDENTIFIERS.put(&self.store, batch, row, &());
     }
 
     fn read(&self, record: NameHash) -> Result<Vec<Row>> {
-        let records: Vec<Vec<Vec<String>>> =
-            self.store.vault().by_name_hash(&**self.store.engine(), Prefix::Crosswalk, record)?;
-        records.into_iter().flatten().map(|fields| self.parse(fields)).collect()
+        CROSSWALK.by_name_hash(&self.store, record)?.into_iter().flatten().map(|fields| self.parse(fields)).collect()
     }
 
     /// The rows of each record that has a term.
     fn records(&self, term: Term) -> impl Iterator<Item = Result<Vec<Row>>> {
-        index(&self.store).entries(vec![term], 0).map(move |entry| self.read(entry? as NameHash))
+        CROSSWALK_INDEX.index(&self.store).entries(vec![term], 0).map(move |entry| self.read(entry? as NameHash))
     }
 
     pub fn mentioning(&self, identifier: &Identifier) -> Result<Vec<Row>> {
@@ -185,10 +200,14 @@ impl Rows {
         self.records(Term::Defective).filter_map(|rows| rows.map(defective).transpose()).take(limit).collect()
     }
 
-    /// Each retired patient ID with its surviving one.
-    pub fn merged(&self) -> Result<Vec<(Identifier, Identifier)>> {
-        let pair = |rows: Vec<Row>| rows.first().map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone()));
-        self.records(Term::Merge).filter_map(|rows| rows.map(pair).transpose()).collect()
+    /// Each retired patient ID with its surviving one: all of them, or where one of the two is among `ids`.
+    pub fn merged(&self, ids: Option<&[Identifier]>) -> Result<BTreeMap<Identifier, Identifier>> {
+        let rows: Result<Vec<_>> = match ids {
+            Some(ids) => ids.iter().map(|id| self.mentioning(id)).collect(),
+            None => self.records(Term::Merge).collect(),
+        };
+        let merging = rows?.into_iter().flatten().filter(Row::is_merge);
+        Ok(merging.map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone())).collect())
     }
 
     /// Starts an edit. Read the rows that it changes only after this.
@@ -215,19 +234,17 @@ impl RowEdit<'_> {
             {
                 let value = (row.parsed.local(), row.parsed.identifier(), &statements);
                 store.restrict(&mut self.batch, Kind::Rows, &row.pair, &value);
+                [value.0, value.1].into_iter().for_each(|it| feed::Change::Patient(it.clone()).note(&mut self.batch));
             }
-            match statements.is_empty() {
-                true => store.delete(&mut self.batch, Prefix::Crosswalk, &row.pair),
-                false => store.put(&mut self.batch, Prefix::Crosswalk, &row.pair, &statements),
-            }
+            CROSSWALK.set(store, &mut self.batch, &row.pair, (!statements.is_empty()).then_some(&statements));
             if statements.is_empty() && row.parsed.identifier().defect().is_some() {
-                store.delete(&mut self.batch, Prefix::ConfirmedIdentifiers, &confirmation_name(&row.parsed));
+                CONFIRMED_IDENTIFIERS.delete(store, &mut self.batch, &row.parsed);
             }
-            let record = Entry::from(store.vault().name_hash(&row.pair));
+            let record = Entry::from(CROSSWALK.name_hash(store, &row.pair));
             for term in terms(&row.parsed) {
                 match statements.is_empty() {
-                    true => index(store).remove(&mut self.batch, &term, record),
-                    false => index(store).add(&mut self.batch, &term, record),
+                    true => CROSSWALK_INDEX.index(store).remove(&mut self.batch, &term, record),
+                    false => CROSSWALK_INDEX.index(store).add(&mut self.batch, &term, record),
                 }
             }
             self.has_removal |= statements.is_empty();

@@ -7,7 +7,15 @@ use tessera_policy::Identifier;
 
 use super::Identities;
 use crate::Result;
-use crate::store::Prefix;
+use crate::store::tables;
+
+tables! {
+    /// Patient ID: the identifiers that an undone merge has shown to be another person's.
+    SEPARATIONS: Table<Identifier, Separation> {
+        number: Prefix::Separations, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
+        owner: Patient, restore: Restriction, correction: Kept, deletion: Never("it keeps the two persons apart"),
+    }
+}
 
 /// Stored for a patient ID.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -20,7 +28,7 @@ pub(super) struct Separation {
 
 impl Identities {
     pub(super) fn separation(&self, local: &Identifier) -> Result<Separation> {
-        Ok(self.store.get(Prefix::Separations, &local.canonical_bytes())?.unwrap_or_default())
+        Ok(SEPARATIONS.get(&self.store, local)?.unwrap_or_default())
     }
 
     pub(super) fn change_separations<'a>(
@@ -33,7 +41,7 @@ impl Identities {
             let mut after = before.clone();
             change(&mut after);
             if after != before {
-                self.store.write(Prefix::Separations, &local.canonical_bytes(), &after)?;
+                SEPARATIONS.write(&self.store, local, &after)?;
             }
         }
         Ok(())

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::retrieve::wire::v1::SignedReceipt;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::Identifier;
@@ -18,14 +17,22 @@ use crate::catalogue::copies::{self, CopyId};
 use crate::catalogue::{Catalogue, outside};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::CopyOrigins;
+use crate::features::disclosure::{COPY_RECALLS, CopyOrigins, SIGNED_RECEIPTS};
 use crate::features::messages::MessageHandler;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result};
 
-const LISTED_MAX: usize = 10_000;
 /// Recalled disclosures of one copy, and users of one notice.
 const OF_STUDY_MAX: usize = 4_096;
+
+tables! {
+    /// Notice ID: the recall of another hospital's study, and the users who had fetched it.
+    RECALL_NOTICES: Table<str, Notice> {
+        number: Prefix::RecallNotices, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Patient,
+        restore: Removal("Open notices return without the patient's name, and acknowledged ones stay deleted"),
+        correction: Kept, deletion: When("it is acknowledged"),
+    }
+}
 
 /// The recalls of one study for one cause. The order of fields is part of the disk format.
 #[derive(Clone, Serialize, Deserialize)]
@@ -58,13 +65,12 @@ pub struct RecallNotices {
 
 impl RecallNotices {
     pub fn open_count(&self) -> Result<usize> {
-        Ok(self.store.all::<Notice>(Prefix::RecallNotices, LISTED_MAX)?.len())
+        RECALL_NOTICES.count(&self.store)
     }
 
     /// Newest first.
     pub async fn list(&self, caller: &Caller) -> Result<Vec<Notice>> {
-        let mut notices = self.store.all::<Notice>(Prefix::RecallNotices, LISTED_MAX)?;
-        notices.retain(|it| it.is_for(caller));
+        let mut notices = RECALL_NOTICES.select(&self.store, |it| it.is_for(caller))?;
         notices.sort_by_key(|it| Reverse(it.at));
         if !notices.is_empty() {
             self.audit.record_access(caller, Action::AlertList, Concerning::Nobody, "recalls".into()).await?;
@@ -77,11 +83,11 @@ impl RecallNotices {
     /// Deletes a notice, unless a colleague has already. The audit trail keeps who did.
     pub async fn acknowledge(&self, caller: &Caller, id: &str) -> Result<()> {
         caller.assertion()?;
-        let notice = self.store.get::<Notice>(Prefix::RecallNotices, id.trim().as_bytes())?;
+        let notice = RECALL_NOTICES.get(&self.store, id.trim())?;
         let Some(Notice { id, site, recall, patient, .. }) = notice.filter(|it| it.is_for(caller)) else {
             return Ok(());
         };
-        let ticket = self.store.remove(Prefix::RecallNotices, id.as_bytes())?;
+        let ticket = RECALL_NOTICES.remove(&self.store, &id)?;
         let detail =
             format!("recall of {} by {}: {}", recall.study.study_uid, recall.study.site, <&str>::from(recall.cause));
         let (caller, about) = (Caller { site, ..caller.clone() }, Concerning::Identifiers(patient));
@@ -91,28 +97,28 @@ impl RecallNotices {
 
     /// Takes the patient's name off a study's open notices. They stay, because a doctor may still have to act.
     fn remove_names(&self, batch: &mut Batch, Recall { study, .. }: &Recall) -> Result<()> {
-        let visit = |_, mut it: Notice| {
+        for mut it in RECALL_NOTICES.all(&self.store)? {
             if (&it.recall.study.site, &it.recall.study.study_uid) == (&study.site, &study.study_uid) {
                 it.recall.label.redact();
-                self.store.put(batch, Prefix::RecallNotices, it.id.as_bytes(), &it);
+                RECALL_NOTICES.put(&self.store, batch, &it.id, &it);
             }
-        };
-        Ok(self.store.vault().for_each(&**self.store.engine(), Prefix::RecallNotices, visit)?)
+        }
+        Ok(())
     }
 
     fn put_notice(&self, batch: &mut Batch, site: &SiteId, recall: Recall, patient: Vec<Identifier>) -> Result<()> {
         let subject = encode(&(site, &recall.study.site, &recall.study.study_uid, recall.cause, &recall.label));
         let id = format!("{:016x}", self.store.vault().name_hash(&subject));
-        let known = self.store.get::<Notice>(Prefix::RecallNotices, id.as_bytes())?;
+        let known = RECALL_NOTICES.get(&self.store, &id)?;
         let (mut users, earlier) = known.map(|it| (it.users, it.patient)).unwrap_or_default();
         users.extend((users.len() < OF_STUDY_MAX).then(|| recall.user.to_string()));
         let patient = if earlier.is_empty() { patient } else { earlier };
         let is_exported = outside::is_study(self.catalogue.view(), recall.study.study_uid.as_str())?;
         let mut notice = Notice { id, site: site.clone(), at: self.clock.now(), recall, patient, users, is_exported };
-        self.store.put(batch, Prefix::RecallNotices, notice.id.as_bytes(), &notice);
+        RECALL_NOTICES.put(&self.store, batch, &notice.id, &notice);
         // No erasure reaches the journal.
         notice.recall.label.redact();
-        self.store.journal_as(batch, Prefix::RecallNotices, notice.id.as_bytes(), &notice);
+        RECALL_NOTICES.journal_as(&self.store, batch, &notice.id, &notice);
         Ok(())
     }
 }
@@ -131,9 +137,9 @@ impl MessageHandler for RecallNotices {
             !recall.only_for.is_empty() && recalled.get(&recall.disclosure).is_some_and(|it| it.1.is_empty());
         if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && recalled.len() < OF_STUDY_MAX {
             recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
-            self.store.put(&mut batch, Prefix::CopyRecalls, &copy.bytes(), &recalled);
+            COPY_RECALLS.put(&self.store, &mut batch, &copy, &recalled);
         }
-        let receipt = self.store.get::<SignedReceipt>(Prefix::SignedReceipts, recall.disclosure.as_bytes())?;
+        let receipt = SIGNED_RECEIPTS.get(&self.store, &(recall.disclosure, false))?;
         // A restore may have taken both the copy and the receipt of a study that doctors have seen.
         let was_received = is_here
             || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);

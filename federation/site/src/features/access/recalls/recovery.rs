@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
 use tessera_federation::retrieve::Intent;
-use tessera_federation::retrieve::wire::v1::{self, Challenge, RetrievalRequest, SignedReceipt, SignedRequest};
+use tessera_federation::retrieve::wire::v1::{self, Challenge, RetrievalRequest};
 use tessera_federation::wire::v2::{OFFERED_TEXT_CHARS_MAX, Topic};
 use tessera_federation::{DisclosureId, machine};
 use tessera_policy::Purpose;
@@ -17,13 +17,26 @@ use tessera_storage::engine::Batch;
 use super::{Cause, Disclosed, Label, Recall, Recalls};
 use crate::Result;
 use crate::catalogue::{Description, LocalPatient, StudyRecord};
-use crate::features::disclosure::Holder;
+use crate::features::audit::DISCLOSURES;
+use crate::features::disclosure::{Holder, SIGNED_RECEIPTS};
 use crate::features::messages::Parties;
 use crate::features::validity::{Ground, Validity};
-use crate::store::{Prefix, Store};
+use crate::store::{Ordered, Store, tables};
 
 /// Far more than a holder has sessions.
 const RECENT_REQUESTS_MAX: usize = 1_024;
+
+static OLDEST: Ordered<Received> =
+    Ordered { name: "oldest", terms: |_| vec![Vec::new()], position: |it| it.request.created.0 };
+
+tables! {
+    /// Disclosure: what this requester returns if the holder is restored.
+    RECEIVED_DISCLOSURES: Table<DisclosureId, Received> {
+        number: Prefix::ReceivedDisclosures, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [OLDEST], owner: Copy, restore: Backup, correction: Follows,
+        deletion: When("the holder can no longer recall it, after a year"),
+    }
+}
 
 /// A disclosure as its requester knows it. The order of fields is part of the wire and disk formats.
 #[derive(Serialize, Deserialize)]
@@ -45,11 +58,11 @@ fn short(text: &str) -> String {
 impl Received {
     /// Forgets the patient of a study that may have been erased.
     pub(super) fn remove_name(store: &Store, batch: &mut Batch, recall: &Recall) -> Result<()> {
-        let kept = store.get::<Self>(Prefix::ReceivedDisclosures, recall.disclosure.as_bytes())?;
+        let kept = RECEIVED_DISCLOSURES.get(store, &recall.disclosure)?;
         if let Some(it) = kept.filter(|it| it.request.study == recall.study) {
             let unnamed =
                 Self { patient_id: String::new(), patient_name: String::new(), examination: String::new(), ..it };
-            store.put(batch, Prefix::ReceivedDisclosures, recall.disclosure.as_bytes(), &unnamed);
+            RECEIVED_DISCLOSURES.put(store, batch, &recall.disclosure, &unnamed);
         }
         Ok(())
     }
@@ -80,7 +93,7 @@ impl Received {
             [&it.patient_id, &it.patient_name, &it.study_date].map(|it| short(it));
         let examination = short(format!("{} {}", it.modality, it.study_description).trim());
         let received = Self { id, request, patient_id, patient_name, study_date, examination };
-        validity.store.write(Prefix::ReceivedDisclosures, id.as_bytes(), &received).map(drop)
+        RECEIVED_DISCLOSURES.write(&validity.store, &id, &received).map(drop)
     }
 }
 
@@ -93,7 +106,7 @@ impl Holder {
     }
 
     fn has_disclosure(&self, id: &DisclosureId) -> Result<bool> {
-        Ok(self.store.get::<SignedRequest>(Prefix::Disclosures, id.as_bytes())?.is_some())
+        Ok(DISCLOSURES.get(&self.store, &id)?.is_some())
     }
 
     /// The nonce of a new disclosure's ID. A repeated request gets a random one, so that it is recorded too.
@@ -136,29 +149,25 @@ impl Disclosed {
 }
 
 impl Recalls {
-    fn received_where(&self, is_wanted: impl Fn(&RetrievalRequest) -> bool) -> Result<Vec<(UnixMillis, DisclosureId)>> {
-        let (store, mut found) = (&self.holder.store, Vec::new());
-        let visit = |_, it: Received| found.extend(is_wanted(&it.request).then_some((it.request.created, it.id)));
-        store.vault().for_each(&**store.engine(), Prefix::ReceivedDisclosures, visit)?;
-        Ok(found)
-    }
-
     /// What the other site has disclosed to this one, and when.
     pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, DisclosureId)>> {
-        self.received_where(|it| it.requester_site == *own && it.study.site == *other)
+        let is_shared = |it: &RetrievalRequest| it.requester_site == *own && it.study.site == *other;
+        let shared = |it: Received| is_shared(&it.request).then_some((it.request.created, it.id));
+        RECEIVED_DISCLOSURES.scan(&self.holder.store).filter_map(|found| found.map(shared).transpose()).collect()
     }
 
     pub(crate) fn prune_received(&self, before: UnixMillis) -> Result<()> {
-        let old = self.received_where(|it| it.created < before)?;
-        old.iter()
-            .try_for_each(|(_, id)| self.holder.store.remove(Prefix::ReceivedDisclosures, id.as_bytes()).map(drop))
+        let store = &self.holder.store;
+        let all = RECEIVED_DISCLOSURES.ordered(store, &OLDEST, vec![Vec::new()], None)?;
+        let mut old = all.take_while(|found| !found.as_ref().is_ok_and(|(_, it)| it.request.created >= before));
+        old.try_for_each(|found| RECEIVED_DISCLOSURES.remove(store, &found?.1.id).map(drop))
     }
 
     pub(crate) fn received(&self, id: &DisclosureId) -> Result<Option<Received>> {
         let store = &self.holder.store;
-        let Some(mut it) = store.get::<Received>(Prefix::ReceivedDisclosures, id.as_bytes())? else { return Ok(None) };
+        let Some(mut it) = RECEIVED_DISCLOSURES.get(store, id)? else { return Ok(None) };
         // Each attempt of a transfer has its own request ID.
-        let signed = store.get::<SignedReceipt>(Prefix::SignedReceipts, id.as_bytes())?;
+        let signed = SIGNED_RECEIPTS.get(store, &(*id, false))?;
         it.request.id = signed.map_or(it.request.id, |signed| signed.receipt.retrieval);
         Ok(Some(it))
     }

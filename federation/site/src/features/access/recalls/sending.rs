@@ -1,15 +1,14 @@
 //! Checks the holder's disclosures, and recalls those whose grounds have failed.
 //!
-//! A changed study is checked at once. All are swept at startup, and after a change of rules or crosswalk rows.
+//! A changed study is checked at once. All are swept at startup, after a change of rules, and daily for expired watches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures::future;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
-use tessera_federation::retrieve::wire::v1::{SignedReceipt, SignedRequest};
+use tessera_federation::retrieve::wire::v1::SignedRequest;
 use tessera_federation::wire::v2::Topic;
 use tessera_policy::{Decision, Level, Role, Title};
 use tessera_storage::engine::Batch;
@@ -17,13 +16,14 @@ use tessera_storage::engine::Batch;
 use super::watch_list::Watch;
 use super::{Cause, Disclosed, Position, Recall};
 use crate::catalogue::copies::Closed;
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
-use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::Holder;
+use crate::features::audit::{Action, Audit, Concerning, DISCLOSURES};
+use crate::features::disclosure::{Holder, SIGNED_RECEIPTS};
 use crate::features::messages::Messages;
 use crate::features::validity::Viewer;
-use crate::retry::{ROUND_PAUSE, Round, retry_on_error};
-use crate::store::Prefix;
+use crate::retry::{ROUND_PAUSE, retry_on_error};
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// The longest lifetime that a node can give its working copies.
@@ -32,10 +32,16 @@ pub(crate) const WATCHED_MS: u64 = 366 * DAY_MS;
 const RULE_CHANGE_MS: u64 = 30 * DAY_MS;
 /// Studies that a sweep checks before changed ones have their turn again.
 const SWEEP_PAGE: usize = 64;
-/// A sweep is followed by a pause this many times as long.
-const PAUSE_FACTOR: u64 = 10;
 /// The last recall of a watch.
 const ENDED: (Cause, u32) = (Cause::Restricted, u32::MAX);
+
+tables! {
+    /// That the disclosures of earlier releases are watched.
+    OLDER_DISCLOSURES_WATCHED: Table<(), Vec<Watch>> {
+        number: Prefix::WatchedDisclosures, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 pub struct Recalls {
     pub(crate) holder: Arc<Holder>,
@@ -43,39 +49,43 @@ pub struct Recalls {
     pub(crate) audit: Arc<Audit>,
     /// When this process started. The operator's rule file changes only with a restart.
     pub(crate) started_ms: u64,
+    /// The day, restore and rules of the last sweep.
+    pub(crate) swept: std::sync::Mutex<Vec<u8>>,
 }
 
 impl Recalls {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         self.holder.ledger.caught_up().await;
-        future::try_join(self.follow_studies(), self.sweep_after_changes()).await.map(drop)
-    }
-
-    async fn follow_studies(self: &Arc<Self>) -> Result<()> {
-        let Holder { catalogue, runtime, .. } = &*self.holder;
-        loop {
-            let touched = catalogue.on_touched();
-            self.check_touched().await?;
-            runtime.sleep(ROUND_PAUSE).await;
-            touched.await;
-        }
+        let following =
+            self.holder.catalogue.feed.follow(Follower::Recalls, &*self.holder.runtime, |it| self.on_change(it));
+        future::try_join(following, self.sweep_after_changes()).await.map(drop)
     }
 
     async fn sweep_after_changes(self: &Arc<Self>) -> Result<()> {
         let Holder { catalogue, runtime, validity, .. } = &*self.holder;
         loop {
-            let (changed, began, this) = (validity.changes.on_change(), runtime.monotonic(), self.clone());
-            let studies = runtime.offload(move || this.watched_studies()).await?;
-            for (number, page) in studies.chunks(SWEEP_PAGE).enumerate() {
-                if number > 0 {
-                    runtime.sleep(ROUND_PAUSE).await;
-                }
-                page.iter().for_each(|study| catalogue.touch(study));
+            let (changed, this) = (validity.changes.on_change(), self.clone());
+            for page in runtime.offload(move || this.due_sweep()).await?.chunks(SWEEP_PAGE) {
+                catalogue.feed.remind(Follower::Recalls, page.to_vec());
+                runtime.sleep(ROUND_PAUSE).await;
             }
-            let pause = Duration::from_millis(runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
-            runtime.sleep(pause.max(ROUND_PAUSE)).await;
+            runtime.sleep(ROUND_PAUSE).await;
             changed.await;
         }
+    }
+
+    /// Every watched study, if something that applies to all of them has changed since the last call.
+    pub(crate) fn due_sweep(&self) -> Result<Vec<Change>> {
+        let Holder { validity, store, clock, .. } = &*self.holder;
+        let mut basis = encode(&(clock.lower_bound().0 / DAY_MS, store.restored()));
+        for site in validity.config.site_ids() {
+            let versions = validity.policy.in_force(&site).ok().map(|it| it.versions.clone());
+            basis.extend(encode(&(versions, &*validity.classifier.rules(site.as_str())?)));
+        }
+        if std::mem::replace(&mut *crate::lock(&self.swept), basis.clone()) == basis {
+            return Ok(Vec::new());
+        }
+        Ok(self.watched_studies()?.into_iter().map(Change::Study).collect())
     }
 
     pub(crate) fn watched_studies(&self) -> Result<Vec<String>> {
@@ -86,15 +96,12 @@ impl Recalls {
     /// Watches the disclosures of earlier releases, once, with the present facts as their grounds.
     fn watch_older(&self) -> Result<()> {
         let Holder { store, catalogue, validity, .. } = &*self.holder;
-        if store.get::<Vec<Watch>>(Prefix::WatchedDisclosures, b"")?.is_some() {
+        if OLDER_DISCLOSURES_WATCHED.contains(store, &())? {
             return Ok(());
         }
-        let mut receipts = Vec::new();
-        store.vault().for_each(&**store.engine(), Prefix::SignedReceipts, |_, it: SignedReceipt| {
-            receipts.extend((!self.is_outdated(it.receipt.time)).then_some((it.receipt.disclosure, it.receipt.time)));
-        })?;
-        for (id, at) in receipts {
-            if let Some(SignedRequest { request, .. }) = store.get(Prefix::Disclosures, id.as_bytes())?
+        for signed in SIGNED_RECEIPTS.scan(store) {
+            let (id, at) = signed.map(|it| (it.receipt.disclosure, it.receipt.time))?;
+            if !self.is_outdated(at) && let Some(SignedRequest { request, .. }) = DISCLOSURES.get(store, &id)?
                 && let Some(study) = catalogue::study(catalogue.view(), request.study.study_uid.as_str())?
                 && Holder::is_watched(&request)
                 // Otherwise the present name may be another patient's. The ledger has closed that copy.
@@ -103,23 +110,15 @@ impl Recalls {
                 self.holder.watched.add(id, at, &request, Disclosed::of(validity, &study, request.purpose)?)?;
             }
         }
-        store.write(Prefix::WatchedDisclosures, b"", &Vec::<Watch>::new()).map(drop)
+        OLDER_DISCLOSURES_WATCHED.write(store, &(), &Vec::<Watch>::new()).map(drop)
     }
 
     fn is_outdated(&self, disclosed: UnixMillis) -> bool {
         self.holder.clock.lower_bound().since(disclosed) > WATCHED_MS
     }
 
-    pub(crate) async fn check_touched(self: &Arc<Self>) -> Result<()> {
-        for uid in self.holder.catalogue.take_touched() {
-            if retry_on_error(self.check_study(&uid).await, "a study's disclosures")? == Round::Retry {
-                self.holder.catalogue.touch(&uid);
-            }
-        }
-        Ok(())
-    }
-
-    async fn check_study(self: &Arc<Self>, uid: &str) -> Result<()> {
+    pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
+        let Some(uid) = change.study() else { return Ok(()) };
         for before in self.holder.watched.of(uid)? {
             let is_erased = self.holder.registrations.has_erasure_decision(uid)?;
             let study = catalogue::study(self.holder.catalogue.view(), uid)?;

@@ -15,11 +15,20 @@ use super::{Cause, Label, Position};
 use crate::catalogue::StudyRecord;
 use crate::features::sensitivity::Class;
 use crate::features::validity::{Ground, Validity};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
 /// Disclosures of one study; the oldest makes room.
 const OF_STUDY_MAX: usize = 1_024;
+
+tables! {
+    /// Study UID: its disclosures that may still be recalled.
+    WATCHED_DISCLOSURES: Table<str, Vec<Watch>> {
+        number: Prefix::WatchedDisclosures, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Recovered("The requesters return them"), correction: Follows,
+        deletion: When("the study is erased or deleted and the requesters are told, or after a year"),
+    }
+}
 
 /// A study as it was when the holder decided.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,15 +99,13 @@ impl WatchList {
     }
 
     pub(super) fn of(&self, study: &str) -> Result<Vec<Watch>> {
-        Ok(self.store.get(Prefix::WatchedDisclosures, study.as_bytes())?.unwrap_or_default())
+        Ok(WATCHED_DISCLOSURES.get(&self.store, study)?.unwrap_or_default())
     }
 
     /// The UIDs of the studies with a disclosure.
     pub(super) fn studies(&self) -> Result<Vec<String>> {
-        let mut studies = Vec::new();
-        let visit = |_, all: Vec<Watch>| studies.extend(all.first().map(|it| it.request.study.study_uid.to_string()));
-        self.store.vault().for_each(&**self.store.engine(), Prefix::WatchedDisclosures, visit)?;
-        Ok(studies)
+        let study = |all: Vec<Watch>| all.first().map(|it| it.request.study.study_uid.to_string());
+        WATCHED_DISCLOSURES.scan(&self.store).filter_map(|found| found.map(study).transpose()).collect()
     }
 
     /// Does nothing if the disclosure is watched already.
@@ -123,10 +130,7 @@ impl WatchList {
     pub(super) fn update(&self, study: &str, mut batch: Batch, change: impl FnOnce(&mut Vec<Watch>)) -> Result<()> {
         let (_updating, mut all) = (lock(&self.updating), self.of(study)?);
         change(&mut all);
-        match all.is_empty() {
-            true => self.store.delete(&mut batch, Prefix::WatchedDisclosures, study.as_bytes()),
-            false => self.store.put(&mut batch, Prefix::WatchedDisclosures, study.as_bytes(), &all),
-        }
+        WATCHED_DISCLOSURES.set(&self.store, &mut batch, study, (!all.is_empty()).then_some(&all));
         self.store.submit(batch).map(drop)
     }
 }

@@ -14,11 +14,11 @@ use tessera_policy::{Resolution, VisibilityClass};
 use tessera_storage::engine::Batch;
 
 use super::erasure::erasure_draft;
+use super::registrations::CONCEALMENTS;
 use super::{Registrar, RegistrationError};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, holds};
 use crate::patient_keys::{Caching, Priority};
-use crate::store::Prefix;
 
 impl Registrar {
     /// Returns `true` if no record shows too much, and `false` once their erasure is queued or known to be impossible.
@@ -74,14 +74,14 @@ impl Registrar {
         }
         // A new rule may match many thousands of studies, which must not use up the quota for revocations.
         let lane = if self.classifier.classify(study)?.overridden.is_some() { Lane::Urgent } else { Lane::Bulk };
-        self.store.put(&mut batch, Prefix::Concealments, uid.as_bytes(), &tags);
+        CONCEALMENTS.put(&self.store, &mut batch, uid, &tags);
         self.commands.enqueue(tags.iter().map(|tag| erasure_draft(*tag, lane)).collect(), batch).map(drop)
     }
 
     /// Returns `false` while a concealment's erasures are not certified.
     pub(super) fn finish_concealment(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         let (uid, state) = (&study.description.study, self.ledger.state());
-        let Some(tags) = self.store.get::<Vec<Tag>>(Prefix::Concealments, uid.as_bytes())? else { return Ok(true) };
+        let Some(tags) = CONCEALMENTS.get(&self.store, uid)? else { return Ok(true) };
         for tag in &tags {
             let erased = machine::tag(state, tag)?.map(|record| erasure::erased_by(state, record.index)).transpose()?;
             if !erased.flatten().is_some_and(|index| self.ledger.is_certified(index)) {
@@ -89,7 +89,7 @@ impl Registrar {
             }
         }
         let mut batch = Batch::new();
-        self.store.delete(&mut batch, Prefix::Concealments, uid.as_bytes());
+        CONCEALMENTS.delete(&self.store, &mut batch, uid);
         let Some(known) = self.registrations.get(uid)? else { return self.store.submit(batch).map(|_| true) };
         // The identity may have changed during the erasure. Denials under the former identifier still count.
         let is_moved = holds::is_corrected(self.catalogue.view(), uid)? && known.patient != study.patient;

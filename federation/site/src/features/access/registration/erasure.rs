@@ -16,12 +16,12 @@ use tessera_federation::{RecordId, history, machine};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::registrations::ErasureDecision;
+use super::registrations::{ERASURES, ErasureDecision};
 use super::{RegistrationError, Registrations};
 use crate::clock::Clock;
 use crate::ledger::{AccessChanges, ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys};
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, Result};
 
@@ -78,7 +78,7 @@ impl Erasure {
         let decision = ErasureDecision { by: caller.user.clone(), reason, at: self.clock.now() };
         let ticket = {
             let (_writing, mut batch) = (self.registrations.catalogue.lock(), Batch::new());
-            self.store.put(&mut batch, Prefix::Erasures, study.as_bytes(), &decision);
+            ERASURES.put(&self.store, &mut batch, &study, &decision);
             crate::catalogue::mark_changed(&mut batch, &study);
             if self.store.restored().is_some()
                 && let Some(mut it) = crate::catalogue::study(self.registrations.catalogue.view(), &study)?

@@ -8,11 +8,11 @@ use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
 use super::erasure::erasure_draft;
+use super::registrations::WITHDRAWALS;
 use super::{Registrar, Registration, RegistrationError};
 use crate::Result;
 use crate::catalogue::{Description, StudyRecord};
 use crate::patient_keys::{Caching, Priority};
-use crate::store::Prefix;
 use crate::store::journal::wire::Kind;
 
 fn is_of(found: &FoundStudy, study: &StudyRecord) -> bool {
@@ -74,7 +74,7 @@ impl Registrar {
                 if is_corrected || self.store.restriction::<String>(Kind::ReplacedRecord, record.as_bytes())?.is_some()
                 {
                     withdrawals.earlier.push((identifier.clone(), record));
-                    self.store.write(Prefix::Withdrawals, uid.as_bytes(), &withdrawals)?;
+                    WITHDRAWALS.write(&self.store, uid, &withdrawals)?;
                 }
             }
         }

@@ -9,10 +9,10 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{Manifest, ObjectStatus};
 use tessera_federation::wire::v2::UNREGISTERED;
 
+use super::registrations::MANIFESTS;
 use super::{Registrations, record};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
-use crate::store::Prefix;
 
 type Salt = [u8; 16];
 
@@ -69,7 +69,7 @@ impl Registrations {
 
     /// A record ID and a salt that only this node can derive from `content`.
     pub(crate) fn local_record_id(&self, content: &[u8]) -> (RecordId, Salt) {
-        let secret = self.store.vault().key(Prefix::Manifests, content);
+        let secret = MANIFESTS.vault_key(&self.store, content);
         let (mut record, mut salt) = ([0; 16], [0; 16]);
         let mut output =
             blake3::Hasher::new_derive_key("tessera 2026-12 unregistered record").update(&secret).finalize_xof();

@@ -16,10 +16,48 @@ use tessera_storage::engine::Batch;
 use crate::Result;
 use crate::catalogue::{self, Catalogue, LocalPatient, Phase, declared};
 use crate::ledger::Ledger;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, WithdrawnStudy, tables};
 
-/// Rejected registrations that are listed.
-const REJECTED_MAX: usize = 1000;
+tables! {
+    /// Study UID: its newest registration.
+    pub(super) REGISTRATIONS: Table<str, Registration> {
+        number: Prefix::Registrations, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Recovered("Found in the ledger when the study is registered again"), correction: Follows,
+        deletion: When("its ledger record is withdrawn after a correction or deletion, or concealed"),
+    }
+    /// Record and revision: the manifest and its salt.
+    pub(super) MANIFESTS: Table<[u8], StoredManifest> {
+        number: Prefix::Manifests, scope: Federation, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal,
+        deletion: Never("it proves what was registered and disclosed"),
+    }
+    /// Tag: the study whose registration under it is pending.
+    PENDING_REGISTRATIONS: Table<Tag, String> {
+        number: Prefix::PendingRegistrations, scope: Federation, key: By(|tag| tag.to_key().to_vec()), format: Frozen,
+        indexes: [], owner: Study, restore: Backup, correction: Impersonal,
+        deletion: When("the registration is certified or rejected"),
+    }
+    /// Study UID: why it cannot be registered.
+    REJECTED_REGISTRATIONS: Table<str, RejectedStudy> {
+        number: Prefix::RejectedRegistrations, scope: Federation, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+    }
+    /// Study UID: who had its ledger records erased, and why.
+    pub(super) ERASURES: Table<str, ErasureDecision> {
+        number: Prefix::Erasures, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Restriction, correction: Kept, deletion: Never("the study must stay undisclosed if it is sent again"),
+    }
+    /// Study UID: its withdrawn ledger records and their identifiers.
+    pub(super) WITHDRAWALS: Table<str, Withdrawals> {
+        number: Prefix::Withdrawals, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Backup, correction: Kept, deletion: Never("an erasure must find those records"),
+    }
+    /// Study UID: the tags of the ledger records that are being erased to conceal it.
+    pub(super) CONCEALMENTS: Table<str, Vec<Tag>> {
+        number: Prefix::Concealments, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
+        restore: Backup, correction: Impersonal, deletion: When("their erasure is certified"),
+    }
+}
 
 /// A study's newest registration.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -78,20 +116,20 @@ fn manifest_name(record: RecordId, revision: u32) -> Vec<u8> {
 
 impl Registrations {
     pub fn get(&self, study: &str) -> Result<Option<Registration>> {
-        self.store.get(Prefix::Registrations, study.as_bytes())
+        REGISTRATIONS.get(&self.store, study)
     }
 
     pub(super) fn put(&self, batch: &mut Batch, registration: &Registration) {
-        self.store.put(batch, Prefix::Registrations, registration.study.as_bytes(), registration);
+        REGISTRATIONS.put(&self.store, batch, &registration.study, registration);
     }
 
     pub fn manifest(&self, record: RecordId, revision: u32) -> Result<Option<StoredManifest>> {
-        self.store.get(Prefix::Manifests, &manifest_name(record, revision))
+        MANIFESTS.get(&self.store, &manifest_name(record, revision))
     }
 
     pub(crate) fn put_manifest(&self, batch: &mut Batch, manifest: &Manifest, salt: [u8; 16]) {
         let stored = StoredManifest { manifest: manifest.to_bytes(), salt };
-        self.store.put(batch, Prefix::Manifests, &manifest_name(manifest.record, manifest.revision), &stored);
+        MANIFESTS.put(&self.store, batch, &manifest_name(manifest.record, manifest.revision), &stored);
     }
 
     /// The newest revision of a study in the ledger. An existence-only record does not show its UID, so it is found by
@@ -114,15 +152,15 @@ impl Registrations {
 
     /// Whether a registration under this tag is queued and not certified yet.
     pub(super) fn is_pending(&self, tag: &Tag) -> Result<bool> {
-        Ok(self.store.get::<String>(Prefix::PendingRegistrations, &tag.to_key())?.is_some())
+        PENDING_REGISTRATIONS.contains(&self.store, tag)
     }
 
     pub(super) fn put_pending(&self, batch: &mut Batch, registration: &Registration) {
-        self.store.put(batch, Prefix::PendingRegistrations, &registration.tag.to_key(), &registration.study);
+        PENDING_REGISTRATIONS.put(&self.store, batch, &registration.tag, &registration.study);
     }
 
     pub(super) fn delete_pending(&self, batch: &mut Batch, tag: &Tag) {
-        self.store.delete(batch, Prefix::PendingRegistrations, &tag.to_key());
+        PENDING_REGISTRATIONS.delete(&self.store, batch, tag);
     }
 
     /// Whether a study is still being received, or its registration is not certified yet.
@@ -136,7 +174,8 @@ impl Registrations {
 
     /// Without the studies that were withdrawn or erased since, which will never be registered.
     pub fn rejected(&self) -> Result<Vec<RejectedStudy>> {
-        let all: Vec<RejectedStudy> = self.store.all(Prefix::RejectedRegistrations, REJECTED_MAX)?;
+        let mut all = REJECTED_REGISTRATIONS.all(&self.store)?;
+        all.sort_by(|one, other| one.study.cmp(&other.study));
         let standing = |it: RejectedStudy| self.is_withdrawn(&it.study).map(|is_gone| (!is_gone).then_some(it));
         all.into_iter().map(standing).filter_map(Result::transpose).collect()
     }
@@ -144,7 +183,7 @@ impl Registrations {
     /// A study's registration and the salt of its record, if the ledger has certified the study as it is now.
     pub(crate) fn certified(&self, study: &str) -> Result<Option<(Registration, [u8; 16])>> {
         let Some(known) = self.get(study)? else { return Ok(None) };
-        let is_rejected = self.store.get::<RejectedStudy>(Prefix::RejectedRegistrations, study.as_bytes())?.is_some();
+        let is_rejected = REJECTED_REGISTRATIONS.contains(&self.store, study)?;
         let stands = machine::tag(self.ledger.state(), &known.tag)?.is_some_and(|record| {
             record.ended.is_none() && record.withdrawn.is_none() && self.ledger.is_certified(record.index)
         });
@@ -156,12 +195,12 @@ impl Registrations {
 
     pub(super) fn put_rejected(&self, batch: &mut Batch, study: &str, why: &str) {
         let rejected = RejectedStudy { study: study.to_owned(), why: why.to_owned() };
-        self.store.put(batch, Prefix::RejectedRegistrations, study.as_bytes(), &rejected);
+        REJECTED_REGISTRATIONS.put(&self.store, batch, study, &rejected);
     }
 
     pub(super) fn clear_rejected(&self, study: &str) -> Result<()> {
-        if self.store.get::<RejectedStudy>(Prefix::RejectedRegistrations, study.as_bytes())?.is_some() {
-            self.store.remove(Prefix::RejectedRegistrations, study.as_bytes())?;
+        if REJECTED_REGISTRATIONS.contains(&self.store, study)? {
+            REJECTED_REGISTRATIONS.remove(&self.store, study)?;
         }
         Ok(())
     }
@@ -173,7 +212,7 @@ impl Registrations {
     }
 
     pub(crate) fn has_erasure_decision(&self, study: &str) -> Result<bool> {
-        Ok(self.store.get::<ErasureDecision>(Prefix::Erasures, study.as_bytes())?.is_some())
+        ERASURES.contains(&self.store, study)
     }
 
     /// Whether a study is withdrawn or erased, here, in its PACS or by the ledger. It is then disclosed to nobody.
@@ -182,7 +221,7 @@ impl Registrations {
             return Ok(true);
         }
         // Concealment erases the record, but the study remains.
-        if self.store.get::<Vec<Tag>>(Prefix::Concealments, study.as_bytes())?.is_some() {
+        if CONCEALMENTS.contains(&self.store, study)? {
             return Ok(false);
         }
         let Some(known) = self.get(study)? else { return Ok(false) };
@@ -212,6 +251,6 @@ impl Registrations {
     }
 
     pub(super) fn withdrawals(&self, study: &str) -> Result<Withdrawals> {
-        Ok(self.store.get(Prefix::Withdrawals, study.as_bytes())?.unwrap_or_default())
+        Ok(WITHDRAWALS.get(&self.store, study)?.unwrap_or_default())
     }
 }

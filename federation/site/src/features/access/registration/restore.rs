@@ -18,16 +18,36 @@ use tessera_storage::engine::Batch;
 use super::Registrations;
 use crate::catalogue::{self, Catalogue};
 use crate::ledger::Ledger;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
-const MISSING_COUNTED_MAX: usize = 10_000;
 const REOPENED_PER_WRITE: usize = 1_000;
 /// The scan's position is saved at least once in this many entries.
 const SAVE_INTERVAL_ENTRIES: u64 = 1_000;
-const SCANNED_SIZE: &[u8] = b"size";
-const BACKFILL: &[u8] = b"looks back";
-const REGISTERED_IN: &[u8] = b"registered in";
+
+tables! {
+    /// Tag: a registration by this node that is in the ledger and not in the archive.
+    MISSING_REGISTRATIONS: Table<Tag, Missing> {
+        number: Prefix::MissingRegistrations, scope: Federation, key: By(|tag| tag.to_key().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered("Found in the ledger"), correction: Impersonal,
+        deletion: When("the study has been sent again"),
+    }
+    /// How far the ledger was scanned for missing registrations.
+    OWN_ENTRY_SCAN: Table<(), u64> {
+        number: Prefix::OwnEntryScan, scope: Federation, key: Fixed(b"size"), format: Frozen, indexes: [], owner: Node,
+        restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The bundle before which a ledger snapshot still lacks this node's entries.
+    OWN_ENTRY_BACKFILL: Table<(), u64> {
+        number: Prefix::OwnEntryScan, scope: Federation, key: Fixed(b"looks back"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("they are downloaded"),
+    }
+    /// The federation in which the archive's studies were last registered.
+    FEDERATION: Table<(), Vec<u8>> {
+        number: Prefix::Federation, scope: Node, key: Fixed(b"registered in"), format: Frozen, indexes: [], owner: Node,
+        restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 /// A registration by this node whose study is missing or incomplete in the archive.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -42,7 +62,7 @@ struct Missing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingStudies {
     pub count: usize,
-    /// There may be more than `count`.
+    /// Always false: `count` is exact.
     pub is_capped: bool,
     pub first: UnixMillis,
     pub last: UnixMillis,
@@ -67,32 +87,32 @@ pub struct RestoreCheck {
 
 impl RestoreCheck {
     pub fn missing_studies(&self) -> Result<Option<MissingStudies>> {
-        let missing: Vec<Missing> = self.store.all(Prefix::MissingRegistrations, MISSING_COUNTED_MAX)?;
+        let missing = MISSING_REGISTRATIONS.all(&self.store)?;
         let times = || missing.iter().map(|missing| UnixMillis(missing.registered_ms));
-        let (count, is_capped) = (missing.len(), missing.len() == MISSING_COUNTED_MAX);
+        let (count, is_capped) = (missing.len(), false);
         Ok(times().min().zip(times().max()).map(|(first, last)| MissingStudies { count, is_capped, first, last }))
     }
 
     /// Whether the ledger was ever scanned for this node's entries.
     pub fn has_scanned(&self) -> Result<bool> {
-        Ok(self.store.get::<u64>(Prefix::OwnEntryScan, SCANNED_SIZE)?.is_some())
+        OWN_ENTRY_SCAN.contains(&self.store, &())
     }
 
     /// A ledger snapshot may lack old entries. This node's own are then downloaded, newest first, before the scan
     /// starts. Returns the bundle before which they are still missing.
     pub fn backfill_before(&self) -> Result<Option<u64>> {
-        self.store.get(Prefix::OwnEntryScan, BACKFILL)
+        OWN_ENTRY_BACKFILL.get(&self.store, &())
     }
 
     pub fn set_backfill_before(&self, bundle: Option<u64>) -> Result<()> {
         match bundle {
-            Some(bundle) => self.store.write(Prefix::OwnEntryScan, BACKFILL, &bundle).map(drop),
-            None => self.store.remove(Prefix::OwnEntryScan, BACKFILL).map(drop),
+            Some(bundle) => OWN_ENTRY_BACKFILL.write(&self.store, &(), &bundle).map(drop),
+            None => OWN_ENTRY_BACKFILL.remove(&self.store, &()).map(drop),
         }
     }
 
     pub(super) fn mark_found(&self, batch: &mut Batch, tag: &Tag) {
-        self.store.delete(batch, Prefix::MissingRegistrations, &tag.to_key());
+        MISSING_REGISTRATIONS.delete(&self.store, batch, tag);
     }
 
     /// A new revision replaces `previous`. If that one was missing and had more objects, the new one counts as missing.
@@ -103,7 +123,7 @@ impl RestoreCheck {
         new: &StudyDetails,
         tag: Tag,
     ) -> Result<()> {
-        let missing = self.store.get::<Missing>(Prefix::MissingRegistrations, &previous.place.tag.to_key())?;
+        let missing = MISSING_REGISTRATIONS.get(&self.store, &previous.place.tag)?;
         let Some(missing) = missing else { return Ok(()) };
         self.mark_found(batch, &previous.place.tag);
         let count = |details: &StudyDetails| details.shown.as_ref().map_or(0, |shown| shown.objects);
@@ -111,7 +131,7 @@ impl RestoreCheck {
         let uid = new.shown.as_ref().map_or("", |shown| shown.study_uid.as_str());
         if count(new) + (catalogue::replaced::withheld(&**self.store.engine(), uid)?.len() as u32) < objects {
             let missing = Missing { objects: Some(objects), ..missing };
-            self.store.put(batch, Prefix::MissingRegistrations, &tag.to_key(), &missing);
+            MISSING_REGISTRATIONS.put(&self.store, batch, &tag, &missing);
         }
         Ok(())
     }
@@ -122,7 +142,7 @@ impl RestoreCheck {
         let mut from = match state.scanned {
             Some(size) => size,
             None if self.backfill_before()?.is_some() => return Ok(()),
-            None => LedgerSize(self.store.get(Prefix::OwnEntryScan, SCANNED_SIZE)?.unwrap_or(0)),
+            None => LedgerSize(OWN_ENTRY_SCAN.get(&self.store, &())?.unwrap_or(0)),
         };
         let until = replica.certified_size().min(replica.size());
         let streams = self.own_streams()?;
@@ -139,7 +159,7 @@ impl RestoreCheck {
             let next = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
             // The position goes with the removed marks, or a second scan would take those entries for missing.
             if !batch.is_empty() || from.0 / SAVE_INTERVAL_ENTRIES < next.0 / SAVE_INTERVAL_ENTRIES {
-                self.store.put(&mut batch, Prefix::OwnEntryScan, SCANNED_SIZE, &next.0);
+                OWN_ENTRY_SCAN.put(&self.store, &mut batch, &(), &next.0);
                 self.store.submit(batch)?;
             }
             (from, state.scanned) = (next, Some(next));
@@ -174,7 +194,7 @@ impl RestoreCheck {
         }
         if record.ended.is_none() && record.withdrawn.is_none() {
             let missing = Missing { index, registered_ms: leaf.time.0, objects: None };
-            self.store.put(batch, Prefix::MissingRegistrations, &public.tag.to_key(), &missing);
+            MISSING_REGISTRATIONS.put(&self.store, batch, &public.tag, &missing);
         }
         Ok(())
     }
@@ -187,7 +207,7 @@ pub(crate) fn reopen_if_federation_changed(
     federation: FederationId,
 ) -> Result<()> {
     let present = federation.hash().as_bytes().to_vec();
-    if store.get::<Vec<u8>>(Prefix::Federation, REGISTERED_IN)?.as_ref() == Some(&present) {
+    if FEDERATION.get(store, &())?.as_ref() == Some(&present) {
         return Ok(());
     }
     let (mut after, mut count) = (String::new(), 0);
@@ -205,5 +225,5 @@ pub(crate) fn reopen_if_federation_changed(
     if count > 0 {
         tracing::info!(studies = count, "joined another federation; the archive's studies will be registered there");
     }
-    store.write(Prefix::Federation, REGISTERED_IN, &present).map(drop)
+    FEDERATION.write(store, &(), &present).map(drop)
 }

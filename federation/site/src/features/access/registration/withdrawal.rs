@@ -9,12 +9,12 @@ use tessera_federation::wire::v1::{self, AmendmentChange, AmendmentDetails, Amen
 use tessera_policy::Resolution;
 use tessera_storage::engine::Batch;
 
-use super::registrations::Withdrawals;
+use super::registrations::{REGISTRATIONS, WITHDRAWALS, Withdrawals};
 use super::{Registrar, Registration};
 use crate::Result;
 use crate::catalogue::{StudyRecord, declared, holds};
 use crate::patient_keys::Caching;
-use crate::store::Prefix;
+use crate::store::WithdrawnStudy;
 use crate::store::journal::wire::Kind;
 use crate::submission::CommandContext;
 
@@ -87,7 +87,7 @@ impl Registrar {
             self.store.restrict(&mut batch, Kind::ReplacedRecord, record.as_bytes(), &known.study);
         }
         withdrawals.pending = Some(slot.tag);
-        self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
+        WITHDRAWALS.put(&self.store, &mut batch, &known.study, &withdrawals);
         let draft = CommandContext::None.draft(Lane::Bulk, v1::AMENDMENT, public.to_bytes(), Some(sealed.to_bytes()));
         allocator.enqueue(draft, batch).map(drop)
     }
@@ -102,8 +102,8 @@ impl Registrar {
         withdrawals.pending = None;
         self.store.restrict(&mut batch, Kind::ReplacedRecord, known.record.as_bytes(), &known.study);
         withdrawals.earlier.push((known.identifier.clone(), known.record));
-        self.store.put(&mut batch, Prefix::Withdrawals, known.study.as_bytes(), &withdrawals);
-        self.store.delete(&mut batch, Prefix::Registrations, known.study.as_bytes());
+        WITHDRAWALS.put(&self.store, &mut batch, &known.study, &withdrawals);
+        REGISTRATIONS.delete(&self.store, &mut batch, &known.study);
         self.end_correction(&known.study, batch)
     }
 
@@ -113,9 +113,7 @@ impl Registrar {
         if !crate::catalogue::removal::finish(self.catalogue.view(), uid, &mut batch)? {
             return Ok(false);
         }
-        for list in [Prefix::UnmappedStudies, Prefix::IdentityReview, Prefix::Doubts, Prefix::RejectedRegistrations] {
-            self.store.delete(&mut batch, list, uid.as_bytes());
-        }
+        self.store.delete_owned(&mut batch, &WithdrawnStudy(uid.to_owned()))?;
         self.store.submit(batch)?;
         self.catalogue.touch(uid);
         Ok(true)

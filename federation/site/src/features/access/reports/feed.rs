@@ -6,13 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use super::{Reports, current};
 use crate::catalogue::{self, ObjectRecord, Retirement, StudyRecord, retired};
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 use crate::{Caller, Result, lock};
 
 /// The title of a report that states none. A correction's begins with it.
 pub const DEFAULT_TITLE: &str = "影像检查报告";
 /// Messages that are remembered for one study.
 const MESSAGES_MAX: usize = 1_000;
+
+tables! {
+    /// Study UID and patient ID: a reporting system's messages, without their text.
+    REPORT_FEED: Table<StudyRecord, Vec<FeedMessage>> {
+        number: Prefix::ReportFeed, scope: Node, key: By(name), format: Frozen, indexes: [], owner: Study,
+        restore: Backup, correction: Checked,
+        deletion: With(|store, study: &OwnStudy| catalogue::study(&**store.engine(), &study.0)?),
+    }
+}
 
 /// The order of variants is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,7 +137,7 @@ fn name(study: &StudyRecord) -> Vec<u8> {
 impl Reports {
     /// A study's messages. Reports with the default title that came before any of them count as one of any order.
     fn messages(&self, study: &StudyRecord) -> Result<Vec<FeedMessage>> {
-        if let Some(messages) = self.store.get(Prefix::ReportFeed, &name(study))? {
+        if let Some(messages) = REPORT_FEED.get(&self.store, study)? {
             return Ok(messages);
         }
         let mut earlier = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
@@ -166,7 +175,7 @@ impl Reports {
             all.drain(..all.len().saturating_sub(MESSAGES_MAX - 1));
             all.push(message);
         }
-        self.store.write(Prefix::ReportFeed, &name(study), &all).map(drop)
+        REPORT_FEED.write(&self.store, study, &all).map(drop)
     }
 
     /// The objects that a message replaces. `None` for a correction that fits several reports, or only nearly fits one.

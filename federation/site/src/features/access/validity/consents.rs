@@ -15,9 +15,9 @@ use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Uid};
 
 use super::{Validity, insert_bounded};
 use crate::catalogue::copies::{Closed, CopyId};
-use crate::features::disclosure::DisclosureError;
+use crate::features::disclosure::{DisclosureError, EvictedCopy};
 use crate::patient_keys::stored_key;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Result, lock};
 
 /// In place of a ledger size: the copy was fetched in an emergency or under an assignment, so no consent entry closes it.
@@ -25,6 +25,14 @@ pub(crate) const WITHOUT_CONSENTS: u64 = u64::MAX;
 
 /// A power failure can lose the certificates of this long.
 const LOST_IN_CRASH_MS: u64 = 60_000;
+
+tables! {
+    /// Working copy: its patient's keys, with which later revocations are found.
+    COPY_KEYS: Table<CopyId, Vec<CopyKey>> {
+        number: Prefix::CopyKeys, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [], owner: Copy,
+        restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+}
 
 /// A patient's key for one year, as it is stored with a copy.
 #[derive(PartialEq, Eq, Serialize, Deserialize)]
@@ -180,11 +188,11 @@ impl Validity {
     }
 
     pub(crate) fn has_keys(&self, copy: &CopyId) -> Result<bool> {
-        Ok(self.store.get::<Vec<CopyKey>>(Prefix::CopyKeys, &copy.bytes())?.is_some())
+        COPY_KEYS.contains(&self.store, copy)
     }
 
     pub(crate) fn keys_of(&self, copy: &CopyId) -> Result<Vec<IdentifierKey>> {
-        let stored: Option<Vec<CopyKey>> = self.store.get(Prefix::CopyKeys, &copy.bytes())?;
+        let stored = COPY_KEYS.get(&self.store, copy)?;
         let stored = stored.ok_or(DisclosureError::CopyKeysMissing)?;
         stored.into_iter().map(|key| stored_key(key.year, key.secret)).collect()
     }
@@ -195,7 +203,7 @@ impl Validity {
 
     /// Keeps the stored keys too, because the copy's authorisations are checked with them.
     pub(crate) fn add_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {
-        self.write_keys(copy, self.store.get(Prefix::CopyKeys, &copy.bytes())?.unwrap_or_default(), keys)
+        self.write_keys(copy, COPY_KEYS.get(&self.store, copy)?.unwrap_or_default(), keys)
     }
 
     fn write_keys(&self, copy: &CopyId, mut all: Vec<CopyKey>, keys: &[IdentifierKey]) -> Result<()> {
@@ -204,7 +212,7 @@ impl Validity {
                 all.push(key);
             }
         }
-        self.store.write(Prefix::CopyKeys, &copy.bytes(), &all)?;
+        COPY_KEYS.write(&self.store, copy, &all)?;
         lock(&self.copy_facts).remove(copy);
         Ok(())
     }

@@ -32,11 +32,19 @@ use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 /// Entries of each cache; beyond this it is cleared.
 const CACHED_MAX: usize = 10_000;
+
+tables! {
+    /// Kind and ID of a derived record: the facts that it rests on.
+    GROUNDS: Table<[u8], Vec<Ground>> {
+        number: Prefix::Grounds, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
+        restore: Backup, correction: Checked, deletion: When("the derived record is"),
+    }
+}
 
 /// Who is looking.
 #[derive(Clone, Copy, Debug)]
@@ -188,15 +196,15 @@ impl Validity {
 
     /// Stores the grounds that a record's own frozen format has no room for.
     pub fn put(&self, batch: &mut Batch, kind: Derived, id: &[u8], grounds: &[Ground]) {
-        self.store.put(batch, Prefix::Grounds, &kind.name_of(id), &grounds);
+        GROUNDS.put(&self.store, batch, &kind.name_of(id), &grounds.to_vec());
     }
 
     /// `None` for a record of an earlier release.
     pub fn stored(&self, kind: Derived, id: &[u8]) -> Result<Option<Vec<Ground>>> {
-        self.store.get(Prefix::Grounds, &kind.name_of(id))
+        GROUNDS.get(&self.store, &kind.name_of(id))
     }
 
     pub fn delete(&self, batch: &mut Batch, kind: Derived, id: &[u8]) {
-        self.store.delete(batch, Prefix::Grounds, &kind.name_of(id));
+        GROUNDS.delete(&self.store, batch, &kind.name_of(id));
     }
 }

@@ -30,7 +30,7 @@ use crate::features::peer_review::PeerReview;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{Peers, Runtime, Transfers};
 use crate::retry::Trigger;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{
     AccessServices, Base, Caller, ExchangeServices, FeedServices, LookupServices, SiteError, UserServices, lock,
 };
@@ -44,6 +44,14 @@ pub use upkeep::{STUCK_MINUTES, Totals};
 const UNFINISHED_MAX: usize = 1_000;
 /// A transfer is given up this long after it was requested.
 const AGE_HOURS_MAX: u64 = 24;
+
+tables! {
+    /// Transfer: who requested which study, and its progress. Each attempt is decided anew.
+    TRANSFERS: Table<str, Record> {
+        number: Prefix::Transfers, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Copy,
+        restore: Backup, correction: Kept, deletion: When("it has been over for a day"),
+    }
+}
 
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum TransferError {
@@ -201,7 +209,7 @@ impl Queue {
         exchange: &ExchangeServices,
         feeds: &FeedServices,
     ) -> crate::Result<Arc<Self>> {
-        let records: Vec<Record> = base.store.all(Prefix::Transfers, 4 * UNFINISHED_MAX)?;
+        let records = TRANSFERS.all(&base.store)?;
         Ok(Arc::new_cyclic(|this| Self {
             this: this.clone(),
             table: Mutex::new(records.into_iter().map(|record| (record.id.clone(), Entry::new(record))).collect()),
@@ -336,7 +344,7 @@ impl Queue {
     }
 
     fn save(&self, record: &Record) -> crate::Result<()> {
-        self.store.write(Prefix::Transfers, record.id.as_bytes(), record).map(drop)
+        TRANSFERS.write(&self.store, &record.id, record).map(drop)
     }
 
     /// Changes and stores a transfer, if it still exists.
@@ -348,7 +356,7 @@ impl Queue {
     }
 
     fn remove(&self, table: &mut Table, id: &str) -> crate::Result<()> {
-        self.store.remove(Prefix::Transfers, id.as_bytes())?;
+        TRANSFERS.remove(&self.store, id)?;
         table.remove(id);
         Ok(())
     }

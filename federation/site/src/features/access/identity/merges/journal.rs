@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::Merges;
-use super::record::{Merge, Party};
+use super::record::{Merge, Party, pair_name};
 use super::rows::documents_in;
+use super::{MERGES, Merges};
 use crate::catalogue::StudyRecord;
 use crate::features::identity::{IdentityError, PatientRecord};
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 fn patient_of(StudyRecord { patient, description, .. }: &StudyRecord) -> PatientRecord {
@@ -34,7 +33,7 @@ impl Merges {
     ) -> Result<()> {
         let (own, others) = (self.group(retired)?, self.group(survivor)?);
         let mut batch = Batch::new();
-        let merge = if let Some(mut repeated) = self.get(Prefix::Merges, retired, survivor)? {
+        let merge = if let Some(mut repeated) = MERGES.get(&self.store, &pair_name(retired, survivor))? {
             if !repeated.was_reversed {
                 self.add_holdings(&mut repeated.retired, retired)?;
                 // IDs that a late message has retired for this one go back with it.
@@ -46,10 +45,8 @@ impl Merges {
             Some(repeated)
         } else if own.contains(survivor) {
             // The surviving ID changes, and the two persons stay who they were.
-            let reversed = self.stored(Prefix::Merges, |it| it.retired.id == *survivor)?.pop();
-            let reversed = reversed.filter(|it| it.survivor.id == *retired);
-            reversed.map(|merge| {
-                self.store.delete(&mut batch, Prefix::Merges, &merge.name());
+            MERGES.get(&self.store, &pair_name(survivor, retired))?.map(|merge| {
+                MERGES.delete(&self.store, &mut batch, &merge.name());
                 Merge { retired: merge.survivor, survivor: merge.retired, was_reversed: true, ..merge }
             })
         } else {
@@ -71,7 +68,7 @@ impl Merges {
                 ..merge
             })
         };
-        merge.iter().for_each(|merge| self.store.put(&mut batch, Prefix::Merges, &merge.name(), merge));
+        merge.iter().for_each(|merge| MERGES.put(&self.store, &mut batch, &merge.name(), merge));
         self.store.submit(batch).map(drop)
     }
 

@@ -17,19 +17,39 @@ use std::sync::Arc;
 use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
 
+use self::record::Merge;
 pub use self::record::{Listed, Undone};
-use self::record::{Merge, pair_name};
 use super::{CrosswalkLoader, Identities, IdentityError, IdentityReview, PatientInput, PatientRecord};
 use crate::catalogue::quarantine::Justification;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consent::Consents;
 use crate::features::orders::Orders;
 use crate::retry::Trigger;
-use crate::store::{Prefix, Store};
+use crate::store::{Ordered, Store, tables};
 use crate::{Caller, Result};
 
 /// An older merge is found by its patient.
 const LISTED_MAX: usize = 100;
+
+/// Lists a merge under each of its patient IDs, and under the empty term.
+static NEWEST: Ordered<Merge> = Ordered {
+    name: "newest",
+    terms: |it| vec![Vec::new(), it.retired.id.canonical_bytes(), it.survivor.id.canonical_bytes()],
+    position: |it| !it.made.as_ref().map_or(0, |(at, _)| at.0),
+};
+
+tables! {
+    /// Retired and surviving patient ID: what each had before their merge.
+    MERGES: Table<[u8], Merge> {
+        number: Prefix::Merges, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [NEWEST], owner: Patient,
+        restore: Backup, correction: Follows, deletion: When("the merge is undone"),
+    }
+    /// Retired and surviving patient ID: their merge and its undo.
+    UNDONE_MERGES: Table<[u8], Merge> {
+        number: Prefix::UndoneMerges, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
+        restore: Restriction, correction: Kept, deletion: When("an operator allows the merge again"),
+    }
+}
 
 /// A merge as it is listed, with each patient as they were known before it.
 pub struct MergeEntry {
@@ -69,15 +89,17 @@ impl Merges {
         let about = patient.map_or(Concerning::Nobody, |text| Concerning::Patient(text.to_owned()));
         self.audit.record_access(caller, Action::Search, about, "merges".into()).await?;
         let aliases = patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()?;
-        let (review, user) = (self.review.clone(), caller.clone());
+        let (review, user, ids) = (self.review.clone(), caller.clone(), aliases.clone());
         let is_wanted = move |retired: &Identifier, survivor: &Identifier| {
             aliases.as_ref().is_none_or(|ids| ids.contains(retired) || ids.contains(survivor))
                 && [retired, survivor].into_iter().all(|id| review.manages(&user, id).unwrap_or(false))
         };
         let this = self.clone();
         let read = move || {
-            let undone = this.stored(Prefix::UndoneMerges, |it| is_wanted(&it.retired.id, &it.survivor.id))?;
-            Result::<Vec<_>>::Ok(this.standing(is_wanted)?.into_iter().chain(undone).map(MergeEntry::from).collect())
+            let undone = UNDONE_MERGES.select(&this.store, |it| is_wanted(&it.retired.id, &it.survivor.id))?;
+            Result::<Vec<_>>::Ok(
+                this.standing(ids.as_deref(), is_wanted)?.into_iter().chain(undone).map(MergeEntry::from).collect(),
+            )
         };
         let mut all = self.review.runtime.offload(read).await?;
         all.sort_by_key(|it| Reverse(it.undone.as_ref().map(|undone| undone.at).or(it.made.as_ref().map(|it| it.0))));
@@ -92,7 +114,7 @@ impl Merges {
     pub async fn allow(&self, caller: &Caller, retired: &str, reason: &str) -> Result<()> {
         let (why, id) = (Justification::new(&caller.user, reason)?, self.patient_id(caller, retired)?);
         let _changing = self.changing.lock().await;
-        let undone = self.stored(Prefix::UndoneMerges, |it| it.retired.id == id)?;
+        let undone = UNDONE_MERGES.select(&self.store, |it| it.retired.id == id)?;
         if undone.is_empty() {
             return Err(IdentityError::NotMerged.into());
         }
@@ -103,7 +125,7 @@ impl Merges {
             for side in merge.undo.iter().flat_map(|undo| &undo.sides) {
                 self.identities.change_separations(&side.ids, |it| it.refused.clear())?;
             }
-            self.store.remove(Prefix::UndoneMerges, &merge.name())?;
+            UNDONE_MERGES.remove(&self.store, &merge.name())?;
             self.record_for_both(caller, &merge, Action::IdentityDecided, format!("allow merge: {}", why.reason)).await;
         }
         self.store.sync().await
@@ -121,26 +143,30 @@ impl Merges {
         Ok(id)
     }
 
-    fn get(&self, prefix: Prefix, retired: &Identifier, survivor: &Identifier) -> Result<Option<Merge>> {
-        self.store.get(prefix, &pair_name(retired, survivor))
+    /// The journalled merges of these patient IDs, or of all, newest first.
+    fn journalled(&self, ids: Option<&[Identifier]>) -> Result<impl Iterator<Item = Result<Merge>>> {
+        let terms = ids.map_or(vec![Vec::new()], |ids| ids.iter().map(Identifier::canonical_bytes).collect());
+        Ok(MERGES.ordered(&self.store, &NEWEST, terms, None)?.map(|found| Ok(found?.1)))
     }
 
-    fn stored(&self, prefix: Prefix, mut is_wanted: impl FnMut(&Merge) -> bool) -> Result<Vec<Merge>> {
-        let mut found = Vec::new();
-        let visit = |_, merge| found.extend(Some(merge).filter(&mut is_wanted));
-        self.store.vault().for_each(&**self.store.engine(), prefix, visit)?;
-        Ok(found)
+    /// The journalled merges that retired one of these IDs.
+    fn retiring(&self, ids: &[Identifier]) -> Result<Vec<Merge>> {
+        self.journalled(Some(ids))?.filter(|it| it.as_ref().map_or(true, |it| ids.contains(&it.retired.id))).collect()
     }
 
-    /// The merges in force whose retired and surviving IDs are wanted.
-    fn standing(&self, is_wanted: impl Fn(&Identifier, &Identifier) -> bool) -> Result<Vec<Merge>> {
-        let mut by_rows = BTreeMap::from_iter(self.identities.rows.merged()?);
-        let mut found = self.stored(Prefix::Merges, |it| {
-            by_rows.remove(&it.retired.id);
-            is_wanted(&it.retired.id, &it.survivor.id)
-        })?;
+    /// The newest merges in force whose retired and surviving IDs are wanted. Each of them has one of any `ids`.
+    fn standing(
+        &self,
+        ids: Option<&[Identifier]>,
+        is_wanted: impl Fn(&Identifier, &Identifier) -> bool,
+    ) -> Result<Vec<Merge>> {
+        let is_listed = |it: &Result<Merge>| it.as_ref().map_or(true, |it| is_wanted(&it.retired.id, &it.survivor.id));
+        let mut found = self.journalled(ids)?.filter(is_listed).take(LISTED_MAX).collect::<Result<Vec<_>>>()?;
+        let by_rows = if found.len() < LISTED_MAX { self.identities.rows.merged(ids)? } else { BTreeMap::new() };
         for (retired, survivor) in by_rows.iter().filter(|(retired, survivor)| is_wanted(retired, survivor)) {
-            found.push(Merge::of(self.party(retired)?, self.party(survivor)?));
+            if found.len() < LISTED_MAX && self.retiring(std::slice::from_ref(retired))?.is_empty() {
+                found.push(Merge::of(self.party(retired)?, self.party(survivor)?));
+            }
         }
         Ok(found)
     }

@@ -3,12 +3,11 @@
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::Merges;
-use super::record::Merge;
+use super::{MERGES, Merges, UNDONE_MERGES};
 use crate::Result;
 use crate::features::identity::links::Unlinked;
+use crate::features::identity::rows::CROSSWALK;
 use crate::retry::Round;
-use crate::store::Prefix;
 
 /// A patient ID, another identifier, and the fields of the rows that pair them.
 type PairRows = (Identifier, Identifier, Vec<Vec<String>>);
@@ -17,7 +16,7 @@ impl Merges {
     /// Replaces the rows about a pair of identifiers.
     pub(crate) fn replay_rows(&self, pair: &[u8], (local, _, statements): PairRows) -> Result<()> {
         let mut edit = self.identities.rows.edit();
-        let stored: Vec<Vec<String>> = self.store.get(Prefix::Crosswalk, pair)?.unwrap_or_default();
+        let stored = CROSSWALK.get(&self.store, pair)?.unwrap_or_default();
         let (before, after) = (self.parsed(&stored)?, self.parsed(&statements)?);
         edit.replace(&before, &after);
         edit.submit()?;
@@ -36,13 +35,13 @@ impl Merges {
 
     /// Has the worker repeat an undo's steps, because the orders, encounters and codes are those of the backup.
     pub(crate) fn replay_undo(&self, name: &[u8]) -> Result<()> {
-        let Some(mut merge) = self.store.get::<Merge>(Prefix::UndoneMerges, name)? else { return Ok(()) };
+        let Some(mut merge) = UNDONE_MERGES.get(&self.store, name)? else { return Ok(()) };
         if let Some(undo) = &mut merge.undo {
             (undo.is_sorted, undo.are_consents_done, undo.report.is_pending) = (false, false, true);
         }
         let mut batch = Batch::new();
-        self.store.delete(&mut batch, Prefix::Merges, name);
-        self.store.put(&mut batch, Prefix::UndoneMerges, name, &merge);
+        MERGES.delete(&self.store, &mut batch, name);
+        UNDONE_MERGES.put(&self.store, &mut batch, name, &merge);
         self.store.submit(batch).map(|_| self.retry.fire())
     }
 }

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::Merges;
 use super::record::{Merge, Side, Undo, Undone};
+use super::{MERGES, Merges, UNDONE_MERGES};
 use crate::features::identity::feed::compete;
 use crate::features::identity::rows::Row;
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 /// Patient IDs of one person that are followed; the same bound as that of a holder's decision.
@@ -101,7 +100,8 @@ impl Merges {
         present.retain(|row| !removing.iter().any(|it| it.is_same_pair(row)));
         let retired = self.retired_side(&merge, &group, &present)?;
         let ids = [retired.clone(), &group - &retired];
-        let others = self.stored(Prefix::Merges, |it| group.contains(&it.retired.id) && it.name() != merge.name())?;
+        let mut others = self.retiring(&Vec::from_iter(group.iter().cloned()))?;
+        others.retain(|it| it.name() != merge.name());
         let divided = self.divide(&merge, &others, &ids, &present)?;
         let sides = [0, 1].map(|side| Side { ids: ids[side].clone(), documents: documents_in(&divided[side]) });
         let after = divided.concat();
@@ -132,8 +132,8 @@ impl Merges {
             are_consents_done: false,
             report: Undone { removed_documents, shared_documents, ..report },
         });
-        self.store.delete(edit.batch(), Prefix::Merges, &merge.name());
-        self.store.put(edit.batch(), Prefix::UndoneMerges, &merge.name(), &merge);
+        MERGES.delete(&self.store, edit.batch(), &merge.name());
+        UNDONE_MERGES.put(&self.store, edit.batch(), &merge.name(), &merge);
         edit.submit()?;
         self.crosswalk.changes.local_change();
         self.retry.fire();
@@ -147,6 +147,6 @@ impl Merges {
         for documents in [&mut merge.retired.documents, &mut merge.survivor.documents, &mut merge.replaced] {
             documents.retain(|it| !foreign.contains(it));
         }
-        self.store.put(batch, Prefix::Merges, &merge.name(), &merge);
+        MERGES.put(&self.store, batch, &merge.name(), &merge);
     }
 }

@@ -9,8 +9,8 @@ use futures::future::BoxFuture;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::Merges;
 use super::record::{Listed, Merge, Party, Side, Undo, Undone};
+use super::{Merges, UNDONE_MERGES};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, Description, StudyRecord, holds};
 use crate::features::audit::{Action, Concerning};
@@ -20,7 +20,6 @@ use crate::features::identity::{IdentityError, PatientRecord};
 use crate::features::orders::Order;
 use crate::patient_keys::{Caching, Priority};
 use crate::retry::{Round, retry_on_error, run_rounds};
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 /// How long an undo waits for the core before it leaves the rest to the worker.
@@ -79,7 +78,7 @@ impl Merges {
         let report = Undone { at, by, reason, is_pending: true, ..Undone::default() };
         let (this, operator, retired) = (self.clone(), caller.clone(), id.clone());
         let split = move || {
-            let merge = this.standing(|id, _| *id == retired)?.pop();
+            let merge = this.standing(Some(std::slice::from_ref(&retired)), |id, _| *id == retired)?.pop();
             merge.map(|merge| this.split(&operator, merge, report, &rows)).transpose()
         };
         let changing = self.changing.lock().await;
@@ -89,7 +88,7 @@ impl Merges {
                 merge
             }
             None => {
-                let undone = self.stored(Prefix::UndoneMerges, |it| it.retired.id == id)?.into_iter();
+                let undone = UNDONE_MERGES.select(&self.store, |it| it.retired.id == id)?.into_iter();
                 undone.max_by_key(|it| it.undo.as_ref().map(|undo| undo.report.at)).ok_or(IdentityError::NotMerged)?
             }
         };
@@ -105,7 +104,7 @@ impl Merges {
 
     pub(crate) async fn round(&self) -> Result<Round> {
         let mut round = Round::Done;
-        for merge in self.stored(Prefix::UndoneMerges, Merge::is_being_undone)? {
+        for merge in UNDONE_MERGES.select(&self.store, Merge::is_being_undone)? {
             round = round.and(match self.finish(&merge).await {
                 Ok(undone) if undone.is_pending => Round::Retry,
                 finished => retry_on_error(finished.map(drop), "the undo of a merge")?,
@@ -131,12 +130,12 @@ impl Merges {
     /// Takes the steps that are possible now, and stores what they did even if one fails.
     async fn advance(&self, name: &[u8], has_keys: bool) -> Result<Undone> {
         let _changing = self.changing.lock().await;
-        let mut merge: Merge = self.store.get(Prefix::UndoneMerges, name)?.ok_or(IdentityError::NotMerged)?;
+        let mut merge = UNDONE_MERGES.get(&self.store, name)?.ok_or(IdentityError::NotMerged)?;
         let mut undo = merge.undo.take().ok_or(IdentityError::NotMerged)?;
         let result = self.take_steps(&merge, &mut undo, has_keys).await;
         undo.report.is_pending = !undo.are_consents_done || !undo.moves.is_empty();
         let report = undo.report.clone();
-        self.store.durable(self.store.write(Prefix::UndoneMerges, name, &Merge { undo: Some(undo), ..merge })?).await?;
+        self.store.durable(UNDONE_MERGES.write(&self.store, name, &Merge { undo: Some(undo), ..merge })?).await?;
         result.map(|()| report)
     }
 
