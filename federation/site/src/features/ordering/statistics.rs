@@ -21,7 +21,7 @@ use tessera_storage::engine::Batch;
 use crate::features::indicators::{Change, FederationCounts, Indicators};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, SiteError, lock};
 
 /// Bytes of entries that are read at a time.
@@ -30,10 +30,6 @@ const SCAN_BYTES: usize = 1024 * 1024;
 const BODY_WAIT_MS: u64 = DAY_MS;
 /// The totals are saved after this many entries; the rest is counted again after a restart.
 const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
-/// Rows that are returned.
-const ROWS_MAX: usize = 2_400;
-const TOTALS: &[u8] = b"volumes";
-const INDICATORS: &[u8] = b"indicators";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
@@ -56,6 +52,21 @@ struct Totals {
     saved: LedgerSize,
     volumes: BTreeMap<(u32, SiteId), Volume>,
     unreadable: u64,
+}
+
+tables! {
+    /// A regulator's totals of studies, and how far the ledger was counted.
+    REGULATOR_VOLUMES: Table<(), Totals> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"volumes"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
+        correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// A regulator's recognition and quality figures.
+    REGULATOR_INDICATORS: Table<(), Indicators> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"indicators"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
+        correction: Impersonal, deletion: Never("there is only one"),
+    }
 }
 
 impl Totals {
@@ -104,8 +115,8 @@ impl Statistics {
         sealing: Arc<SealingKey>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
-        let totals = Mutex::new(store.get(Prefix::Statistics, TOTALS)?.unwrap_or_default());
-        let indicators = Mutex::new(store.get(Prefix::Statistics, INDICATORS)?.unwrap_or_default());
+        let totals = Mutex::new(REGULATOR_VOLUMES.get(&store, &())?.unwrap_or_default());
+        let indicators = Mutex::new(REGULATOR_INDICATORS.get(&store, &())?.unwrap_or_default());
         let counts = FederationCounts { ledger: ledger.clone(), sealing: sealing.clone() };
         Ok(Self { store, ledger, sealing, runtime, totals, counts, indicators })
     }
@@ -118,7 +129,7 @@ impl Statistics {
     /// The newest months first. Empty on every node but an observer.
     pub fn volumes(&self, _caller: &Caller) -> Vec<MonthlyVolume> {
         let totals = lock(&self.totals);
-        let rows = totals.volumes.iter().rev().take(ROWS_MAX);
+        let rows = totals.volumes.iter().rev();
         rows.map(|((month, site), volume)| MonthlyVolume { month: *month, site: site.clone(), volume: *volume })
             .collect()
     }
@@ -179,8 +190,8 @@ impl Statistics {
         if has_erasure || current.counted.0 - current.saved.0 >= SAVE_INTERVAL_ENTRIES {
             let mut batch = Batch::new();
             current.saved = current.counted;
-            self.store.put(&mut batch, Prefix::Statistics, TOTALS, &*current);
-            self.store.put(&mut batch, Prefix::Statistics, INDICATORS, &*indicators);
+            REGULATOR_VOLUMES.put(&self.store, &mut batch, &(), &current);
+            REGULATOR_INDICATORS.put(&self.store, &mut batch, &(), &indicators);
             self.store.submit(batch)?;
         }
         Ok(!awaits_body)

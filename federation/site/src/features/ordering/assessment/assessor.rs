@@ -15,8 +15,9 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::harvested::with_shortfall;
 use super::record::{Fingerprint, Inspection};
-use super::{AssessedStudies, Assessment, Checked, Mappings, Published, Standards};
+use super::{Assessment, Checked, Mappings, Published, Standards};
 use crate::Result;
+use crate::catalogue::feed;
 use crate::catalogue::{self, Catalogue, StudyRecord, cache, declared};
 use crate::clock::Clock;
 use crate::features::identity::Identities;
@@ -26,7 +27,7 @@ use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
 use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
-use crate::store::{Prefix, Store};
+use crate::store::{OwnStudy, Store, tables};
 use crate::submission::Commands;
 
 /// Studies in a site's list of recent checks.
@@ -44,11 +45,24 @@ pub(super) enum Cause {
     Request,
 }
 
+tables! {
+    /// Study UID: its quality check, items and grades.
+    ASSESSMENTS: Table<str, Assessment> {
+        number: Prefix::Assessments, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Recovered("A published grade returns from the ledger, without its note"),
+        correction: Kept, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+    /// Site: the UIDs of the studies that were checked last.
+    RECENT_CHECKS: Table<SiteId, Vec<String>> {
+        number: Prefix::RecentChecks, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+}
+
 pub struct Assessor {
     pub(crate) standards: Arc<Standards>,
     pub(crate) mappings: Arc<Mappings>,
     pub(crate) published: Arc<Published>,
-    pub(crate) assessed: Arc<AssessedStudies>,
     pub(crate) counts: Arc<LocalCounts>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) classifier: Arc<Classifier>,
@@ -77,25 +91,27 @@ fn first_stated(facts: &[ImageFacts], value: impl Fn(&ImageFacts) -> &String) ->
 
 impl Assessor {
     pub fn get(&self, study: &str) -> Result<Option<Assessment>> {
-        self.store.get(Prefix::Assessments, study.as_bytes())
+        ASSESSMENTS.get(&self.store, study)
     }
 
     /// The UIDs of a site's studies that were checked last, newest first.
     pub(super) fn recent(&self, site: &SiteId) -> Result<Vec<String>> {
-        Ok(self.store.get(Prefix::RecentChecks, site.as_str().as_bytes())?.unwrap_or_default())
+        Ok(RECENT_CHECKS.get(&self.store, site)?.unwrap_or_default())
     }
 
-    /// Applies `edit` to the study's up-to-date assessment. `None` if the study changed meanwhile; it is then queued.
+    /// Applies `edit` to the study's up-to-date assessment, in one write with `batch`.
+    /// `None` if the study changed meanwhile; it is then queued.
     pub(super) fn assess(
         &self,
         study: &StudyRecord,
         cause: Cause,
+        mut batch: Batch,
         edit: impl FnOnce(&mut Assessment) -> Result<()>,
     ) -> Result<Option<(Assessment, Ticket)>> {
         let (uid, site) = (&study.description.study, study.site.parse::<SiteId>()?);
         let is_queued = cause == Cause::Scan && catalogue::is_changed(self.catalogue.view(), uid)?;
         let cause = if is_queued { Cause::Change } else { cause };
-        let (mut batch, mut measured) = (Batch::new(), None);
+        let mut measured = None;
         let (inspection, reports, is_new) = self.inspection(study, &site, cause, &mut batch, &mut measured)?;
         let (items, settings) = (self.standards.catalogue()?, self.standards.settings()?);
         let day = Day::parse(&study.description.study_date);
@@ -120,14 +136,14 @@ impl Assessor {
         self.judge_extent(&mut batch, study, measured, &items.value, &mut after)?;
         self.index_texts(&mut batch, uid, &after)?;
         if before.as_ref() != Some(&after) {
-            self.store.put(&mut batch, Prefix::Assessments, uid.as_bytes(), &after);
+            ASSESSMENTS.put(&self.store, &mut batch, uid, &after);
             self.mappings.list_for_review(&mut batch, uid, &after);
             self.counts.replace_study(&mut batch, before.as_ref().map(Assessment::mark), after.mark())?;
         }
         if is_new && cause != Cause::Scan && after.inspection.checked.is_some() {
             let others = self.recent(&after.site)?.into_iter().filter(|other| other != uid);
             let recent: Vec<String> = std::iter::once(uid.clone()).chain(others).take(RECENT_MAX).collect();
-            self.store.put(&mut batch, Prefix::RecentChecks, after.site.as_str().as_bytes(), &recent);
+            RECENT_CHECKS.put(&self.store, &mut batch, &after.site, &recent);
         }
         // A replica that is being downloaded again may lack the study's record, so the publication is repeated later.
         let is_provisional = !self.ledger.progress().caught_up && self.registrations.get(uid)?.is_some();
@@ -138,15 +154,12 @@ impl Assessor {
         }
         let may_affect_prompts = cause != Cause::Scan || before.is_some_and(|it| it.mapping != after.mapping);
         if may_affect_prompts {
-            self.assessed.put(&mut batch, uid);
+            feed::Change::Assessed(uid.to_owned()).note(&mut batch);
         }
         let ticket = match self.publication(study, &after, &mut batch)? {
             Some(draft) => self.commands.enqueue(vec![draft], batch)?,
             None => self.store.submit(batch)?,
         };
-        if may_affect_prompts {
-            self.assessed.added.fire();
-        }
         Ok(Some((after, ticket)))
     }
 

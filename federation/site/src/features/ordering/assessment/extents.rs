@@ -8,10 +8,18 @@ use tessera_storage::engine::Batch;
 use super::{Assessment, Assessor};
 use crate::Result;
 use crate::catalogue::StudyRecord;
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 
 /// Six years.
 const CHILD_DAYS_MAX: i32 = 2_191;
+
+tables! {
+    /// Study UID: the lengths that its slices cover.
+    pub(crate) EXTENTS: Table<str, Extents> {
+        number: 290, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
 
 impl Assessor {
     /// `measured` is set if the images have just been read. A check by an earlier release has no extent, and stands.
@@ -24,9 +32,9 @@ impl Assessor {
         assessment: &mut Assessment,
     ) -> Result<()> {
         let described = &study.description;
-        let stored = self.store.get::<Extents>(Prefix::Extents, described.study.as_bytes())?.unwrap_or_default();
+        let stored = EXTENTS.get(&self.store, &described.study)?.unwrap_or_default();
         if let Some(changed) = measured.as_ref().filter(|it| **it != stored) {
-            self.store.put(batch, Prefix::Extents, described.study.as_bytes(), changed);
+            EXTENTS.put(&self.store, batch, &described.study, changed);
         }
         let items = Vec::from_iter(assessment.summary().items.iter().filter_map(|code| catalogue.item(code)));
         let days = Day::parse(&described.study_date).zip(Day::parse(&described.birth_date));

@@ -12,11 +12,11 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_storage::engine::Batch;
 
 use super::Assessment;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, WithdrawnStudy, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 pub(super) const TEXT_CHARS_MAX: usize = 256;
-/// Unmapped studies and mappings that are read for the review list.
+/// Unmapped studies that are read for the review list.
 const LISTED_MAX: usize = 50_000;
 /// Unmapped order texts that a site keeps. The rarest makes room for a new one.
 const ORDERS_MAX: usize = 200;
@@ -56,6 +56,29 @@ pub struct ReviewList {
     pub mappings: Vec<LocalMapping>,
 }
 
+/// A site, a modality and a normalised text.
+type MappingKey = (SiteId, String, String);
+
+tables! {
+    /// Site, modality and text: the items that the site has confirmed.
+    pub(super) LOCAL_MAPPINGS: Table<MappingKey, LocalMapping> {
+        number: Prefix::LocalMappings, scope: Node,
+        key: By(|(site, modality, text)| [site.as_str(), modality, text].join("\0").into_bytes()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal,
+        deletion: When("the site removes the mapping"),
+    }
+    /// Study UID: its entry in the list of unmapped texts.
+    UNMAPPED_STUDIES: Table<str, Unmapped> {
+        number: Prefix::UnmappedStudies, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+    }
+    /// Site: its order texts that match no item.
+    UNMAPPED_ORDERS: Table<SiteId, Vec<Unmapped>> {
+        number: Prefix::UnmappedOrders, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+}
+
 pub struct Mappings {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) store: Arc<Store>,
@@ -63,13 +86,13 @@ pub struct Mappings {
     pub(crate) listing: Mutex<()>,
 }
 
-pub(super) fn name(site: &SiteId, modality: &str, text: &str) -> Vec<u8> {
-    [site.as_str(), modality, &normalise(text)].join("\0").into_bytes()
+pub(super) fn name(site: &SiteId, modality: &str, text: &str) -> MappingKey {
+    (site.clone(), modality.to_owned(), normalise(text))
 }
 
 impl Mappings {
     fn items_of(&self, site: &SiteId, modality: &str, text: &str) -> Result<Option<Vec<String>>> {
-        Ok(self.store.get::<LocalMapping>(Prefix::LocalMappings, &name(site, modality, text))?.map(|it| it.items))
+        Ok(LOCAL_MAPPINGS.get(&self.store, &name(site, modality, text))?.map(|it| it.items))
     }
 
     pub(super) fn map_study(&self, catalogue: &Catalogue, study: &Assessment) -> Result<Mapping> {
@@ -117,14 +140,14 @@ impl Mappings {
                 let (modality, text) = (examination.modality().to_owned(), examination.label().to_owned());
                 let (site, studies) = (study.site.clone(), vec![uid.to_owned()]);
                 let unmapped = Unmapped { site, modality, text, doubt, suggestions, count: 1, studies };
-                self.store.put(batch, Prefix::UnmappedStudies, uid.as_bytes(), &unmapped);
+                UNMAPPED_STUDIES.put(&self.store, batch, uid, &unmapped);
             }
-            _ => self.store.delete(batch, Prefix::UnmappedStudies, uid.as_bytes()),
+            _ => UNMAPPED_STUDIES.delete(&self.store, batch, uid),
         }
     }
 
     fn unmapped_orders(&self, site: &SiteId) -> Result<Vec<Unmapped>> {
-        Ok(self.store.get(Prefix::UnmappedOrders, site.as_str().as_bytes())?.unwrap_or_default())
+        Ok(UNMAPPED_ORDERS.get(&self.store, site)?.unwrap_or_default())
     }
 
     pub(crate) fn list_order(&self, site: &SiteId, text: &str, doubt: Doubt, suggestions: Vec<String>) -> Result<()> {
@@ -136,17 +159,19 @@ impl Mappings {
         let (modality, text) = (String::new(), text.to_owned());
         orders
             .insert(0, Unmapped { site: site.clone(), modality, text, doubt, suggestions, count, studies: Vec::new() });
-        self.store.write(Prefix::UnmappedOrders, site.as_str().as_bytes(), &orders).map(drop)
+        UNMAPPED_ORDERS.write(&self.store, site, &orders).map(drop)
     }
 
-    pub(super) fn unmapped_studies(&self) -> Result<Vec<Unmapped>> {
-        self.store.all(Prefix::UnmappedStudies, LISTED_MAX)
+    /// Those of the caller's sites, or a random sample of `LISTED_MAX`.
+    pub(super) fn unmapped_studies(&self, caller: &Caller) -> Result<Vec<Unmapped>> {
+        let is_hidden = |it: &Unmapped| !caller.may_see(it.site.as_str());
+        UNMAPPED_STUDIES.scan(&self.store).filter(|it| !it.as_ref().is_ok_and(is_hidden)).take(LISTED_MAX).collect()
     }
 
     pub(super) fn review_list(&self, caller: &Caller, catalogue: &Catalogue) -> Result<ReviewList> {
-        let (studies, mut groups) = (self.unmapped_studies()?, BTreeMap::<_, Unmapped>::new());
+        let (studies, mut groups) = (self.unmapped_studies(caller)?, BTreeMap::<_, Unmapped>::new());
         let is_truncated = studies.len() == LISTED_MAX;
-        for study in studies.into_iter().filter(|it| caller.may_see(it.site.as_str())) {
+        for study in studies {
             // Studies with these doubts are decided one by one, so they stay apart from the others with their text.
             let apart = matches!(study.doubt, Doubt::SideMissing | Doubt::Conflict).then_some(study.doubt);
             let key = (name(&study.site, &study.modality, &study.text), apart);
@@ -172,8 +197,7 @@ impl Mappings {
 
     /// The mappings of the caller's sites, newest first.
     pub(super) fn confirmed(&self, caller: &Caller) -> Result<Vec<LocalMapping>> {
-        let mut mappings: Vec<LocalMapping> = self.store.all(Prefix::LocalMappings, LISTED_MAX)?;
-        mappings.retain(|it| caller.may_see(it.site.as_str()));
+        let mut mappings = LOCAL_MAPPINGS.select(&self.store, |it| caller.may_see(it.site.as_str()))?;
         mappings.sort_by(|one, other| (other.at, &one.text).cmp(&(one.at, &other.text)));
         Ok(mappings)
     }

@@ -6,7 +6,6 @@
 //! - [`QualityReview`] has the operations of technologists and reviewers
 //! - [`Published`] reads any site's assessments from the replica
 
-mod assessed;
 mod assessor;
 mod doses;
 mod extents;
@@ -23,8 +22,9 @@ mod worker;
 
 use strum::{IntoStaticStr, VariantNames};
 
-pub(crate) use assessed::AssessedStudies;
 pub use assessor::Assessor;
+#[cfg(test)]
+pub(crate) use extents::EXTENTS;
 pub use mappings::{LocalMapping, Mappings, ReviewList, Unmapped};
 pub use published::Published;
 pub(crate) use publishing::{open_statistics, two_part_body};

@@ -24,7 +24,7 @@ use super::{Assessment, Assessor, GivenGrade};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
 use crate::ledger::Ledger;
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 use crate::submission::{CommandContext, OutcomeHandler};
 
 /// How long [`Assessor::await_published`] waits for one study.
@@ -37,6 +37,15 @@ struct Publication {
     number: u32,
     summary: Assessed,
     is_pending: bool,
+}
+
+tables! {
+    /// Study UID: the assessment that was last queued for the ledger.
+    PUBLISHED_ASSESSMENTS: Table<str, Publication> {
+        number: Prefix::PublishedAssessments, scope: Federation, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Recovered("The assessment is published again"), correction: Impersonal,
+        deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
 }
 
 /// A command's sealed body. A regulator whose key is invalid misses the statistics.
@@ -64,7 +73,7 @@ pub(crate) fn open_statistics<T: Format>(sealing: &SealingKey, body: &CommandBod
 
 impl Assessor {
     fn last_publication(&self, study: &str) -> Result<Option<Publication>> {
-        self.store.get(Prefix::PublishedAssessments, study.as_bytes())
+        PUBLISHED_ASSESSMENTS.get(&self.store, study)
     }
 
     /// The tag and the salt of the record that the study's assessment belongs to, if it may have one now.
@@ -136,7 +145,7 @@ impl Assessor {
         let for_readers = StudyKey::new(&salt).seal(v2::ASSESSMENT, &public, &details, &mut rng);
         let sealed = two_part_body(&self.ledger, (v2::ASSESSMENT, &public), Some(for_readers), &statistics, &mut rng)?;
         let publication = Publication { of, number, summary, is_pending: true };
-        self.store.put(batch, Prefix::PublishedAssessments, uid.as_bytes(), &publication);
+        PUBLISHED_ASSESSMENTS.put(&self.store, batch, uid, &publication);
         Ok(Some(CommandContext::Assessment { study: uid.clone() }.draft(
             Lane::Bulk,
             v2::ASSESSMENT,
@@ -187,7 +196,7 @@ impl OutcomeHandler for Assessor {
                 // With an impossible number, a rejected one is never taken as current.
                 let number = if settled.outcome.is_ok() { last.number } else { ASSESSMENTS_MAX + 1 };
                 let last = Publication { number, is_pending: false, ..last };
-                self.store.put(&mut batch, Prefix::PublishedAssessments, study.as_bytes(), &last);
+                PUBLISHED_ASSESSMENTS.put(&self.store, &mut batch, study, &last);
             }
         }
         if settled.outcome != Err(Rejection::MALFORMED) {

@@ -11,7 +11,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::worker::Remaining;
 use super::{Assessment, Assessor};
-use crate::store::{Entry, Index, Prefix};
+use crate::store::{Entry, Index, tables};
 use crate::{Result, catalogue};
 
 /// Studies between two writes of the progress.
@@ -26,9 +26,23 @@ pub(super) struct Remapping {
     from: Entry,
 }
 
+tables! {
+    /// Description or procedure code: the assessed studies that have it.
+    STUDIES_BY_TEXT: Table<String, ()> {
+        number: Prefix::StudiesByText, scope: Node, key: By(encoded), format: Entries, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal,
+        deletion: Never("an entry has only a UID, and is skipped once its study is gone"),
+    }
+    /// A text whose mapping has changed: how far its studies were mapped again.
+    REMAPPINGS: Table<str, Remapping> {
+        number: Prefix::Remappings, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("all of them are mapped"),
+    }
+}
+
 impl Assessor {
     pub(super) fn studies_by_text(&self) -> Index<'_, String> {
-        Index::new(&self.store, Prefix::StudiesByText)
+        STUDIES_BY_TEXT.index(&self.store)
     }
 
     /// Indexes a study under every text for which a site's mapping is consulted. Outdated entries do no harm.
@@ -42,13 +56,13 @@ impl Assessor {
     pub(super) fn submit_and_remap(&self, mut batch: Batch, texts: &BTreeSet<String>) -> Result<Ticket> {
         for text in texts {
             let remapping = Remapping { id: self.runtime.random(), text: text.clone(), from: 0 };
-            self.store.put(&mut batch, Prefix::Remappings, text.as_bytes(), &remapping);
+            REMAPPINGS.put(&self.store, &mut batch, text, &remapping);
         }
         self.store.submit(batch).inspect(|_| self.scan_restarted.fire())
     }
 
     pub(super) fn next_remapping(&self) -> Result<Option<Remapping>> {
-        Ok(self.store.all(Prefix::Remappings, 1)?.pop())
+        REMAPPINGS.scan(&self.store).next().transpose()
     }
 
     pub(super) fn remap(&self, started: UnixMillis, remaining: &mut Remaining) -> Result<()> {
@@ -59,13 +73,13 @@ impl Assessor {
             for (_, uid) in page.iter().take(PAGE) {
                 self.revisit(catalogue::study(self.catalogue.view(), uid)?.as_ref(), remaining)?;
             }
-            let (_writing, name) = (self.catalogue.lock(), remapping.text.as_bytes());
-            if self.store.get::<Remapping>(Prefix::Remappings, name)?.as_ref() == Some(&remapping) {
+            let (_writing, name) = (self.catalogue.lock(), &remapping.text);
+            if REMAPPINGS.get(&self.store, name)?.as_ref() == Some(&remapping) {
                 match page.get(PAGE) {
                     Some(&(from, _)) => {
-                        self.store.write(Prefix::Remappings, name, &Remapping { from, ..remapping.clone() })?
+                        REMAPPINGS.write(&self.store, name, &Remapping { from, ..remapping.clone() })?
                     }
-                    None => self.store.remove(Prefix::Remappings, name)?,
+                    None => REMAPPINGS.remove(&self.store, name)?,
                 };
             }
         }

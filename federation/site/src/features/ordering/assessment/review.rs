@@ -9,16 +9,14 @@ use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::assessor::Cause;
-use super::mappings::{TEXT_CHARS_MAX, name};
+use super::mappings::{LOCAL_MAPPINGS, TEXT_CHARS_MAX, name};
 use super::{Assessment, AssessmentError, Assessor, GivenGrade, LocalMapping, ReviewList};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::store::Prefix;
 use crate::{Caller, InputError, Result, SiteConfig};
 
 pub(super) const NOTE_CHARS_MAX: usize = 500;
 pub(super) const GRADES_MAX: usize = 50;
-const OF_ONE_DAY_MAX: usize = 2_000;
 const ITEMS_MAX: usize = 8;
 const PROMPTLY_MAPPED_MAX: usize = 200;
 /// A study changes when it is closed and registered, so an operation may have to start again.
@@ -70,9 +68,7 @@ impl QualityReview {
     fn read_list(&self, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
         let (view, mut listed) = (self.assessor.catalogue.view(), Vec::new());
         let uids: Vec<String> = match day.map(Day::compact) {
-            Some(day) => {
-                catalogue::studies_by_date(view, &day, &day, OF_ONE_DAY_MAX)?.into_iter().map(|it| it.1).collect()
-            }
+            Some(day) => catalogue::studies_by_date(view, &day, &day, usize::MAX)?.into_iter().map(|it| it.1).collect(),
             None => self
                 .config
                 .sites
@@ -93,7 +89,7 @@ impl QualityReview {
     pub async fn study(self: &Arc<Self>, caller: &Caller, uid: &str, again: bool) -> Result<Reviewed> {
         let about = Concerning::Study(self.own_study(caller, uid)?.description.study);
         self.audit.record_access(caller, Action::Search, about, "quality".into()).await?;
-        self.update(caller, uid, if again { Cause::Request } else { Cause::Scan }, |_| Ok(())).await
+        self.update(caller, uid, if again { Cause::Request } else { Cause::Scan }, None, |_| Ok(())).await
     }
 
     pub async fn grade(self: &Arc<Self>, caller: &Caller, uid: &str, grade: Grade, note: &str) -> Result<Reviewed> {
@@ -119,11 +115,8 @@ impl QualityReview {
             it.grades.push(given);
             Ok(())
         };
-        let graded = self.update(caller, uid, Cause::Scan, give).await?;
-        self.audit
-            .record_change(caller, Action::StudyGraded, Concerning::Study(uid.trim().into()), detail.trim().into())
-            .await;
-        Ok(graded)
+        let audited = (Action::StudyGraded, Concerning::Study(uid.trim().into()), detail.trim().into());
+        self.update(caller, uid, Cause::Scan, Some(audited), give).await
     }
 
     async fn update(
@@ -131,20 +124,24 @@ impl QualityReview {
         caller: &Caller,
         uid: &str,
         cause: Cause,
+        audited: Option<(Action, Concerning, String)>,
         edit: impl Fn(&mut Assessment) -> Result<()> + Send + 'static,
     ) -> Result<Reviewed> {
         let (this, caller, uid) = (self.clone(), caller.clone(), uid.to_owned());
         let attempts = move || -> Result<(Reviewed, Ticket)> {
             for _ in 0..ATTEMPTS {
-                let study = this.own_study(&caller, &uid)?;
-                if let Some((assessment, ticket)) = this.assessor.assess(&study, cause, &edit)? {
+                let (study, mut batch) = (this.own_study(&caller, &uid)?, Batch::new());
+                if let Some((action, about, detail)) = &audited {
+                    this.audit.stage(&mut batch, &caller, *action, about, detail)?;
+                }
+                if let Some((assessment, ticket)) = this.assessor.assess(&study, cause, batch, &edit)? {
                     return Ok(((study, assessment), ticket));
                 }
             }
             Err(AssessmentError::StillChanging.into())
         };
         let (reviewed, ticket) = self.assessor.runtime.offload(attempts).await?;
-        self.assessor.store.durable(ticket).await.map(|()| reviewed)
+        self.audit.durable(ticket).await.map(|()| reviewed)
     }
 
     /// It may block.
@@ -196,30 +193,37 @@ impl QualityReview {
             match items {
                 Some(items) => {
                     let mapping = LocalMapping { site: site.clone(), modality, text, items, by, at };
-                    store.put(&mut batch, Prefix::LocalMappings, &key, &mapping);
+                    LOCAL_MAPPINGS.put(store, &mut batch, &key, &mapping);
                 }
-                None => store.delete(&mut batch, Prefix::LocalMappings, &key),
+                None => LOCAL_MAPPINGS.delete(store, &mut batch, &key),
             }
         }
-        if !texts.is_empty() {
-            let this = self.clone();
-            store.durable(self.assessor.runtime.offload(move || this.store_mappings(batch, &texts)).await?).await?;
+        // The first write has the audit record.
+        let mut audited = Some((Action::MappingChanged, Concerning::Nobody, detail));
+        if let Some((action, about, detail)) = audited.take_if(|_| !texts.is_empty() || studies.is_empty()) {
+            self.audit.stage(&mut batch, caller, action, &about, &detail)?;
+            let (this, caller) = (self.clone(), caller.clone());
+            let ticket = self.assessor.runtime.offload(move || this.store_mappings(&caller, batch, &texts)).await?;
+            self.audit.durable(ticket).await?;
         }
         for (uid, items) in studies {
             let choose = move |it: &mut Assessment| {
                 it.chosen.clone_from(&items);
                 Ok(())
             };
-            self.update(caller, &uid, Cause::Scan, choose).await?;
+            self.update(caller, &uid, Cause::Scan, audited.take(), choose).await?;
         }
-        self.audit.record_change(caller, Action::MappingChanged, Concerning::Nobody, detail).await;
         Ok(())
     }
 
     /// Some of the studies in the review list with these texts do not wait for the scan.
-    fn store_mappings(&self, mut batch: Batch, texts: &BTreeSet<String>) -> Result<Ticket> {
-        let listed =
-            self.assessor.mappings.unmapped_studies()?.into_iter().filter(|it| texts.contains(&normalise(&it.text)));
+    fn store_mappings(&self, caller: &Caller, mut batch: Batch, texts: &BTreeSet<String>) -> Result<Ticket> {
+        let listed = self
+            .assessor
+            .mappings
+            .unmapped_studies(caller)?
+            .into_iter()
+            .filter(|it| texts.contains(&normalise(&it.text)));
         listed
             .flat_map(|it| it.studies)
             .take(PROMPTLY_MAPPED_MAX)

@@ -17,9 +17,9 @@ use tessera_federation::wire::v2::Subject;
 
 use super::AssessmentError;
 use crate::clock::Clock;
-use crate::features::consultation::signatures::Trust;
 use crate::features::governance::Documents;
 use crate::features::policy::PolicyDocument;
+use crate::features::policy::trust::Trust;
 use crate::{Result, SiteConfig, SiteError, lock};
 
 pub struct Versioned<T> {

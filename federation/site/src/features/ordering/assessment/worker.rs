@@ -14,9 +14,10 @@ use tessera_storage::engine::Batch;
 use super::Assessor;
 use super::assessor::Cause;
 use crate::Result;
-use crate::catalogue::{self, Phase, StudyRecord, declared};
+use crate::catalogue::feed;
+use crate::catalogue::{self, Phase, StudyRecord, declared, removal};
 use crate::retry::{Backoff, ROUND_PAUSE};
-use crate::store::Prefix;
+use crate::store::tables;
 
 /// A study is checked once no object has arrived for this long.
 const SETTLE_MS: u64 = 2_000;
@@ -35,6 +36,14 @@ struct Scan {
     basis: (Hash, bool),
     /// The last study that was scanned; `None` when all are done.
     after: Option<String>,
+}
+
+tables! {
+    /// How far the stored studies were mapped with the present catalogue.
+    ASSESSMENT_SCAN: Table<(), Scan> {
+        number: Prefix::AssessmentScan, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
 }
 
 /// What a round left to do.
@@ -68,8 +77,11 @@ impl Remaining {
 impl Assessor {
     /// A declared study is mapped if it is about to be retrieved, and checked when it is pinned.
     fn is_assessable(&self, study: &StudyRecord) -> bool {
-        let is_scheduled = || declared::is_scheduled(self.catalogue.view(), &study.description.study).unwrap_or(false);
-        study.fetched_from.is_none() && (!study.is_declared() || is_scheduled())
+        let (view, uid) = (self.catalogue.view(), &study.description.study);
+        let is_scheduled = || declared::is_scheduled(view, uid).unwrap_or(false);
+        // A deleted study's record awaits its withdrawal, and must not get a new assessment.
+        let is_deleted = removal::is_emptied(view, uid).unwrap_or(false) && matches!(self.get(uid), Ok(None));
+        study.fetched_from.is_none() && !is_deleted && (!study.is_declared() || is_scheduled())
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -108,7 +120,7 @@ impl Assessor {
             for uid in &page {
                 match catalogue::study(view, uid)?.filter(|it| self.is_assessable(it)) {
                     Some(study) => match self.settles_in_ms(&study) {
-                        0 => drop(remaining.note(self.assess(&study, Cause::Change, |_| Ok(())))?),
+                        0 => drop(remaining.note(self.assess(&study, Cause::Change, Batch::new(), |_| Ok(())))?),
                         ms => remaining.again_in(ms),
                     },
                     None => self.forget_change(uid)?,
@@ -127,7 +139,7 @@ impl Assessor {
 
     fn forget_change(&self, uid: &str) -> Result<()> {
         if self.get(uid)?.is_some() {
-            self.assessed.add(uid)?;
+            self.catalogue.feed.add(&feed::Change::Assessed(uid.to_owned()));
         }
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         // It may have been pinned meanwhile.
@@ -138,7 +150,7 @@ impl Assessor {
     }
 
     fn stored_scan(&self) -> Result<Option<Scan>> {
-        self.store.get(Prefix::AssessmentScan, b"")
+        ASSESSMENT_SCAN.get(&self.store, &())
     }
 
     /// Whether stored studies are still being mapped.
@@ -159,7 +171,7 @@ impl Assessor {
     /// Maps a stored study again. If that fails, the study is queued.
     pub(super) fn revisit(&self, study: Option<&StudyRecord>, remaining: &mut Remaining) -> Result<()> {
         if let Some(study) = study.filter(|it| self.is_assessable(it) && self.settles_in_ms(it) == 0)
-            && !remaining.note(self.assess(study, Cause::Scan, |_| Ok(())))?
+            && !remaining.note(self.assess(study, Cause::Scan, Batch::new(), |_| Ok(())))?
         {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
             catalogue::mark_changed(&mut batch, &study.description.study);
@@ -179,7 +191,7 @@ impl Assessor {
             return Ok(scan);
         }
         let scan = Scan { id: self.runtime.random(), basis, after: Some(String::new()) };
-        self.store.write(Prefix::AssessmentScan, b"", &scan).map(|_| scan)
+        ASSESSMENT_SCAN.write(&self.store, &(), &scan).map(|_| scan)
     }
 
     fn scan(&self, remaining: &mut Remaining) -> Result<()> {
@@ -199,7 +211,7 @@ impl Assessor {
         }
         let _writing = self.catalogue.lock();
         if after != scan.after && self.stored_scan()?.as_ref() == Some(&scan) {
-            self.store.write(Prefix::AssessmentScan, b"", &Scan { after, ..scan })?;
+            ASSESSMENT_SCAN.write(&self.store, &(), &Scan { after, ..scan })?;
         }
         Ok(())
     }

@@ -5,15 +5,31 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tessera_consensus::wire::encode;
 use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
 use tessera_storage::engine::Batch;
 
 use super::{ClinicianGroup, Indicators, PromptCounts, PromptGroup, QualityCounts, QualityGroup, QualityMark};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, Table, tables};
 use crate::{Caller, Result};
 
-const GROUPS_MAX: usize = 250_000;
+tables! {
+    /// Month, site, modality, device and technologist: the results and grades of their studies.
+    QUALITY_COUNTS: Table<QualityGroup, (QualityGroup, QualityCounts)> {
+        number: Prefix::QualityCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Follows the assessments"), correction: Impersonal,
+        deletion: When("its counts return to zero"),
+    }
+    /// Month, site and modality: the counts of their prompts and decisions.
+    PROMPT_COUNTS: Table<PromptGroup, (PromptGroup, PromptCounts)> {
+        number: Prefix::PromptCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("its counts return to zero"),
+    }
+    /// Month, site, modality, doctor and department: the counts of their prompts and decisions.
+    CLINICIAN_COUNTS: Table<ClinicianGroup, (ClinicianGroup, PromptCounts)> {
+        number: Prefix::ClinicianCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("its counts return to zero"),
+    }
+}
 
 pub struct LocalCounts {
     pub(crate) store: Arc<Store>,
@@ -21,18 +37,20 @@ pub struct LocalCounts {
 
 impl LocalCounts {
     /// A batch may change each group only once.
-    fn change<G, C>(&self, batch: &mut Batch, prefix: Prefix, group: &G, change: impl FnOnce(&mut C)) -> Result<()>
+    fn change<G, C>(
+        &self,
+        batch: &mut Batch,
+        table: &Table<G, (G, C)>,
+        group: &G,
+        change: impl FnOnce(&mut C),
+    ) -> Result<()>
     where
-        G: Serialize + DeserializeOwned,
+        G: Clone + Serialize + DeserializeOwned,
         C: Serialize + DeserializeOwned + Default + PartialEq,
     {
-        let name = encode(group);
-        let mut counts = self.store.get::<(G, C)>(prefix, &name)?.map(|(_, counts)| counts).unwrap_or_default();
+        let mut counts = table.get(&self.store, group)?.map(|(_, counts)| counts).unwrap_or_default();
         change(&mut counts);
-        match counts == C::default() {
-            true => self.store.delete(batch, prefix, &name),
-            false => self.store.put(batch, prefix, &name, &(group, counts)),
-        }
+        table.set(&self.store, batch, group, (counts != C::default()).then(|| (group.clone(), counts)).as_ref());
         Ok(())
     }
 
@@ -44,9 +62,9 @@ impl LocalCounts {
     ) -> Result<()> {
         let (same, other): (Vec<_>, Vec<_>) = before.into_iter().partition(|before| before.group == after.group);
         for before in other {
-            self.change(batch, Prefix::QualityCounts, &before.group, |it: &mut QualityCounts| it.count(&before, -1))?;
+            self.change(batch, &QUALITY_COUNTS, &before.group, |it: &mut QualityCounts| it.count(&before, -1))?;
         }
-        self.change(batch, Prefix::QualityCounts, &after.group, |counts: &mut QualityCounts| {
+        self.change(batch, &QUALITY_COUNTS, &after.group, |counts: &mut QualityCounts| {
             same.iter().for_each(|before| counts.count(before, -1));
             counts.count(&after, 1);
         })
@@ -69,7 +87,7 @@ impl LocalCounts {
         group: &PromptGroup,
         change: impl FnOnce(&mut PromptCounts),
     ) -> Result<()> {
-        self.change(batch, Prefix::PromptCounts, group, change)
+        self.change(batch, &PROMPT_COUNTS, group, change)
     }
 
     /// This doctor's group, in whichever department, that has counted such a decision.
@@ -82,9 +100,9 @@ impl LocalCounts {
             DecisionStatistics::Accepted { price_fen } => counts.accepted > 0 && counts.cost_avoided_fen >= *price_fen,
             DecisionStatistics::Repeated { reason, .. } => counts.reasons.contains_key(reason),
         };
-        let all = self.store.all::<(ClinicianGroup, PromptCounts)>(Prefix::ClinicianCounts, GROUPS_MAX)?.into_iter();
-        let found = all.filter(|(it, counts)| it.within == like.within && it.user == like.user && has_it(counts));
-        Ok(found.map(|(group, _)| group).min())
+        let is_doctors = |it: &ClinicianGroup| it.within == like.within && it.user == like.user;
+        let found = CLINICIAN_COUNTS.select(&self.store, |(group, counts)| is_doctors(group) && has_it(counts))?;
+        Ok(found.into_iter().map(|(group, _)| group).min())
     }
 
     pub(crate) fn change_clinician(
@@ -93,22 +111,18 @@ impl LocalCounts {
         group: &ClinicianGroup,
         change: impl FnOnce(&mut PromptCounts),
     ) -> Result<()> {
-        self.change(batch, Prefix::ClinicianCounts, group, change)
+        self.change(batch, &CLINICIAN_COUNTS, group, change)
     }
 
     /// The prompts of the sites that the caller may see, by doctor. It may block.
     pub fn by_clinician(&self, caller: &Caller) -> Result<BTreeMap<ClinicianGroup, PromptCounts>> {
-        let all = self.store.all::<(ClinicianGroup, PromptCounts)>(Prefix::ClinicianCounts, GROUPS_MAX)?;
-        Ok(all.into_iter().filter(|(group, _)| caller.may_see(group.within.site.as_str())).collect())
+        CLINICIAN_COUNTS.select(&self.store, |it| caller.may_see(it.0.within.site.as_str())).map(BTreeMap::from_iter)
     }
 
     /// The figures of the sites that the caller may see. It may block.
     pub fn indicators(&self, caller: &Caller) -> Result<Indicators> {
-        let prompts = self.store.all::<(PromptGroup, _)>(Prefix::PromptCounts, GROUPS_MAX)?.into_iter();
-        let quality = self.store.all::<(QualityGroup, _)>(Prefix::QualityCounts, GROUPS_MAX)?.into_iter();
-        Ok(Indicators {
-            prompts: prompts.filter(|(group, _)| caller.may_see(group.site.as_str())).collect(),
-            quality: quality.filter(|(group, _)| caller.may_see(group.site.as_str())).collect(),
-        })
+        let prompts = PROMPT_COUNTS.select(&self.store, |(group, _)| caller.may_see(group.site.as_str()))?;
+        let quality = QUALITY_COUNTS.select(&self.store, |(group, _)| caller.may_see(group.site.as_str()))?;
+        Ok(Indicators { prompts: BTreeMap::from_iter(prompts), quality: BTreeMap::from_iter(quality) })
     }
 }

@@ -13,7 +13,7 @@ use super::{KEPT_DAYS, Kind, LabResult, Laboratory, Status, is_recent, keep_newe
 use crate::catalogue::{StudyRecord, summary};
 use crate::features::identity::PatientRecord;
 use crate::retry::retry_on_error;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
 /// Results of one patient ID. The oldest specimens make room.
@@ -43,6 +43,14 @@ struct Stored {
 
 /// A record's name, and its results.
 type Chart = (Vec<u8>, Vec<Stored>);
+
+tables! {
+    /// Site and patient ID: the laboratory results that were sent under it.
+    LAB_RESULTS: Table<[u8], Chart> {
+        number: Prefix::LabResults, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Checked, deletion: When("its last result is 90 days old"),
+    }
+}
 
 /// What is known of one person, with the old and the withdrawn results.
 pub(crate) struct Known {
@@ -75,7 +83,7 @@ impl Known {
 
 impl Laboratory {
     fn chart(&self, name: &[u8]) -> Result<Vec<Stored>> {
-        Ok(self.store.get::<Chart>(Prefix::LabResults, name)?.map(|it| it.1).unwrap_or_default())
+        Ok(LAB_RESULTS.get(&self.store, name)?.map(|it| it.1).unwrap_or_default())
     }
 
     /// Stores results without waiting for the disk. Returns the patient's studies, and warnings for the sender.
@@ -99,7 +107,7 @@ impl Laboratory {
         for Reported { order, panel, code, part, mut result } in reported {
             let id = |code: &str, part: &str| vault.name_hash(&encode(&("result", &program.user, &order, code, part)));
             result.id = id(&code, if code.is_empty() { &panel } else { &part });
-            result.chart = vault.name_hash(&name);
+            result.chart = LAB_RESULTS.name_hash(&self.store, &name);
             if result.issued.is_empty() {
                 result.issued.clone_from(&result.sent);
             }
@@ -115,7 +123,7 @@ impl Laboratory {
         }
         keep_newest(&mut chart, |it| &it.result);
         chart.truncate(CHART_MAX);
-        self.store.write(Prefix::LabResults, &name, &(&name, chart))?;
+        LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?;
         Ok((studies, warnings))
     }
 
@@ -151,7 +159,7 @@ impl Laboratory {
         let (mut all, mut charts) = (Vec::<Stored>::new(), BTreeSet::new());
         for name in identifiers.iter().filter(|it| !it.kind().is_person_wide()).map(|it| chart_name(site, it)) {
             all.extend(self.chart(&name)?);
-            charts.insert(self.store.vault().name_hash(&name));
+            charts.insert(LAB_RESULTS.name_hash(&self.store, &name));
         }
         keep_newest(&mut all, |it| &it.result);
         let standing = |it: &Stored| {
@@ -165,19 +173,17 @@ impl Laboratory {
 
     /// Deletes what has expired even if the wall clock is ahead.
     pub(crate) fn delete_expired(&self) -> Result<()> {
-        let (now_ms, mut names) = (self.clock.lower_bound().0, Vec::<Vec<u8>>::new());
+        let now_ms = self.clock.lower_bound().0;
         let is_kept = |it: &Stored| now_ms.saturating_sub(it.received_ms) <= KEPT_DAYS as u64 * DAY_MS;
-        self.store.vault().for_each(&**self.store.engine(), Prefix::LabResults, |_, (name, chart): Chart| {
-            names.extend((!chart.iter().all(is_kept)).then_some(name));
-        })?;
-        for name in names {
+        for found in LAB_RESULTS.scan(&self.store).filter(|it| !it.as_ref().is_ok_and(|it| it.1.iter().all(is_kept))) {
+            let (name, _) = found?;
             let (_updating, mut chart) = (lock(&self.updating), self.chart(&name)?);
             // A withdrawal stays as long as a result that it may cover.
             let covering = BTreeSet::from_iter(chart.iter().filter(|&it| is_kept(it)).flat_map(|it| it.within));
             chart.retain(|it| is_kept(it) || covering.contains(&it.result.id));
             match chart.is_empty() {
-                true => self.store.remove(Prefix::LabResults, &name)?,
-                false => self.store.write(Prefix::LabResults, &name, &(&name, chart))?,
+                true => LAB_RESULTS.remove(&self.store, &name)?,
+                false => LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?,
             };
         }
         self.delete_orphaned_reviews()

@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use tessera_consensus::UnixMillis;
+use tessera_storage::engine::Batch;
 
 use super::{Kind, LabResult, Laboratory, Status};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 use crate::{Caller, Result};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
@@ -31,6 +32,14 @@ pub struct Review {
     pub is_outdated: bool,
 }
 
+tables! {
+    /// Study UID: whether its imaging diagnosis agreed with pathology.
+    PATHOLOGY_REVIEWS: Table<str, Review> {
+        number: Prefix::PathologyReviews, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Checked, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
+
 impl Laboratory {
     /// Reviews an [own study](Self::own_study). Returns false unless `result` is a signed conclusion about its patient.
     pub async fn review(&self, caller: &Caller, study: &StudyRecord, result: &str, verdict: Verdict) -> Result<bool> {
@@ -46,32 +55,33 @@ impl Laboratory {
             at: self.clock.now(),
             is_outdated: false,
         };
+        let (mut batch, detail) = (Batch::new(), format!("pathology {}", <&str>::from(verdict)));
+        self.orders.audit.stage(&mut batch, caller, Action::StudyGraded, &Concerning::filed(study), &detail)?;
+        PATHOLOGY_REVIEWS.put(&self.store, &mut batch, &review.study, &review);
         let ticket = {
             let _updating = crate::lock(&self.updating);
-            self.store.write(Prefix::PathologyReviews, review.study.as_bytes(), &review)?
+            self.store.submit(batch)?
         };
-        let detail = format!("pathology {}", <&str>::from(verdict));
-        self.orders.audit.record_change(caller, Action::StudyGraded, Concerning::filed(study), detail).await;
-        self.store.durable(ticket).await.map(|()| true)
+        self.orders.audit.durable(ticket).await.map(|()| true)
     }
 
     /// A study's review. That it is outdated is stored, because the correction expires and the review does not.
     pub(crate) fn review_of(&self, study: &StudyRecord) -> Result<Option<Review>> {
-        let (_updating, name) = (crate::lock(&self.updating), study.description.study.as_bytes());
-        let stored = self.store.get::<Review>(Prefix::PathologyReviews, name)?;
+        let (_updating, name) = (crate::lock(&self.updating), &study.description.study);
+        let stored = PATHOLOGY_REVIEWS.get(&self.store, name)?;
         let Some(mut review) = stored.filter(|it| it.patient == study.patient) else { return Ok(None) };
         if !review.is_outdated && self.of_study(study)?.successor(&review.conclusion).is_some() {
             (review.conclusion, review.is_outdated) = (review.conclusion.withdrawn(), true);
-            self.store.write(Prefix::PathologyReviews, name, &review)?;
+            PATHOLOGY_REVIEWS.write(&self.store, name, &review)?;
         }
         Ok(Some(review))
     }
 
     /// The reviews of the caller's site that are not outdated, with their studies' UIDs.
     pub(crate) fn valid_reviews(&self, caller: &Caller) -> Result<Vec<(String, Review)>> {
-        let (store, mut studies, mut valid) = (&self.store, Vec::new(), Vec::new());
-        store.vault().for_each(&**store.engine(), Prefix::PathologyReviews, |_, it: Review| studies.push(it.study))?;
-        for uid in studies {
+        let mut valid = Vec::new();
+        for found in PATHOLOGY_REVIEWS.scan(&self.store) {
+            let uid = found?.study;
             let Some(study) = self.own_study(caller, &uid)? else { continue };
             valid.extend(self.review_of(&study)?.filter(|it| !it.is_outdated).map(|it| (uid, it)));
         }
@@ -79,11 +89,10 @@ impl Laboratory {
     }
 
     pub(super) fn delete_orphaned_reviews(&self) -> Result<()> {
-        let (store, mut studies) = (&self.store, Vec::new());
-        store.vault().for_each(&**store.engine(), Prefix::PathologyReviews, |_, it: Review| studies.push(it.study))?;
-        for uid in studies {
+        for found in PATHOLOGY_REVIEWS.scan(&self.store) {
+            let uid = found?.study;
             if catalogue::study(self.orders.catalogue.view(), &uid)?.is_none() {
-                store.remove(Prefix::PathologyReviews, uid.as_bytes())?;
+                PATHOLOGY_REVIEWS.remove(&self.store, &uid)?;
             }
         }
         Ok(())

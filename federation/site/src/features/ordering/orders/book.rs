@@ -13,10 +13,24 @@ use super::order::OrderId;
 use super::{Order, OrderError, OrderState};
 use crate::clock::Clock;
 use crate::features::validity::{Derived, Validity};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
 pub(super) const ORDERS_MAX: usize = 50_000;
+
+tables! {
+    /// Order: its patient, procedure and state.
+    ORDERS: Table<OrderId, Order> {
+        number: Prefix::Orders, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Follows,
+        deletion: When("it expires, or is closed and makes room for a new one"),
+    }
+    /// Order for several examinations: their prompts.
+    ORDER_PROMPTS: Table<OrderId, Vec<RecognitionId>> {
+        number: Prefix::OrderPrompts, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Impersonal, deletion: With(|order: &Order| [order.id]),
+    }
+}
 
 #[derive(Default)]
 struct Index {
@@ -58,7 +72,7 @@ pub(crate) struct OrderBook {
 impl OrderBook {
     pub(crate) fn open(store: Arc<Store>, validity: Arc<Validity>, clock: Arc<Clock>) -> Result<Self> {
         let mut index = Index::default();
-        store.vault().for_each(&**store.engine(), Prefix::Orders, |_, order| index.insert(order))?;
+        ORDERS.scan(&store).try_for_each(|order| order.map(|it| index.insert(it)))?;
         Ok(Self { store, validity, clock, index: Mutex::new(index), updating: Mutex::default(), changed: Event::new() })
     }
 
@@ -113,8 +127,8 @@ impl OrderBook {
         if evicted.len() < excess {
             return Err(OrderError::TooMany.into());
         }
-        evicted.iter().for_each(|(_, id)| self.delete(&mut batch, id));
-        orders.iter().for_each(|order| self.store.put(&mut batch, Prefix::Orders, &order.id, order));
+        evicted.iter().try_for_each(|(_, id)| self.delete(&mut batch, &index.by_id[id]))?;
+        orders.iter().for_each(|order| ORDERS.put(&self.store, &mut batch, &order.id, order));
         let ticket = self.store.submit(batch)?;
         evicted.iter().for_each(|(_, id)| index.remove(id));
         orders.into_iter().for_each(|order| index.insert(order));
@@ -122,18 +136,15 @@ impl OrderBook {
         Ok(ticket)
     }
 
-    fn delete(&self, batch: &mut Batch, id: &OrderId) {
-        self.store.delete(batch, Prefix::Orders, id);
-        self.store.delete(batch, Prefix::OrderPlacings, id);
-        self.store.delete(batch, Prefix::OrderPrompts, id);
-        self.store.delete(batch, Prefix::OrderChanges, id);
-        self.store.delete(batch, Prefix::OrderContacts, id);
-        self.validity.delete(batch, Derived::Order, id);
+    fn delete(&self, batch: &mut Batch, order: &Order) -> Result<()> {
+        self.validity.delete(batch, Derived::Order, &order.id);
+        ORDERS.delete(&self.store, batch, &order.id);
+        self.store.delete_owned(batch, order)
     }
 
     /// The prompts of an order for several examinations. They count only while the order itself names the first.
     pub(super) fn part_prompts(&self, order: &Order) -> Result<Option<Vec<RecognitionId>>> {
-        let stored = self.store.get::<Vec<RecognitionId>>(Prefix::OrderPrompts, &order.id)?;
+        let stored = ORDER_PROMPTS.get(&self.store, &order.id)?;
         Ok(stored.filter(|it| it.first() == order.prompt.as_ref()))
     }
 
@@ -153,10 +164,7 @@ impl OrderBook {
             return Ok(());
         };
         let prompts = Vec::from_iter(parts.iter().flatten().copied());
-        match parts.len() > 1 {
-            true => self.store.put(&mut batch, Prefix::OrderPrompts, &order.id, &prompts),
-            false => self.store.delete(&mut batch, Prefix::OrderPrompts, &order.id),
-        }
+        ORDER_PROMPTS.set(&self.store, &mut batch, &order.id, (parts.len() > 1).then_some(&prompts));
         self.put(vec![Order { prompt: prompts.first().copied(), candidates, ..(*stored).clone() }], batch).map(drop)
     }
 
@@ -175,7 +183,7 @@ impl OrderBook {
         let (mut index, mut batch) = (lock(&self.index), Batch::new());
         let expired: Vec<_> = index.by_id.values().filter(|it| it.expires <= certainly_past).map(|it| it.id).collect();
         if !expired.is_empty() {
-            expired.iter().for_each(|id| self.delete(&mut batch, id));
+            expired.iter().try_for_each(|id| self.delete(&mut batch, &index.by_id[id]))?;
             self.store.submit(batch)?;
             expired.iter().for_each(|id| index.remove(id));
         }

@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 use tessera_clinical::consultation::Urgency;
 use tessera_consensus::SiteId;
+use tessera_storage::engine::Batch;
 
-use super::{Order, OrderError, Orders};
+use super::{Order, OrderError, OrderId, Orders};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 const PHONE_CHARS_MAX: usize = 32;
@@ -20,6 +21,19 @@ pub struct Contacts {
     pub patient_phone: String,
     /// For critical findings; empty for the site's.
     pub phone: String,
+}
+
+tables! {
+    /// Order from the registration page: its telephone numbers.
+    pub(super) ORDER_CONTACTS: Table<OrderId, Contacts> {
+        number: Prefix::OrderContacts, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
+    }
+    /// Site: its telephone number for critical findings.
+    SITE_PHONES: Table<SiteId, String> {
+        number: Prefix::SitePhones, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
 }
 
 /// What a request for a study starts from.
@@ -57,20 +71,21 @@ impl Order {
 impl Orders {
     /// Empty if none was set.
     pub fn site_phone(&self, site: &SiteId) -> Result<String> {
-        Ok(self.book.store.get(Prefix::SitePhones, site.as_str().as_bytes())?.unwrap_or_default())
+        Ok(SITE_PHONES.get(&self.book.store, site)?.unwrap_or_default())
     }
 
     /// Sets the number of a site, by default the caller's, and returns it. Existing cases keep theirs.
     pub async fn set_site_phone(&self, caller: &Caller, site: Option<SiteId>, phone: &str) -> Result<String> {
         let (site, phone) = (self.input.config.site_managed_by(caller, site)?, checked_phone("phone", phone)?);
-        let ticket = self.book.store.write(Prefix::SitePhones, site.as_str().as_bytes(), &phone)?;
-        let (recorder, detail) = (Caller { site, ..caller.clone() }, "phone for critical findings".to_owned());
-        self.audit.record_change(&recorder, Action::SettingsChanged, Concerning::Nobody, detail).await;
-        self.book.store.durable(ticket).await.map(|()| phone)
+        let (recorder, mut batch) = (Caller { site, ..caller.clone() }, Batch::new());
+        SITE_PHONES.put(&self.book.store, &mut batch, &recorder.site, &phone);
+        let detail = "phone for critical findings";
+        self.audit.stage(&mut batch, &recorder, Action::SettingsChanged, &Concerning::Nobody, detail)?;
+        self.audit.durable(self.book.store.submit(batch)?).await.map(|()| phone)
     }
 
     pub(super) fn contacts_of(&self, order: &Order) -> Result<Option<Contacts>> {
-        self.book.store.get(Prefix::OrderContacts, &order.id)
+        ORDER_CONTACTS.get(&self.book.store, &order.id)
     }
 
     pub(crate) fn referral(&self, study: &StudyRecord) -> Result<Referral> {

@@ -13,6 +13,7 @@ use super::OrderError;
 use super::service::is_open;
 use super::{Order, OrderId, Orders, Step};
 use crate::catalogue::StudyGuard;
+use crate::catalogue::feed;
 use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::{DisclosureError, FetchStudy, Fetched, Retrieval};
 use crate::features::history::{History, HistoryEntry};
@@ -31,7 +32,6 @@ const ATTEMPTS_MAX: u32 = 8;
 const RETRY_MS_MIN: u64 = 10_000;
 const IDLE_MS_MAX: u64 = 3_600_000;
 const CANDIDATES_MAX: usize = 16;
-const PROMPTS_MAX: usize = 200;
 
 pub struct OrderFollowUp {
     pub(crate) orders: Arc<Orders>,
@@ -89,7 +89,6 @@ impl OrderFollowUp {
             }
         }
         prompts.sort_by_key(|it| Reverse(it.at));
-        prompts.truncate(PROMPTS_MAX);
         if !prompts.is_empty() {
             let detail = "prompts for own orders".to_owned();
             self.orders.audit.record_access(caller, Action::AlertList, Concerning::Nobody, detail).await?;
@@ -124,7 +123,9 @@ impl OrderFollowUp {
         self.orders.book.put_check(order, &prompts, candidates)?;
         if prompts.iter().any(Option::is_some) {
             // In an emergency, the study may arrive before its order.
-            self.orders.studies_for(order)?.iter().try_for_each(|study| self.checks.book.assessed.add(study))?;
+            for study in self.orders.studies_for(order)? {
+                self.orders.catalogue.feed.add(&feed::Change::Assessed(study));
+            }
         }
         let is_transient = |gap: &CheckGap| {
             matches!(gap, CheckGap::Failed(_) | CheckGap::TimedOut | CheckGap::Stale | CheckGap::PromptNotStored(_))

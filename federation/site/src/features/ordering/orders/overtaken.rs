@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::Batch;
 
 use super::plan::{Plan, differ, is_other_side, is_other_step, stated, study_uid};
-use super::{Order, OrderChange, OrderDetails, OrderRequest, OrderState, Orders};
+use super::{Order, OrderChange, OrderDetails, OrderId, OrderRequest, OrderState, Orders};
 use crate::features::identity::PatientRecord;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 /// The first change that made a step or gave it another procedure. The order of fields is part of the disk format.
@@ -26,6 +26,14 @@ struct Original {
     details: OrderDetails,
     study_uid: String,
     sent: String,
+}
+
+tables! {
+    /// Order: the change that made it or replaced its procedure.
+    ORDER_CHANGES: Table<OrderId, Changed> {
+        number: Prefix::OrderChanges, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
+    }
 }
 
 impl Original {
@@ -49,7 +57,7 @@ impl Orders {
     pub(super) fn keep_early(&self, request: &OrderRequest, tombstone: Order, plan: &mut Plan) {
         let original = Some(Original::new(request.details.clone(), &request.study_uid, &request.sent));
         let changed = Changed { sent: request.sent.clone(), original };
-        self.book.store.put(&mut plan.batch, Prefix::OrderChanges, &tombstone.id, &changed);
+        ORDER_CHANGES.put(&self.book.store, &mut plan.batch, &tombstone.id, &changed);
         plan.changed.push(Order { state: OrderState::Performed, ..tombstone });
     }
 
@@ -67,7 +75,7 @@ impl Orders {
         early.retain(|it| !is_other_step(&step, &it.details));
         early.sort_by_key(|it| (it.changed.clone(), it.placed));
         for tombstone in early {
-            let kept = self.book.store.get::<Changed>(Prefix::OrderChanges, &tombstone.id)?;
+            let kept = ORDER_CHANGES.get(&self.book.store, &tombstone.id)?;
             let Some(Original { details, study_uid, sent }) = kept.and_then(|it| it.original) else { continue };
             let details = OrderDetails { patient: step.details.patient.clone(), ..details };
             let change = OrderRequest { change: OrderChange::Change, details, study_uid, sent, ..*request };
@@ -83,7 +91,7 @@ impl Orders {
         if request.change != OrderChange::New || request.sent.is_empty() {
             return Ok(None);
         }
-        let changed = self.book.store.get::<Changed>(Prefix::OrderChanges, &step.id)?;
+        let changed = ORDER_CHANGES.get(&self.book.store, &step.id)?;
         Ok(changed.filter(|it| request.sent < it.sent || (request.sent == it.sent && it.original.is_none())))
     }
 
@@ -96,7 +104,7 @@ impl Orders {
         batch: &mut Batch,
     ) -> Result<()> {
         let (store, sent) = (&self.book.store, request.sent.clone());
-        let changed = match (request.change, store.get::<Changed>(Prefix::OrderChanges, &step.id)?) {
+        let changed = match (request.change, ORDER_CHANGES.get(store, &step.id)?) {
             (OrderChange::Change, None) if is_made => Changed { sent, original: None },
             (OrderChange::Change, None) if sent >= step.changed && !is_alike(&step.details, &request.details) => {
                 let uid = if step.study_uid == study_uid(step.id) { "" } else { step.study_uid.as_str() };
@@ -108,7 +116,7 @@ impl Orders {
             }
             _ => return Ok(()),
         };
-        store.put(batch, Prefix::OrderChanges, &step.id, &changed);
+        ORDER_CHANGES.put(store, batch, &step.id, &changed);
         Ok(())
     }
 

@@ -15,12 +15,20 @@ use super::order::ID_CHARS_MAX;
 use super::service::is_open;
 use super::studies::narrow;
 use super::{Order, OrderChange, OrderDetails, OrderError, OrderId, OrderRequest, OrderState, Orders, Step, Unapplied};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// An order lasts this long after its scheduled day, or after its last change if that is later.
 const LIFETIME_DAYS: u64 = 7;
 const SCHEDULED_DAYS_MAX: i32 = 366;
+
+tables! {
+    /// Order: its program's time of the last message that placed it.
+    ORDER_PLACINGS: Table<OrderId, String> {
+        number: Prefix::OrderPlacings, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Impersonal, deletion: With(|order: &Order| [order.id]),
+    }
+}
 
 /// What the requests of one message have done so far.
 #[derive(Default)]
@@ -204,10 +212,10 @@ impl Orders {
     ) -> Result<Option<Order>> {
         let is_overtaken = program.user == order.placed_by && self.change_after(request, &order)?.is_some();
         let (store, is_late) = (&self.book.store, is_overtaken || is_older(program, request, &order));
-        let placed = store.get::<String>(Prefix::OrderPlacings, &order.id)?.unwrap_or_default();
+        let placed = ORDER_PLACINGS.get(store, &order.id)?.unwrap_or_default();
         let is_new = request.change == OrderChange::New;
         if is_new && program.user == order.placed_by && request.sent > placed {
-            store.put(batch, Prefix::OrderPlacings, &order.id, &request.sent);
+            ORDER_PLACINGS.put(store, batch, &order.id, &request.sent);
         }
         let is_renewed = is_new && order.state == OrderState::Cancelled && request.sent >= order.changed;
         Ok(match request.change {

@@ -14,11 +14,11 @@ use tessera_storage::engine::Batch;
 
 use super::Orders;
 use super::studies::day_of;
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::assessment::Assessor;
 use crate::features::recognition::{Prompt, PromptBook};
-use crate::retry::{ROUND_PAUSE, Round, retry_on_error, run_rounds};
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 use crate::{Result, SiteError};
 
 /// A later study is a follow-up, unless it fulfils the order that raised the prompt.
@@ -38,6 +38,14 @@ enum Tie {
 
 type Ties = BTreeMap<RecognitionId, Tie>;
 
+tables! {
+    /// Study UID: the prompts whose examination it performed.
+    STUDY_PROMPTS: Table<str, Ties> {
+        number: 291, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Follows, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
+
 pub(crate) struct Repeats {
     pub orders: Arc<Orders>,
     pub book: Arc<PromptBook>,
@@ -46,34 +54,20 @@ pub(crate) struct Repeats {
 
 impl Repeats {
     pub async fn run(self: Arc<Self>) -> Result<()> {
-        let runtime = &self.orders.runtime;
-        let round = || async {
-            runtime.sleep(ROUND_PAUSE).await;
-            let this = self.clone();
-            runtime.offload(move || this.round()).await
-        };
-        run_rounds(&**runtime, &self.book.ledger, &self.book.assessed.added, round).await
+        self.book.ledger.caught_up().await;
+        self.orders.catalogue.feed.follow(Follower::Repeats, &*self.orders.runtime, |it| self.on_change(it)).await
     }
 
-    pub fn round(&self) -> Result<Round> {
-        let (queue, mut round) = (&self.book.assessed, Round::Done);
-        while let page = queue.page()?
-            && !page.is_empty()
-            && round == Round::Done
-        {
-            for entry in &page {
-                let followed = self.follow(&entry.study).and_then(|()| queue.remove(entry));
-                round = round.and(retry_on_error(followed, "a check")?);
-            }
-        }
-        Ok(round)
+    pub async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
+        let (Change::Assessed(uid), this) = (change, self.clone()) else { return Ok(()) };
+        self.orders.runtime.offload(move || this.follow(&uid)).await
     }
 
     fn follow(&self, uid: &str) -> Result<()> {
         let Some(study) = catalogue::study(self.orders.catalogue.view(), uid)? else { return Ok(()) };
         let arrived = Day::at(study.first_received_ms, self.orders.utc_offset_hours()?);
         let (day, registrations) = (day_of(&study).map_or(arrived, |it| it.min(arrived)), &self.assessor.registrations);
-        let mut stored: Ties = self.book.store.get(Prefix::StudyPrompts, uid.as_bytes())?.unwrap_or_default();
+        let mut stored: Ties = STUDY_PROMPTS.get(&self.book.store, uid)?.unwrap_or_default();
         let is_recent = self.orders.standards.today()?.since(day) <= DELETION_DAYS_MAX;
         let found = match registrations.is_retracted(uid)? {
             false => self.performed_by(&study, day, &stored)?,
@@ -98,7 +92,7 @@ impl Repeats {
         if before == now {
             return Ok(());
         }
-        self.book.store.put(&mut batch, Prefix::StudyPrompts, uid.as_bytes(), stored);
+        STUDY_PROMPTS.put(&self.book.store, &mut batch, uid, stored);
         self.book.submit_outcome(&prompt, (&prompt, &outcome), &[], batch).map(drop)
     }
 

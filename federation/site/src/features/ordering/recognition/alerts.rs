@@ -16,6 +16,7 @@ use tessera_federation::wire::v2::{self, AssessmentPublic};
 use tessera_federation::{RecognitionId, history, machine};
 use tessera_storage::engine::Batch;
 
+use super::book::OPEN_ALERTS;
 use super::changes::Change;
 use super::citation::accepted_study;
 use super::decisions::about;
@@ -27,10 +28,9 @@ use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, InputError, Result, lock};
 
-const LISTED_MAX: usize = 1_000;
 /// Alerts that one prompt keeps; the oldest makes room.
 const OF_PROMPT_MAX: usize = 32;
 
@@ -41,6 +41,15 @@ struct Watch {
     /// Of a later revision it is known only once the patient's records have been read again.
     salt: Option<[u8; 16]>,
     prompts: Vec<RecognitionId>,
+}
+
+tables! {
+    /// A study record's tag: the acceptances that rest on it.
+    ACCEPTED_RECORDS: Table<Tag, Watch> {
+        number: Prefix::AcceptedRecords, scope: Federation, key: By(|it| it.to_key().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Follows,
+        deletion: When("the record is revised or withdrawn, or its acceptances are corrected"),
+    }
 }
 
 #[derive(Default)]
@@ -80,12 +89,12 @@ fn record_named(body: &CommandBody) -> Option<Tag> {
 
 impl Alerts {
     pub fn open_count(&self) -> Result<usize> {
-        Ok(self.store.all::<RecognitionId>(Prefix::OpenAlerts, LISTED_MAX)?.len())
+        OPEN_ALERTS.count(&self.store)
     }
 
     /// The prompts with an unacknowledged alert, the newest alert first.
     pub async fn open(&self, caller: &Caller) -> Result<Vec<Prompt>> {
-        let ids = self.store.all::<RecognitionId>(Prefix::OpenAlerts, LISTED_MAX)?;
+        let ids = OPEN_ALERTS.all(&self.store)?;
         let mut prompts = ids.iter().filter_map(|id| self.book.get(id).transpose()).collect::<Result<Vec<_>>>()?;
         prompts.retain(|prompt| caller.may_see(prompt.site.as_str()));
         prompts.sort_by_key(|prompt| std::cmp::Reverse(prompt.alerts.last().map(|alert| alert.at)));
@@ -102,18 +111,18 @@ impl Alerts {
             return Err(InputError::UserRequired.into());
         }
         let (prompt, ticket) = {
-            let _updating = self.book.lock();
+            let (_updating, mut batch) = (self.book.lock(), Batch::new());
             let mut prompt = self.book.find(caller, id)?;
             prompt.alerts.iter_mut().for_each(|alert| _ = alert.acknowledged_by.get_or_insert(caller.user.clone()));
-            let ticket = self.book.submit(&prompt, &[], Batch::new())?;
+            self.audit.stage(&mut batch, caller, Action::AlertAcknowledged, &about(&prompt), &prompt.id.to_string())?;
+            let ticket = self.book.submit(&prompt, &[], batch)?;
             (prompt, ticket)
         };
-        self.audit.record_change(caller, Action::AlertAcknowledged, about(&prompt), prompt.id.to_string()).await;
-        self.store.durable(ticket).await.map(|()| prompt)
+        self.audit.durable(ticket).await.map(|()| prompt)
     }
 
     fn get(&self, tag: &Tag) -> Result<Option<Watch>> {
-        self.store.get(Prefix::AcceptedRecords, &tag.to_key())
+        ACCEPTED_RECORDS.get(&self.store, tag)
     }
 
     /// Hold the book's lock until the batch is submitted.
@@ -125,10 +134,7 @@ impl Alerts {
     pub(super) fn unwatch(&self, batch: &mut Batch, study: &PriorStudy, prompt: RecognitionId) -> Result<()> {
         let Some(mut watch) = self.get(&study.tag)? else { return Ok(()) };
         watch.prompts.retain(|id| *id != prompt);
-        match watch.prompts.is_empty() {
-            true => self.store.delete(batch, Prefix::AcceptedRecords, &watch.tag.to_key()),
-            false => self.store.put(batch, Prefix::AcceptedRecords, &watch.tag.to_key(), &watch),
-        }
+        ACCEPTED_RECORDS.set(&self.store, batch, &watch.tag, (!watch.prompts.is_empty()).then_some(&watch));
         Ok(())
     }
 
@@ -142,7 +148,7 @@ impl Alerts {
             watch.prompts.extend(known.prompts);
             watch.salt = watch.salt.or(known.salt);
         }
-        self.store.put(batch, Prefix::AcceptedRecords, &watch.tag.to_key(), &watch);
+        ACCEPTED_RECORDS.put(&self.store, batch, &watch.tag, &watch);
         self.make_due(watch.tag);
         self.added.fire();
         Ok(())
@@ -188,7 +194,7 @@ impl Alerts {
     fn check_due(&self) -> Result<(bool, Vec<Watch>)> {
         let is_watching = {
             let _updating = self.book.lock();
-            !self.store.all::<Watch>(Prefix::AcceptedRecords, 1)?.is_empty()
+            !ACCEPTED_RECORDS.is_empty(&self.store)?
         };
         if !is_watching {
             *lock(&self.progress) = Progress::default();
@@ -217,8 +223,7 @@ impl Alerts {
             from = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
         }
         if needs_all {
-            let visit = |_, watch: Watch| self.make_due(watch.tag);
-            self.store.vault().for_each(&**self.store.engine(), Prefix::AcceptedRecords, visit)?;
+            ACCEPTED_RECORDS.scan(&self.store).try_for_each(|watch| watch.map(|it| self.make_due(it.tag)))?;
         }
         lock(&self.progress).read = Some(until);
         Ok(())
@@ -240,7 +245,7 @@ impl Alerts {
             self.put(&mut batch, &prompt, has_new_alert)?;
         }
         if end.is_some() {
-            self.store.delete(&mut batch, Prefix::AcceptedRecords, &tag.to_key());
+            ACCEPTED_RECORDS.delete(&self.store, &mut batch, tag);
         }
         if let Some(next) =
             record.ended.filter(|_| record.withdrawn.is_none()).map(|index| self.tag_at(index)).transpose()?.flatten()

@@ -9,13 +9,22 @@ use super::outcome::Outcome;
 use super::{Prompt, PromptBook};
 use crate::Result;
 use crate::features::indicators::{ClinicianGroup, PromptCounts, PromptGroup};
-use crate::store::Prefix;
+use crate::store::tables;
 
 /// What a prompt has added to a doctor's counts, besides its outcome. The order of fields is part of the disk format.
 #[derive(Serialize, Deserialize)]
 struct Attribution {
     group: ClinicianGroup,
     is_viewed: bool,
+}
+
+tables! {
+    /// Prompt: the doctor under whom it is counted.
+    PROMPT_ATTRIBUTIONS: Table<RecognitionId, Attribution> {
+        number: Prefix::PromptAttributions, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Backup, correction: Impersonal,
+        deletion: Never("its prompt can be corrected at any time"),
+    }
 }
 
 impl Attribution {
@@ -36,7 +45,7 @@ fn group_of(prompt: &Prompt) -> ClinicianGroup {
 
 impl PromptBook {
     fn attribution(&self, prompt: &Prompt, outcome: &Outcome) -> Result<Option<Attribution>> {
-        let stored = self.store.get(Prefix::PromptAttributions, prompt.id.as_bytes())?;
+        let stored = PROMPT_ATTRIBUTIONS.get(&self.store, &prompt.id)?;
         let (None, Some(decision)) = (&stored, &outcome.stated) else { return Ok(stored) };
         // Release 0.3 forgot a prompt's department once it was decided.
         let group = self.counts.group_with(group_of(prompt), decision)?;
@@ -68,7 +77,7 @@ impl PromptBook {
             before.iter().filter(|it| it.group == now.group).for_each(|it| it.count(counts, was, -1));
             now.count(counts, outcome, 1);
         })?;
-        self.store.put(batch, Prefix::PromptAttributions, prompt.id.as_bytes(), &now);
+        PROMPT_ATTRIBUTIONS.put(&self.store, batch, &prompt.id, &now);
         Ok(())
     }
 

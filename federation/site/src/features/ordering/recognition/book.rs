@@ -15,13 +15,13 @@ use tessera_federation::wire::v2::{self, DecisionDetails, DecisionStatistics, Pr
 use tessera_policy::{Identifier, Uid};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::outcome::{Outcome, ledger_ids};
+use super::outcome::{Outcome, PROMPT_OUTCOMES, ledger_ids};
 use super::{Prompt, RecognitionError};
-use crate::features::assessment::{AssessedStudies, Published, Standards, two_part_body};
+use crate::features::assessment::{Published, Standards, two_part_body};
 use crate::features::indicators::LocalCounts;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, Result, lock};
 
@@ -52,10 +52,28 @@ impl std::fmt::Debug for RecordedDecision {
     }
 }
 
+tables! {
+    /// Prompt: its patient, the offered studies, the first decision and its alerts.
+    pub(crate) PROMPTS: Table<RecognitionId, Prompt> {
+        number: Prefix::Prompts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
+    }
+    /// Identifier: the patient's prompts.
+    PATIENT_PROMPTS: Table<Identifier, Vec<RecognitionId>> {
+        number: Prefix::PatientPrompts, scope: Node, key: By(|it| it.canonical_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Patient, restore: Backup, correction: Checked,
+        deletion: Never("it belongs to the medical record"),
+    }
+    /// Prompt: that it has an unacknowledged alert.
+    pub(super) OPEN_ALERTS: Table<RecognitionId, RecognitionId> {
+        number: Prefix::OpenAlerts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Follows, deletion: When("its alerts are acknowledged"),
+    }
+}
+
 pub struct PromptBook {
     pub(crate) published: Arc<Published>,
     pub(crate) standards: Arc<Standards>,
-    pub(crate) assessed: Arc<AssessedStudies>,
     pub(crate) counts: Arc<LocalCounts>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) store: Arc<Store>,
@@ -72,7 +90,7 @@ impl PromptBook {
 
     /// With the decision in force.
     pub(crate) fn get(&self, id: &RecognitionId) -> Result<Option<Prompt>> {
-        let Some(mut prompt) = self.store.get::<Prompt>(Prefix::Prompts, id.as_bytes())? else { return Ok(None) };
+        let Some(mut prompt) = PROMPTS.get(&self.store, id)? else { return Ok(None) };
         prompt.decision = self.stored_outcome(id)?.corrections.pop().or(prompt.decision);
         Ok(Some(prompt))
     }
@@ -84,7 +102,7 @@ impl PromptBook {
     }
 
     fn ids_under(&self, identifier: &Identifier) -> Result<Vec<RecognitionId>> {
-        Ok(self.store.get(Prefix::PatientPrompts, &identifier.canonical_bytes())?.unwrap_or_default())
+        Ok(PATIENT_PROMPTS.get(&self.store, identifier)?.unwrap_or_default())
     }
 
     /// Newest first.
@@ -99,11 +117,8 @@ impl PromptBook {
     /// It never replaces a stored decision.
     pub(super) fn put(&self, batch: &mut Batch, prompt: &Prompt) -> Result<()> {
         let decision = self.original_decision(&prompt.id)?.or_else(|| prompt.decision.clone());
-        self.store.put(batch, Prefix::Prompts, prompt.id.as_bytes(), &Prompt { decision, ..prompt.clone() });
-        match prompt.has_open_alert() {
-            true => self.store.put(batch, Prefix::OpenAlerts, prompt.id.as_bytes(), &prompt.id),
-            false => self.store.delete(batch, Prefix::OpenAlerts, prompt.id.as_bytes()),
-        }
+        PROMPTS.put(&self.store, batch, &prompt.id, &Prompt { decision, ..prompt.clone() });
+        OPEN_ALERTS.set(&self.store, batch, &prompt.id, prompt.has_open_alert().then_some(&prompt.id));
         Ok(())
     }
 
@@ -125,7 +140,7 @@ impl PromptBook {
         mut batch: Batch,
     ) -> Result<Ticket> {
         self.recount(&mut batch, steps, (before, &self.outcome(before)?), (prompt, outcome), None)?;
-        self.store.put(&mut batch, Prefix::PromptOutcomes, prompt.id.as_bytes(), outcome);
+        PROMPT_OUTCOMES.put(&self.store, &mut batch, &prompt.id, outcome);
         self.write(prompt, steps, outcome.corrections.len(), batch)
     }
 
@@ -136,7 +151,7 @@ impl PromptBook {
         }
         for identifier in prompt.identifiers.iter().filter(|_| steps[0].0 == PromptStep::Prompted) {
             let ids: Vec<_> = [prompt.id].into_iter().chain(self.ids_under(identifier)?).take(OF_PATIENT_MAX).collect();
-            self.store.put(&mut batch, Prefix::PatientPrompts, &identifier.canonical_bytes(), &ids);
+            PATIENT_PROMPTS.put(&self.store, &mut batch, identifier, &ids);
         }
         let drafts = steps.iter().map(|step| self.draft(prompt, step, corrections));
         self.commands.enqueue(drafts.collect::<Result<_>>()?, batch)

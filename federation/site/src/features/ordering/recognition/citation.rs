@@ -7,7 +7,7 @@ use tessera_storage::engine::Batch;
 use super::{AlertKind, Decisions, PriorStudy, Prompt, PromptBook};
 use crate::catalogue::{ObjectRecord, copies};
 use crate::features::recalls::Cause;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 /// A reference is this much of its prompt's ID.
@@ -20,6 +20,14 @@ pub struct Citation {
     pub doctor: String,
     /// Empty if the study has none, or was accepted without a copy.
     pub accession: String,
+}
+
+tables! {
+    /// The start of an accepted prompt's ID: the doctor and the accession number that its citation names.
+    CITATIONS: Table<RecognitionId, Citation> {
+        number: Prefix::Citations, scope: Node, key: By(|it| name_of(it).to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
+    }
 }
 
 fn name_of(id: &RecognitionId) -> &[u8] {
@@ -35,7 +43,7 @@ impl Citation {
 
 impl PromptBook {
     fn citation_under(&self, id: &RecognitionId) -> Result<Option<Citation>> {
-        self.store.get(Prefix::Citations, name_of(id))
+        CITATIONS.get(&self.store, id)
     }
 
     /// `None` for an acceptance of an earlier release, or one whose reference was taken. Those cite their whole ID.
@@ -51,7 +59,7 @@ impl PromptBook {
         accession: String,
     ) -> Result<()> {
         if self.citation_under(&prompt)?.is_none_or(|it| it.prompt == prompt) {
-            self.store.put(batch, Prefix::Citations, name_of(&prompt), &Citation { prompt, doctor, accession });
+            CITATIONS.put(&self.store, batch, &prompt, &Citation { prompt, doctor, accession });
         }
         Ok(())
     }

@@ -13,6 +13,7 @@ use super::citation::accepted_study;
 use super::outcome::CORRECTIONS_MAX;
 use super::{Alerts, Decision, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::catalogue::copies::{self, CopyRecord};
+use crate::catalogue::feed;
 use crate::catalogue::{Catalogue, ObjectRecord, evidence};
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
@@ -154,15 +155,16 @@ impl Decisions {
             self.book.store.sync().await?;
             return self.book.find(caller, id);
         };
-        if let Some(decision) = &prompt.decision {
-            let verb =
-                decision.reason.as_ref().map_or("accepted".into(), |reason| format!("repeated (reason {reason})"));
-            let detail = format!("{} {verb}: {} of {}", prompt.item.code, decision.study.uid, decision.study.site);
-            let detail = if is_correction { format!("corrected decision: {detail}") } else { detail };
-            let decider = Caller { site: prompt.site.clone(), ..caller.clone() };
-            self.audit.record_change(&decider, Action::RecognitionDecided, about(&prompt), detail).await;
-        }
-        self.book.store.durable(ticket).await.map(|()| prompt)
+        self.audit.durable(ticket).await.map(|()| prompt)
+    }
+
+    /// `before` is the prompt without this decision.
+    fn stage_audit(&self, batch: &mut Batch, caller: &Caller, before: &Prompt, decision: &Decision) -> Result<()> {
+        let verb = decision.reason.as_ref().map_or("accepted".into(), |reason| format!("repeated (reason {reason})"));
+        let detail = format!("{} {verb}: {} of {}", before.item.code, decision.study.uid, decision.study.site);
+        let detail = if before.decision.is_some() { format!("corrected decision: {detail}") } else { detail };
+        let decider = Caller { site: before.site.clone(), ..caller.clone() };
+        self.audit.stage(batch, &decider, Action::RecognitionDecided, &about(before), &detail)
     }
 
     /// Validates a choice, and says how it counts.
@@ -230,16 +232,16 @@ impl Decisions {
         }
         steps.push((PromptStep::Decided(StudyKey::new(&study.salt).subject()), Some(statistics.clone())));
         let (note, by, at) = (choice.note.trim().to_owned(), caller.user.trim().to_owned(), self.clock.now());
-        prompt.decision = Some(Decision { study, reason, note, by, at, evidence: kept });
+        let decision = prompt.decision.insert(Decision { study, reason, note, by, at, evidence: kept });
+        self.stage_audit(&mut batch, caller, &before, decision)?;
         outcome.stated = Some(statistics);
         outcome.corrections.extend(prompt.decision.clone().filter(|_| before.decision.is_some()));
         // A reason decides whether those studies also count against the patient's earlier prompts.
-        outcome.performed.keys().for_each(|study| self.book.assessed.put(&mut batch, study));
+        outcome.performed.keys().for_each(|study| feed::Change::Assessed(study.clone()).note(&mut batch));
         if !choice.is_reported {
             self.results.put_decision(&mut batch, &self.copies.validity, &prompt, outcome.corrections.len())?;
         }
         let ticket = self.book.submit_outcome(&before, (&prompt, &outcome), &steps, batch)?;
-        self.book.assessed.added.fire();
         self.results.wake();
         Ok(Some((prompt, ticket)))
     }

@@ -22,12 +22,15 @@ mod recent;
 use strum::{IntoStaticStr, VariantNames};
 
 pub use alerts::Alerts;
+pub(crate) use book::PROMPTS;
 pub use book::{PromptBook, RecordedDecision};
 pub use changes::StudyChanges;
 pub use check::{Candidate, CheckGap, CheckState, CheckedPart, OrderCheck, OrderChecks};
 pub use citation::Citation;
 pub use decisions::{Choice, Decisions, REASON_NOT_STATED};
 pub use newer::NewestStudy;
+#[cfg(test)]
+pub(crate) use outcome::PROMPT_OUTCOMES;
 pub(crate) use outcome::corrections;
 pub use prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
 

@@ -7,9 +7,9 @@ use tessera_clinical::Day;
 use tessera_federation::RecognitionId;
 use tessera_federation::wire::v2::DecisionStatistics;
 
-use super::{Decision, Prompt, PromptBook, REASON_NOT_STATED};
+use super::{Decision, PROMPTS, Prompt, PromptBook, REASON_NOT_STATED};
 use crate::Result;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 
 /// The code under which an acceptance is counted as a repeat, once the examination was performed all the same.
 const REASON_AFTER_ACCEPTANCE: &str = "after-acceptance";
@@ -24,6 +24,14 @@ pub(crate) struct Outcome {
     pub(super) corrections: Vec<Decision>,
     /// This site's studies that performed the ordered examination, by UID.
     pub(crate) performed: BTreeMap<String, Day>,
+}
+
+tables! {
+    /// Prompt: the corrections of its decision, and the studies that performed its examination.
+    pub(crate) PROMPT_OUTCOMES: Table<RecognitionId, Outcome> {
+        number: 292, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Follows, deletion: Never("it belongs to the medical record"),
+    }
 }
 
 impl Outcome {
@@ -49,7 +57,7 @@ pub(super) fn ledger_ids(first: RecognitionId) -> impl Iterator<Item = Recogniti
 
 impl PromptBook {
     pub(super) fn stored_outcome(&self, id: &RecognitionId) -> Result<Outcome> {
-        Ok(self.store.get(Prefix::PromptOutcomes, id.as_bytes())?.unwrap_or_default())
+        Ok(PROMPT_OUTCOMES.get(&self.store, id)?.unwrap_or_default())
     }
 
     /// Also of a prompt that an earlier release decided.
@@ -78,7 +86,7 @@ impl PromptBook {
     }
 
     pub(super) fn original_decision(&self, id: &RecognitionId) -> Result<Option<Decision>> {
-        Ok(self.store.get::<Prompt>(Prefix::Prompts, id.as_bytes())?.and_then(|it| it.decision))
+        Ok(PROMPTS.get(&self.store, id)?.and_then(|it| it.decision))
     }
 
     /// The original decision and its corrections, oldest first.
@@ -89,5 +97,5 @@ impl PromptBook {
 
 /// The corrections of a stored prompt, for a reader that has only the store.
 pub(crate) fn corrections(store: &Store, id: &RecognitionId) -> Result<Vec<Decision>> {
-    Ok(store.get::<Outcome>(Prefix::PromptOutcomes, id.as_bytes())?.unwrap_or_default().corrections)
+    Ok(PROMPT_OUTCOMES.get(store, id)?.unwrap_or_default().corrections)
 }

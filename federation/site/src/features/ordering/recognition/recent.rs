@@ -6,7 +6,6 @@ use super::check::SAME_PROMPT_MS;
 use super::{OrderChecks, Prompt};
 use crate::{Caller, Result};
 
-const RECENT_MAX: usize = 16;
 /// How long the page asks why an examination was performed. Its prompt takes a reason at any time.
 const REASON_DAYS: i32 = 7;
 
@@ -26,7 +25,6 @@ impl OrderChecks {
                 recent.push(it);
             }
         }
-        recent.truncate(RECENT_MAX);
         Ok(recent)
     }
 

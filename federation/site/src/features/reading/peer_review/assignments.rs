@@ -13,10 +13,8 @@ use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
-use crate::store::{Prefix, Store, side_name};
+use crate::store::{Cursor, Ordered, Store, side_name, tables};
 use crate::{Result, SiteConfig, lock};
-
-const LISTED_MAX: usize = 100_000;
 
 /// The order of variants is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
@@ -69,6 +67,34 @@ impl Assignment {
     }
 }
 
+const UNFINISHED: Vec<u8> = Vec::new();
+
+/// Lists the unfinished assignments, and the incoming ones of each holder.
+static BY_TIME: Ordered<Assignment> = Ordered {
+    name: "by time",
+    terms: |it| {
+        let unfinished = (it.state == AssignmentState::Open || it.awaits_rectification()).then_some(UNFINISHED);
+        unfinished.into_iter().chain(it.is_incoming.then(|| it.terms.study.site.as_str().into())).collect()
+    },
+    position: |it| it.terms.assigned.0,
+};
+
+tables! {
+    /// Peer review assignment, for each party at this node: its terms, finding and rectification.
+    ASSIGNMENTS: Table<(AssignmentId, bool), Assignment> {
+        number: Prefix::Assignments, scope: Node,
+        key: By(|(id, is_from_sibling)| side_name(id.as_bytes(), *is_from_sibling)), format: Frozen, indexes: [BY_TIME],
+        owner: Study, restore: Recovered("The other site returns it"), correction: Checked,
+        deletion: Never("it is the evidence of quality control"),
+    }
+    /// Assignment: that only the reviewer's site vouches for it, after a restore.
+    pub(super) UNCONFIRMED_REVIEWS: Table<AssignmentId, AssignmentId> {
+        number: Prefix::UnconfirmedReviews, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered("Made for each assignment that returns"), correction: Impersonal,
+        deletion: When("its draw is repeated"),
+    }
+}
+
 pub struct Assignments {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) store: Arc<Store>,
@@ -84,13 +110,12 @@ impl Assignments {
 
     /// Between two sites of this node, it is the holder's record.
     pub fn get(&self, id: &AssignmentId) -> Result<Option<Assignment>> {
-        self.store.get(Prefix::Assignments, id.as_bytes())
+        ASSIGNMENTS.get(&self.store, &(*id, false))
     }
 
     /// The record of each party at this node.
     pub(super) fn sides(&self, id: &AssignmentId) -> Result<Vec<Assignment>> {
-        let reviewers: Option<Assignment> = self.store.get(Prefix::Assignments, &side_name(id.as_bytes(), true))?;
-        Ok(self.get(id)?.into_iter().chain(reviewers).collect())
+        Ok(self.get(id)?.into_iter().chain(ASSIGNMENTS.get(&self.store, &(*id, true))?).collect())
     }
 
     pub(super) fn side(&self, id: &AssignmentId, is_incoming: bool) -> Result<Option<Assignment>> {
@@ -104,13 +129,23 @@ impl Assignments {
     }
 
     pub fn all(&self) -> Result<Vec<Assignment>> {
-        self.store.all(Prefix::Assignments, LISTED_MAX)
+        ASSIGNMENTS.all(&self.store)
+    }
+
+    /// Those that are open, have expired or await a rectification.
+    pub fn unfinished(&self) -> Result<Vec<Assignment>> {
+        ASSIGNMENTS.ordered(&self.store, &BY_TIME, vec![UNFINISHED], None)?.map(|it| Ok(it?.1)).collect()
+    }
+
+    /// How many a holder has assigned to this node's sites after a time.
+    pub(super) fn count_from(&self, holder: &SiteId, since_ms: u64) -> Result<usize> {
+        let (terms, after) = (vec![holder.as_str().into()], Some(Cursor::new(since_ms, 0)));
+        ASSIGNMENTS.ordered(&self.store, &BY_TIME, terms, after)?.map(|it| it.map(|_| 1)).sum()
     }
 
     pub(super) fn put(&self, batch: &mut Batch, assignment: &Assignment) {
         let is_from_sibling = assignment.is_incoming && self.config.is_own(&assignment.terms.study.site);
-        let name = side_name(assignment.terms.id.as_bytes(), is_from_sibling);
-        self.store.put(batch, Prefix::Assignments, &name, assignment);
+        ASSIGNMENTS.put(&self.store, batch, &(assignment.terms.id, is_from_sibling), assignment);
     }
 
     pub fn state(&self, assignment: &Assignment) -> AssignmentState {
@@ -128,7 +163,7 @@ impl Assignments {
 
     /// Whether only the reviewer's site vouches for an assignment, after a restore.
     pub(super) fn is_unconfirmed(&self, id: &AssignmentId) -> Result<bool> {
-        Ok(self.store.get::<AssignmentId>(Prefix::UnconfirmedReviews, id.as_bytes())?.is_some())
+        UNCONFIRMED_REVIEWS.contains(&self.store, id)
     }
 
     /// This holder's own open assignment with this ID, if it names exactly the request's study and user.

@@ -14,13 +14,13 @@ use tessera_federation::wire::v2::{AssignmentTerms, ReviewMessage};
 use tessera_policy::{Purpose, UserId, VisibilityClass};
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::assignments::UNCONFIRMED_REVIEWS;
 use super::{Assignment, AssignmentState, PeerReview, PeerReviewError};
 use crate::catalogue::{self, StudyRecord, holds};
 use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::DisclosureError;
 use crate::features::registration::modalities;
 use crate::features::validity::{Derived, Ground};
-use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
 const DRAWN_MAX: u32 = 200;
@@ -88,11 +88,11 @@ impl PeerReview {
         }
         let (this, is_dry_run) = (self.clone(), request.is_dry_run);
         let mut draw = self.runtime.offload(move || this.select(&site, &request)).await?;
-        let ticket = self.assign(&mut draw, is_dry_run)?;
         let verb = if is_dry_run { "previewed" } else { "assigned" };
         let detail = format!("{verb} {} of {} studies, seed {}", draw.assignments.len(), draw.population, draw.seed);
-        self.audit.record_change(caller, Action::PeerReview, Concerning::Nobody, detail).await;
-        self.assignments.store.durable(ticket).await.map(|()| draw)
+        let mut batch = Batch::new();
+        self.audit.stage(&mut batch, caller, Action::PeerReview, &Concerning::Nobody, &detail)?;
+        self.audit.durable(self.assign(batch, &mut draw, is_dry_run)?).await.map(|()| draw)
     }
 
     fn is_eligible(&self, study: &StudyRecord, site: &SiteId, modality: Option<&String>) -> Result<bool> {
@@ -171,12 +171,12 @@ impl PeerReview {
     }
 
     /// Stores and sends the new assignments. One that was declined is offered again.
-    fn assign(&self, draw: &mut Draw, is_dry_run: bool) -> Result<Ticket> {
-        let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
+    fn assign(&self, mut batch: Batch, draw: &mut Draw, is_dry_run: bool) -> Result<Ticket> {
+        let _updating = self.assignments.lock();
         for assignment in &mut draw.assignments {
             let confirms = !is_dry_run && self.assignments.is_unconfirmed(&assignment.terms.id)?;
             if confirms {
-                self.assignments.store.delete(&mut batch, Prefix::UnconfirmedReviews, assignment.terms.id.as_bytes());
+                UNCONFIRMED_REVIEWS.delete(&self.assignments.store, &mut batch, &assignment.terms.id);
             }
             match self.assignments.get(&assignment.terms.id)?.filter(|it| it.state != AssignmentState::Declined) {
                 Some(mut known) if confirms => {

@@ -11,9 +11,9 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::ReviewMessage;
 use tessera_storage::engine::Batch;
 
+use super::assignments::UNCONFIRMED_REVIEWS;
 use super::{Assignment, AssignmentState, PeerReview};
 use crate::features::messages::Parties;
-use crate::store::Prefix;
 use crate::{Result, catalogue, lock};
 
 impl Assignment {
@@ -61,7 +61,7 @@ impl PeerReview {
         };
         let known = known.filter(|it| !is_replaced(it));
         if known.is_none() && !new.is_incoming {
-            self.assignments.store.put(&mut batch, Prefix::UnconfirmedReviews, terms.id.as_bytes(), &terms.id);
+            UNCONFIRMED_REVIEWS.put(&self.assignments.store, &mut batch, &terms.id, &terms.id);
             if catalogue::study(self.catalogue.view(), uid)?.is_some() {
                 self.put_grounds(&mut batch, terms)?;
             }
@@ -77,7 +77,7 @@ impl PeerReview {
 
     /// The seeds of the draws that must be repeated before their reviewers can fetch.
     pub fn unconfirmed_draws(&self) -> Result<BTreeSet<String>> {
-        let ids = self.assignments.store.all::<AssignmentId>(Prefix::UnconfirmedReviews, usize::MAX)?;
+        let ids = UNCONFIRMED_REVIEWS.all(&self.assignments.store)?;
         ids.iter().filter_map(|id| self.assignments.open(id).transpose()).map(|it| Ok(it?.terms.seed)).collect()
     }
 }

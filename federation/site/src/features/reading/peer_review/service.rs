@@ -156,13 +156,14 @@ impl PeerReview {
             let mut assignment = self.find(caller, id, is_incoming)?;
             let message = edit(&mut assignment)?;
             self.tell(&mut batch, &assignment, &message)?;
+            let (terms, recorder) =
+                (&assignment.terms, Caller { site: assignment.parties().0.clone(), ..caller.clone() });
+            let detail = format!("{verb} assignment {} of {} at {}", terms.id, terms.study.study_uid, terms.study.site);
+            self.audit.stage(&mut batch, &recorder, Action::PeerReview, &Concerning::Nobody, &detail)?;
             (assignment, self.messages.submit(batch)?)
         };
         self.changes.local_change();
-        let (terms, recorder) = (&assignment.terms, Caller { site: assignment.parties().0.clone(), ..caller.clone() });
-        let detail = format!("{verb} assignment {} of {} at {}", terms.id, terms.study.study_uid, terms.study.site);
-        self.audit.record_change(&recorder, Action::PeerReview, Concerning::Nobody, detail).await;
-        self.assignments.store.durable(ticket).await.map(|()| assignment)
+        self.audit.durable(ticket).await.map(|()| assignment)
     }
 
     /// Adds an assignment and a message about it to the batch.
@@ -185,9 +186,7 @@ impl PeerReview {
     /// Returns whether the holder may assign this. Without such a reviewer here, the assignment is declined.
     fn take(&self, mut new: Assignment, batch: &mut Batch) -> Result<bool> {
         let since = self.clock.now().0.saturating_sub(365 * DAY_MS);
-        let is_recent =
-            |it: &&Assignment| it.is_incoming && it.parties().1 == new.parties().1 && it.terms.assigned.0 >= since;
-        if new.terms.assigned.0 < since || self.assignments.all()?.iter().filter(is_recent).count() >= FROM_HOLDER_MAX {
+        if new.terms.assigned.0 < since || self.assignments.count_from(new.parties().1, since)? >= FROM_HOLDER_MAX {
             return Ok(false);
         }
         if self.has_reviewer(&new)? {

@@ -41,7 +41,7 @@ impl PeerReview {
         let (_updating, mut watched) = (self.assignments.lock(), lock(&self.watched));
         let mut open = match &*watched {
             Some(known) => known.keys().map(|id| self.assignments.sides(id)).collect::<Result<Vec<_>>>()?.concat(),
-            None => self.assignments.all()?,
+            None => self.assignments.unfinished()?,
         };
         open.retain(|it| self.assignments.state(it) == AssignmentState::Open);
         let before = watched.take().unwrap_or_default();
@@ -56,21 +56,22 @@ impl PeerReview {
             false if !self.stands(it).await? => (AssignmentState::Cancelled, ReviewMessage::Cancelled(id)),
             _ => return Ok(()),
         };
-        {
+        let subject =
+            if it.is_incoming { Concerning::Nobody } else { Concerning::Study(it.terms.study.study_uid.to_string()) };
+        let detail = format!("{} assignment {id}, whose grounds are gone", <&str>::from(state));
+        let ticket = {
             let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
             let present = self.assignments.side(&id, it.is_incoming)?;
             let Some(open) = present.filter(|it| self.assignments.state(it) == AssignmentState::Open) else {
                 return Ok(());
             };
             self.tell(&mut batch, &Assignment { state, ..open }, &message)?;
-            self.messages.submit(batch)?;
-        }
+            let recorder = Caller::anonymous(it.parties().0.clone());
+            self.audit.stage(&mut batch, &recorder, Action::PeerReview, &subject, &detail)?;
+            self.messages.submit(batch)?
+        };
         self.changes.local_change();
-        let subject =
-            if it.is_incoming { Concerning::Nobody } else { Concerning::Study(it.terms.study.study_uid.to_string()) };
-        let detail = format!("{} assignment {id}, whose grounds are gone", <&str>::from(state));
-        self.audit.record_change(&Caller::anonymous(it.parties().0.clone()), Action::PeerReview, subject, detail).await;
-        Ok(())
+        self.audit.durable(ticket).await
     }
 
     /// Whether the holder would still send the study to its reviewer.

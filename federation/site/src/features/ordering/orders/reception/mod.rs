@@ -14,14 +14,13 @@ use tessera_storage::engine::Batch;
 
 use self::patient::ID_PREFIX;
 pub use self::patient::StatedPatient;
-use super::contacts::{checked_phone, priority_of};
+use super::contacts::{ORDER_CONTACTS, checked_phone, priority_of};
 use super::service::is_open;
 use super::{Contacts, Order, OrderChange, OrderDetails, OrderError, OrderRequest, OrderState, Orders};
 use crate::features::audit::{Action, Concerning};
 use crate::features::identity::IdentityFeed;
 use crate::features::recognition::OrderChecks;
 use crate::features::validity::Viewer;
-use crate::store::Prefix;
 use crate::{Caller, Result, catalogue};
 
 const HISTORY_CHARS_MAX: usize = 2_000;
@@ -231,26 +230,29 @@ impl Reception {
             if patient.number != patient.held {
                 order.start_over(orders.book.now());
             }
-            orders.book.store.put(&mut batch, Prefix::OrderContacts, &order.id, &contacts);
+            ORDER_CONTACTS.put(&orders.book.store, &mut batch, &order.id, &contacts);
+            let detail = match corrected {
+                Some(_) => format!("corrected examination {accession}"),
+                None => format!("registered examination {accession}"),
+            };
+            orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
             orders.book.put(vec![order], batch)?
         };
-        let booking = self.find(caller, &accession)?;
-        let detail = match corrected {
-            Some(_) => format!("corrected examination {accession}"),
-            None => format!("registered examination {accession}"),
-        };
-        orders.audit.record_change(caller, Action::OrderChanged, about(&booking.order), detail).await;
-        orders.book.store.durable(ticket).await.map(|()| booking)
+        let booking = self.find(caller, &accession);
+        orders.audit.durable(ticket).await.and(booking)
     }
 
     /// Takes an examination off the worklist.
     pub async fn cancel(&self, caller: &Caller, accession: &str) -> Result<Booking> {
         let (orders, _changing) = (&self.orders, self.changing.lock().await);
-        let order = self.waiting(caller, accession)?;
-        orders.book.update(order.id, |it| *it = orders.closed(it.clone(), OrderState::Cancelled))?;
-        let detail = format!("cancelled examination {accession}");
-        orders.audit.record_change(caller, Action::OrderChanged, about(&order), detail).await;
-        orders.book.store.sync().await?;
+        let ticket = {
+            let (_updating, mut batch) = (orders.book.lock(), Batch::new());
+            let order = Arc::unwrap_or_clone(self.waiting(caller, accession)?);
+            let detail = format!("cancelled examination {accession}");
+            orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
+            orders.book.put(vec![orders.closed(order, OrderState::Cancelled)], batch)?
+        };
+        orders.audit.durable(ticket).await?;
         self.find(caller, accession)
     }
 }
