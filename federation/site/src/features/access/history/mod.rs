@@ -12,6 +12,8 @@ mod log_staging;
 mod lookup_log;
 mod newer;
 mod person;
+pub(crate) mod prompt;
+pub(crate) mod recognitions;
 mod studies;
 mod unreadable;
 

@@ -12,6 +12,7 @@ use tessera_federation::wire::v1::StudyShown;
 use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
 use super::concealed::{is_cut_off, lacks_keys};
+use super::recognitions::{Recognitions, RecordedDecision};
 use super::{Gap, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord};
@@ -20,7 +21,6 @@ use crate::features::disclosure::{IncompleteCopy, WorkingCopies};
 use crate::features::encounters::{Encounter, EncounterBook};
 use crate::features::identity::{Hint, Identities, PatientInput};
 use crate::features::policy::Policy;
-use crate::features::recognition::{PromptBook, RecordedDecision};
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::{Class, Classifier};
 use crate::ledger::Ledger;
@@ -109,7 +109,7 @@ pub struct History {
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) copies: Arc<WorkingCopies>,
-    pub(crate) prompts: Arc<PromptBook>,
+    pub(crate) prompts: Arc<dyn Recognitions>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
@@ -121,7 +121,7 @@ impl History {
     pub async fn of(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<PatientHistory> {
         let patient = self.input.parse(patient)?;
         let person = self.persons.look_up_for_history(caller, &patient).await?;
-        self.prompts.published.restore(&person.found.studies).await?;
+        self.prompts.restore(&person.found.studies).await?;
         let (this, caller) = (self.clone(), caller.clone());
         self.runtime.offload(move || this.assemble(&caller, patient, &person)).await
     }
@@ -194,7 +194,7 @@ impl History {
             Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.iter().map(named).collect() })
         });
         Ok(HistoryEntry {
-            assessed: self.prompts.published.assessment(&found.place.tag, &found.details.salt)?,
+            assessed: self.prompts.assessment(found)?,
             is_own: self.config.is_own(&site) && caller.may_see(site.as_str()),
             site,
             record,

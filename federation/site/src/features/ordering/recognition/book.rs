@@ -4,7 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tessera_consensus::{Lane, SiteId, UnixMillis};
+use futures::future::BoxFuture;
+use tessera_clinical::recognition::Assessed;
+use tessera_consensus::Lane;
 use tessera_federation::RecognitionId;
 use tessera_federation::blind::StudyKey;
 use tessera_federation::history::FoundStudy;
@@ -12,12 +14,13 @@ use tessera_federation::machine::recognition;
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{self, DecisionDetails, DecisionStatistics, PromptStep, StepPublic, StepStatistics};
-use tessera_policy::{Identifier, Uid};
+use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::outcome::{Outcome, PROMPT_OUTCOMES, ledger_ids};
 use super::{Prompt, RecognitionError};
 use crate::features::assessment::{Published, Standards, two_part_body};
+use crate::features::history::recognitions::{Recognitions, RecordedDecision};
 use crate::features::indicators::LocalCounts;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -29,28 +32,6 @@ use crate::{Caller, Result, lock};
 const OF_PATIENT_MAX: usize = 256;
 
 pub(crate) type Step = (PromptStep, Option<DecisionStatistics>);
-
-/// A decision in a patient's history.
-#[derive(Clone)]
-pub struct RecordedDecision {
-    pub id: RecognitionId,
-    pub site: SiteId,
-    pub at: UnixMillis,
-    pub item: String,
-    /// `None` for an acceptance.
-    pub reason: Option<String>,
-    pub holder: SiteId,
-    pub study: Uid,
-    pub is_certified: bool,
-    /// At the deciding site.
-    pub prompt: Option<Box<Prompt>>,
-}
-
-impl std::fmt::Debug for RecordedDecision {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "RecordedDecision({} at {}, …)", self.id, self.site)
-    }
-}
 
 tables! {
     /// Prompt: its patient, the offered studies, the first decision and its alerts.
@@ -204,9 +185,18 @@ impl PromptBook {
             prompt: Some(Box::new(prompt.clone())),
         }))
     }
+}
 
-    /// This site's decisions for a patient, and all sites' decisions on the patient's studies, newest first.
-    pub(crate) fn decisions(
+impl Recognitions for PromptBook {
+    fn restore<'a>(&'a self, studies: &'a [FoundStudy]) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.published.restore(studies))
+    }
+
+    fn assessment(&self, study: &FoundStudy) -> Result<Option<Assessed>> {
+        self.published.assessment(&study.place.tag, &study.details.salt)
+    }
+
+    fn decisions(
         &self,
         caller: &Caller,
         patient: &[Identifier],

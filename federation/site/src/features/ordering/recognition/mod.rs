@@ -16,14 +16,13 @@ mod citation;
 mod decisions;
 mod newer;
 mod outcome;
-mod prompt;
 mod recent;
 
 use strum::{IntoStaticStr, VariantNames};
 
 pub use alerts::Alerts;
 pub(crate) use book::PROMPTS;
-pub use book::{PromptBook, RecordedDecision};
+pub use book::PromptBook;
 pub use changes::StudyChanges;
 pub use check::{Candidate, CheckGap, CheckState, CheckedPart, OrderCheck, OrderChecks};
 pub use citation::Citation;
@@ -32,7 +31,9 @@ pub use newer::NewestStudy;
 #[cfg(test)]
 pub(crate) use outcome::PROMPT_OUTCOMES;
 pub(crate) use outcome::corrections;
-pub use prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
+
+pub use crate::features::history::prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
+pub use crate::features::history::recognitions::RecordedDecision;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "recognition.", serialize_all = "snake_case")]

@@ -43,12 +43,12 @@ pub struct PriorStudy {
     pub modalities: Vec<String>,
     pub assessed: Option<Assessed>,
     pub valid_until: Option<Day>,
-    pub(super) tag: Tag,
-    pub(super) salt: [u8; 16],
+    pub(crate) tag: Tag,
+    pub(crate) salt: [u8; 16],
     /// The links in the ledger that may have led from the patient's identifier to the study.
-    pub(super) links: Vec<Tag>,
+    pub(crate) links: Vec<Tag>,
     /// The identifiers that this site's crosswalk gave the patient, if the study was found through a link.
-    pub(super) mapped_to: Vec<Identifier>,
+    pub(crate) mapped_to: Vec<Identifier>,
 }
 
 impl PriorStudy {
@@ -92,7 +92,7 @@ pub struct Alert {
     pub at: UnixMillis,
     pub acknowledged_by: Option<String>,
     /// The assessment that raised it.
-    pub(super) assessed: Option<Assessed>,
+    pub(crate) assessed: Option<Assessed>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -106,11 +106,11 @@ pub struct Prompt {
     pub(crate) identifiers: Vec<Identifier>,
     pub item: OrderedItem,
     pub at: UnixMillis,
-    pub(super) month: u32,
+    pub(crate) month: u32,
     /// The studies that were recognisable at the last check that found any, newest first.
     pub candidates: Vec<PriorStudy>,
     /// A later check found none.
-    pub(super) is_outdated: bool,
+    pub(crate) is_outdated: bool,
     pub is_viewed: bool,
     pub decision: Option<Decision>,
     pub alerts: Vec<Alert>,
@@ -118,7 +118,7 @@ pub struct Prompt {
 
 impl Prompt {
     /// Whether the accepted study may no longer stand for the order. A later report or series is no such doubt.
-    pub(super) fn is_in_doubt(&self) -> bool {
+    pub(crate) fn is_in_doubt(&self) -> bool {
         self.alerts.iter().any(|alert| alert.kind != AlertKind::Revised)
     }
 
