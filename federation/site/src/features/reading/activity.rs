@@ -17,15 +17,28 @@ use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseS
 use crate::features::consultation::{Figures, Findings, Group, Series, Tally, count_step, open_tally};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 
 /// The totals are saved after this many entries; the rest is counted again after a restart.
-const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
+const SAVE_INTERVAL_ENTRIES: u64 = if cfg!(test) { 8 } else { 10_000 };
 /// Later groups are not counted, so that no member can exhaust a regulator's memory with invented times.
 const GROUPS_MAX: usize = 250_000;
-const TOTALS: &[u8] = b"activity and consultations";
-const TALLIES: &[u8] = b"tallies";
+
+tables! {
+    /// At a regulator: the counts of disclosures, break-glass cases and consultations.
+    ACTIVITY_TOTALS: Table<(), ActivityTotals> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"activity and consultations"), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
+        deletion: Never("there is only one"),
+    }
+    /// At a regulator: the counts of critical findings that each node has reported.
+    RECEIVED_TALLIES: Table<(), BTreeMap<(Series, NodeId), Findings>> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"tallies"), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
+        deletion: Never("there is only one"),
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Flow {
@@ -144,8 +157,8 @@ impl Activity {
         sealing: Arc<SealingKey>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
-        let mut totals: ActivityTotals = store.get(Prefix::Statistics, TOTALS)?.unwrap_or_default();
-        totals.tallies = store.get(Prefix::Statistics, TALLIES)?.unwrap_or_default();
+        let mut totals: ActivityTotals = ACTIVITY_TOTALS.get(&store, &())?.unwrap_or_default();
+        totals.tallies = RECEIVED_TALLIES.get(&store, &())?.unwrap_or_default();
         Ok(Self { store, ledger, sealing, runtime, totals: Mutex::new(totals) })
     }
 
@@ -180,8 +193,8 @@ impl Activity {
             totals.counted = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
             if from.0 / SAVE_INTERVAL_ENTRIES < totals.counted.0 / SAVE_INTERVAL_ENTRIES {
                 // First, because a tally may be counted again but must not be skipped.
-                self.store.write(Prefix::Statistics, TALLIES, &totals.tallies)?;
-                self.store.write(Prefix::Statistics, TOTALS, &*totals)?;
+                RECEIVED_TALLIES.write(&self.store, &(), &totals.tallies)?;
+                ACTIVITY_TOTALS.write(&self.store, &(), &totals)?;
             }
         }
         Ok(())

@@ -21,7 +21,7 @@ use crate::features::consultation::{ConsultationError, Consultations, Outcomes};
 use crate::features::messages::MessageHandler;
 use crate::features::peer_review::{Assignment, Assignments};
 use crate::retry::retry_on_error;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// Release 0.2 refuses it as malformed.
@@ -32,6 +32,20 @@ const QUARTERS_SENT: u32 = 5;
 const PROBLEMS_MAX: usize = 100;
 const TEXT_CHARS_MAX: usize = 200;
 const START_PAUSE: Duration = Duration::from_secs(600);
+
+tables! {
+    /// Site: the quality committee that gets its reports.
+    COMMITTEE_SEATS: Table<SiteId, Option<SiteId>> {
+        number: Prefix::CommitteeSeats, scope: Node, key: By(|site| text(site.as_str())), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+    /// Committee, hospital and quarter: the hospital's quality report.
+    QUALITY_REPORTS: Table<(SiteId, SiteId, Quarter), (SiteId, SiteReport)> {
+        number: Prefix::QualityReports, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Each hospital sends its last five quarters every day"), correction: Impersonal,
+        deletion: Never("there are four a year for each hospital"),
+    }
+}
 
 /// Counted from the year 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -153,7 +167,7 @@ impl Committee {
 
     /// The site that gets a site's reports.
     pub fn seat_of(&self, site: &SiteId) -> Result<Option<SiteId>> {
-        Ok(self.cases.store.get::<Option<SiteId>>(Prefix::CommitteeSeats, site.as_str().as_bytes())?.flatten())
+        Ok(COMMITTEE_SEATS.get(&self.cases.store, site)?.flatten())
     }
 
     /// Names the site that gets the reports of the caller's site, and sends them. `None` ends the reporting.
@@ -163,11 +177,12 @@ impl Committee {
             let why = "a hospital reports to a regulator or to another hospital of the core".into();
             return Err(ConsultationError::Invalid { field: "committee", why }.into());
         }
-        let ticket = cases.store.write(Prefix::CommitteeSeats, caller.site.as_str().as_bytes(), &seat)?;
+        let mut batch = Batch::new();
+        COMMITTEE_SEATS.put(&cases.store, &mut batch, &caller.site, &seat);
         let detail =
             seat.map_or_else(|| "quality reports ended".to_owned(), |it| format!("quality reports go to {it}"));
-        cases.audit.record_change(caller, Action::PeerReview, Concerning::Nobody, detail).await;
-        cases.store.durable(ticket).await?;
+        cases.audit.stage(&mut batch, caller, Action::PeerReview, &Concerning::Nobody, &detail)?;
+        cases.audit.durable(cases.store.submit(batch)?).await?;
         let (this, site) = (self.clone(), caller.site.clone());
         cases.runtime.offload(move || this.send(&site)).await
     }
@@ -197,9 +212,8 @@ impl Committee {
     pub fn reports(&self, caller: &Caller, quarter: Quarter) -> Result<Vec<SiteReport>> {
         let (store, ledger) = (&self.cases.store, &self.cases.ledger);
         let mut reports = if ledger.is_observer() { Vec::new() } else { self.compile(&caller.site, &[quarter])? };
-        store.vault().for_each(&**store.engine(), Prefix::QualityReports, |_, (to, it): (SiteId, SiteReport)| {
-            reports.extend((to == caller.site && it.quarter == quarter).then_some(it));
-        })?;
+        let received = QUALITY_REPORTS.select(store, |(to, it)| *to == caller.site && it.quarter == quarter)?;
+        reports.extend(received.into_iter().map(|(_, it)| it));
         reports.sort_by(|one, other| one.site.cmp(&other.site));
         Ok(reports)
     }
@@ -241,8 +255,8 @@ impl MessageHandler for Committee {
         if report.site != message.from || report.quarter.0.abs_diff(self.present_quarter()?.0) > 4 * QUARTERS_SENT {
             return Ok(false);
         }
-        let name = encode(&(&message.to, &report.site, report.quarter));
-        self.cases.store.put(&mut batch, Prefix::QualityReports, &name, &(&message.to, report));
+        let name = (message.to.clone(), report.site.clone(), report.quarter);
+        QUALITY_REPORTS.put(&self.cases.store, &mut batch, &name, &(message.to.clone(), report));
         self.cases.store.submit(batch).map(|_| true)
     }
 }

@@ -7,7 +7,7 @@ use crate::features::teaching::Source;
 use crate::features::teaching::wire::Audience;
 use crate::tests::harness::error_code;
 
-fn key_image(id: &str, study: &str, frame: u32) -> Mark {
+pub(super) fn key_image(id: &str, study: &str, frame: u32) -> Mark {
     let [study, series, instance] = [study, "1.9", "1.9.1"].map(|it| tessera_policy::Uid::parse(it).unwrap());
     let image = KeyImage { study, series, instance };
     Mark {
@@ -21,7 +21,7 @@ fn lines() -> Vec<Vec<[i16; 2]>> {
     vec![vec![[-5, 200], [300, 400]], vec![[7, 8]]]
 }
 
-pub(super) fn length(id: &str, study: &str, text: &str) -> Mark {
+pub(in crate::tests) fn length(id: &str, study: &str, text: &str) -> Mark {
     let plain = key_image(id, study, 1);
     Mark {
         id: plain.id,
@@ -109,7 +109,7 @@ fn marks_outlast_a_restart_and_each_version_keeps_its_key_images() {
 }
 
 #[test]
-fn key_images_reach_an_auditor_elsewhere_who_corrects_with_the_images_for_no_fee() {
+pub(super) fn key_images_reach_an_auditor_elsewhere_who_corrects_with_the_images_for_no_fee() {
     let alliance = Alliance::new();
     let id = marked_case(&alliance);
     alliance.read("resident", &id);

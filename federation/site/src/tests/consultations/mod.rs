@@ -2,6 +2,7 @@
 
 mod access;
 mod alarms;
+mod annotations;
 mod corrections;
 mod editor;
 mod emergencies;
@@ -9,20 +10,20 @@ mod golden;
 mod grounds;
 mod growth;
 mod linkability;
-mod marks;
+pub(super) mod marks;
 mod meetings;
 mod pool;
 mod priors;
 mod quality;
 mod reading_room;
 mod reception;
-mod referrals;
+pub(super) mod referrals;
 mod reports;
 mod restores;
 mod results;
 mod routing;
 mod siblings;
-mod signatures;
+pub(super) mod signatures;
 
 use std::sync::Arc;
 
@@ -42,7 +43,7 @@ use crate::{Caller, Result, lock};
 const MINUTE_MS: u64 = 60_000;
 const CHEST: &str = "1.2.5";
 const HEAD: &str = "1.2.6";
-const HEADER: &str = "user,name,title,level,hospital_grade,licence,ct_certificate,specialties,capacity\n";
+pub(super) const HEADER: &str = "user,name,title,level,hospital_grade,licence,ct_certificate,specialties,capacity\n";
 const COUNTY: &str = "resident,R,resident,county,2A,permanent,2026-06-30,chest,2
 auditor,A,associate-chief,county,2A,permanent,permanent,abdomen,2";
 const PROVINCE: &str = "chest,C,chief,province,3A,permanent,permanent,chest;neuro,2
@@ -61,11 +62,11 @@ impl std::ops::Deref for Alliance {
     }
 }
 
-fn scan(study: &str, number: u32, description: &str) -> Description {
+pub(super) fn scan(study: &str, number: u32, description: &str) -> Description {
     Description { study_date: "20260528".into(), sex: "M".into(), ..examined(study, number, description) }
 }
 
-fn new_case(study: &str, service: Service) -> NewCase {
+pub(super) fn new_case(study: &str, service: Service) -> NewCase {
     let material = NewMaterial { text: "咳嗽两周".into(), ..NewMaterial::default() };
     let (study, question) = (study.into(), "请明确诊断".into());
     NewCase {
@@ -78,7 +79,7 @@ fn new_case(study: &str, service: Service) -> NewCase {
     }
 }
 
-fn report(impression: &str) -> Submission {
+pub(super) fn report(impression: &str) -> Submission {
     let text =
         Text { findings: "右肺上叶见结节影。".into(), impression: impression.into(), advice: String::new() };
     Submission { text, ..Submission::default() }

@@ -20,7 +20,7 @@ fn enclosed(patient: &str, studies: &[&str]) -> NewEnclosure {
     NewEnclosure { patient: patient.into(), agreement: Some(Agreement::Verbal), studies }
 }
 
-pub(super) fn letter(to: &str, studies: &[&str]) -> NewReferral {
+pub(in crate::tests) fn letter(to: &str, studies: &[&str]) -> NewReferral {
     NewReferral {
         to: site_id(to),
         kind: Kind::Examination,

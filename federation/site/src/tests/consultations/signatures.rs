@@ -87,7 +87,7 @@ fn approved_authority(alliance: &Alliance) -> Arc<Authority> {
 }
 
 /// Gives a node a working authority that the alliance trusts, with a certificate for one expert.
-pub(super) fn certify(world: &World, node: usize, expert: String) {
+pub(in crate::tests) fn certify(world: &World, node: usize, expert: String) {
     let authority = Authority::new(&[expert]);
     *lock(&authority.mode) = Mode::Working;
     let trust = std::fs::read_to_string(authority.folder.path().join("trust.toml")).unwrap();

@@ -6,10 +6,13 @@ use strum::IntoStaticStr;
 use tessera_clinical::consultation::Duty;
 use tessera_consensus::UnixMillis;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::wire::{EntryId, Event, KeyImage, Person, Source};
 use super::writer::Change;
-use super::{AssignmentState, Case, ConsultationError, Consultations, MINUTE_MS, Phase, checked, invalid, required};
+use super::{
+    AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, Phase, checked, invalid, required,
+};
 use super::{Identity, Remark};
 use crate::features::audit::Action;
 use crate::{Caller, Result};
@@ -128,6 +131,11 @@ impl Consultations {
         if used >= limit { Err(ConsultationError::CaseFull.into()) } else { Ok(()) }
     }
 
+    /// Adds a change's audit record to its batch.
+    pub(super) fn audit_step(&self, batch: &mut Batch, caller: &Caller, case: &CaseState, detail: &str) -> Result<()> {
+        self.audit.stage(batch, caller, Action::Consultation, &case.subject(), detail)
+    }
+
     /// Takes one step in the caller's name, durably.
     pub(super) async fn change(
         &self,
@@ -150,12 +158,10 @@ impl Consultations {
             if let Some(event) = make(&case, &mut change)? {
                 self.writer.append(&mut change, Some(by), event)?;
             }
+            self.audit_step(&mut change.batch, caller, &case.state, &format!("{step} in {}", case.id()))?;
             self.writer.commit(change)?
         };
-        self.audit
-            .record_change(caller, Action::Consultation, case.subject(), format!("{step} in {}", case.id()))
-            .await;
-        self.store.durable(ticket).await.map(|()| case.shown_to(caller))
+        self.audit.durable(ticket).await.map(|()| case.shown_to(caller))
     }
 
     pub async fn act(&self, caller: &Caller, id: &str, step: Step) -> Result<Arc<Case>> {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use serde_bytes::ByteBuf;
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -12,7 +11,7 @@ use super::wire::{Attachment, Body, Digest};
 use super::writer::Change;
 use super::{Case, CaseState, ConsultationError, Consultations, invalid, required};
 use crate::features::audit::Action;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, SiteError};
 
 pub const ATTACHMENT_BYTES_MAX: usize = 5 << 20;
@@ -21,17 +20,26 @@ const ATTACHMENTS_MAX: usize = 10;
 const NAME_CHARS_MAX: usize = 120;
 const PART_BYTES: usize = 128 * 1024;
 
+tables! {
+    /// Case, a file's hash and a number: that part of the attached file.
+    ATTACHMENTS: Table<(ConsultationId, Digest, u32), ByteBuf> {
+        number: Prefix::Attachments, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Requested again from the other node"), correction: Kept,
+        deletion: With(|case: &Case| parts_of(case)),
+    }
+}
+
 #[derive(Clone)]
 pub struct File {
     pub name: String,
     pub bytes: Vec<u8>,
 }
 
-pub(super) fn part_name(case: ConsultationId, hash: &Digest, part: u32) -> Vec<u8> {
-    encode(&(case, hash, part))
+fn parts_of(case: &Case) -> impl Iterator<Item = (ConsultationId, Digest, u32)> {
+    case.state.attachments.iter().flat_map(|it| (0..parts(it)).map(|part| (case.id(), it.hash, part)))
 }
 
-pub(super) fn parts(attachment: &Attachment) -> u32 {
+fn parts(attachment: &Attachment) -> u32 {
     (attachment.bytes as usize).min(ATTACHMENT_BYTES_MAX).div_ceil(PART_BYTES) as u32
 }
 
@@ -60,14 +68,14 @@ impl Consultations {
         for File { bytes, .. } in files {
             let hash = *blake3::hash(bytes).as_bytes();
             for (part, bytes) in (0..).zip(bytes.chunks(PART_BYTES)) {
-                let name = part_name(change.record.id, &hash, part);
-                self.store.put(&mut change.batch, Prefix::Attachments, &name, &ByteBuf::from(bytes));
+                let name = (change.record.id, hash, part);
+                ATTACHMENTS.put(&self.store, &mut change.batch, &name, &ByteBuf::from(bytes));
             }
         }
     }
 
     fn part(&self, case: ConsultationId, hash: &Digest, part: u32) -> Result<Option<ByteBuf>> {
-        self.store.get(Prefix::Attachments, &part_name(case, hash, part))
+        ATTACHMENTS.get(&self.store, &(case, *hash, part))
     }
 
     /// `None` unless all parts are here and match the hash.
@@ -181,7 +189,7 @@ impl Consultations {
         if self.whole(case.id(), attachment)?.is_some() {
             return Ok(true);
         }
-        self.store.put(&mut batch, Prefix::Attachments, &part_name(case.id(), &hash, part), bytes);
+        ATTACHMENTS.put(&self.store, &mut batch, &(case.id(), hash, part), bytes);
         self.store.submit(batch)?;
         if case.is_own() && self.whole(case.id(), attachment)?.is_some() {
             // These sites asked while it was missing.

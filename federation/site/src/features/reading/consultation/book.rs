@@ -19,11 +19,34 @@ use super::{Alert, CaseState, Identity, authenticity};
 use crate::catalogue::copies::CopyId;
 use crate::features::disclosure::CaseClaim;
 use crate::features::validity::Validity;
-use crate::store::{Prefix, Store};
-use crate::{Result, SiteError, lock};
+use crate::store::{Store, tables};
+use crate::{Caller, Result, SiteError, lock};
 
 /// A site, and a user's name in lower case.
 pub(super) type ExpertKey = (SiteId, String);
+
+tables! {
+    /// Case: its log, with the request and every report.
+    pub(super) CONSULTATIONS: Table<ConsultationId, Record> {
+        number: Prefix::Consultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Other nodes return the cases in which they take part"), correction: Follows,
+        deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// Case: that it is open, or needs attention.
+    ACTIVE_CONSULTATIONS: Table<ConsultationId, ConsultationId> {
+        number: Prefix::ActiveConsultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
+        indexes: [], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// Case: the alerts that its readers at this node's other sites have not seen.
+    SIBLING_NEWS: Table<ConsultationId, SiblingNews> {
+        number: Prefix::SiblingNews, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Impersonal, deletion: With(|id: &ConsultationId| [id]),
+    }
+}
+
+/// The key of what one user has in one case.
+pub(super) type Reader = (ConsultationId, ExpertKey);
 
 pub(super) fn expert_key(site: &SiteId, user: &str) -> ExpertKey {
     (site.clone(), user.trim().to_lowercase())
@@ -92,6 +115,14 @@ impl Case {
         self.record.entries()
     }
 
+    pub(super) fn reader(&self, caller: &Caller) -> Reader {
+        (self.id(), expert_key(&caller.site, &caller.user))
+    }
+
+    pub(super) fn readers(&self) -> impl Iterator<Item = Reader> {
+        self.state.assignments.iter().map(|it| (self.id(), expert_key(&it.offer.expert.site, &it.offer.expert.user)))
+    }
+
     pub(super) fn claim(&self) -> CaseClaim {
         let request = &self.state.request;
         CaseClaim {
@@ -142,9 +173,8 @@ impl CaseBook {
     pub(crate) fn open(store: Arc<Store>, revision: u32) -> Result<Self> {
         let active = Mutex::new(Active { revision, ..Active::default() });
         let (viewings, updating) = Default::default();
-        let (this, mut ids) = (Self { store, viewings, active, updating, changed: Signal::new() }, Vec::new());
-        this.store.vault().for_each(&**this.store.engine(), Prefix::ActiveConsultations, |_, id| ids.push(id))?;
-        for id in &ids {
+        let this = Self { store, viewings, active, updating, changed: Signal::new() };
+        for id in &ACTIVE_CONSULTATIONS.all(&this.store)? {
             this.get(id)?.inspect(|case| lock(&this.active).replace(case, true));
         }
         Ok(this)
@@ -159,8 +189,8 @@ impl CaseBook {
         if let Some(case) = lock(&self.active).cases.get(id) {
             return Ok(Some(case.clone()));
         }
-        let Some(mut record) = self.store.get::<Record>(Prefix::Consultations, id.as_bytes())? else { return Ok(None) };
-        record.sibling_news = self.store.get(Prefix::SiblingNews, id.as_bytes())?.unwrap_or_default();
+        let Some(mut record) = CONSULTATIONS.get(&self.store, id)? else { return Ok(None) };
+        record.sibling_news = SIBLING_NEWS.get(&self.store, id)?.unwrap_or_default();
         let state = CaseState::of(record.entries(), |_, _, _| {});
         let state = state.ok_or_else(|| SiteError::inconsistent("a stored consultation has no request"))?;
         Ok(Some(Arc::new(Case { state, record })))
@@ -210,16 +240,10 @@ impl CaseBook {
 
     /// Adds a case to a batch. Call [`Self::publish`] once that is submitted.
     pub(super) fn put(&self, batch: &mut Batch, case: &Case, is_active: bool) {
-        let id = case.id();
-        self.store.put(batch, Prefix::Consultations, id.as_bytes(), &case.record);
-        match case.record.sibling_news.is_empty() {
-            true => self.store.delete(batch, Prefix::SiblingNews, id.as_bytes()),
-            false => self.store.put(batch, Prefix::SiblingNews, id.as_bytes(), &case.record.sibling_news),
-        }
-        match is_active {
-            true => self.store.put(batch, Prefix::ActiveConsultations, id.as_bytes(), &id),
-            false => self.store.delete(batch, Prefix::ActiveConsultations, id.as_bytes()),
-        }
+        let (id, news) = (case.id(), &case.record.sibling_news);
+        CONSULTATIONS.put(&self.store, batch, &id, &case.record);
+        SIBLING_NEWS.set(&self.store, batch, &id, (!news.is_empty()).then_some(news));
+        ACTIVE_CONSULTATIONS.set(&self.store, batch, &id, is_active.then_some(&id));
     }
 
     pub(super) fn publish(&self, case: &Arc<Case>, is_active: bool) {

@@ -8,6 +8,7 @@ use tessera_clinical::consultation::{Duty, Title};
 use tessera_consensus::UnixMillis;
 use tessera_federation::{ConsultationId, policy_site};
 use tessera_policy::{Role, UserAssertion, UserId};
+use tessera_storage::engine::{Batch, Ticket};
 
 use super::candidates::Seat;
 use super::wire::{Ending, Event, Offer, Person, Vacancy};
@@ -189,6 +190,16 @@ impl Consultations {
     }
 
     pub(super) fn append_if_unchanged(&self, seen: &Case, events: Vec<Event>) -> Result<Option<Arc<Case>>> {
+        Ok(self.append_with(Batch::new(), seen, events)?.map(|(case, _)| case))
+    }
+
+    /// The same, in one write with `batch`.
+    pub(super) fn append_with(
+        &self,
+        batch: Batch,
+        seen: &Case,
+        events: Vec<Event>,
+    ) -> Result<Option<(Arc<Case>, Ticket)>> {
         // An expert who joins or leaves must get a log that is true now.
         if events.iter().any(|it| matches!(it, Event::Assigned(_) | Event::Ended(..))) {
             self.revalidate(&seen.id())?;
@@ -198,8 +209,9 @@ impl Consultations {
             return Ok(None);
         };
         let mut change = Change::of(&case);
+        change.batch = batch;
         events.into_iter().try_for_each(|event| self.writer.append(&mut change, None, event))?;
-        Ok(Some(self.writer.commit(change)?.0))
+        self.writer.commit(change).map(Some)
     }
 
     pub(super) async fn evidence(&self, case: &Case, may_ask_core: bool) -> Result<CaseEvidence> {

@@ -1,15 +1,27 @@
 //! Drafts of reports. An author's revisions in a case never repeat, so a stale window is always recognised.
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::wire::encode;
 use tessera_storage::engine::Batch;
 
-use super::book::expert_key;
+use super::book::Reader;
 use super::reports::FINDINGS_CHARS_MAX;
 use super::wire::Text;
 use super::{Case, ConsultationError, Consultations, invalid};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
+
+tables! {
+    /// Case and reader: the draft of a report.
+    REPORT_DRAFTS: Table<Reader, Draft> {
+        number: Prefix::ReportDrafts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Kept, deletion: With(|case: &Case| case.readers()),
+    }
+    /// Case and reader: the last revision number of the draft.
+    DRAFT_CHANGES: Table<Reader, u32> {
+        number: Prefix::DraftChanges, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Impersonal, deletion: With(|case: &Case| case.readers()),
+    }
+}
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Draft {
@@ -17,20 +29,16 @@ pub struct Draft {
     pub revision: u32,
 }
 
-fn draft_name(caller: &Caller, case: &Case) -> Vec<u8> {
-    encode(&(case.id(), expert_key(&caller.site, &caller.user)))
-}
-
 impl Consultations {
     /// A draft never leaves its author's node, and only the author sees it.
     pub fn draft(&self, caller: &Caller, case: &Case) -> Result<Option<Draft>> {
-        let name = draft_name(caller, case);
-        case.assignment_to(caller).map_or(Ok(None), |_| self.store.get(Prefix::ReportDrafts, &name))
+        let name = case.reader(caller);
+        case.assignment_to(caller).map_or(Ok(None), |_| REPORT_DRAFTS.get(&self.store, &name))
     }
 
     /// It outlasts the draft's submission.
     fn last_revision(&self, caller: &Caller, case: &Case) -> Result<Option<u32>> {
-        self.store.get(Prefix::DraftChanges, &draft_name(caller, case))
+        DRAFT_CHANGES.get(&self.store, &case.reader(caller))
     }
 
     /// Refuses a text whose revision another window has replaced or submitted.
@@ -44,7 +52,7 @@ impl Consultations {
     }
 
     pub(super) fn delete_draft(&self, batch: &mut Batch, caller: &Caller, case: &Case) {
-        self.store.delete(batch, Prefix::ReportDrafts, &draft_name(caller, case));
+        REPORT_DRAFTS.delete(&self.store, batch, &case.reader(caller));
     }
 
     /// Replaces the draft whose revision is given.
@@ -62,18 +70,18 @@ impl Consultations {
             let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
             self.require(caller, &case, self.writing_step(caller, &case))?;
             self.require_newest_draft(caller, &case, &edited)?;
-            let (name, mut batch) = (draft_name(caller, &case), Batch::new());
+            let (name, mut batch) = (case.reader(caller), Batch::new());
             let draft = match self.draft(caller, &case)? {
                 Some(stored) if stored.text == edited.text => stored,
                 _ => {
                     self.renew(caller, &case)?;
                     let last = self.last_revision(caller, &case)?.unwrap_or(0);
                     let revision = last.max(edited.revision).wrapping_add(1);
-                    self.store.put(&mut batch, Prefix::DraftChanges, &name, &revision);
+                    DRAFT_CHANGES.put(&self.store, &mut batch, &name, &revision);
                     Draft { text: edited.text.clone(), revision }
                 }
             };
-            self.store.put(&mut batch, Prefix::ReportDrafts, &name, &draft);
+            REPORT_DRAFTS.put(&self.store, &mut batch, &name, &draft);
             (draft, self.store.submit(batch)?)
         };
         self.store.durable(ticket).await.map(|()| draft)

@@ -3,21 +3,30 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_consensus::SiteId;
+use tessera_federation::ConsultationId;
 
 use super::writer::Change;
 use super::{Case, Consultations};
 use crate::catalogue::copies::{CopyId, CopyRecord};
 use crate::catalogue::{ObjectRecord, evidence};
 use crate::features::audit::Action;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 /// The sites that had each copy when they reported. Release 0.2 recorded none.
 type Readers = BTreeMap<CopyId, BTreeSet<SiteId>>;
 
+tables! {
+    /// Case: the sites whose reports rested on each evidence copy.
+    EVIDENCE_READERS: Table<ConsultationId, Readers> {
+        number: Prefix::EvidenceReaders, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Kept, deletion: With(|id: &ConsultationId| [id]),
+    }
+}
+
 impl Consultations {
     fn evidence_readers(&self, case: &Case) -> Result<Readers> {
-        Ok(self.store.get(Prefix::EvidenceReaders, case.id().as_bytes())?.unwrap_or_default())
+        Ok(EVIDENCE_READERS.get(&self.store, &case.id())?.unwrap_or_default())
     }
 
     /// Keeps the copies, each with its study's UID, that the node has when a site reports. Hold the studies' locks.
@@ -40,7 +49,7 @@ impl Consultations {
             }
         }
         if !readers.is_empty() {
-            self.store.put(&mut change.batch, Prefix::EvidenceReaders, case.id().as_bytes(), &readers);
+            EVIDENCE_READERS.put(&self.store, &mut change.batch, &case.id(), &readers);
         }
         Ok(())
     }

@@ -7,13 +7,21 @@ use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 use tessera_clinical::consultation::Service;
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
 use tessera_federation::wire::v2::{CaseStep, CaseStepPublic};
 use tessera_storage::engine::Batch;
 
 use super::Consultations;
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result};
+
+tables! {
+    /// Month, sites, service and reader: the counts and fees of their cases.
+    pub(super) CONSULTATION_COUNTS: Table<Group, (Group, Counts)> {
+        number: Prefix::ConsultationCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: Never("the figures keep counting deleted cases"),
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Group {
@@ -88,13 +96,13 @@ pub(super) fn add(store: &Store, batch: &mut Batch, steps: Vec<(Group, CaseStep)
     let mut changed = Figures::new();
     for (group, step) in steps {
         if !changed.contains_key(&group) {
-            let stored = store.get::<(Group, Counts)>(Prefix::ConsultationCounts, &encode(&group))?;
+            let stored = CONSULTATION_COUNTS.get(store, &group)?;
             changed.insert(group.clone(), stored.map(|(_, counts)| counts).unwrap_or_default());
         }
         count_step(changed.entry(group).or_default(), step);
     }
     for row in changed.into_iter().filter(|(_, counts)| *counts != Counts::default()) {
-        store.put(batch, Prefix::ConsultationCounts, &encode(&row.0), &row);
+        CONSULTATION_COUNTS.put(store, batch, &row.0, &row);
     }
     Ok(())
 }
@@ -102,16 +110,7 @@ pub(super) fn add(store: &Store, batch: &mut Batch, steps: Vec<(Group, CaseStep)
 impl Consultations {
     /// The totals of what the caller's site requested or read. It may block.
     pub fn figures(&self, caller: &Caller) -> Result<Figures> {
-        let (mut figures, is_callers) = (Figures::new(), |site: &SiteId| caller.may_see(site.as_str()));
-        self.store.vault().for_each(
-            &**self.store.engine(),
-            Prefix::ConsultationCounts,
-            |_, row: (Group, Counts)| {
-                figures.extend(
-                    (is_callers(&row.0.requester) || row.0.provider.as_ref().is_some_and(is_callers)).then_some(row),
-                );
-            },
-        )?;
-        Ok(figures)
+        let is_callers = |it: &Group| it.provider.iter().chain([&it.requester]).any(|it| caller.may_see(it.as_str()));
+        CONSULTATION_COUNTS.select(&self.store, |row| is_callers(&row.0)).map(Figures::from_iter)
     }
 }

@@ -18,7 +18,7 @@ use crate::features::disclosure::CaseEvidence;
 use crate::features::history::Occasion;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::retry::{retry_on_error, run_checks};
-use crate::store::Prefix;
+use crate::store::{OwnStudy, tables};
 use crate::{Caller, Result};
 
 /// How long one case's lookups may hold up the checks of the others.
@@ -27,8 +27,20 @@ const LOOKUP_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 /// The grounds of the priors at third sites, which only the lookup that found them knows.
 pub(super) type OutsideGrounds = Vec<(Uid, Vec<Ground>)>;
 
-pub(super) fn name_of(case: ConsultationId, study: &Uid) -> Vec<u8> {
-    [case.as_bytes(), study.as_str().as_bytes()].concat()
+tables! {
+    /// Study UID: its cases, each with the patient ID that the study had then.
+    pub(super) STUDY_CONSULTATIONS: Table<str, Vec<(ConsultationId, LocalPatient)>> {
+        number: Prefix::StudyConsultations, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Recovered("Follows the cases that return"), correction: Kept,
+        deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+    /// Case and study UID: the facts that make the study that of the case's patient.
+    CASE_GROUNDS: Table<(ConsultationId, Uid), Vec<Ground>> {
+        number: Prefix::Grounds, scope: Node,
+        key: By(|(case, study)| Derived::Case.name_of(&[case.as_bytes(), study.as_str().as_bytes()].concat())),
+        format: Frozen, indexes: [], owner: Case, restore: Backup, correction: Checked,
+        deletion: With(|case: &Case| case.state.studies.iter().map(|it| (case.id(), it.uid.clone()))),
+    }
 }
 
 /// An own study is `patient`'s. A prior is also beyond doubt, and has an identifier of the `main` study.
@@ -59,7 +71,7 @@ fn readers_elsewhere(state: &CaseState) -> impl Iterator<Item = &Assignment> {
 impl CaseBook {
     /// A study's cases, each with the patient whose study it was then.
     pub(super) fn watchers(&self, uid: &str) -> Result<Vec<(ConsultationId, LocalPatient)>> {
-        Ok(self.store.get(Prefix::StudyConsultations, uid.as_bytes())?.unwrap_or_default())
+        Ok(STUDY_CONSULTATIONS.get(&self.store, uid)?.unwrap_or_default())
     }
 
     /// The grounds of a study in an own case.
@@ -75,7 +87,7 @@ impl CaseBook {
     /// Release 0.2 stored none, so its cases' follow from present facts.
     fn identity_grounds(&self, validity: &Validity, case: &Case, study: &Study) -> Result<Vec<Ground>> {
         let main = &case.state.study().uid;
-        match (validity.stored(Derived::Case, &name_of(case.id(), &study.uid))?, &study.source) {
+        match (CASE_GROUNDS.get(&self.store, &(case.id(), study.uid.clone()))?, &study.source) {
             (Some(stored), _) => Ok(stored),
             (None, Source::Elsewhere { patient }) => Ok(vec![Ground::Identity {
                 study: main.to_string(),
@@ -155,11 +167,11 @@ impl Consultations {
             let mut watchers = self.book.watchers(uid.as_str())?;
             watchers.retain(|(other, _)| *other != id);
             watchers.push((id, study.patient.clone()));
-            self.store.put(&mut change.batch, Prefix::StudyConsultations, uid.as_str().as_bytes(), &watchers);
+            STUDY_CONSULTATIONS.put(&self.store, &mut change.batch, uid.as_str(), &watchers);
             catalogue::mark_changed(&mut change.batch, uid.as_str());
             grounds.push((uid.clone(), own_grounds(validity, main, uid, study.patient)?));
         }
-        grounds.iter().for_each(|(uid, it)| validity.put(&mut change.batch, Derived::Case, &name_of(id, uid), it));
+        grounds.into_iter().for_each(|(uid, it)| CASE_GROUNDS.put(&self.store, &mut change.batch, &(id, uid), &it));
         Ok(())
     }
 
@@ -292,13 +304,13 @@ impl Consultations {
 
     /// Looks up the priors that a third site has revised, because only the new record shows a doubt or a withdrawal.
     async fn follow_outside_priors(&self, case: &Case) -> Result<()> {
-        let (validity, state) = (&self.holder.validity, &case.state);
+        let state = &case.state;
         for prior in state.studies.iter().filter(|_| case.is_own()) {
             let Source::Elsewhere { patient } = &prior.source else { continue };
-            let name = name_of(case.id(), &prior.uid);
+            let name = (case.id(), prior.uid.clone());
             match self.why_void(case, prior)? {
                 Some(Closed::Revised) => {}
-                None if validity.stored(Derived::Case, &name)?.is_none() => {}
+                None if !CASE_GROUNDS.contains(&self.store, &name)? => {}
                 _ => continue,
             }
             let (caller, patient) = (Caller::anonymous(state.owner().clone()), Identifier::parse(patient)?);
@@ -308,14 +320,9 @@ impl Consultations {
                 Some(found) if !found.details.is_in_doubt() => {
                     let identity =
                         Ground::Identity { study: state.study().uid.to_string(), identifiers: vec![patient] };
-                    let (path, mut batch) = (person.path_to(&prior.holder, found.details.record), Default::default());
-                    validity.put(
-                        &mut batch,
-                        Derived::Case,
-                        &name,
-                        &[path, &[identity, Ground::Record(found.place.tag)]].concat(),
-                    );
-                    self.store.submit(batch)?;
+                    let path = person.path_to(&prior.holder, found.details.record);
+                    let grounds = [path, &[identity, Ground::Record(found.place.tag)]].concat();
+                    CASE_GROUNDS.write(&self.store, &name, &grounds)?;
                 }
                 None if person.is_partial() => {}
                 _ => {

@@ -17,10 +17,18 @@ use super::{CaseBook, Consultations};
 use crate::Result;
 use crate::catalogue::copies::{self, Closed, CopyId};
 use crate::features::validity::{Ground, Validity, Viewer};
-use crate::store::Prefix;
+use crate::store::tables;
 
 /// Beyond this, the oldest is forgotten and its copy closes.
 const VERSIONS_MAX: usize = 256;
+
+tables! {
+    /// Referral: the earlier versions of its studies whose copies stay open.
+    REFERRED_VERSIONS: Table<ConsultationId, EarlierVersions> {
+        number: 311, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Referral, restore: Backup, correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
+    }
+}
 
 /// Oldest first, each with its number of images. It is part of the disk format.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -67,7 +75,7 @@ impl EarlierVersions {
 
 impl CaseBook {
     pub(super) fn referred_versions(&self, id: &ConsultationId) -> Result<EarlierVersions> {
-        Ok(self.store.get(Prefix::ReferredVersions, id.as_bytes())?.unwrap_or_default())
+        Ok(REFERRED_VERSIONS.get(&self.store, id)?.unwrap_or_default())
     }
 
     /// Whether a case or a referral lists more images than a copy of an earlier version has.
@@ -113,10 +121,7 @@ impl Consultations {
                 }
             }
         }
-        match earlier.0.is_empty() {
-            true => self.store.delete(batch, Prefix::ReferredVersions, id.as_bytes()),
-            false => self.store.put(batch, Prefix::ReferredVersions, id.as_bytes(), &earlier),
-        }
+        REFERRED_VERSIONS.set(&self.store, batch, &id, (!earlier.0.is_empty()).then_some(&earlier));
         Ok(())
     }
 

@@ -11,20 +11,26 @@ use super::{Consultations, NewCase, Notice, NoticeKind};
 use crate::catalogue::{self, StudyRecord, cache, declared};
 use crate::features::policy::PolicyDocument;
 use crate::features::reports;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// An older study is taken to be part of an archive that is being imported, and is not sent for hosted reading.
 const HOSTED_DAYS_MAX: i32 = 7;
 pub(super) const HOSTED_QUESTION: &str = "托管阅片";
-/// Held studies that are listed.
-const HELD_MAX: usize = 1_000;
+
+tables! {
+    /// Study UID: that its hosted reading waits for an identity review.
+    pub(super) HELD_READINGS: Table<str, String> {
+        number: Prefix::HeldReadings, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal, deletion: When("the reading is requested or no longer due"),
+    }
+}
 
 impl Consultations {
     /// The caller's studies that are not sent for hosted reading because of a doubt, oldest first.
     pub fn held(&self, caller: &Caller) -> Result<Vec<StudyRecord>> {
         let mut held = Vec::new();
-        for uid in self.store.all::<String>(Prefix::HeldReadings, HELD_MAX)? {
+        for uid in HELD_READINGS.all(&self.store)? {
             held.extend(catalogue::study(self.catalogue.view(), &uid)?.filter(|it| caller.may_see(&it.site)));
         }
         held.sort_by_key(|it| it.first_received_ms);
@@ -32,7 +38,7 @@ impl Consultations {
     }
 
     fn is_held(&self, uid: &str) -> Result<bool> {
-        Ok(self.store.get::<String>(Prefix::HeldReadings, uid.as_bytes())?.is_some())
+        HELD_READINGS.contains(&self.store, uid)
     }
 
     fn hold(&self, uid: &str, Person { site, user, .. }: Person) -> Result<()> {
@@ -41,7 +47,7 @@ impl Consultations {
         }
         let (mut batch, case, entry) =
             (Batch::new(), ConsultationId::from_bytes([0; 16]), u64::from_be_bytes(self.runtime.random()));
-        self.store.put(&mut batch, Prefix::HeldReadings, uid.as_bytes(), &uid);
+        HELD_READINGS.put(&self.store, &mut batch, uid, &uid.into());
         self.writer
             .notices
             .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
@@ -50,7 +56,7 @@ impl Consultations {
 
     pub(super) fn forget_held(&self, uid: &str) -> Result<()> {
         if self.is_held(uid)? {
-            self.store.remove(Prefix::HeldReadings, uid.as_bytes())?;
+            HELD_READINGS.remove(&self.store, uid)?;
             self.book.announce();
         }
         Ok(())
@@ -152,6 +158,6 @@ impl Consultations {
             request.material.text.pop();
             request.material.text.push('…');
         }
-        self.open(request, &[], Vec::new(), self.hosted_results(study)?).map(drop)
+        self.open(None, request, &[], Vec::new(), self.hosted_results(study)?).map(drop)
     }
 }

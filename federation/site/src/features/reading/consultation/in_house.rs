@@ -52,7 +52,7 @@ impl Consultations {
             events = self.hosted_results(&study)?;
         }
         events.push(Event::Assigned(Box::new(self.offer_to_requester(&request)?)));
-        let id = self.open(request, &[], Vec::new(), events)?.0.id().to_string();
+        let id = self.open(None, request, &[], Vec::new(), events)?.0.id().to_string();
         self.act(caller, &id, Step::Accept).await
     }
 

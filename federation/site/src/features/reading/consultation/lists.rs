@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strum::{EnumString, IntoStaticStr};
-use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
@@ -17,12 +16,27 @@ use super::party_view::PartyView;
 use super::wire::Person;
 use super::{Assignment, AssignmentState, Case, CaseFilter, CaseState, ConsultationError, Consultations};
 use crate::features::audit::{Action, Concerning};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig};
 
 const PAGE: usize = 50;
 /// Stored cases that one page of a search reads.
 const SCANNED_MAX: u64 = 1_000;
+
+tables! {
+    /// Site or reader: the number of cases in their list.
+    CONSULTATION_LIST_LENGTHS: Table<ExpertKey, u64> {
+        number: Prefix::ConsultationLists, scope: Node, key: By(|list| encoded(&(list, None::<u64>))), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: Never("there is one for each site and reader"),
+    }
+    /// Site or reader, and a place in their list: the case's ID.
+    CONSULTATION_LISTS: Table<(ExpertKey, u64), ConsultationId> {
+        number: Prefix::ConsultationLists, scope: Node, key: By(|(list, slot)| encoded(&(list, Some(slot)))),
+        format: Frozen, indexes: [], owner: Node, restore: Recovered("Follows the cases that return"),
+        correction: Impersonal, deletion: Never("lists skip deleted cases"),
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, EnumString)]
 #[strum(serialize_all = "kebab-case")]
@@ -75,13 +89,13 @@ pub(super) fn keys(config: &SiteConfig, case: &Case) -> BTreeSet<ExpertKey> {
 }
 
 fn length(store: &Store, key: &ExpertKey) -> Result<u64> {
-    Ok(store.get(Prefix::ConsultationLists, &encode(&(key, None::<u64>)))?.unwrap_or(0))
+    Ok(CONSULTATION_LIST_LENGTHS.get(store, key)?.unwrap_or(0))
 }
 
 pub(super) fn append(store: &Store, batch: &mut Batch, key: &ExpertKey, case: ConsultationId) -> Result<()> {
     let slot = length(store, key)?;
-    store.put(batch, Prefix::ConsultationLists, &encode(&(key, Some(slot))), &case);
-    store.put(batch, Prefix::ConsultationLists, &encode(&(key, None::<u64>)), &(slot + 1));
+    CONSULTATION_LISTS.put(store, batch, &(key.clone(), slot), &case);
+    CONSULTATION_LIST_LENGTHS.put(store, batch, key, &(slot + 1));
     Ok(())
 }
 
@@ -110,7 +124,13 @@ impl Case {
 
     /// The patient whom the case shows, for the audit trail.
     pub fn subject(&self) -> Concerning {
-        let (study, patient) = (self.state.study(), &self.state.patient);
+        self.state.subject()
+    }
+}
+
+impl CaseState {
+    pub(super) fn subject(&self) -> Concerning {
+        let (study, patient) = (self.study(), &self.patient);
         let patient = crate::catalogue::LocalPatient::of(&patient.issuer, &patient.id);
         Concerning::Filed { site: study.holder.clone(), study: study.uid.to_string(), patient }
     }
@@ -236,7 +256,7 @@ impl Consultations {
         let (mut slot, mut cases) = (until, Vec::<Arc<Case>>::new());
         while slot > until.saturating_sub(SCANNED_MAX) && cases.len() < PAGE {
             slot -= 1;
-            let id = self.store.get(Prefix::ConsultationLists, &encode(&(&key, Some(slot))))?;
+            let id = CONSULTATION_LISTS.get(&self.store, &(key.clone(), slot))?;
             let case = id.map(|id| self.book.get(&id)).transpose()?.flatten().filter(|it| filter.matches(it));
             let is_callers = |it: &Arc<Case>| list == List::Requested || it.assignment_to(caller).is_some();
             let case = case.filter(|it| is_callers(it) && cases.iter().all(|other| other.id() != it.id()));

@@ -4,15 +4,14 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::consultation::Duty;
-use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 
-use super::book::expert_key;
+use super::book::{ExpertKey, expert_key};
 use super::key_images::{KEY_IMAGES_MAX, SeenImage};
 use super::wire::{Person, Source};
 use super::writer::Change;
 use super::{Assignment, Case, ConsultationError, Consultations, checked, invalid, required};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 pub(super) const MARKS_MAX: usize = 100;
@@ -20,6 +19,15 @@ const ID_CHARS_MAX: usize = 100;
 const TEXT_CHARS_MAX: usize = 200;
 const POINTS_MAX: usize = 2_000;
 const DRAWING_BYTES_MAX: usize = 48 * 1024;
+
+tables! {
+    /// Case and reader: measurements and key images. Without a reader, those of the last version submitted here.
+    READING_MARKS: Table<(ConsultationId, Option<ExpertKey>), Vec<Mark>> {
+        number: Prefix::ReadingMarks, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Checked,
+        deletion: With(|case: &Case| case.readers().map(|(id, it)| (id, Some(it))).chain([(case.id(), None)])),
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
@@ -29,9 +37,8 @@ pub struct Mark {
     pub drawing: Option<String>,
 }
 
-/// Names a reader's marks or, without a reader, those of the last version that was submitted at this node.
-pub(super) fn marks_name(case: ConsultationId, reader: Option<&Person>) -> Vec<u8> {
-    encode(&(case, reader.map(|it| expert_key(&it.site, &it.user))))
+fn marks_name(case: ConsultationId, reader: Option<&Person>) -> (ConsultationId, Option<ExpertKey>) {
+    (case, reader.map(|it| expert_key(&it.site, &it.user)))
 }
 
 /// The key images, each with the measurements in it.
@@ -77,7 +84,7 @@ impl Consultations {
     pub fn marks(&self, caller: &Caller, case: &Case) -> Result<Vec<Mark>> {
         let Some(own) = case.assignment_to(caller) else { return Ok(Vec::new()) };
         let name = marks_name(case.id(), Some(&own.offer.expert));
-        let mut marks = match self.store.get::<Vec<Mark>>(Prefix::ReadingMarks, &name)? {
+        let mut marks = match READING_MARKS.get(&self.store, &name)? {
             Some(marks) => marks,
             None if writes_version(own) && self.may_mark(caller, case) => self.inherited_marks(case)?,
             None => Vec::new(),
@@ -93,7 +100,7 @@ impl Consultations {
     /// Drawings stay at the node where they were made. Elsewhere, a key image has only their text and lines.
     fn inherited_marks(&self, case: &Case) -> Result<Vec<Mark>> {
         let Some(images) = case.newest_images() else { return Ok(Vec::new()) };
-        let kept = self.store.get::<Vec<Mark>>(Prefix::ReadingMarks, &marks_name(case.id(), None))?;
+        let kept = READING_MARKS.get(&self.store, &marks_name(case.id(), None))?;
         let plain = |(at, seen): (usize, SeenImage)| Mark { id: format!("key-{at}"), seen, drawing: None };
         let kept = kept.filter(|it| key_images(it) == images);
         Ok(kept.unwrap_or_else(|| images.into_iter().enumerate().map(plain).collect()))
@@ -125,23 +132,23 @@ impl Consultations {
             if own.is_reservation() {
                 self.renew(caller, &case)?;
             }
-            let ticket =
-                self.store.write(Prefix::ReadingMarks, &marks_name(case.id(), Some(&own.offer.expert)), &marks)?;
+            let ticket = READING_MARKS.write(&self.store, &marks_name(case.id(), Some(&own.offer.expert)), &marks)?;
             (marks, ticket)
         };
         self.store.durable(ticket).await.map(|()| marks)
     }
 
-    /// Passes an auditor's marks to the writer, and returns a line for each measurement that they added or changed.
-    pub(super) fn return_marks(&self, caller: &Caller, case: &Case, change: &mut Change) -> Result<Vec<String>> {
+    /// Passes an auditor's marks to the writer, and returns the measurements that they added or changed.
+    pub(super) fn return_marks(
+        &self,
+        caller: &Caller,
+        case: &Case,
+        change: &mut Change,
+    ) -> Result<Vec<(bool, String)>> {
         let (mut marks, written) = (self.marks(caller, case)?, self.inherited_marks(case)?);
         marks.retain(|it| !it.seen.text.is_empty() && written.iter().all(|old| old.seen != it.seen));
         self.submit_marks(caller, case, change)?;
-        let line = |it: &Mark| {
-            let place = if it.seen.image.study == case.state.study().uid { "" } else { "（既往检查）" };
-            format!("审核测量{place}：{}", it.seen.text)
-        };
-        Ok(marks.iter().map(line).collect())
+        Ok(marks.into_iter().map(|it| (it.seen.image.study != case.state.study().uid, it.seen.text)).collect())
     }
 
     /// Logs the caller's key images. The report or the return must be the next entry.
@@ -152,8 +159,8 @@ impl Consultations {
             self.writer.append(change, Some(expert.clone()), image.event())?;
         }
         if writes_version(own) {
-            self.store.delete(&mut change.batch, Prefix::ReadingMarks, &marks_name(case.id(), Some(expert)));
-            self.store.put(&mut change.batch, Prefix::ReadingMarks, &marks_name(case.id(), None), &marks);
+            READING_MARKS.delete(&self.store, &mut change.batch, &marks_name(case.id(), Some(expert)));
+            READING_MARKS.put(&self.store, &mut change.batch, &marks_name(case.id(), None), &marks);
         }
         Ok(())
     }

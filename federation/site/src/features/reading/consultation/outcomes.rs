@@ -16,8 +16,34 @@ use tessera_storage::engine::Batch;
 use super::wire::Person;
 use super::{Case, CaseState, CaseWriter, Consultations, Counts, Group, ReportStatus, count_step};
 use crate::features::laboratory::Verdict;
-use crate::store::Prefix;
+use crate::store::{Ordered, tables};
 use crate::{Caller, Result};
+
+static BY_MONTH: Ordered<Share> = Ordered {
+    name: "month",
+    terms: |(_, rows)| Vec::from_iter(rows.keys().next().map(|it| encode(&it.group.month))),
+    position: |_| 0,
+};
+
+tables! {
+    /// Case: its share of the figures of reading quality.
+    CASE_OUTCOMES: Table<ConsultationId, Share> {
+        number: Prefix::CaseOutcomes, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
+        indexes: [BY_MONTH], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// That the figures of reading quality include the cases of earlier releases.
+    EARLIER_CASES_COUNTED: Table<(), Share> {
+        number: Prefix::CaseOutcomes, scope: Node, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// Month, sites, service, reader and modality: the figures of reading quality.
+    OUTCOME_TOTALS: Table<OutcomeGroup, (OutcomeGroup, Outcomes)> {
+        number: Prefix::OutcomeTotals, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: Never("the figures keep counting deleted cases"),
+    }
+}
 
 /// The order of fields is part of the disk format.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -161,26 +187,26 @@ impl CaseWriter {
     pub(super) fn count_outcomes(&self, batch: &mut Batch, case: &Case) -> Result<()> {
         let (id, mut new) = (case.id(), case.outcomes());
         new.retain(|key, _| key.concerns(|site| self.config.is_own(site)));
-        let old = self.store.get::<Share>(Prefix::CaseOutcomes, id.as_bytes())?.map(|it| it.1).unwrap_or_default();
+        let old = CASE_OUTCOMES.get(&self.store, &id)?.map(|it| it.1).unwrap_or_default();
         if old == new {
             return Ok(());
         }
         for key in old.keys().filter(|key| !new.contains_key(*key)).chain(new.keys()) {
-            let stored = self.store.get::<(OutcomeGroup, Outcomes)>(Prefix::OutcomeTotals, &encode(key))?;
+            let stored = OUTCOME_TOTALS.get(&self.store, key)?;
             let mut total = stored.map(|it| it.1).unwrap_or_default();
             total.combine(&old.get(key).copied().unwrap_or_default(), u64::saturating_sub);
             total.combine(&new.get(key).copied().unwrap_or_default(), u64::saturating_add);
-            self.store.put(batch, Prefix::OutcomeTotals, &encode(key), &(key, total));
+            OUTCOME_TOTALS.put(&self.store, batch, key, &(key.clone(), total));
         }
-        self.store.put(batch, Prefix::CaseOutcomes, id.as_bytes(), &(id, new));
+        CASE_OUTCOMES.put(&self.store, batch, &id, &(id, new));
         Ok(())
     }
 }
 
 impl Consultations {
-    /// Counts the cases that an earlier release left, once. An empty share without a name says that it is done.
+    /// Counts the cases that an earlier release left, once.
     fn count_earlier_cases(&self) -> Result<()> {
-        if self.store.get::<Share>(Prefix::CaseOutcomes, b"")?.is_some() {
+        if EARLIER_CASES_COUNTED.contains(&self.store, &())? {
             return Ok(());
         }
         self.book.for_each(|seen| {
@@ -191,17 +217,13 @@ impl Consultations {
             if batch.is_empty() { Ok(()) } else { self.store.submit(batch).map(drop) }
         })?;
         let done: Share = (ConsultationId::from_bytes([0; 16]), OutcomeTable::new());
-        self.store.write(Prefix::CaseOutcomes, b"", &done).map(drop)
+        EARLIER_CASES_COUNTED.write(&self.store, &(), &done).map(drop)
     }
 
     fn totals(&self, caller: &Caller) -> Result<OutcomeTable> {
-        let (store, mut table) = (&self.store, OutcomeTable::new());
-        store.vault().for_each(&**store.engine(), Prefix::OutcomeTotals, |_, row: (OutcomeGroup, Outcomes)| {
-            if row.1 != Outcomes::default() && row.0.concerns(|site| caller.may_see(site.as_str())) {
-                table.insert(row.0, row.1);
-            }
-        })?;
-        Ok(table)
+        let is_callers = |key: &OutcomeGroup| key.concerns(|site| caller.may_see(site.as_str()));
+        let rows = OUTCOME_TOTALS.select(&self.store, |row| row.1 != Outcomes::default() && is_callers(&row.0))?;
+        Ok(OutcomeTable::from_iter(rows))
     }
 
     /// The waived fees in fen, for the groups of [`Self::figures`]. It may block.
@@ -243,13 +265,14 @@ impl Consultations {
         let is_listed = |key: &OutcomeGroup| {
             key.group.month == month && key.concerns(|site| self.config.is_own(site) && caller.may_see(site.as_str()))
         };
-        let (store, mut ids, mut charges) = (&self.store, Vec::<ConsultationId>::new(), Vec::<Charge>::new());
-        store.vault().for_each(&**store.engine(), Prefix::CaseOutcomes, |_, (id, share): Share| {
-            ids.extend(share.keys().any(is_listed).then_some(id));
-        })?;
-        for id in &ids {
-            let Some(case) = self.book.get(id)? else { continue };
-            charges.extend(case.charges().into_iter().filter(|it| is_listed(&it.key)));
+        let mut charges = Vec::new();
+        for found in CASE_OUTCOMES.ordered(&self.store, &BY_MONTH, vec![encode(&month)], None)? {
+            let (_, (id, share)) = found?;
+            if share.keys().any(is_listed)
+                && let Some(case) = self.book.get(&id)?
+            {
+                charges.extend(case.charges().into_iter().filter(|it| is_listed(&it.key)));
+            }
         }
         charges.sort_by_key(|it| it.at);
         Ok(charges)

@@ -12,22 +12,34 @@ use tessera_federation::ConsultationId;
 use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
-use super::book::Record;
+use super::book::CONSULTATIONS;
 use super::exchange::is_within_limits;
-use super::wire::{Ending, Entry, Event, Source, Study};
+use super::grounds::STUDY_CONSULTATIONS;
+use super::wire::{Annotation, Ending, Entry, Event, Source, Study};
 use super::writer::Change;
 use super::{Case, CaseState, Consultations, Filing, ReportStatus, authenticity, report_uids};
 use crate::Result;
 use crate::catalogue::{self, LocalPatient};
 use crate::features::disclosure::DisclosureError;
 use crate::features::messages::Parties;
-use crate::store::Prefix;
+use crate::store::tables;
 
-/// Tells the readers of a merged log what happened. Its ID vouches for the new order.
-const MERGED: &str = "【记录已恢复】申请医院的系统曾从备份恢复，缺失的会诊记录已从会诊医院取回。";
 /// Replaced logs that an expert's site keeps of one case.
 const BRANCHES_MAX: usize = 8;
 const BRANCHES_BYTES_MAX: usize = 28 << 20;
+
+tables! {
+    /// Case: the logs that its restored requester has replaced.
+    CASE_BRANCHES: Table<ConsultationId, Vec<Vec<Entry>>> {
+        number: Prefix::CaseBranches, scope: Federation, key: By(|id| id.as_bytes().into()), format: Frozen,
+        indexes: [], owner: Case, restore: Backup, correction: Kept, deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// Two sites: the first parts of a long log that one is returning to the other after a restore.
+    RETURNED_LOGS: Table<Parties, (ConsultationId, Vec<Entry>)> {
+        number: Prefix::ReturnedLogs, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Kept, deletion: When("the last part arrives"),
+    }
+}
 
 fn fold(log: &[Entry]) -> Option<CaseState> {
     CaseState::of(log.iter(), |_, _, _| {})
@@ -51,14 +63,15 @@ impl Consultations {
     /// The cases that two sites share, each with the time of its last entry. Active ones count as the newest.
     pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
         let (active, mut shared) = (BTreeSet::from_iter(self.book.active().iter().map(|it| it.id())), Vec::new());
-        self.store.vault().for_each(&**self.store.engine(), Prefix::Consultations, |_, it: Record| {
-            let Some(Event::Requested(request)) = it.log.first().map(|it| &it.event) else { return };
+        for found in CONSULTATIONS.scan(&self.store) {
+            let it = found?;
+            let Some(Event::Requested(request)) = it.log.first().map(|it| &it.event) else { continue };
             let (owner, expert) = if it.is_own { (own, other) } else { (other, own) };
             if request.requester.site == *owner && takes_part(&it.log, expert) {
                 let last = it.entries().last().filter(|_| !active.contains(&it.id));
                 shared.push((last.map_or(UnixMillis(u64::MAX), |it| it.logged), it.id));
             }
-        })?;
+        }
         Ok(shared)
     }
 
@@ -73,7 +86,7 @@ impl Consultations {
 
     /// At an expert's site: the logs that a restored owner has replaced, oldest first.
     pub(super) fn branches(&self, id: &ConsultationId) -> Result<Vec<Vec<Entry>>> {
-        Ok(self.store.get(Prefix::CaseBranches, id.as_bytes())?.unwrap_or_default())
+        Ok(CASE_BRANCHES.get(&self.store, id)?.unwrap_or_default())
     }
 
     /// Keeps a log that is about to be replaced, since this may be its only copy.
@@ -83,7 +96,7 @@ impl Consultations {
         while branches.len() > BRANCHES_MAX || encode(&branches).len() > BRANCHES_BYTES_MAX {
             branches.remove(0);
         }
-        self.store.put(&mut change.batch, Prefix::CaseBranches, change.record.id.as_bytes(), &branches);
+        CASE_BRANCHES.put(&self.store, &mut change.batch, &change.record.id, &branches);
         Ok(())
     }
 
@@ -103,8 +116,7 @@ impl Consultations {
         entries: Vec<Entry>,
         is_last: bool,
     ) -> Result<bool> {
-        let name = encode(parties);
-        let mut log = match self.store.get::<(ConsultationId, Vec<Entry>)>(Prefix::ReturnedLogs, &name)? {
+        let mut log = match RETURNED_LOGS.get(&self.store, parties)? {
             _ if from == 0 => Vec::new(),
             Some((case, log)) if case == id && log.len() == from as usize => log,
             // Another restore took the beginning, and the answer to that one brings it all.
@@ -115,10 +127,10 @@ impl Consultations {
             return Ok(false);
         }
         if !is_last {
-            self.store.put(&mut batch, Prefix::ReturnedLogs, &name, &(id, log));
+            RETURNED_LOGS.put(&self.store, &mut batch, parties, &(id, log));
             return self.store.submit(batch).map(|_| true);
         }
-        self.store.delete(&mut batch, Prefix::ReturnedLogs, &name);
+        RETURNED_LOGS.delete(&self.store, &mut batch, parties);
         self.recover(batch, parties, id, &log)
     }
 
@@ -142,7 +154,7 @@ impl Consultations {
             return Ok(false);
         };
         if known.is_none_or(|it| it.record.log != *log) {
-            let note = Event::Note { text: MERGED.into(), key_image: None };
+            let note = Event::Annotated(Annotation::LogMerged);
             surplus(&state).into_iter().chain([note]).try_for_each(|it| self.writer.append(&mut change, None, it))?;
             change.record.sent.clone().keys().for_each(|site| change.rewind(site, 0));
             change.record.withheld.clear();
@@ -202,7 +214,7 @@ impl Consultations {
             if watchers.iter().all(|(case, _)| *case != id) {
                 let prior = catalogue::study(self.catalogue.view(), uid)?.filter(|_| uid != state.study().uid.as_str());
                 watchers.push((id, prior.map_or_else(|| named.clone(), |it| it.patient)));
-                self.store.put(&mut change.batch, Prefix::StudyConsultations, uid.as_bytes(), &watchers);
+                STUDY_CONSULTATIONS.put(&self.store, &mut change.batch, uid, &watchers);
             }
             catalogue::mark_changed(&mut change.batch, uid);
         }

@@ -13,12 +13,12 @@ use tessera_storage::engine::Ticket;
 use super::actions::may_confirm;
 use super::candidates::Seat;
 use super::grounds::OutsideGrounds;
-use super::hosted::HOSTED_QUESTION;
+use super::hosted::{HELD_READINGS, HOSTED_QUESTION};
 use super::priors::describe_outside;
 use super::studies::patient_of;
 use super::wire::{Agreement, Event, Material, Person, Request, Source, Study, StudyChange};
 use super::writer::Change;
-use super::{Case, CaseState, ConsultationError, Consultations, File, Remark, attachments, checked, invalid};
+use super::{Case, CaseState, ConsultationError, Consultations, File, Identity, Remark, attachments, checked, invalid};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::features::history::Occasion;
@@ -132,18 +132,9 @@ impl Consultations {
         let remark = if new.confirms_patient { Remark::Confirmed(&requester.name) } else { Remark::Doubt };
         let remark = self.is_in_doubt(&study.description.study)?.then_some(remark);
         let notes = remark.map(Remark::event).into_iter().chain(self.chosen_results(&study, &new.results)?).collect();
-        let (case, ticket) = self.open(request, &new.material.files, grounds, notes)?;
-        let confirmation = if matches!(remark, Some(Remark::Confirmed(_))) { ", confirming the patient" } else { "" };
-        self.audit
-            .record_change(
-                caller,
-                Action::Consultation,
-                case.subject(),
-                format!("requested {}{confirmation}", case.id()),
-            )
-            .await;
+        let (case, ticket) = self.open(Some(caller), request, &new.material.files, grounds, notes)?;
         retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         Ok(self.book.get(&case.id())?.unwrap_or(case))
     }
 
@@ -199,8 +190,10 @@ impl Consultations {
         Ok(request)
     }
 
+    /// With a caller, the request is audited in their name.
     pub(super) fn open(
         &self,
+        caller: Option<&Caller>,
         request: Request,
         files: &[File],
         grounds: OutsideGrounds,
@@ -228,7 +221,11 @@ impl Consultations {
             }
         }
         self.watch(&mut change, &state.study().uid, &state.studies, grounds)?;
-        self.store.delete(&mut change.batch, crate::store::Prefix::HeldReadings, state.study().uid.as_str().as_bytes());
+        HELD_READINGS.delete(&self.store, &mut change.batch, state.study().uid.as_str());
+        if let Some(caller) = caller {
+            let confirmation = if state.identity == Identity::Confirmed { ", confirming the patient" } else { "" };
+            self.audit_step(&mut change.batch, caller, &state, &format!("requested {id}{confirmation}"))?;
+        }
         self.put_files(&mut change, files);
         self.writer.commit(change)
     }

@@ -7,11 +7,10 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
 
-use super::book::{ExpertKey, expert_key};
+use super::book::{ExpertKey, Reader, expert_key};
 use super::{Case, Consultations, Warning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
 
 const RECENT_MAX: usize = 10_000;
@@ -22,8 +21,12 @@ type Viewing = (String, Option<SiteId>, ExpertKey);
 /// Newest first.
 pub(super) type RecentViewings = Mutex<VecDeque<Viewing>>;
 
-fn record_name(caller: &Caller, case: &Case) -> Vec<u8> {
-    encode(&(case.id(), expert_key(&caller.site, &caller.user)))
+tables! {
+    /// Case and reader: that the reader was sent an image of the study.
+    IMAGES_SENT: Table<Reader, ()> {
+        number: 310, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Impersonal, deletion: With(|case: &Case| case.readers()),
+    }
 }
 
 impl Consultations {
@@ -36,7 +39,7 @@ impl Consultations {
     }
 
     fn is_noted(&self, caller: &Caller, case: &Case) -> Result<bool> {
-        Ok(self.store.get::<()>(Prefix::ImagesSent, &record_name(caller, case))?.is_some())
+        IMAGES_SENT.contains(&self.store, &case.reader(caller))
     }
 
     /// Notes that a gateway has sent the caller an image of an own study, or of its copy of a holder's.
@@ -47,7 +50,7 @@ impl Consultations {
         let viewing = self.viewing(caller, study, holder);
         for case in self.book.held_by(&viewing.2) {
             if self.viewing_of(caller, &case) == viewing && !self.is_noted(caller, &case)? {
-                self.store.write(Prefix::ImagesSent, &record_name(caller, &case), &())?;
+                IMAGES_SENT.write(&self.store, &case.reader(caller), &())?;
             }
         }
         let mut recent = lock(&self.book.viewings);

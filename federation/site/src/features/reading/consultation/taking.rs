@@ -16,7 +16,6 @@ use super::pool::POOL;
 use super::wire::Event;
 use super::writer::Change;
 use super::{Assignment, AssignmentState, Case, CaseFilter, ConsultationError, Consultations, MINUTE_MS, Phase, Step};
-use crate::features::audit::Action;
 use crate::{Caller, Result, SiteError};
 
 /// How long a reader waits for the owner's answer. The claim stands afterwards.
@@ -132,16 +131,13 @@ impl Consultations {
             }
             let mut change = Change::of(&case);
             self.writer.append(&mut change, Some(self.person(caller, &caller.site)?), Event::Accepted(pool.id))?;
+            self.audit_step(&mut change.batch, caller, &case.state, &format!("take in {}", case.id()))?;
             self.writer.commit(change)?
         };
-        let step = "take";
-        self.audit
-            .record_change(caller, Action::Consultation, case.subject(), format!("{step} in {}", case.id()))
-            .await;
         if case.is_own() && !self.messages.may_return(case.state.requested) {
             self.route(*id).await?;
         }
-        self.store.durable(ticket).await
+        self.audit.durable(ticket).await
     }
 
     /// Returns a colleague's reservation to the pool, if the caller can take it from there. The node declines it in the

@@ -23,10 +23,11 @@ use tessera_federation::wire::v1::{HpkeSealed, REGULATORS_MAX};
 use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
+use super::figures::CONSULTATION_COUNTS;
 use super::wire::{Entry, Event};
 use super::{CaseState, CaseWriter, Consultations, Counts, Group, count_step};
 use crate::retry::{Round, retry_on_error};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::submission::CommandContext;
 use crate::{DAY_MS, Result};
 
@@ -36,8 +37,19 @@ const LABEL: &[u8] = b"tessera/tally/1\0";
 const TALLY_BYTES: usize = 1_000;
 const INTERVAL_MS_MIN: u64 = 1_000;
 const RETRY_PAUSE: Duration = Duration::from_secs(600);
-const SENT: &[u8] = b"sent-tallies";
-const SINCE_RESTORES: &[u8] = b"findings-since-restores";
+
+tables! {
+    /// The counts of critical findings that the regulators were last sent.
+    SENT_TALLIES: Table<(), Sent> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"sent-tallies"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The counts of critical findings between this node's sites since each restore.
+    FINDINGS_SINCE_RESTORES: Table<(), Totals> {
+        number: Prefix::Statistics, scope: Federation, key: Fixed(b"findings-since-restores"), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Findings {
@@ -129,7 +141,7 @@ impl CaseWriter {
             self.config.is_own(&group.requester) && group.provider.as_ref().is_some_and(|it| self.config.is_own(it))
         });
         let Some(restore) = self.store.restored().filter(|_| !steps.is_empty()) else { return Ok(()) };
-        let mut totals: Totals = self.store.get(Prefix::Statistics, SINCE_RESTORES)?.unwrap_or_default();
+        let mut totals: Totals = FINDINGS_SINCE_RESTORES.get(&self.store, &())?.unwrap_or_default();
         for (group, raised, step) in steps {
             let restores = totals.keys().map(|it| it.1).chain([restore.at.0]);
             let Some(since) = restores.filter(|at| *at <= raised.0).max() else { continue };
@@ -137,7 +149,7 @@ impl CaseWriter {
             count_step(&mut counts, step);
             totals.entry((group, since)).or_default().merge(Findings::of(&counts), u64::saturating_add);
         }
-        self.store.put(batch, Prefix::Statistics, SINCE_RESTORES, &totals);
+        FINDINGS_SINCE_RESTORES.put(&self.store, batch, &(), &totals);
         Ok(())
     }
 }
@@ -162,28 +174,21 @@ impl Consultations {
 
     pub(crate) fn send_tally(&self) -> Result<()> {
         let mut totals = Totals::new();
-        self.store.vault().for_each(
-            &**self.store.engine(),
-            Prefix::ConsultationCounts,
-            |_, row: (Group, Counts)| {
-                let (group, counts) = row;
-                if self.config.is_own(&group.requester) {
-                    let total = totals.entry((Group { expert: None, ..group }, 0)).or_default();
-                    total.merge(Findings::of(&counts), u64::saturating_add);
-                }
-            },
-        )?;
+        for (group, counts) in CONSULTATION_COUNTS.select(&self.store, |row| self.config.is_own(&row.0.requester))? {
+            let total = totals.entry((Group { expert: None, ..group }, 0)).or_default();
+            total.merge(Findings::of(&counts), u64::saturating_add);
+        }
         // Any request makes a group, and requests are public.
         if totals.is_empty() {
             return Ok(());
         }
         // Read second, so that a finding which is raised meanwhile cannot count in two series.
-        let later: Totals = self.store.get(Prefix::Statistics, SINCE_RESTORES)?.unwrap_or_default();
+        let later: Totals = FINDINGS_SINCE_RESTORES.get(&self.store, &())?.unwrap_or_default();
         for (series, findings) in later {
             totals.entry((series.0.clone(), 0)).or_default().merge(findings, u64::saturating_sub);
             totals.insert(series, findings);
         }
-        let mut sent: Sent = self.store.get(Prefix::Statistics, SENT)?.unwrap_or_default();
+        let mut sent: Sent = SENT_TALLIES.get(&self.store, &())?.unwrap_or_default();
         let rows = select(Vec::from_iter(totals), &sent);
         let (padded, bound_to, mut rng) = (pad(&rows), binding(&self.ledger.node()), self.runtime.rng());
         let drafts = self.ledger.regulators()?.into_iter().filter_map(|regulator| {
@@ -197,7 +202,7 @@ impl Consultations {
         }
         let (now, mut batch) = (self.clock.now(), Batch::new());
         sent.extend(rows.into_iter().map(|(series, findings)| (series, (findings, now))));
-        self.store.put(&mut batch, Prefix::Statistics, SENT, &sent);
+        SENT_TALLIES.put(&self.store, &mut batch, &(), &sent);
         self.writer.commands.enqueue(drafts, batch).map(drop)
     }
 }

@@ -2,19 +2,28 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::consultation::routing::may_sign;
-use tessera_consensus::wire::encode;
+use tessera_consensus::SiteId;
+use tessera_storage::engine::Batch;
 
 use super::book::expert_key;
 use super::reports::checked_text;
 use super::wire::Text;
 use super::{ConsultationError, Consultations, checked, invalid, required};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 /// Of one reader, or of one hospital.
 const TEMPLATES_MAX: usize = 200;
 const LABEL_CHARS_MAX: usize = 64;
+
+tables! {
+    /// Site and reader: their report templates. Without a reader, the hospital's.
+    REPORT_TEMPLATES: Table<(SiteId, Option<String>), Vec<Template>> {
+        number: Prefix::ReportTemplates, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Impersonal, deletion: When("a reader removes a template"),
+    }
+}
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Template {
@@ -37,15 +46,15 @@ fn checked_template(it: &Template) -> Result<Template> {
     })
 }
 
-fn list_name(caller: &Caller, is_shared: bool) -> Vec<u8> {
+fn list_name(caller: &Caller, is_shared: bool) -> (SiteId, Option<String>) {
     let (site, user) = expert_key(&caller.site, &caller.user);
-    encode(&(site, (!is_shared).then_some(user)))
+    (site, (!is_shared).then_some(user))
 }
 
 impl Consultations {
     /// The templates of the caller's hospital, or the caller's own, by name.
     pub fn templates(&self, caller: &Caller, is_shared: bool) -> Result<Vec<Template>> {
-        Ok(self.store.get(Prefix::ReportTemplates, &list_name(caller, is_shared))?.unwrap_or_default())
+        Ok(REPORT_TEMPLATES.get(&self.store, &list_name(caller, is_shared))?.unwrap_or_default())
     }
 
     /// Those who sign a hospital's reports keep its templates.
@@ -80,12 +89,14 @@ impl Consultations {
                 return Err(invalid("name", format!("keep at most {TEMPLATES_MAX} templates")));
             }
             all.sort_by(|one, other| one.name.cmp(&other.name));
-            self.store.write(Prefix::ReportTemplates, &list_name(caller, is_shared), &all)?
+            let mut batch = Batch::new();
+            REPORT_TEMPLATES.put(&self.store, &mut batch, &list_name(caller, is_shared), &all);
+            if is_shared {
+                let detail = format!("changed the hospital template {name}");
+                self.audit.stage(&mut batch, caller, Action::Consultation, &Concerning::Nobody, &detail)?;
+            }
+            self.store.submit(batch)?
         };
-        if is_shared {
-            let detail = format!("changed the hospital template {name}");
-            self.audit.record_change(caller, Action::Consultation, Concerning::Nobody, detail).await;
-        }
-        self.store.durable(ticket).await
+        self.audit.durable(ticket).await
     }
 }

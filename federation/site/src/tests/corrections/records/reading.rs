@@ -1,7 +1,142 @@
 //! Samples of the tables of consultations and referrals.
 
-use super::Sample;
+use std::sync::Arc;
+
+use tessera_clinical::consultation::Service;
+use tessera_policy::Role;
+use tessera_storage::engine::Batch;
+
+use super::super::{Scene, scan};
+use super::{Probe, Sample};
+use crate::catalogue::Description;
+use crate::features::consultation::{Appraisal, Draft, File, NewMaterial, Step, Submission, Template};
+use crate::features::policy::PolicyDocument;
+use crate::tests::consultations::{self, HEADER, marks, new_case, referrals, report, signatures};
+use crate::tests::harness::{A, B, EXAMINED, REGULATOR, World, ok};
+use crate::tests::shared_node::doctor_at;
+use crate::{Caller, DAY_MS};
 
 pub(super) fn samples() -> Vec<Sample> {
-    vec![Sample::new("reading", |_| Vec::new())]
+    vec![
+        Sample::new("reading: requester", disputed_report),
+        Sample { at: B, ..Sample::new("reading: reader", second_reading) },
+        Sample { world: restored_county, ..Sample::new("reading: township", townships_case) },
+        Sample { settle: report_figures, ..Sample::new("reading: referral", referral) },
+        Sample { at: REGULATOR, settle: report_figures, ..Sample::new("reading: regulator", referral) },
+    ]
+}
+
+fn sign(scene: &Scene, expert: &Caller, id: &str) {
+    let submission = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
+    assert!(ok(scene[B].exchange.consultations.submit(expert, id, submission)).0);
+    scene.settle_cases();
+}
+
+fn disputed_report(scene: &mut Scene) -> Vec<Probe> {
+    let (id, expert) = scene.assigned_case(EXAMINED, &[]);
+    let (service, doctor) = (&scene[A].exchange.consultations, scene[A].caller());
+    let files = vec![File { name: "病历.txt".into(), bytes: b"history".to_vec() }];
+    ok(service.supplement(&doctor, &id, NewMaterial { files, ..NewMaterial::default() }));
+    scene.settle_cases();
+    signatures::certify(scene, B, "auditor@hospital-b".into());
+    sign(scene, &expert, &id);
+    ok(scene[B].exchange.consultations.signing_round(&mut Default::default()));
+    scene.settle_cases();
+    let case = ok(service.appraise(&doctor, &id, Appraisal::Dispute, "漏诊"));
+    service.outcomes(&doctor).unwrap();
+    service.send_tally().unwrap();
+    let (parties, log) = ((doctor.site, expert.site), case.entries().cloned().collect());
+    assert!(service.take_returned(Batch::new(), &parties, (case.id(), 0), log, false).unwrap());
+    vec![(&["CASE_GROUNDS"], Box::new(move |scene| scene[A].exchange.consultations.study_of(&case).unwrap().is_some()))]
+}
+
+/// The first case is signed. The second is being written, and its requester has lost a note in a restore.
+fn second_reading(scene: &mut Scene) -> Vec<Probe> {
+    let (first, expert) = scene.assigned_case(EXAMINED, &[]);
+    sign(scene, &expert, &first);
+    let id = scene.fetched_case(EXAMINED, &[], &expert);
+    let note = |scene: &Scene, text: &str| {
+        let step = Step::Note { text: text.into(), key_image: None };
+        ok(scene[A].exchange.consultations.act(&scene[A].caller(), &id, step));
+        scene.settle_cases();
+    };
+    scene.commit_times(2);
+    let backup = scene[A].host.disk.image();
+    note(scene, "恢复前");
+    scene.0.roll_back(A, &backup);
+    note(scene, "恢复后");
+    scene.reconcile();
+    let (service, text) = (&scene[B].exchange.consultations, report("待定").text);
+    service.note_image_sent(&expert, EXAMINED, Some(&scene[A].site_id())).unwrap();
+    ok(service.save_draft(&expert, &id, Draft { text: text.clone(), revision: 0 }));
+    ok(service.change_marks(&expert, &id, Some(marks::length("a", EXAMINED, "12 mm")), None));
+    let template = Template { name: "胸部".into(), modality: "CT".into(), specialty: String::new(), text };
+    ok(service.change_template(&expert, true, None, Some(template)));
+    let has_marks = move |scene: &Scene| {
+        let service = &scene[B].exchange.consultations;
+        !service.marks(&expert, &ok(service.read(&expert, &id))).unwrap().is_empty()
+    };
+    vec![(&["READING_MARKS"], Box::new(has_marks))]
+}
+
+fn restored_county() -> World {
+    let mut world = World::with_shared_node();
+    world.roll_back(A, &world[A].host.disk.image());
+    world.reconcile();
+    world.restart(A);
+    world.commit_times(2);
+    world
+}
+
+/// Hospital A reads a township's study, which grows. It holds back a study of its own whose patient is in doubt.
+fn townships_case(scene: &mut Scene) -> Vec<Probe> {
+    let image =
+        |study, number| Description { patient_id: "T".into(), ..consultations::scan(study, number, "胸部CT平扫") };
+    let roster = format!("{HEADER}chief,C,chief,county,3A,permanent,permanent,chest,9");
+    scene.approve(B, &scene.propose(A, PolicyDocument::ExpertRoster, &roster).unwrap()).unwrap();
+    let (service, expert) =
+        (&scene[A].exchange.consultations, scene[A].new_user_at("hospital-a", "chief", Role::Radiologist));
+    scene[A].store_at("township", image("1.2.20", 1), 1);
+    scene.register(A);
+    let id = ok(service.request(&doctor_at(scene, "township"), new_case("1.2.20", Service::Hosted))).id().to_string();
+    ok(service.act(&expert, &id, Step::Critical { code: String::new(), text: "气胸".into() }));
+    scene[A].store_at("township", image("1.2.20", 2), 1);
+    let hosting = "[[hosting]]\nprovider = 'hospital-b'\nmode = 'whole'\nresponsible = 'chief'";
+    scene.propose(A, PolicyDocument::Hosting, hosting).unwrap();
+    for (study, sex) in [("1.2.21", "M"), ("1.2.22", "F")] {
+        let image = Description { patient_id: "H".into(), sex: sex.into(), ..image(study, 1) };
+        scene[A].store_at("hospital-a", image, scene.now().0);
+    }
+    scene.executor.advance(60_000);
+    scene.commit();
+    scene.settle_cases();
+    Vec::new()
+}
+
+/// The referred study grows after hospital B has fetched it.
+fn referral(scene: &mut Scene) -> Vec<Probe> {
+    let (_, expert) = scene.assigned_case(EXAMINED, &[]);
+    let (doctor, mut letter) =
+        (scene[A].signed_in("doctor", Role::Physician), referrals::letter("hospital-b", &[EXAMINED]));
+    letter.enclosure.patient = "hospital:HOSPITAL-A/Y".into();
+    let id = ok(scene[A].exchange.referrals.refer(&doctor, letter)).id().to_string();
+    scene.settle_cases();
+    ok(scene[B].exchange.consultations.fetch(&expert, &id, EXAMINED, Arc::new(drop)));
+    scene[A].store_quiet(Description { sop_instance: "1.2.4.1.9".into(), ..scan(EXAMINED, "Y") });
+    scene.publish(A);
+    ok(scene[A].exchange.committee.report_to(&scene[A].caller(), Some(scene[REGULATOR].site_id())));
+    report_figures(scene);
+    Vec::new()
+}
+
+/// A restored regulator gets the reports on the next day.
+fn report_figures(scene: &Scene) {
+    if scene[REGULATOR].base.store.restored().is_some() {
+        scene.executor.advance(DAY_MS);
+        scene.commit();
+    }
+    ok(scene[A].exchange.referrals.check_all());
+    scene[A].exchange.committee.send(&scene[A].site_id()).unwrap();
+    scene.settle_cases();
+    scene[REGULATOR].activity.count_certified().unwrap();
 }

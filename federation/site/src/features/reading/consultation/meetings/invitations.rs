@@ -8,10 +8,10 @@ use tessera_clinical::consultation::{Duty, HospitalLevel};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::record::NAME_CHARS_MAX;
 use super::wire::{DoctorName, GUEST, MeetingEvent};
-use crate::features::audit::Action;
 use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
 use crate::features::consultation::wire::{Entry, Event, Offer, Person};
 use crate::features::consultation::{
@@ -184,11 +184,10 @@ impl Consultations {
                 return Ok(case);
             }
             let named = self.confirm_guest(&case, &guest).await?;
-            if let Some(case) = self.append_if_unchanged(&case, vec![invitation(&case.state, named)])? {
-                let detail = format!("invite {}@{site} in {}", guest.user, case.id());
-                self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
-                self.store.sync().await?;
-                return Ok(case);
+            let (mut batch, detail) = (Batch::new(), format!("invite {}@{site} in {}", guest.user, case.id()));
+            self.audit_step(&mut batch, caller, &case.state, &detail)?;
+            if let Some((case, ticket)) = self.append_with(batch, &case, vec![invitation(&case.state, named)])? {
+                return self.audit.durable(ticket).await.map(|()| case);
             }
         }
         Err(ConsultationError::NotAllowed("invite").into())

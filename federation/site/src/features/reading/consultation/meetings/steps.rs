@@ -7,7 +7,6 @@ use tessera_consensus::wire::encode;
 
 use super::invitations::invitation;
 use super::wire::{MeetingEvent, Plan, Who};
-use crate::features::audit::Action;
 use crate::features::consultation::key_images::KEY_IMAGES_MAX;
 use crate::features::consultation::marks::{MARKS_MAX, checked_mark};
 use crate::features::consultation::wire::{Ending, EntryId, Event, Person};
@@ -96,11 +95,10 @@ impl Consultations {
             for event in self.meeting_events(&case, &by, step)? {
                 self.writer.append(&mut change, Some(by.clone()), event)?;
             }
+            self.audit_step(&mut change.batch, caller, &case.state, &format!("meeting-{name} in {}", case.id()))?;
             self.writer.commit(change)?
         };
-        let detail = format!("meeting-{name} in {}", case.id());
-        self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
-        self.store.durable(ticket).await.map(|()| case.shown_to(caller))
+        self.audit.durable(ticket).await.map(|()| case.shown_to(caller))
     }
 
     fn meeting_events(&self, case: &Case, by: &Person, step: MeetingStep) -> Result<Vec<Event>> {

@@ -9,10 +9,10 @@ use tessera_clinical::consultation::Duty;
 use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::{Identifier, Role};
+use tessera_storage::engine::Ticket;
 
 use super::candidates::Candidate;
 use super::{PriorEvent, Priors, RELEVANT_MAX, identifiers_of};
-use crate::features::audit::Action;
 use crate::features::consultation::request::PRIORS_MAX;
 use crate::features::consultation::wire::{Event, Material, StudyChange};
 use crate::features::consultation::writer::Change;
@@ -139,13 +139,14 @@ impl Priors {
         let searched = (!is_only_study || !candidates.is_empty()).then(|| patient.reveal_command_form());
         let (added, mut events) = self.choose(case, candidates, is_final).await?;
         events.extend((state.priors.searched.as_ref() != Some(&searched)).then_some(PriorEvent::Searched(searched)));
-        let count = added.len();
-        let is_written = self.add(case, added, events)?;
-        if is_written && count > 0 {
-            let detail = format!("added {count} priors automatically to {}", case.id());
-            cases.audit.record_change(&caller, Action::Consultation, case.subject(), detail).await;
+        if !cases.ledger.has_protocol_4()? {
+            events.clear();
         }
-        Ok(is_written && is_final)
+        if added.is_empty() && events.is_empty() {
+            return Ok(is_final);
+        }
+        let Some(ticket) = self.add(&caller, case, added, events)? else { return Ok(false) };
+        cases.audit.durable(ticket).await.map(|()| is_final)
     }
 
     /// The most relevant candidates and the wanted ones, as far as the case lacks them; and the refusals.
@@ -174,23 +175,27 @@ impl Priors {
         Ok((added, refused.difference(&priors.refused).cloned().map(PriorEvent::Refused).collect()))
     }
 
-    /// Returns `false` if the case has changed too much since it was `seen`.
-    fn add(&self, seen: &Case, added: Vec<Candidate>, mut events: Vec<PriorEvent>) -> Result<bool> {
+    /// Returns `None` if the case has changed too much since it was `seen`.
+    fn add(
+        &self,
+        caller: &Caller,
+        seen: &Case,
+        added: Vec<Candidate>,
+        events: Vec<PriorEvent>,
+    ) -> Result<Option<Ticket>> {
         let (cases, main) = (&self.cases, &seen.state.study().uid);
-        if !cases.ledger.has_protocol_4()? {
-            events.clear();
-        }
-        if added.is_empty() && events.is_empty() {
-            return Ok(true);
-        }
         let _updating = cases.book.lock();
         let is_same = |it: &CaseState| it.is_open && is_ready(it) && it.studies[1..] == seen.state.studies[1..];
-        let Some(case) = cases.book.get(&seen.id())?.filter(|it| is_same(&it.state)) else { return Ok(false) };
+        let Some(case) = cases.book.get(&seen.id())?.filter(|it| is_same(&it.state)) else { return Ok(None) };
         if cases.is_in_doubt(main.as_str())? || cases.study_of(&case)?.is_none() {
-            return Ok(false);
+            return Ok(None);
         }
         let grounds = added.iter().filter_map(|it| Some((it.study.uid.clone(), it.grounds.clone()?))).collect();
         let (mut priors, mut change) = (Vec::from_iter(added.into_iter().map(|it| it.study)), Change::of(&case));
+        if !priors.is_empty() {
+            let detail = format!("added {} priors automatically to {}", priors.len(), case.id());
+            cases.audit_step(&mut change.batch, caller, &case.state, &detail)?;
+        }
         cases.watch(&mut change, main, &priors, grounds)?;
         // An own study may be in the PACS or in a slower tier.
         for own in priors.iter().filter(|it| cases.config.is_own(&it.holder)) {
@@ -209,6 +214,6 @@ impl Priors {
         for event in supplement.into_iter().chain(events.into_iter().map(Event::Priors)) {
             cases.writer.append(&mut change, None, event)?;
         }
-        cases.writer.commit(change).map(|_| true)
+        cases.writer.commit(change).map(|(_, ticket)| Some(ticket))
     }
 }

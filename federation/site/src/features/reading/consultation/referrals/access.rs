@@ -7,14 +7,13 @@ use tessera_federation::{ConsultationId, ledger_site};
 use tessera_policy::{Identifier, Purpose, Uid, VisibilityClass};
 
 use super::wire::{Enclosure, Letter, Patient, Referral};
-use super::{is_doctor, side_for};
+use super::{REFERRALS, is_doctor, side_for};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::{self, StudyRecord};
 use crate::features::consultation::wire::{Agreement, Study};
 use crate::features::consultation::{CaseBook, ConsultationError, Consultations};
 use crate::features::disclosure::CaseClaim;
 use crate::features::validity::{Ground, Validity, Viewer};
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 impl Patient {
@@ -66,12 +65,12 @@ impl Enclosure {
 
 impl CaseBook {
     pub fn referral(&self, id: &ConsultationId) -> Result<Option<Referral>> {
-        self.store.get(Prefix::Referrals, id.as_bytes())
+        REFERRALS.get(&self.store, id)
     }
 
     /// It blocks.
     pub(crate) fn for_each_referral(&self, mut visit: impl FnMut(Referral)) -> Result<()> {
-        Ok(self.store.vault().for_each(&**self.store.engine(), Prefix::Referrals, |_, it: Referral| visit(it))?)
+        REFERRALS.scan(&self.store).try_for_each(|it| it.map(&mut visit))
     }
 
     /// The claim of a referral that shares this version of the study with the user's site, if its grounds hold.

@@ -8,7 +8,6 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Entry, Event, Listing, Referral, Tagged};
 use super::{Referrals, Side};
-use crate::store::Prefix;
 use crate::store::journal::wire::Kind;
 use crate::{Result, lock};
 
@@ -64,7 +63,7 @@ impl Referrals {
         let _updating = lock(&self.updating);
         let Some(mut referral) = self.cases.book.referral(id)? else { return Ok(()) };
         if self.add_lost_endings(&mut referral)? {
-            self.commit(&referral)?;
+            self.commit(Batch::new(), &referral)?;
         }
         Ok(())
     }
@@ -72,12 +71,10 @@ impl Referrals {
     /// Deletes a referral in one write with `batch`, unless it has a step after `until_ms`. Returns whether it did.
     pub(crate) fn delete(&self, id: &ConsultationId, until_ms: u64, mut batch: Batch) -> Result<bool> {
         let (_updating, store) = (lock(&self.updating), &self.cases.store);
-        if self.cases.book.referral(id)?.is_none_or(|it| it.changed().0 > until_ms) {
+        let Some(referral) = self.cases.book.referral(id)?.filter(|it| it.changed().0 <= until_ms) else {
             return Ok(false);
-        }
-        store.delete(&mut batch, Prefix::Referrals, id.as_bytes());
-        store.delete(&mut batch, Prefix::ReferredVersions, id.as_bytes());
-        store.delete(&mut batch, Prefix::RecentReferrals, id.as_bytes());
+        };
+        store.delete_owned(&mut batch, &referral)?;
         store.submit(batch)?;
         self.revision.fetch_add(1, Ordering::SeqCst);
         Ok(true)

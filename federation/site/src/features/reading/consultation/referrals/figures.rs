@@ -3,19 +3,28 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
-use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
+use tessera_consensus::{SiteId, kernel};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
 use super::wire::{Counts, Flow, REFERRAL_FIGURES, SiteFigures};
 use super::{Referrals, State};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
 /// A site's newest rows, which fit a message.
 const REPORTED_MAX: usize = 1_500;
+
+tables! {
+    /// Site: at a regulator, the counts of the referrals that it has sent.
+    REPORTED_REFERRALS: Table<SiteId, SiteFigures> {
+        number: Prefix::ReferralFigures, scope: Node, key: By(|site| text(site.as_str())), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Each hospital sends them every day"), correction: Impersonal,
+        deletion: Never("there is one for each site"),
+    }
+}
 
 impl Referrals {
     fn count(&self) -> Result<BTreeMap<Flow, Counts>> {
@@ -39,7 +48,7 @@ impl Referrals {
     pub fn figures(&self, caller: &Caller) -> Result<BTreeMap<Flow, Counts>> {
         let mut figures = self.count()?;
         figures.retain(|it, _| caller.may_see(it.from.as_str()) || caller.may_see(it.to.as_str()));
-        for SiteFigures(rows) in self.cases.store.all::<SiteFigures>(Prefix::ReferralFigures, usize::MAX)? {
+        for SiteFigures(rows) in REPORTED_REFERRALS.all(&self.cases.store)? {
             figures.extend(rows);
         }
         Ok(figures)
@@ -77,7 +86,7 @@ impl Referrals {
         if !self.cases.ledger.is_observer() || report.0.iter().any(|it| it.0.from != message.from) {
             return Ok(false);
         }
-        self.cases.store.put(&mut batch, Prefix::ReferralFigures, message.from.as_str().as_bytes(), &report);
+        REPORTED_REFERRALS.put(&self.cases.store, &mut batch, &message.from, &report);
         self.cases.store.submit(batch).map(|_| true)
     }
 }

@@ -33,10 +33,25 @@ use super::filter::folded;
 use super::{ConsultationError, Consultations};
 use crate::features::audit::Action;
 use crate::features::messages::Failure;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
 
 const LISTED_MAX: usize = 200;
+
+tables! {
+    /// Referral: its letter, and what both hospitals have added.
+    REFERRALS: Table<ConsultationId, Referral> {
+        number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Referral, restore: Recovered("The other node returns it, and the journal keeps an ended one closed"),
+        correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
+    }
+    /// Referral: that it is open, unseen or recently changed.
+    RECENT_REFERRALS: Table<ConsultationId, ConsultationId> {
+        number: Prefix::RecentReferrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Referral, restore: Recovered("Follows the referrals that return"), correction: Impersonal,
+        deletion: With(|referral: &Referral| [referral.id()]),
+    }
+}
 
 pub struct Referrals {
     cases: Arc<Consultations>,
@@ -92,7 +107,7 @@ impl Referrals {
     }
 
     fn recent_ids(&self) -> Result<Vec<ConsultationId>> {
-        let mut ids: Vec<ConsultationId> = self.cases.store.all(Prefix::RecentReferrals, usize::MAX)?;
+        let mut ids = RECENT_REFERRALS.all(&self.cases.store)?;
         ids.sort();
         Ok(ids)
     }
@@ -132,13 +147,7 @@ impl Referrals {
         if typed.is_empty() {
             return self.recent(caller);
         }
-        let mut found = Vec::new();
-        self.cases.book.for_each_referral(|it| {
-            if found.len() <= LISTED_MAX && side_for(caller, &it).is_some() && names(&it, typed) {
-                found.push(it);
-            }
-        })?;
-        Ok(found)
+        REFERRALS.select(&self.cases.store, |it| side_for(caller, it).is_some() && names(it, typed))
     }
 
     /// The referrals whose latest change has not reached the other hospital, and why.

@@ -9,6 +9,7 @@ use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_policy::{Identifier, Uid};
+use tessera_storage::engine::Batch;
 
 use super::wire::{Enclosure, Entry, Event, Kind, Letter, Listing, Patient, Referral};
 use super::{Referrals, Side, is_doctor};
@@ -20,8 +21,6 @@ use crate::{Caller, Result, lock};
 const TEXT_CHARS_MAX: usize = 4_000;
 const LINE_CHARS_MAX: usize = 200;
 const STUDIES_MAX: usize = 16;
-/// Studies that a form offers.
-const OFFERED_MAX: usize = 100;
 const DAYS_AHEAD_MAX: i32 = 90;
 /// How far an appointment may lie in the past, for a patient who is already there.
 const MINUTES_PAST_MAX: u64 = 60;
@@ -148,7 +147,7 @@ impl Referrals {
         cases.audit.record_access(caller, Action::Search, about, "referrals".into()).await?;
         let (mut all, mut offered) = (validity.identities.studies_under(&patient.identifiers(validity)?)?, Vec::new());
         all.sort_by(|one, other| other.description.study_date.cmp(&one.description.study_date));
-        for it in all.iter().take(OFFERED_MAX) {
+        for it in &all {
             if let Some(study) = patient.study(validity, &caller.site, &it.description.study)? {
                 offered.push(cases.describe(&study)?);
             }
@@ -236,11 +235,11 @@ impl Referrals {
             if self.recent(caller)?.iter().any(|it| it.is_open() && key(it.letter()) == key(&letter)) {
                 return Err(invalid("to", "the same referral to this hospital is already open"));
             }
-            self.commit(&referral)?
+            let (mut batch, detail) = (Batch::new(), format!("sent referral {}", letter.id));
+            cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), &detail)?;
+            self.commit(batch, &referral)?
         };
-        let detail = format!("sent referral {}", letter.id);
-        cases.audit.record_change(caller, Action::Consultation, referral.subject(), detail).await;
-        cases.store.durable(ticket).await.map(|()| referral)
+        cases.audit.durable(ticket).await.map(|()| referral)
     }
 
     fn event_of(&self, caller: &Caller, referral: &Referral, step: Step) -> Result<Event> {
@@ -276,8 +275,8 @@ impl Referrals {
             Event::Completed { .. } => Some(Listing::default()),
             _ => None,
         };
-        let (referral, ticket, is_new) = {
-            let _updating = lock(&self.updating);
+        let (ticket, referral) = {
+            let (_updating, mut batch) = (lock(&self.updating), Batch::new());
             let (mut referral, _) = self.find_for(caller, id, name)?;
             let known = known.unwrap_or(u32::MAX).min(referral.steps_for(side));
             if event == Event::Seen && (known == 0 || referral.entries(side).any(|it| it.known >= known)) {
@@ -288,18 +287,15 @@ impl Referrals {
                 let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
                 let entry = Entry { at: cases.clock.now().max(after), by, known, event };
                 referral.parts[side as usize].entries.push(self.tagged("entry", seen.letter(), entry));
+                cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), &detail)?;
             }
             if let Some(listing) = listing {
                 self.set_listing(&mut referral, side, listing);
             }
             // A repetition is committed too, because the first attempt may not be durable yet.
-            let ticket = self.commit(&referral)?;
-            (referral, ticket, is_new)
+            (self.commit(batch, &referral)?, referral)
         };
-        if is_new {
-            cases.audit.record_change(caller, Action::Consultation, referral.subject(), detail).await;
-        }
-        cases.store.durable(ticket).await.map(|()| referral)
+        cases.audit.durable(ticket).await.map(|()| referral)
     }
 
     /// A referral in which the caller can take a step.

@@ -6,10 +6,11 @@ use std::time::Duration;
 use tessera_clinical::consultation::{Title, Urgency};
 use tessera_federation::ConsultationId;
 use tessera_policy::{Role, Uid};
+use tessera_storage::engine::Batch;
 
 use super::state::OPEN_MS;
 use super::wire::{Enclosure, Event, Listing, Referral};
-use super::{Referrals, Side, State};
+use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side, State};
 use crate::catalogue::copies::CopyId;
 use crate::features::consultation::dispatch::assertion;
 use crate::features::consultation::wire::Person;
@@ -17,7 +18,6 @@ use crate::features::consultation::{Consultations, MINUTE_MS};
 use crate::features::disclosure::CaseRefusal;
 use crate::features::prefetch::Prefetch;
 use crate::retry::{retry_on_error, run_checks};
-use crate::store::Prefix;
 use crate::{Caller, Result, lock};
 
 /// A study that the queue has given up is asked for again after this long.
@@ -77,7 +77,7 @@ impl Referrals {
             retry_on_error(self.prefetch(id).await, "referrals")?;
             retry_on_error(self.retire(id), "referrals")?;
         }
-        if self.cases.store.all::<Referral>(Prefix::Referrals, 1)?.is_empty() {
+        if REFERRALS.is_empty(&self.cases.store)? {
             return Ok(false);
         }
         let this = self.clone();
@@ -121,7 +121,7 @@ impl Referrals {
             // A change in the meantime has woken the worker again.
             if listing != *referral.listing(side) && self.cases.book.referral(id)?.as_ref() == Some(&referral) {
                 self.set_listing(&mut referral, side, listing);
-                self.commit(&referral)?;
+                self.commit(Batch::new(), &referral)?;
             }
         }
         Ok(())
@@ -190,6 +190,6 @@ impl Referrals {
         if it.is_open() || is_unseen || cases.clock.lower_bound().since(it.changed()) < OPEN_MS {
             return Ok(());
         }
-        cases.store.remove(Prefix::RecentReferrals, id.as_bytes()).map(drop)
+        RECENT_REFERRALS.remove(&cases.store, id).map(drop)
     }
 }

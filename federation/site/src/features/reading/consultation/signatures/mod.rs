@@ -5,7 +5,6 @@
 
 mod signing;
 mod statement;
-mod trust;
 mod wire;
 
 use std::collections::BTreeSet;
@@ -16,19 +15,28 @@ use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_pki::{Signature, Verified};
 
+pub use crate::features::policy::trust::Trust;
 pub use signing::{SignReply, SignRequest, Signer};
-pub use trust::Trust;
 
 use super::wire::{Digest, Entry};
 use super::{Case, Consultations, IssuedReport};
 use crate::Result;
-use crate::store::Prefix;
-use wire::Envelope;
+use crate::store::tables;
+pub(crate) use wire::{ENVELOPE_BYTES_MAX, Envelope};
 
 /// The newest signatures of one report that are tried. An honest node sends a second one to add a time stamp.
 const ATTEMPTS_MAX: usize = 2;
 /// How long the filed document, which cannot change, waits for a pending signature.
 const FILING_WAIT_MS: u64 = 45_000;
+
+tables! {
+    /// Case and report version: the roots and the certificate with which its signature was first verified.
+    ACCEPTED_SIGNATURES: Table<(ConsultationId, u32), Accepted> {
+        number: Prefix::AcceptedSignatures, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Verified again when the case returns"), correction: Kept,
+        deletion: With(|case: &Case| case.state.reports.iter().filter_map(|it| Some((case.id(), it.version?)))),
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SignatureKind {
@@ -82,13 +90,13 @@ impl IssuedReport {
 }
 
 impl Case {
-    fn announced_tag(&self, report: &IssuedReport) -> Option<&str> {
+    fn announced_tag(&self, report: &IssuedReport) -> Option<String> {
         let before = self.entries().take(report.position).filter(|it| report.is_signer_of(it));
         before.last().and_then(wire::announced_tag)
     }
 
     /// Why the signer's node last refused a signature of the report.
-    fn signers_refusal(&self, report: &IssuedReport) -> Option<&str> {
+    fn signers_refusal(&self, report: &IssuedReport) -> Option<String> {
         let later = self.entries().skip(report.position).filter(|it| report.is_signer_of(it));
         later.filter_map(wire::refused).filter(|it| Some(it.0) == report.version).last().map(|it| it.1)
     }
@@ -105,14 +113,14 @@ impl Consultations {
     /// How a report is signed, as this node verifies it now. `None` for one without a signer.
     pub fn signature(&self, case: &Case, report: &IssuedReport) -> Result<Option<ReportSignature>> {
         let (Some(version), Some(signer)) = (report.version, &report.signer) else { return Ok(None) };
-        let (name, mut refusal) = (record_name(case.id(), version), None);
-        let accepted = self.store.get::<Accepted>(Prefix::AcceptedSignatures, &name)?;
+        let (name, mut refusal) = ((case.id(), version), None);
+        let accepted = ACCEPTED_SIGNATURES.get(&self.store, &name)?;
         for (attempt, (envelope, received)) in case.envelopes(report).into_iter().rev().enumerate() {
             let (hash, trust) = (digest(&encode(&envelope)), self.signature_trust());
             let known = accepted.as_ref().filter(|it| it.envelope == hash);
             let anchors = match known {
                 Some(it) => (it.roots.as_slice(), std::slice::from_ref(&it.fingerprint)),
-                None if attempt < ATTEMPTS_MAX => trust.anchors(signer),
+                None if attempt < ATTEMPTS_MAX => trust.anchors(&signer.site, &signer.user),
                 None => continue,
             };
             let statement = statement::find(case, report, &envelope.statement).ok_or("mismatch");
@@ -120,7 +128,7 @@ impl Consultations {
                 Ok(it) => {
                     if known.is_none() {
                         let kept = Accepted { envelope: hash, roots: it.roots(), fingerprint: it.fingerprint.clone() };
-                        self.store.write(Prefix::AcceptedSignatures, &name, &kept).map(drop)?;
+                        ACCEPTED_SIGNATURES.write(&self.store, &name, &kept).map(drop)?;
                     }
                     let is_stamped = it.signature.timestamp.is_some();
                     return Ok(Some(ReportSignature {
@@ -135,7 +143,7 @@ impl Consultations {
         }
         let job = self.signing(case.id(), version)?;
         let is_idle = job.as_ref().is_none_or(|it| it.fault.is_some());
-        let (kind, fault) = match (case.signers_refusal(report).filter(|_| is_idle).or(refusal), job) {
+        let (kind, fault) = match (case.signers_refusal(report).filter(|_| is_idle).as_deref().or(refusal), job) {
             (Some(fault), _) => (SignatureKind::Refused, Some(fault.to_owned())),
             (None, Some(job)) => (SignatureKind::Pending, job.fault),
             (None, None) if case.announced_tag(report).is_some() => (SignatureKind::Pending, None),
