@@ -2,15 +2,17 @@
 
 use std::sync::Arc;
 
+use tessera_consensus::wire::encode;
 use tessera_policy::Role;
 
 use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
 use crate::catalogue::{Description, Retirement, deidentified};
-use crate::features::deidentified::{Approval, CopyKey, State};
+use crate::features::deidentified::{Approval, CopyKey, Set, State, Usage};
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::registration::EraseStudy;
 use crate::features::teaching::wire::{Audience, Content, Filter, Heading, Key, Plan, Solution, Stage};
 use crate::features::teaching::{Source, Teaching};
+use crate::store::{Paging, Prefix, VAULT};
 use crate::{Caller, lock};
 
 const STUDY: &str = "1.2.77";
@@ -350,4 +352,49 @@ fn a_course_shares_its_recording_and_shows_only_its_teacher_the_progress() {
     assert_eq!(error_code(ready(site.part(&learner, &course, recording, 0))), NOT_FOUND);
     lock(&world.network.old_release).insert(world[C].id());
     assert_eq!(ok(site.courses(&learner)).missing, [world[C].site_id()]);
+}
+
+/// Another secret would change the UIDs and pseudonyms within a running project.
+#[test]
+fn the_secret_of_a_set_is_frozen() {
+    let (world, set) = (World::new(), Set { usage: Usage::Teaching, id: *b"0123456789abcdef" });
+    let material =
+        world[A].base.store.vault().key(Prefix::DeviceMasks, b"\x06secret\x0ahospital-a\x010123456789abcdef");
+    let secret = world[A].exchange.copies.secret(&world[A].site_id(), set);
+    assert_eq!(secret.0, blake3::derive_key("tessera v1 de-identification", &material));
+}
+
+#[test]
+fn held_copies_are_paged_oldest_first() {
+    let (world, _) = added(Audience::Hospital);
+    let ((holder, author), copies) = (doctor(&world, A, "author"), &world[A].exchange.copies);
+    let held = [(); 3].map(|()| {
+        world.executor.advance(1_000);
+        let key = ok(holder.add(&author, &Source::Study(STUDY.into()), exercise(Audience::Hospital)));
+        world.run_copies();
+        key.id
+    });
+    let first = copies.held_page(&author, Paging::new(None, 2)).unwrap();
+    let last = copies.held_page(&author, Paging::new(first.next, 2)).unwrap();
+    assert_eq!(Vec::from_iter(first.items.iter().chain(&last.items).map(|it| it.0.set.id)), held);
+    assert_eq!((first.items.len(), last.next), (2, None));
+    assert!(copies.held(&Caller { site: site_id("township"), ..author }).unwrap().is_empty());
+}
+
+#[test]
+fn a_courses_records_have_their_released_names_and_are_deleted_with_it() {
+    let world = World::new();
+    let ((site, teacher), store) = (doctor(&world, A, "author"), &world[A].base.store);
+    let plan =
+        Plan { title: "读片".into(), description: String::new(), audience: Audience::Hospital, cases: Vec::new() };
+    let key = ok(site.save_course(&teacher, None, plan));
+    let recording = ok(site.add_recording(&teacher, &key, "第一讲".into(), 1));
+    ok(site.add_part(&teacher, &key, recording, 0, vec![7]));
+    ok(site.enrol(&teacher, &key, true));
+    let (name, part) = (encode(&key), encode(&(&key, recording, 0_u32)));
+    let records = [(Prefix::Courses, &name), (Prefix::Enrolments, &name), (Prefix::RecordingParts, &part)];
+    let stored = || records.map(|it| store.engine().get(VAULT, &store.vault().key(it.0, it.1)).unwrap().is_some());
+    assert_eq!(stored(), [true; 3]);
+    ok(site.delete_course(&teacher, &key));
+    assert_eq!(stored(), [false; 3]);
 }

@@ -3,11 +3,13 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use tessera_policy::{Role, VisibilityClass};
 
 use super::{Attributes, PERSON, REPORT, ROW, Scene, record, report, scan};
 use crate::catalogue::Description;
+use crate::features::audit::{Action, AuditFilter};
 use crate::features::film::{
     Desk, IdentityCheck, IssueArchive, IssueFilm, Issued, LinkKind, Portal, ReadingAnswer, Text, TextGateway, Visit,
 };
@@ -284,4 +286,23 @@ fn an_archive_is_deleted_after_its_last_study() {
     assert_eq!(error_code(open(&portal, &issued)), Some("portal.not_found"));
     let holder = node.base.store.get::<()>(crate::store::Prefix::ArchiveHolders, issued.status.link.id.as_bytes());
     assert!(matches!(holder, Ok(None)));
+}
+
+#[test]
+fn a_credential_its_holder_and_its_audit_record_are_one_write() {
+    let mut scene = Scene::new();
+    let earlier = issue(&scene, "X").status.link.id;
+    let disk = scene[A].host.disk.clone().auto_flush(false);
+    assert!(services(&scene).0.issue_archive(&scene[A].caller(), request("X")).now_or_never().is_none());
+    disk.flush_next(1);
+    scene.0.restart(A);
+    let (node, store) = (&scene[A], &scene[A].base.store);
+    let all = ok(services(&scene).0.archives(&node.caller(), "X"));
+    let id = &all.iter().find(|it| it.link.id != earlier).unwrap().link.id;
+    let holder = store.vault().key(crate::store::Prefix::ArchiveHolders, id.as_bytes());
+    assert!(store.engine().get(crate::store::VAULT, &holder).unwrap().is_some());
+    ok(node.users.audit.durable(Default::default()));
+    let trail =
+        ok(node.users.audit.search(&node.caller(), AuditFilter { limit: 99, ..AuditFilter::default() })).records;
+    assert!(trail.iter().any(|it| it.event.action == Action::PortalLinkChanged && it.event.detail.contains(id)));
 }

@@ -8,12 +8,18 @@ use super::admission::EXPERT_USER;
 use super::{Links, MINUTE_MS, Portal, Visit};
 use crate::Result;
 use crate::features::audit::{Action, StudyAccessRecord};
-use crate::store::Prefix;
+use crate::store::tables;
 
 /// Within this time, one entry stands for a user's consecutive accesses of one kind.
 const MERGED_MS: u64 = 5 * MINUTE_MS;
-/// The record that says since when accesses are indexed. No study has this UID.
-const INDEXED_SINCE: &[u8] = b"since";
+
+tables! {
+    /// Since when the accesses to studies are indexed.
+    ACCESSES_INDEXED_SINCE: Table<(), u64> {
+        number: Prefix::StudyAccesses, scope: Node, key: Fixed(b"since"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
 
 #[derive(Clone, Debug)]
 pub struct AccessEntry {
@@ -51,8 +57,8 @@ pub enum AccessKind {
 impl Links {
     /// Notes the time of the first start that indexes accesses. An older study may have earlier ones.
     pub(crate) fn note_first_start(&self) -> Result<()> {
-        if self.store.get::<u64>(Prefix::StudyAccesses, INDEXED_SINCE)?.is_none() {
-            self.store.write(Prefix::StudyAccesses, INDEXED_SINCE, &self.clock.wall().0)?;
+        if ACCESSES_INDEXED_SINCE.get(&self.store, &())?.is_none() {
+            ACCESSES_INDEXED_SINCE.write(&self.store, &(), &self.clock.wall().0)?;
         }
         Ok(())
     }
@@ -73,7 +79,7 @@ impl Portal {
         visit.require_patient()?;
         let study = self.study(visit)?;
         let (mut records, is_full) = self.links.audit.accesses(&study)?;
-        let since_ms: Option<u64> = self.links.store.get(Prefix::StudyAccesses, INDEXED_SINCE)?;
+        let since_ms: Option<u64> = ACCESSES_INDEXED_SINCE.get(&self.links.store, &())?;
         let is_truncated = is_full || since_ms.is_none_or(|since_ms| study.first_received_ms < since_ms);
         // A report that was read at another hospital began as a disclosure.
         let mut read = Vec::new();

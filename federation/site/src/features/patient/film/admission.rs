@@ -1,6 +1,7 @@
 //! Opens a session with a link and its code, and checks a session at each use.
 
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
@@ -117,7 +118,7 @@ impl Portal {
             let error = if link.is_locked() { FilmError::Locked } else { FilmError::WrongCode { attempts_left } };
             return Err(error.into());
         }
-        let link = self.links.clear_wrong_codes(&link.id).await?;
+        let link = self.links.clear_wrong_codes(&link.id, Batch::new()).await?;
         self.confirm(&link, None).await?;
         let (longest, idle) = session_minutes(kind);
         let expires_ms = link.expires_ms.min(self.links.now_ms() + longest * MINUTE_MS);

@@ -15,8 +15,16 @@ use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::features::history::HistoryEntry;
 use crate::features::sensitivity::Class;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
+
+tables! {
+    /// Archive credential: its patient's checked identifiers, telephone number and announced reports, until it ends.
+    pub(super) ARCHIVE_HOLDERS: Table<str, Holder> {
+        number: Prefix::ArchiveHolders, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Link, restore: Backup, correction: Checked, deletion: With(|link: &Link| [&*link.id]),
+    }
+}
 
 /// An adult's credential outlasts every retention period.
 const LIFETIME_DAYS: u32 = 36_500;
@@ -68,7 +76,7 @@ fn coming_of_age_ms(studies: &[StudyRecord], age: u32) -> Option<u64> {
 
 impl Links {
     pub(super) fn holder(&self, link: &str) -> Result<Holder> {
-        Ok(self.store.get(Prefix::ArchiveHolders, link.as_bytes())?.ok_or(FilmError::NotFound)?)
+        Ok(ARCHIVE_HOLDERS.get(&self.store, link)?.ok_or(FilmError::NotFound)?)
     }
 
     /// The study as a film's subject, if it is in the archive.
@@ -112,7 +120,7 @@ impl Links {
     /// Whether a link is the archive credential of a child who is now of age. Its expiry does not cover a birth date
     /// that was wrong or missing at issue.
     pub(super) fn is_outgrown(&self, link: &Link) -> Result<bool> {
-        let Some(holder) = self.store.get::<Holder>(Prefix::ArchiveHolders, link.id.as_bytes())? else {
+        let Some(holder) = ARCHIVE_HOLDERS.get(&self.store, &link.id)? else {
             return Ok(false);
         };
         let birthday = self.of_age_ms(link, &holder)?;
@@ -145,13 +153,14 @@ impl Links {
 
     /// Deletes the identifiers and telephone numbers of the credentials that have ended.
     pub(super) fn delete_former_holders(&self) -> Result<()> {
-        let (now_ms, mut ended) = (self.clock.lower_bound().0, Vec::new());
-        self.store.vault().for_each(&**self.store.engine(), Prefix::ArchiveHolders, |_, it: Holder| {
-            if self.get(&it.link).is_ok_and(|link| link.has_ended(now_ms)) {
-                ended.push(it.link);
+        let now_ms = self.clock.lower_bound().0;
+        for holder in ARCHIVE_HOLDERS.scan(&self.store) {
+            let id = holder?.link;
+            if super::revocations::get(&self.store, &id)?.is_none_or(|link| link.has_ended(now_ms)) {
+                ARCHIVE_HOLDERS.remove(&self.store, &id)?;
             }
-        })?;
-        ended.iter().try_for_each(|id| self.store.remove(Prefix::ArchiveHolders, id.as_bytes()).map(drop))
+        }
+        Ok(())
     }
 
     fn identifiers_of(&self, patient: &Identifier) -> Result<Vec<Identifier>> {
@@ -184,10 +193,9 @@ impl Desk {
         let earlier = self.archives_of(caller, &checked)?.into_iter();
         let replaced = earlier.filter(|it| !it.is_revoked && it.site == caller.site).map(|it| it.id).collect();
         let draft = Draft { site: caller.site.clone(), subject: Subject::Archive(patient), days, note, replaced };
-        let issued = self.issue(caller, draft).await?;
-        let (store, link) = (&self.links.store, issued.status.link.id.clone());
-        let holder = Holder { link, checked, phone, announced, guardian_until_age, was_child: days < LIFETIME_DAYS };
-        store.durable(store.write(Prefix::ArchiveHolders, holder.link.as_bytes(), &holder)?).await?;
+        let was_child = days < LIFETIME_DAYS;
+        let holder = |link| Some(Holder { link, checked, phone, announced, guardian_until_age, was_child });
+        let issued = self.issue(caller, draft, holder).await?;
         Ok(Issued { study: Some(catalogue::Description { patient_name, ..Default::default() }), ..issued })
     }
 

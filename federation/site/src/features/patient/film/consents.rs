@@ -3,9 +3,9 @@
 use strum::IntoStaticStr;
 use tessera_consensus::wire::v1::SiteDeclaration;
 use tessera_policy::{ConsentDecision, ConsentId, Identifier, Purpose};
+use tessera_storage::engine::Batch;
 
 use super::{FilmError, Portal, Subject, Visit};
-use crate::features::audit::Action;
 use crate::features::consent::{
     ConsentEntry, ConsentError, ConsentState, Effect, GrantConsent, GrantScope, IssueCode, RevokeConsent, Revoked,
 };
@@ -117,13 +117,12 @@ impl Portal {
         let scope = self.scope(visit, &new)?;
         self.admit_costly(&visit.link.id)?;
         let (caller, patient) = (unconfined(visit), visit.patient()?.reveal_command_form());
-        let code = match self.codes.issue(&caller, IssueCode { patient: patient.clone(), scope: scope.clone() }).await {
+        let request = IssueCode { patient: patient.clone(), scope: scope.clone() };
+        let code = match self.codes.issue_in(Batch::new(), &caller, request).await {
             Err(SiteError::Consent(ConsentError::TooManyCodes)) => return Err(FilmError::TooMany.into()),
             issued => Some(issued?.reveal()),
         };
         let granted = self.consents.grant(&caller, GrantConsent { patient, scope, code }).await?;
-        let detail = format!("{} to {} for {}", granted.consent, new.hospital, new.purpose);
-        self.links.record(&visit.caller(), &visit.link, Action::ConsentGranted, detail).await;
         Ok(Recorded { consent: granted.consent, is_certified: granted.is_certified })
     }
 
@@ -137,7 +136,6 @@ impl Portal {
             }
             Revoked::OnlyHere { .. } => false,
         };
-        self.links.record(&visit.caller(), &visit.link, Action::ConsentRevoked, consent.to_string()).await;
         Ok(Recorded { consent, is_certified })
     }
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use strum::IntoStaticStr;
 use tessera_consensus::SiteId;
 use tessera_policy::{Identifier, Role};
+use tessera_storage::engine::Batch;
 
+use super::archive::{ARCHIVE_HOLDERS, Holder};
 use super::record::{Link, LinkKind, Subject, Token, new_code};
 use super::{ExpertStatus, FilmError, LinkState, Links, Settings, experts};
 use crate::catalogue::{Description, StudyRecord};
@@ -183,7 +185,7 @@ impl Desk {
 
     async fn issue_for_study(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
         let study = self.study_to_issue(caller, &draft.subject)?;
-        Ok(Issued { study: Some(study), ..self.issue(caller, draft).await? })
+        Ok(Issued { study: Some(study), ..self.issue(caller, draft, |_| None).await? })
     }
 
     /// Revokes the patient's earlier credentials, since a new one usually replaces a lost one.
@@ -194,10 +196,17 @@ impl Desk {
         let _replacing = self.replacing.lock().await;
         let earlier = self.credentials_of(caller, &patient)?.into_iter().filter(|link| !link.is_revoked);
         let (site, replaced) = (caller.site.clone(), earlier.map(|link| link.id).collect());
-        self.issue(caller, Draft { site, subject: Subject::Consent(patient), days, note: Some(note), replaced }).await
+        let draft = Draft { site, subject: Subject::Consent(patient), days, note: Some(note), replaced };
+        self.issue(caller, draft, |_| None).await
     }
 
-    pub(super) async fn issue(&self, caller: &Caller, draft: Draft) -> Result<Issued> {
+    /// `holder` makes an archive credential's record from the new link's ID.
+    pub(super) async fn issue(
+        &self,
+        caller: &Caller,
+        draft: Draft,
+        holder: impl FnOnce(String) -> Option<Holder>,
+    ) -> Result<Issued> {
         let Draft { site, subject, days, note, replaced } = draft;
         let runtime = &self.links.runtime;
         let (id, issued_ms) = (hex::encode(runtime.random::<10>()), self.links.now_ms());
@@ -216,10 +225,13 @@ impl Desk {
             is_revoked: false,
             experts: Vec::new(),
         };
-        self.links.insert(&link, &replaced).await?;
         let replacing: String = replaced.iter().map(|id| format!(", replacing {id}")).collect();
         let note = link.note.as_ref().map(|note| format!("; {note}")).unwrap_or_default();
-        self.record(caller, &link, format!("issued {} for {days} days{replacing}{note}", link.id)).await;
+        let mut batch = self.audited(caller, &link, &format!("issued {} for {days} days{replacing}{note}", link.id))?;
+        if let Some(holder) = holder(link.id.clone()) {
+            ARCHIVE_HOLDERS.put(&self.links.store, &mut batch, &link.id, &holder);
+        }
+        self.links.audit.durable(self.links.insert(&link, &replaced, batch)?).await?;
         Ok(Issued { hospital: self.links.hospital(&link), status: self.status(link)?, token, code, study: None })
     }
 
@@ -268,24 +280,23 @@ impl Desk {
             link.is_revoked |= link.id == id;
             if link.id == id { Ok(()) } else { experts::revoke(link, id) }
         };
-        let link = self.links.update(&link.id, revoke).await.map_err(FilmError::UnknownId.if_not_found())?;
-        self.record(caller, &link, format!("revoked {id}")).await;
-        self.status(link)
+        let batch = self.audited(caller, &link, &format!("revoked {id}"))?;
+        self.status(self.links.update_with(&link.id, batch, revoke).await.map_err(FilmError::UnknownId.if_not_found())?)
     }
 
     pub async fn unlock(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
-        let link = self.links.clear_wrong_codes(&self.managed(caller, id, kind)?.id).await?;
-        self.record(caller, &link, format!("unlocked {}", link.id)).await;
-        self.status(link)
+        let link = self.managed(caller, id, kind)?;
+        let batch = self.audited(caller, &link, &format!("unlocked {}", link.id))?;
+        self.status(self.links.clear_wrong_codes(&link.id, batch).await?)
     }
 
-    async fn record(&self, caller: &Caller, link: &Link, change: String) {
+    fn audited(&self, caller: &Caller, link: &Link, change: &str) -> Result<Batch> {
         let kind = match link.kind() {
             LinkKind::Film => "film",
             LinkKind::Consent => "consent credential",
             LinkKind::Archive => "patient archive",
         };
-        self.links.record(caller, link, Action::PortalLinkChanged, format!("{kind}: {change}")).await;
+        self.links.audited(caller, link, &format!("{kind}: {change}"))
     }
 
     pub(super) fn status(&self, link: Link) -> Result<LinkStatus> {

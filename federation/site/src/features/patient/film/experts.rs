@@ -4,7 +4,6 @@ use super::record::{Expert, Link, LinkKind, Token};
 use super::sessions::Session;
 use super::{FilmError, MINUTE_MS, Portal, Visit};
 use crate::Result;
-use crate::features::audit::Action;
 
 /// Expert links that are kept with a film. Those that have ended make room.
 const EXPERTS_MAX: usize = 10;
@@ -69,8 +68,8 @@ impl Portal {
             film.experts.push(expert);
             Ok(())
         };
-        self.links.update(film, add).await?;
-        self.links.record(&visit.caller(), &visit.link, Action::PortalLinkChanged, format!("film: issued {id}")).await;
+        let batch = self.links.audited(&visit.caller(), &visit.link, &format!("film: issued {id}"))?;
+        self.links.update_with(film, batch, add).await?;
         Ok((ExpertStatus { id, created_ms, expires_ms, state: ExpertState::Waiting }, token))
     }
 
@@ -90,8 +89,8 @@ impl Portal {
         if visit.link.experts.iter().any(|expert| expert.id == id && expert.is_revoked) {
             return Ok(());
         }
-        self.links.update(&visit.link.id, |film| revoke(film, id)).await?;
-        self.links.record(&visit.caller(), &visit.link, Action::PortalLinkChanged, format!("film: revoked {id}")).await;
+        let batch = self.links.audited(&visit.caller(), &visit.link, &format!("film: revoked {id}"))?;
+        self.links.update_with(&visit.link.id, batch, |film| revoke(film, id)).await?;
         Ok(())
     }
 

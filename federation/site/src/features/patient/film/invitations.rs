@@ -6,8 +6,16 @@ use super::record::{Digest, Token, WRONG_CODES_MAX, digits, new_code};
 use super::texts::{Text, checked_phone};
 use super::{FilmError, Link, Links, Portal, Visit};
 use crate::features::audit::Action;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{DAY_MS, Result, lock};
+
+tables! {
+    /// Cloud film or archive credential: the studies and codes of its recent expert links.
+    INVITATIONS: Table<str, Vec<Invitation>> {
+        number: Prefix::Invitations, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Link, restore: Backup, correction: Checked, deletion: With(|link: &Link| [&*link.id]),
+    }
+}
 
 /// Longer than an expert link and its session can last.
 const KEPT_MS: u64 = 2 * DAY_MS;
@@ -26,7 +34,7 @@ pub(super) struct Invitation {
 
 impl Links {
     pub(super) fn invitations(&self, link: &str) -> Result<Vec<Invitation>> {
-        Ok(self.store.get(Prefix::Invitations, link.as_bytes())?.unwrap_or_default())
+        Ok(INVITATIONS.get(&self.store, link)?.unwrap_or_default())
     }
 
     async fn update_invitations<T>(
@@ -37,7 +45,7 @@ impl Links {
         let (result, ticket) = {
             let _changing = lock(&self.changing);
             let mut all = self.invitations(link)?;
-            (change(&mut all)?, self.store.write(Prefix::Invitations, link.as_bytes(), &all)?)
+            (change(&mut all)?, INVITATIONS.write(&self.store, link, &all)?)
         };
         self.store.durable(ticket).await?;
         Ok(result)

@@ -15,15 +15,28 @@ use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::ports::{Images, Runtime};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
+
+tables! {
+    /// Cloud film or patient's credential: itself, with the hashes of its secrets. A restore keeps its revocation.
+    pub(super) PORTAL_LINKS: Table<str, Link> {
+        number: Prefix::PortalLinks, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Link, restore: Backup, correction: Checked,
+        deletion: When("it expired 30 days ago, or its study or its patient's last study is gone"),
+    }
+    /// Study or patient: the IDs of its cloud films or credentials.
+    PORTAL_SUBJECTS: Table<[u8], Vec<String>> {
+        number: Prefix::PortalSubjects, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
+        owner: Link, restore: Backup, correction: Impersonal, deletion: When("its last link is"),
+    }
+}
 
 /// Links that are kept for one study or patient. Those that have ended make room.
 const PER_SUBJECT_MAX: usize = 32;
 /// How long the desk still sees an expired link.
 const EXPIRED_KEPT_MS: u64 = 30 * DAY_MS;
 const SWEEP_INTERVAL: Duration = Duration::from_millis(DAY_MS);
-const SWEPT_MAX: usize = 100_000;
 /// Names the record that says that all links have grounds. No link has this ID.
 const MIGRATED: &[u8] = b"migrated";
 
@@ -92,7 +105,7 @@ impl Links {
     }
 
     pub(super) fn ids(&self, subject: &[u8]) -> Result<Vec<String>> {
-        Ok(self.store.get(Prefix::PortalSubjects, subject)?.unwrap_or_default())
+        Ok(PORTAL_SUBJECTS.get(&self.store, subject)?.unwrap_or_default())
     }
 
     /// The links with this [`Subject::name`], oldest first.
@@ -101,54 +114,57 @@ impl Links {
         self.ids(subject)?.iter().filter_map(stored).collect()
     }
 
-    /// Stores a new link durably, and revokes those that it replaces in the same write.
-    pub(super) async fn insert(&self, link: &Link, replaced: &[String]) -> Result<()> {
-        let ticket = self.submit_new(link, replaced)?;
-        self.store.durable(ticket).await
-    }
-
-    fn submit_new(&self, link: &Link, replaced: &[String]) -> Result<Ticket> {
-        let (_changing, mut batch) = (lock(&self.changing), Batch::new());
+    /// Stores a new link, and revokes those that it replaces, in one write with `batch`.
+    pub(super) fn insert(&self, link: &Link, replaced: &[String], mut batch: Batch) -> Result<Ticket> {
+        let _changing = lock(&self.changing);
         let (name, now_ms) = (link.subject.name(), self.now_ms());
         let mut siblings = self.of(&name)?;
         let evicted = match siblings.iter().position(|it| it.has_ended(now_ms) || replaced.contains(&it.id)) {
             _ if siblings.len() < PER_SUBJECT_MAX => None,
-            Some(oldest) => Some(siblings.remove(oldest).id),
+            Some(oldest) => Some(siblings.remove(oldest)),
             None => return Err(FilmError::TooMany.into()),
         };
-        for id in replaced.iter().filter(|id| evicted.as_ref() != Some(*id)) {
+        for id in replaced.iter().filter(|id| evicted.as_ref().is_none_or(|it| it.id != **id)) {
             revocations::put(&self.store, &mut batch, &Link { is_revoked: true, ..self.get(id)? });
         }
-        if let Some(id) = evicted {
-            self.delete(&mut batch, &id);
+        if let Some(evicted) = evicted {
+            self.delete(&mut batch, &evicted)?;
         }
         let ids: Vec<String> = siblings.into_iter().map(|it| it.id).chain([link.id.clone()]).collect();
-        self.store.put(&mut batch, Prefix::PortalSubjects, &name, &ids);
-        self.store.put(&mut batch, Prefix::PortalLinks, link.id.as_bytes(), link);
+        PORTAL_SUBJECTS.put(&self.store, &mut batch, &name, &ids);
+        PORTAL_LINKS.put(&self.store, &mut batch, &link.id, link);
         self.put_grounds(&mut batch, link)?;
         self.store.submit(batch)
     }
 
     /// Changes a link atomically and durably, unless `change` fails.
     pub(super) async fn update(&self, id: &str, change: impl FnOnce(&mut Link) -> Result<()>) -> Result<Link> {
+        self.update_with(id, Batch::new(), change).await
+    }
+
+    pub(super) async fn update_with(
+        &self,
+        id: &str,
+        mut batch: Batch,
+        change: impl FnOnce(&mut Link) -> Result<()>,
+    ) -> Result<Link> {
         let (link, ticket) = {
             let _changing = lock(&self.changing);
             let mut link = self.get(id)?;
             change(&mut link)?;
-            let mut batch = Batch::new();
             revocations::put(&self.store, &mut batch, &link);
             (link, self.store.submit(batch)?)
         };
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         Ok(link)
     }
 
-    pub(super) async fn clear_wrong_codes(&self, id: &str) -> Result<Link> {
+    pub(super) async fn clear_wrong_codes(&self, id: &str, batch: Batch) -> Result<Link> {
         let clear = |link: &mut Link| {
             link.wrong_codes = 0;
             Ok(())
         };
-        self.update(id, clear).await
+        self.update_with(id, batch, clear).await
     }
 
     /// A film's study, unless it has since gone to another patient, is withheld, or has become more sensitive.
@@ -201,10 +217,8 @@ impl Links {
         if self.validity.stored(Derived::Film, MIGRATED)?.is_some() {
             return Ok(());
         }
-        let (mut links, mut batch, now_ms) = (Vec::new(), Batch::new(), self.clock.lower_bound().0);
-        let visit = |_, link: Link| links.extend((!link.has_ended(now_ms)).then_some(link));
-        self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, visit)?;
-        for link in &links {
+        let (mut batch, now_ms) = (Batch::new(), self.clock.lower_bound().0);
+        for link in &PORTAL_LINKS.select(&self.store, |it| !it.has_ended(now_ms))? {
             if self.validity.stored(kind_of(&link.subject), link.id.as_bytes())?.is_none() {
                 self.put_grounds(&mut batch, link)?;
             }
@@ -213,13 +227,10 @@ impl Links {
         self.store.submit(batch).map(drop)
     }
 
-    fn delete(&self, batch: &mut Batch, id: &str) {
-        for prefix in [Prefix::PortalLinks, Prefix::ArchiveHolders, Prefix::Invitations] {
-            self.store.delete(batch, prefix, id.as_bytes());
-        }
-        [Derived::Film, Derived::Credential]
-            .into_iter()
-            .for_each(|kind| self.validity.delete(batch, kind, id.as_bytes()));
+    fn delete(&self, batch: &mut Batch, link: &Link) -> Result<()> {
+        PORTAL_LINKS.delete(&self.store, batch, &link.id);
+        self.validity.delete(batch, kind_of(&link.subject), link.id.as_bytes());
+        self.store.delete_owned(batch, link)
     }
 
     pub(super) fn state(&self, link: &Link) -> Result<LinkState> {
@@ -260,6 +271,12 @@ impl Links {
         }
     }
 
+    /// A batch with the audit record of a link's change.
+    pub(super) fn audited(&self, caller: &Caller, link: &Link, detail: &str) -> Result<Batch> {
+        let (caller, mut batch) = (Caller { site: link.site.clone(), ..caller.clone() }, Batch::new());
+        self.audit.stage(&mut batch, &caller, Action::PortalLinkChanged, &concerning(link), detail).map(|()| batch)
+    }
+
     /// Records what has happened, for the auditors of the link's site.
     pub(super) async fn record(&self, caller: &Caller, link: &Link, action: Action, detail: String) {
         let caller = Caller { site: link.site.clone(), ..caller.clone() };
@@ -278,27 +295,20 @@ impl Links {
     }
 
     pub(crate) fn delete_outdated(&self) -> Result<()> {
-        let (now_ms, mut outdated) = (self.clock.lower_bound().0, Vec::new());
-        let is_erased = |study: &str| self.is_gone(study).unwrap_or(false);
-        self.store.vault().for_each(&**self.store.engine(), Prefix::PortalLinks, |_, link: Link| {
-            if outdated.len() < SWEPT_MAX
-                && (link.expires_ms + EXPIRED_KEPT_MS < now_ms
-                    || link.subject.study().is_some_and(is_erased)
-                    || self.has_outlived_studies(&link, now_ms).unwrap_or(false))
+        let now_ms = self.clock.lower_bound().0;
+        for link in PORTAL_LINKS.scan(&self.store) {
+            let link = link?;
+            if link.expires_ms + EXPIRED_KEPT_MS < now_ms
+                || link.subject.study().is_some_and(|study| self.is_gone(study).unwrap_or(false))
+                || self.has_outlived_studies(&link, now_ms).unwrap_or(false)
             {
-                outdated.push((link.subject.name(), link.id));
+                let (_changing, subject, mut batch) = (lock(&self.changing), link.subject.name(), Batch::new());
+                let mut ids = self.ids(&subject)?;
+                ids.retain(|other| *other != link.id);
+                PORTAL_SUBJECTS.set(&self.store, &mut batch, &subject, (!ids.is_empty()).then_some(&ids));
+                self.delete(&mut batch, &link)?;
+                self.store.submit(batch)?;
             }
-        })?;
-        for (subject, id) in outdated {
-            let (_changing, mut batch) = (lock(&self.changing), Batch::new());
-            let mut ids = self.ids(&subject)?;
-            ids.retain(|other| *other != id);
-            match ids.is_empty() {
-                true => self.store.delete(&mut batch, Prefix::PortalSubjects, &subject),
-                false => self.store.put(&mut batch, Prefix::PortalSubjects, &subject, &ids),
-            }
-            self.delete(&mut batch, &id);
-            self.store.submit(batch)?;
         }
         self.delete_former_holders()?;
         self.delete_outdated_requests()

@@ -5,9 +5,17 @@ use serde::{Deserialize, Serialize};
 use super::desk::checked_note;
 use super::{Desk, FilmError, Link, Links, Portal, Visit};
 use crate::catalogue::StudyRecord;
-use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::features::audit::Concerning;
+use crate::store::{OwnStudy, tables};
 use crate::{Caller, DAY_MS, Result, SiteError, lock};
+
+tables! {
+    /// Study UID: its patient's newest request for an expert's reading, for a year or while it waits.
+    READING_REQUESTS: Table<str, ReadingRequest> {
+        number: Prefix::ReadingRequests, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Checked, deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
 
 /// Counted from the request. One that still waits is kept.
 const KEPT_MS: u64 = 365 * DAY_MS;
@@ -37,7 +45,7 @@ fn required_line(field: &'static str, text: &str) -> Result<String> {
 
 impl Links {
     fn request_of(&self, study: &str) -> Result<Option<ReadingRequest>> {
-        self.store.get(Prefix::ReadingRequests, study.as_bytes())
+        READING_REQUESTS.get(&self.store, study)
     }
 
     /// The film of a request that waits for an answer.
@@ -51,16 +59,9 @@ impl Links {
         }
     }
 
-    fn requests_where(&self, is_wanted: impl Fn(&ReadingRequest) -> bool) -> Result<Vec<ReadingRequest>> {
-        let mut found = Vec::new();
-        let visit = |_, it: ReadingRequest| found.extend(is_wanted(&it).then_some(it));
-        self.store.vault().for_each(&**self.store.engine(), Prefix::ReadingRequests, visit)?;
-        Ok(found)
-    }
-
     fn waiting_for(&self, caller: &Caller) -> Result<Vec<(ReadingRequest, StudyRecord)>> {
         let mut waiting = Vec::new();
-        for request in self.requests_where(|it| it.answer.is_none())? {
+        for request in READING_REQUESTS.select(&self.store, |it| it.answer.is_none())? {
             if let Some(film) = self.awaiting(&request)?.filter(|it| caller.may_see(it.site.as_str())) {
                 waiting.extend(self.study(&film.subject)?.map(|study| (request, study)));
             }
@@ -75,10 +76,10 @@ impl Links {
             self.is_gone(&it.study).unwrap_or(false)
                 || (it.requested_ms + KEPT_MS < now_ms && matches!(self.awaiting(it), Ok(None)))
         };
-        for request in self.requests_where(is_outdated)? {
+        for request in READING_REQUESTS.select(&self.store, is_outdated)? {
             let _changing = lock(&self.changing);
             if self.request_of(&request.study)?.as_ref().is_some_and(is_outdated) {
-                self.store.remove(Prefix::ReadingRequests, request.study.as_bytes())?;
+                READING_REQUESTS.remove(&self.store, &request.study)?;
             }
         }
         Ok(())
@@ -104,13 +105,13 @@ impl Portal {
         self.admit_costly(&visit.link.id)?;
         let (link, requested_ms) = (visit.link.id.clone(), self.links.now_ms());
         let request = ReadingRequest { study, link, question, requested_ms, answer: None };
+        let mut batch = self.links.audited(&visit.caller(), &visit.link, "the patient asked for a reading")?;
         let ticket = {
             let _changing = lock(&self.links.changing);
-            self.links.store.write(Prefix::ReadingRequests, request.study.as_bytes(), &request)?
+            READING_REQUESTS.put(&self.links.store, &mut batch, &request.study, &request);
+            self.links.store.submit(batch)?
         };
-        self.links.store.durable(ticket).await?;
-        let detail = "the patient asked for a reading".to_owned();
-        self.links.record(&visit.caller(), &visit.link, Action::PortalLinkChanged, detail).await;
+        self.links.audit.durable(ticket).await?;
         Ok(request)
     }
 }
@@ -126,17 +127,17 @@ impl Desk {
     }
 
     pub async fn answer_reading_request(&self, caller: &Caller, study: &str, answer: ReadingAnswer) -> Result<()> {
-        let (film, ticket, detail) = {
+        let ticket = {
             let _changing = lock(&self.links.changing);
             let request = self.links.request_of(study)?.ok_or(FilmError::NoRequest)?;
             let film = self.links.awaiting(&request)?.filter(|it| caller.may_see(it.site.as_str()));
             let (film, (answer, detail)) = (film.ok_or(FilmError::NoRequest)?, self.checked_answer(study, answer)?);
             let answered = ReadingRequest { answer: Some(answer), ..request };
-            (film, self.links.store.write(Prefix::ReadingRequests, study.as_bytes(), &answered)?, detail)
+            let mut batch = self.links.audited(caller, &film, &detail)?;
+            READING_REQUESTS.put(&self.links.store, &mut batch, study, &answered);
+            self.links.store.submit(batch)?
         };
-        self.links.store.durable(ticket).await?;
-        self.links.record(caller, &film, Action::PortalLinkChanged, detail).await;
-        Ok(())
+        self.links.audit.durable(ticket).await
     }
 
     /// With its text for the audit trail.

@@ -11,14 +11,14 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tessera_clinical::facts::is_report;
 
-use super::archive::{Holder, strongest};
+use super::archive::{ARCHIVE_HOLDERS, Holder, strongest};
 use super::{Desk, FilmError, Links, MINUTE_MS, Subject};
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
 use crate::features::reports::{Standing, standings};
 use crate::features::sensitivity::Class;
 use crate::features::validity::{Ground, Viewer};
-use crate::store::Prefix;
 use crate::supervisor::Supervisor;
 use crate::{Result, SiteError};
 
@@ -165,13 +165,13 @@ impl Links {
         if let Some((phone, text)) = holder.phone.as_deref().zip(text) {
             self.send_text(id, phone, text).await?;
         }
-        self.store.write(Prefix::ArchiveHolders, id.as_bytes(), &holder).map(drop)
+        ARCHIVE_HOLDERS.write(&self.store, id, &holder).map(drop)
     }
 
     /// The credentials whose studies have changed, and in a scan all that have a telephone number. It may block.
-    fn credentials_to_check(&self, is_scan: bool) -> Result<Vec<String>> {
+    fn credentials_to_check(&self, changed: Vec<String>, is_scan: bool) -> Result<Vec<String>> {
         let mut ids = Vec::new();
-        for uid in self.catalogue.take_unannounced() {
+        for uid in changed {
             let study = catalogue::study(self.catalogue.view(), &uid)?;
             let Some(found) = study.and_then(|it| self.validity.identities.resolve(&it).ok()) else { continue };
             for identifier in found.linked.into_iter().chain([found.local]) {
@@ -179,8 +179,9 @@ impl Links {
             }
         }
         if is_scan {
-            let visit = |_, it: Holder| ids.extend(it.phone.is_some().then_some(it.link));
-            self.store.vault().for_each(&**self.store.engine(), Prefix::ArchiveHolders, visit)?;
+            for holder in ARCHIVE_HOLDERS.scan(&self.store) {
+                ids.extend(holder.map(|it| it.phone.and(Some(it.link)))?);
+            }
         }
         Ok(ids)
     }
@@ -194,7 +195,13 @@ impl Links {
             if is_scan {
                 scan_ms = now_ms + SCAN_MS;
             }
-            match self.runtime.offload(move || links.credentials_to_check(is_scan)).await {
+            let mut changed = Vec::new();
+            let note = |it: Change| {
+                changed.extend(it.study().map(str::to_owned));
+                std::future::ready(Ok(()))
+            };
+            self.catalogue.feed.catch_up(Follower::PatientTexts, &*self.runtime, note).await?;
+            match self.runtime.offload(move || links.credentials_to_check(changed, is_scan)).await {
                 Ok(ids) => due.extend(ids.into_iter().map(|id| (id, now_ms))),
                 Err(error) => {
                     tracing::warn!(%error, "failed to look for reports to announce; will retry");

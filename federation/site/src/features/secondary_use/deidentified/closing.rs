@@ -12,21 +12,27 @@ use tessera_storage::engine::Batch;
 
 use super::making::short_hash;
 use super::wire::{COPY_CLOSED, Closure};
-use super::{Cause, Copies, CopyKey, DeidentifiedCopy, Origin, State, Usage};
+use super::{Cause, Copies, CopyKey, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, Origin, State, Usage};
 use crate::catalogue::StudyRecord;
 use crate::catalogue::copies::Closed;
 use crate::features::disclosure::Grounds;
 use crate::features::messages::MessageHandler;
 use crate::features::validity::Viewer;
 use crate::retry::{retry_on_error, run_checks};
-use crate::store::Prefix;
 use crate::{Result, lock};
 
 impl Copies {
     /// Closes a copy and deletes its images. At the holder, this also closes it at every recipient.
     pub fn close(&self, key: &CopyKey, cause: Cause) -> Result<()> {
-        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
-        let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else { return Ok(()) };
+        self.close_with(key, cause, Batch::new())
+    }
+
+    /// Closes a copy in one write with `batch`, which is also submitted if the copy is closed already.
+    pub(crate) fn close_with(&self, key: &CopyKey, cause: Cause, mut batch: Batch) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let Some(copy) = self.get(key)?.filter(|it| !it.is_closed()) else {
+            return if batch.is_empty() { Ok(()) } else { self.store.submit(batch).map(drop) };
+        };
         let recipients = self.origin(key)?.map(|it| it.recipients).unwrap_or_default();
         let was_delivered = (copy.set.usage == Usage::Research && !recipients.is_empty())
             || (copy.study.is_some() && !copy.is_at_holder());
@@ -77,7 +83,7 @@ impl Copies {
         }
         let _updating = lock(&self.updating);
         if let Some(stored) = self.origin(&copy.key)?.filter(|it| it.images == origin.images) {
-            self.store.write(Prefix::DeidentifiedOrigins, &copy.key.bytes(), &Origin { compared, ..stored })?;
+            DEIDENTIFIED_ORIGINS.write(&self.store, &copy.key, &Origin { compared, ..stored })?;
         }
         Ok(Ok(study))
     }
@@ -108,7 +114,7 @@ impl Copies {
     /// Returns whether this node holds any open copy.
     pub(crate) async fn check_all(&self) -> Result<bool> {
         self.recall_lost()?;
-        let open = self.select(|it| (it.is_at_holder() && !it.is_closed()).then_some(it.key))?;
+        let open = self.select_open(|it| it.is_at_holder().then_some(it.key))?;
         for key in &open {
             retry_on_error(self.check(key).await, "a de-identified copy's check")?;
             // Lets other tasks run.

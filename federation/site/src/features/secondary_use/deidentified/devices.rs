@@ -3,12 +3,21 @@
 use serde::{Deserialize, Serialize};
 use tessera_clinical::deidentification::Mask;
 use tessera_consensus::{SiteId, UnixMillis};
+use tessera_storage::engine::Batch;
 
 use super::review::is_reviewer;
 use super::{Cause, Copies, CopyError, Group, Origin};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
+
+tables! {
+    /// Device and image size: the masks with which a person released it from review.
+    pub(super) RELEASED_DEVICES: Table<[u8; 32], ReleasedDevice> {
+        number: Prefix::ReleasedDevices, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Restriction, correction: Impersonal, deletion: When("the release is withdrawn"),
+    }
+}
 
 /// One device and image size. It is stored as postcard.
 #[derive(Serialize, Deserialize)]
@@ -31,13 +40,12 @@ impl ReleasedDevice {
 
 impl Copies {
     pub(super) fn released_device(&self, id: &[u8; 32]) -> Result<Option<ReleasedDevice>> {
-        self.store.get(Prefix::ReleasedDevices, id)
+        RELEASED_DEVICES.get(&self.store, id)
     }
 
     /// Those of the caller's site, newest first. Blocks for the disk.
     pub fn released_devices(&self, caller: &Caller) -> Result<Vec<ReleasedDevice>> {
-        let mut all: Vec<ReleasedDevice> = self.store.all(Prefix::ReleasedDevices, usize::MAX)?;
-        all.retain(|it| it.site == caller.site);
+        let mut all = RELEASED_DEVICES.select(&self.store, |it| it.site == caller.site)?;
         all.sort_by_key(|it| std::cmp::Reverse(it.since));
         Ok(all)
     }
@@ -66,11 +74,13 @@ impl Copies {
     pub async fn withdraw_device(&self, caller: &Caller, id: &str) -> Result<()> {
         let device = self.released_devices(caller)?.into_iter().find(|it| hex::encode(it.id) == id);
         let device = device.filter(|_| is_reviewer(caller)).ok_or(CopyError::NotFound)?;
-        self.store.remove(Prefix::ReleasedDevices, &device.id)?;
+        let (detail, mut batch) = (format!("withdrew the release of the device {}", device.name), Batch::new());
+        self.holder.audit.stage(&mut batch, caller, Action::CopyReviewed, &Concerning::Nobody, &detail)?;
+        RELEASED_DEVICES.delete(&self.store, &mut batch, &device.id);
+        let ticket = self.store.submit(batch)?;
         self.holder.validity.changes.local_change();
-        let detail = format!("withdrew the release of the device {}", device.name);
-        self.holder.audit.record_change(caller, Action::CopyReviewed, Concerning::Nobody, detail).await;
-        for key in self.select(|it| (it.is_at_holder() && !it.is_closed()).then_some(it.key))? {
+        self.holder.audit.durable(ticket).await?;
+        for key in self.select_open(|it| it.is_at_holder().then_some(it.key))? {
             if self.origin(&key)?.map_or(Ok(false), |it| self.lacks_release(&it))? {
                 self.close(&key, Cause::Corrected)?;
             }

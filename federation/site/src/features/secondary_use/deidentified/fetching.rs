@@ -105,7 +105,7 @@ impl Copies {
     pub(crate) async fn fetch_pending(&self, usage: Usage) -> Result<Round> {
         let mut queues = BTreeMap::<SiteId, Vec<CopyKey>>::new();
         for (holder, key) in
-            self.select(|it| (it.set.usage == usage && self.is_due(&it)).then_some((it.holder, it.key)))?
+            self.select_open(|it| (it.set.usage == usage && self.is_due(&it)).then_some((it.holder, it.key)))?
         {
             queues.entry(holder).or_default().push(key);
         }

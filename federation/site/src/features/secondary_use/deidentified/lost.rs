@@ -7,23 +7,32 @@ use tessera_consensus::SiteId;
 use tessera_storage::engine::Batch;
 
 use super::{Cause, Copies, CopyKey, DeidentifiedCopy, State, Usage};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Result, lock};
+
+tables! {
+    /// A de-identified copy's UID and recipient: a delivery that a restore has lost.
+    LOST_DELIVERIES: Table<CopyKey, (DeidentifiedCopy, SiteId)> {
+        number: Prefix::LostDeliveries, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Recovered("Written from the journal"), correction: Impersonal,
+        deletion: When("the delivery is recalled"),
+    }
+}
 
 impl Copies {
     /// The journal is never erased, so the entry does not describe the study.
     pub(super) fn journal_delivery(&self, batch: &mut Batch, copy: &DeidentifiedCopy, to: &SiteId) {
         let (state, since) = (State::Closed(Cause::Restored), self.holder.clock.now());
         let lost = DeidentifiedCopy { state, since, study: None, ..copy.clone() };
-        self.store.journal_as(batch, Prefix::LostDeliveries, &CopyKey::new(&copy.key.uid, to).bytes(), &(lost, to));
+        LOST_DELIVERIES.journal_as(&self.store, batch, &CopyKey::new(&copy.key.uid, to), &(lost, to.clone()));
     }
 
     /// At the holder, a copy that the backup had, or that was made again, keeps its state.
     pub(crate) fn recall_lost(&self) -> Result<()> {
         let _updating = lock(&self.updating);
-        for (lost, to) in self.store.all::<(DeidentifiedCopy, SiteId)>(Prefix::LostDeliveries, usize::MAX)? {
+        for (lost, to) in LOST_DELIVERIES.all(&self.store)? {
             let (mut copy, mut batch) = (self.get(&lost.key)?.unwrap_or(lost), Batch::new());
-            self.store.delete(&mut batch, Prefix::LostDeliveries, &CopyKey::new(&copy.key.uid, &to).bytes());
+            LOST_DELIVERIES.delete(&self.store, &mut batch, &CopyKey::new(&copy.key.uid, &to));
             let mut origin = self.origin(&copy.key)?;
             match (copy.set.usage, &mut origin) {
                 // A recall would delete the learners' reports of a case that still exists.

@@ -11,13 +11,12 @@ use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
 use super::port::{CopyImages, Job, Outcome, Secret};
-use super::review::{device_of, may_show_face};
+use super::review::{DEVICE_MASKS, device_of, may_show_face};
 use super::{Approval, Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Group, Origin, Set, State};
 use crate::catalogue::{self, ObjectRecord, StudyRecord, deidentified};
 use crate::features::validity::Viewer;
 use crate::ports::ImageError;
 use crate::retry::{Round, retry_on_error};
-use crate::store::Prefix;
 use crate::{Result, SiteError, lock};
 
 /// Combinations of a name's readings that are searched for.
@@ -64,7 +63,7 @@ fn add_name(known: &mut KnownValues, name: &str) {
 impl Copies {
     /// It derives from the site key, so a restore keeps it, and not from an index key.
     pub fn secret(&self, holder: &SiteId, set: Set) -> Secret {
-        let material = self.store.vault().key(Prefix::DeviceMasks, &encode(&("secret", holder, set)));
+        let material = self.store.vault().key_in(&DEVICE_MASKS.schema, &encode(&("secret", holder, set)));
         Secret(blake3::derive_key("tessera v1 de-identification", &material))
     }
 
@@ -133,7 +132,7 @@ impl Copies {
 
     pub(crate) async fn make_pending(self: &Arc<Self>) -> Result<Round> {
         let mut round = Round::Done;
-        for key in self.select(|it| (it.state == State::Making).then_some(it.key))? {
+        for key in self.select_open(|it| (it.state == State::Making).then_some(it.key))? {
             let made =
                 self.make(key).await.inspect_err(|error| tracing::warn!(%error, "failed to de-identify a study"));
             round = round.and(retry_on_error(made, "a de-identification")?);

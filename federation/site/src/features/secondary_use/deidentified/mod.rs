@@ -26,6 +26,7 @@ use std::time::Duration;
 
 use event_listener::{Event, EventListener};
 use strum::{IntoStaticStr, VariantNames};
+use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
@@ -41,8 +42,32 @@ use crate::features::disclosure::Holder;
 use crate::features::messages::Messages;
 use crate::ports::{Images, Runtime, Transfers};
 use crate::retry::{Backoff, Round, Trigger, retry_on_error};
-use crate::store::{Prefix, Store};
+use crate::store::{Ordered, Paging, Store, tables};
 use crate::{Base, Caller, Result, lock};
+
+tables! {
+    /// A de-identified copy's UID and site: its state.
+    DEIDENTIFIED_COPIES: Table<CopyKey, DeidentifiedCopy> {
+        number: Prefix::DeidentifiedCopies, scope: Node, key: By(CopyKey::bytes), format: Frozen,
+        indexes: [LISTS, review::HELD], owner: Copy,
+        restore: Recovered("A lost delivery is recalled, and a running project gets its copies again"),
+        correction: Checked, deletion: Never("it shows what was recalled"),
+    }
+    /// A de-identified copy at its holder: its original, grounds, review and recipients.
+    DEIDENTIFIED_ORIGINS: Table<CopyKey, Origin> {
+        number: Prefix::DeidentifiedOrigins, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Checked, deletion: When("its copy closes"),
+    }
+}
+
+const OPEN: &[u8] = b"open";
+
+/// The copies of each set, and the open ones. No change of a copy moves it within a list.
+static LISTS: Ordered<DeidentifiedCopy> = Ordered {
+    name: "lists",
+    terms: |it| [encode(&it.set)].into_iter().chain((!it.is_closed()).then(|| OPEN.to_vec())).collect(),
+    position: |_| 0,
+};
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "deidentified.", serialize_all = "snake_case")]
@@ -137,8 +162,7 @@ impl Copies {
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        let has_received =
-            || self.select(|it| (!it.is_at_holder() && !it.is_closed()).then_some(())).map(|it| !it.is_empty());
+        let has_received = || self.select_open(|it| (!it.is_at_holder()).then_some(())).map(|it| !it.is_empty());
         self.holder.ledger.caught_up().await;
         let making = run_queue(&*self.runtime, &self.to_make, || Ok(false), || self.make_pending());
         let [research, teaching] = &self.to_fetch;
@@ -153,30 +177,46 @@ impl Copies {
     }
 
     pub fn get(&self, key: &CopyKey) -> Result<Option<DeidentifiedCopy>> {
-        self.store.get(Prefix::DeidentifiedCopies, &key.bytes())
+        DEIDENTIFIED_COPIES.get(&self.store, key)
     }
 
     /// What `pick` takes of each copy, in no meaningful order. Blocks for the disk.
     pub fn select<T>(&self, pick: impl Fn(DeidentifiedCopy) -> Option<T>) -> Result<Vec<T>> {
-        let (vault, mut found) = (self.store.vault(), Vec::new());
-        vault.for_each(&**self.store.engine(), Prefix::DeidentifiedCopies, |_, it| found.extend(pick(it)))?;
-        Ok(found)
+        DEIDENTIFIED_COPIES.scan(&self.store).filter_map(|it| it.map(&pick).transpose()).collect()
+    }
+
+    /// Like [`Self::select`], but it reads no closed copy.
+    pub(crate) fn select_open<T>(&self, pick: impl Fn(DeidentifiedCopy) -> Option<T>) -> Result<Vec<T>> {
+        self.listed(OPEN.to_vec(), pick)
+    }
+
+    /// Like [`Self::select`], but it reads only one set.
+    pub(crate) fn select_in<T>(&self, set: Set, pick: impl Fn(DeidentifiedCopy) -> Option<T>) -> Result<Vec<T>> {
+        self.listed(encode(&set), pick)
+    }
+
+    fn listed<T>(&self, term: Vec<u8>, pick: impl Fn(DeidentifiedCopy) -> Option<T>) -> Result<Vec<T>> {
+        Ok(DEIDENTIFIED_COPIES.page(&self.store, (&LISTS, vec![term]), Paging::ALL, |it| Ok(pick(it)))?.items)
+    }
+
+    /// Waits until every write so far is durable, and its audit record is in the trail.
+    pub(crate) async fn sync(&self) -> Result<()> {
+        self.holder.audit.durable(self.store.submit(Batch::new())?).await
     }
 
     /// `None` unless the copy is this holder's own, and not closed.
     pub fn origin(&self, key: &CopyKey) -> Result<Option<Origin>> {
-        self.store.get(Prefix::DeidentifiedOrigins, &key.bytes())
+        DEIDENTIFIED_ORIGINS.get(&self.store, key)
     }
 
     /// Stores a record, and deletes a closed copy's objects. The caller holds `updating`.
     fn save(&self, copy: &DeidentifiedCopy, origin: Option<&Origin>, mut batch: Batch) -> Result<()> {
-        let name = copy.key.bytes();
-        self.store.put(&mut batch, Prefix::DeidentifiedCopies, &name, copy);
+        DEIDENTIFIED_COPIES.put(&self.store, &mut batch, &copy.key, copy);
         if copy.is_closed() {
             deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
-            self.store.delete(&mut batch, Prefix::DeidentifiedOrigins, &name);
+            DEIDENTIFIED_ORIGINS.delete(&self.store, &mut batch, &copy.key);
         } else if let Some(origin) = origin {
-            self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &name, origin);
+            DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, origin);
         }
         self.messages.submit(batch)?;
         match copy.state {

@@ -16,7 +16,7 @@ impl Copies {
 
     /// The research copies that the caller may see, in a stable order. Blocks for the disk.
     pub fn searchable(&self, caller: &Caller) -> Result<Vec<DeidentifiedCopy>> {
-        self.select(|it| {
+        self.select_open(|it| {
             let is_delivered =
                 it.key.site == caller.site && it.set.usage == Usage::Research && it.state == State::Ready;
             (is_delivered && matches!(self.why_closed(caller, &it), Ok(None))).then_some(it)

@@ -6,11 +6,28 @@ use tessera_consensus::wire::encode;
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
-use super::{Copies, CopyError, CopyKey, DeidentifiedCopy, Origin, ReleasedDevice, State};
+use super::devices::RELEASED_DEVICES;
+use super::{Copies, CopyError, CopyKey, DEIDENTIFIED_COPIES, DeidentifiedCopy, Origin, ReleasedDevice, State};
 use crate::catalogue::{Description, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::{Ordered, Page, Paging, tables};
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// Series UID: that it needs its own review in every de-identified copy.
+    pub(super) DEVICE_MASKS: Table<str, Vec<Mask>> {
+        number: Prefix::DeviceMasks, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Restriction, correction: Impersonal,
+        deletion: Never("it also holds if the series is sent again"),
+    }
+}
+
+/// Each site's copies that wait for review, oldest first.
+pub(super) static HELD: Ordered<DeidentifiedCopy> = Ordered {
+    name: "held",
+    terms: |it| Vec::from_iter((it.state == State::Held).then(|| encode(&it.holder))),
+    position: |it| it.since.0,
+};
 
 const MASKS_MAX: usize = 16;
 /// Held copies that one listing shows.
@@ -104,18 +121,18 @@ pub(super) fn is_reviewer(caller: &Caller) -> bool {
 
 impl Copies {
     pub(super) fn needs_own_review(&self, series: &str) -> Result<bool> {
-        Ok(self.store.get::<Vec<Mask>>(Prefix::DeviceMasks, series.as_bytes())?.is_some())
+        DEVICE_MASKS.contains(&self.store, series)
     }
 
-    /// The oldest copies of the caller's site that wait for review. Blocks for the disk.
+    /// The first page of [`Self::held_page`].
     pub fn held(&self, caller: &Caller) -> Result<Vec<(DeidentifiedCopy, Origin)>> {
-        let mut held = self.select(|it| (it.state == State::Held && it.holder == caller.site).then_some(it))?;
-        held.sort_by_key(|it| it.since);
-        let mut found = Vec::new();
-        for copy in held.into_iter().take(LISTED_MAX) {
-            found.extend(self.origin(&copy.key)?.map(|origin| (copy, origin)));
-        }
-        Ok(found)
+        Ok(self.held_page(caller, Paging::new(None, LISTED_MAX))?.items)
+    }
+
+    /// The copies of the caller's site that wait for review, oldest first. Blocks for the disk.
+    pub fn held_page(&self, caller: &Caller, paging: Paging) -> Result<Page<(DeidentifiedCopy, Origin)>> {
+        let with_origin = |copy: DeidentifiedCopy| Ok(self.origin(&copy.key)?.map(|origin| (copy, origin)));
+        DEIDENTIFIED_COPIES.page(&self.store, (&HELD, vec![encode(&caller.site)]), paging, with_origin)
     }
 
     /// Decides the group with this position in [`Origin::groups`]. With `remember`, its masks also release the device's
@@ -128,28 +145,22 @@ impl Copies {
         approval: Approval,
         remember: bool,
     ) -> Result<()> {
+        self.decide_group(caller, uid, group, approval, remember)?;
+        self.sync().await
+    }
+
+    fn decide_group(&self, caller: &Caller, uid: &str, group: usize, approval: Approval, remember: bool) -> Result<()> {
+        let (_updating, key, mut batch) = (lock(&self.updating), CopyKey::new(uid, &caller.site), Batch::new());
+        let copy = self.get(&key)?.filter(|it| it.state == State::Held && is_reviewer(caller));
+        let (mut copy, mut origin) = copy.zip(self.origin(&key)?).ok_or(CopyError::NotFound)?;
+        let group = origin.groups.get_mut(group).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
         let detail = match &approval {
             Approval::Exclude => "excluded a series from a de-identified copy".to_owned(),
             Approval::Release(it) if remember => format!("released a device's images with {} masks", it.len()),
             Approval::Release(it) => format!("released a series with {} masks", it.len()),
         };
-        let source = self.decide_group(caller, uid, group, approval, remember)?;
-        self.holder.audit.record_change(caller, Action::CopyReviewed, Concerning::Study(source), detail).await;
-        self.store.sync().await
-    }
-
-    fn decide_group(
-        &self,
-        caller: &Caller,
-        uid: &str,
-        group: usize,
-        approval: Approval,
-        remember: bool,
-    ) -> Result<String> {
-        let (_updating, key, mut batch) = (lock(&self.updating), CopyKey::new(uid, &caller.site), Batch::new());
-        let copy = self.get(&key)?.filter(|it| it.state == State::Held && is_reviewer(caller));
-        let (mut copy, mut origin) = copy.zip(self.origin(&key)?).ok_or(CopyError::NotFound)?;
-        let group = origin.groups.get_mut(group).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
+        let about = Concerning::Study(origin.source.clone());
+        self.holder.audit.stage(&mut batch, caller, Action::CopyReviewed, &about, &detail)?;
         let mut remembered = None;
         group.approval = Some(match approval {
             Approval::Exclude => Approval::Exclude,
@@ -161,7 +172,7 @@ impl Copies {
                 }
                 if remember && group.can_remember() {
                     let device = ReleasedDevice::new(caller, group, masks.clone(), self.holder.clock.now());
-                    self.store.put(&mut batch, Prefix::ReleasedDevices, &group.device, &device);
+                    RELEASED_DEVICES.put(&self.store, &mut batch, &group.device, &device);
                     remembered = Some(group.device);
                 }
                 Approval::Release(masks)
@@ -171,22 +182,19 @@ impl Copies {
             // A device's masks must not replace this decision in a later copy, for any set.
             let (secret, images) = (self.secret(&copy.holder, copy.set), self.images_of(&origin.source)?);
             if let Some(it) = images.iter().find(|it| secret.uid(&it.description.series) == group.series) {
-                self.store.put(&mut batch, Prefix::DeviceMasks, it.description.series.as_bytes(), &Vec::<Mask>::new());
+                DEVICE_MASKS.put(&self.store, &mut batch, &it.description.series, &Vec::new());
             }
         }
         if !origin.groups.iter().any(Group::is_waiting) {
             copy.state = State::Making;
         }
         self.save(&copy, Some(&origin), batch)?;
-        if let Some(device) = remembered {
-            self.remake_held(&device)?;
-        }
-        Ok(origin.source)
+        remembered.map_or(Ok(()), |device| self.remake_held(&device))
     }
 
     fn remake_held(&self, device: &[u8; 32]) -> Result<()> {
         let is_affected = |it: &Group| it.is_waiting() && it.device == *device && !it.is_capture;
-        for copy in self.select(|it| (it.state == State::Held).then_some(it))? {
+        for copy in self.select_open(|it| (it.state == State::Held).then_some(it))? {
             if self.origin(&copy.key)?.is_some_and(|it| it.groups.iter().any(is_affected)) {
                 self.save(&DeidentifiedCopy { state: State::Making, ..copy }, None, Batch::new())?;
             }

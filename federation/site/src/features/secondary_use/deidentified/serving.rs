@@ -10,12 +10,11 @@ use tessera_policy::{Purpose, Uid, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, LISTED_MAX, Listed, PIECE_BYTES, Question, Wanted};
-use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, State, Usage};
+use super::{Cause, Copies, CopyError, CopyKey, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, State, Usage};
 use crate::catalogue::deidentified;
 use crate::features::audit::{Action, Concerning, Disclosed};
 use crate::features::disclosure::Grounds;
 use crate::ports::Direction;
-use crate::store::Prefix;
 use crate::submission::CommandContext;
 use crate::{Caller, Result, lock};
 
@@ -107,27 +106,31 @@ impl Copies {
                 Usage::Research => "a de-identified copy for research",
                 Usage::Teaching => "a de-identified copy for teaching",
             };
-            self.holder
-                .audit
-                .record_access(&caller, Action::Disclosed, Concerning::Study(origin.source), detail.into())
-                .await?;
-            self.add_recipient(copy, user, grounds)?;
+            let (about, mut batch) = (Concerning::Study(origin.source), Batch::new());
+            self.holder.audit.stage(&mut batch, &caller, Action::Disclosed, &about, detail)?;
+            self.add_recipient(copy, user, grounds, batch)?;
         }
-        self.store.sync().await?;
+        self.sync().await?;
         lock(&self.allowed).insert(recipient, (access, now));
         Ok(None)
     }
 
     /// The ledger has no purpose for teaching, so only research at another site is recorded there.
-    fn add_recipient(&self, copy: &DeidentifiedCopy, user: &UserAssertion, grounds: Grounds) -> Result<()> {
-        let (_updating, mut batch, requester) = (lock(&self.updating), Batch::new(), ledger_site(user.site()));
+    fn add_recipient(
+        &self,
+        copy: &DeidentifiedCopy,
+        user: &UserAssertion,
+        grounds: Grounds,
+        mut batch: Batch,
+    ) -> Result<()> {
+        let (_updating, requester) = (lock(&self.updating), ledger_site(user.site()));
         let mut origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
-        let is_new = origin.recipients.insert(requester.clone());
-        self.store.put(&mut batch, Prefix::DeidentifiedOrigins, &copy.key.bytes(), &origin);
-        if is_new {
-            self.journal_delivery(&mut batch, copy, &requester);
+        if !origin.recipients.insert(requester.clone()) {
+            return Ok(());
         }
-        if !is_new || copy.set.usage == Usage::Teaching || requester == copy.holder {
+        DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, &origin);
+        self.journal_delivery(&mut batch, copy, &requester);
+        if copy.set.usage == Usage::Teaching || requester == copy.holder {
             return self.store.submit(batch).map(drop);
         }
         let (nonce, at, purpose) = (self.runtime.random::<16>(), self.holder.now(), Purpose::Research);

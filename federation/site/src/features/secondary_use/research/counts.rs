@@ -11,13 +11,24 @@ use tessera_policy::ConsentDecision;
 
 use super::criteria::Profile;
 use super::wire::{Answer, Question, RESEARCH};
-use super::{Criteria, Research, ResearchError, note_consent};
+use super::{Criteria, Research, ResearchError};
 use crate::catalogue::{self, StudyRecord};
+use crate::features::audit::{Action, Concerning};
+use crate::features::consent::note_consent;
 use crate::features::messages::Unanswered;
 use crate::features::sensitivity::Class;
 use crate::retry::retry_on_error;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, SiteError, lock};
+
+tables! {
+    /// Site: its studies, counted by what research criteria can ask.
+    RESEARCH_TALLIES: Table<str, Tally> {
+        number: Prefix::ResearchTallies, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again"), correction: Impersonal,
+        deletion: Never("the next count replaces it"),
+    }
+}
 
 /// Counts are rounded down to a multiple of this.
 const STEP: u64 = 10;
@@ -93,7 +104,8 @@ impl Research {
         if let Some(field) = criteria.invalid_field() {
             return Err(ResearchError::Invalid(field).into());
         }
-        self.record(caller, "counted studies for research".into()).await?;
+        let detail = "counted studies for research".into();
+        self.holder.audit.record_access(caller, Action::Research, Concerning::Nobody, detail).await?;
         let mut asked = Vec::new();
         for hospital in self.holder.ledger.hospitals()? {
             asked.push(self.ask_count(&caller.site, hospital.id, &criteria));
@@ -125,7 +137,7 @@ impl Research {
     }
 
     fn tally_of(&self, site: &SiteId) -> Result<Option<Tally>> {
-        self.holder.store.get(Prefix::ResearchTallies, site.as_str().as_bytes())
+        RESEARCH_TALLIES.get(&self.holder.store, site.as_str())
     }
 
     fn is_recent(&self, tally: &Tally) -> Result<bool> {
@@ -231,7 +243,7 @@ impl Research {
             }
         }
         for (site, tally) in tallies {
-            self.holder.store.write(Prefix::ResearchTallies, site.as_bytes(), &tally)?;
+            RESEARCH_TALLIES.write(&self.holder.store, &site, &tally)?;
             self.decided.notify(usize::MAX);
         }
         self.tallied.notify(usize::MAX);

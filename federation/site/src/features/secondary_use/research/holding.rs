@@ -10,26 +10,19 @@ use std::time::Duration;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_federation::wire::Format;
-use tessera_policy::{ConsentDecision, ConsentTerms, Identifier, Purpose, Role, Uid};
+use tessera_policy::{Role, Uid};
+use tessera_storage::engine::Batch;
 
 use super::criteria::Profile;
 use super::wire::{Answer, NOTE_CHARS_MAX, Question, RESEARCH, STUDIES_MAX};
 use super::{Project, Research, ResearchError, Stage, Standing, Terms, name_of};
 use crate::catalogue::Phase;
+use crate::features::consent::RESEARCH_PATIENTS;
 use crate::features::deidentified::{Cause, CopyKey, NewCopy, State};
 use crate::retry::{Round, retry_on_error, run_checks};
-use crate::store::{Prefix, Store};
 use crate::{Caller, Result, lock};
 
 const CERTIFICATE_WAIT: Duration = Duration::from_secs(5);
-
-/// Notes the patient of a code or a grant, if it is for research.
-pub(crate) fn note_consent(store: &Store, patient: &Identifier, terms: &ConsentTerms) -> Result<()> {
-    if terms.decision() == ConsentDecision::Grant && terms.purposes().covers(Purpose::Research) {
-        store.write(Prefix::ResearchPatients, &patient.canonical_bytes(), patient)?;
-    }
-    Ok(())
-}
 
 impl Research {
     /// The projects that ask for the caller's site's studies, newest first.
@@ -54,9 +47,10 @@ impl Research {
             Stage::Approved => (Stage::Ended, format!("ended the research project {id}")),
             _ => (Stage::Declined, format!("declined the research project {id}")),
         };
-        self.set_standing(&project, &caller.site, Standing { note, ..Standing::at(stage) })?;
+        let batch = self.audited(caller, &detail)?;
+        self.set_standing(&project, &caller.site, Standing { note, ..Standing::at(stage) }, batch)?;
         self.decided.notify(usize::MAX);
-        self.record(caller, detail).await
+        self.copies.sync().await
     }
 
     pub(super) fn report(&self, own: &SiteId, asker: &SiteId, terms: Terms, is_ended: bool) -> Result<Answer> {
@@ -66,13 +60,13 @@ impl Research {
             Some(known) => known,
             None if is_ended || terms.expires <= self.holder.clock.now() => return only(Stage::Ended),
             None if !self.has_contract(own, asker)? => return only(Stage::NoContract),
-            None => self.add(own, terms.clone(), &BTreeSet::from([own.clone()]))?,
+            None => self.add(own, terms.clone(), &BTreeSet::from([own.clone()]), Batch::new())?,
         };
         if project.terms != terms {
             return only(Stage::Declined);
         }
         if is_ended {
-            project = self.update(&project, |it| it.is_ended = true)?;
+            project = self.update(&project, Batch::new(), |it| it.is_ended = true)?;
             self.decided.notify(usize::MAX);
         }
         let (stage, mut open) = (self.stage(&project, own), self.copies_of(&project)?);
@@ -128,7 +122,7 @@ impl Research {
         }
         let is_full = open.len() >= STUDIES_MAX;
         if let Some(standing) = project.holders.get(&project.site).filter(|it| it.is_full != is_full) {
-            self.set_standing(project, &project.site, Standing { is_full, ..standing.clone() })?;
+            self.set_standing(project, &project.site, Standing { is_full, ..standing.clone() }, Batch::new())?;
         }
         Ok(())
     }
@@ -159,8 +153,7 @@ impl Research {
 
     /// The matching studies without a copy, whose patients may have consented.
     fn candidates(&self, project: &Project) -> Result<BTreeSet<String>> {
-        let (store, mut patients, mut found) = (&self.holder.store, Vec::<Identifier>::new(), BTreeSet::new());
-        store.vault().for_each(&**store.engine(), Prefix::ResearchPatients, |_, it| patients.push(it))?;
+        let (patients, mut found) = (RESEARCH_PATIENTS.all(&self.holder.store)?, BTreeSet::new());
         let secret = self.copies.secret(&project.site, project.terms.set());
         for patient in patients {
             for study in self.holder.authoriser.identities.studies_under(&[patient])? {
@@ -181,7 +174,8 @@ impl Research {
 
     /// Tells the researchers' site to ask, if anything has changed since it was last told.
     async fn prompt(&self, project: &Project) -> Result<Round> {
-        let states = self.copies.select(|it| project.includes(&it).then_some((it.state, it.since)))?;
+        let states =
+            self.copies.select_in(project.terms.set(), |it| project.includes(&it).then_some((it.state, it.since)))?;
         let digest: [u8; 32] = blake3::hash(&encode(&(&project.holders, states))).into();
         let name = name_of(&project.terms.id, &project.site);
         if lock(&self.prompted).get(&name) == Some(&digest) {
@@ -194,7 +188,7 @@ impl Research {
             return Ok(Round::Retry);
         };
         if is_ended {
-            self.update(project, |it| it.is_ended = true)?;
+            self.update(project, Batch::new(), |it| it.is_ended = true)?;
             self.close_ended()?;
         }
         lock(&self.prompted).insert(name, digest);

@@ -25,9 +25,9 @@ impl Research {
         self.close_ended()?;
         // The restore may have lost the project too.
         let set = Set { usage: Usage::Research, id: *id };
-        let given = self.copies.select(|it| {
+        let given = self.copies.select_in(set, |it| {
             let is_own = it.is_at_holder() && it.holder == *own;
-            (is_own && it.set == set && ledger_site(it.user.site()) == *asker).then_some(it)
+            (is_own && ledger_site(it.user.site()) == *asker).then_some(it)
         })?;
         let all = given.into_iter().filter_map(|it| {
             let (uid, is_empty) = (Uid::parse(&it.key.uid).ok()?, it.state == State::Closed(Cause::Empty));

@@ -25,7 +25,6 @@ use tessera_storage::engine::Batch;
 
 pub use counts::{Count, Tally};
 pub use criteria::{Criteria, Region};
-pub(crate) use holding::note_consent;
 pub use projects::NewProject;
 pub use wire::{Stage, Standing, Terms};
 
@@ -35,8 +34,18 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::deidentified::{Cause, Copies, CopyError, DeidentifiedCopy, Owner, Usage, run_queue};
 use crate::features::disclosure::Holder;
 use crate::retry::Trigger;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// A research project's ID and a site: the project as that site knows it.
+    RESEARCH_PROJECTS: Table<([u8; 16], SiteId), Project> {
+        number: Prefix::ResearchProjects, scope: Node, key: By(|(id, site)| name_of(id, site)), format: Frozen,
+        indexes: [], owner: Node,
+        restore: Recovered("Applications and endings are journalled; a lost approval must be given again"),
+        correction: Impersonal, deletion: Never("it is the basis of its disclosures"),
+    }
+}
 
 /// The running projects of one researchers' site, at any one site.
 const RUNNING_MAX: usize = 100;
@@ -172,19 +181,18 @@ impl Research {
     }
 
     fn get(&self, id: &[u8; 16], site: &SiteId) -> Result<Option<Project>> {
-        self.holder.store.get(Prefix::ResearchProjects, &name_of(id, site))
+        RESEARCH_PROJECTS.get(&self.holder.store, &(*id, site.clone()))
     }
 
     /// Newest first.
     fn all(&self) -> Result<Vec<Project>> {
-        let (store, mut all) = (&self.holder.store, Vec::<Project>::new());
-        store.vault().for_each(&**store.engine(), Prefix::ResearchProjects, |_, it| all.push(it))?;
+        let mut all = RESEARCH_PROJECTS.all(&self.holder.store)?;
         all.sort_by_key(|it| std::cmp::Reverse(it.terms.created));
         Ok(all)
     }
 
     /// Stores a project, unless the site has one with its ID.
-    fn add(&self, site: &SiteId, terms: Terms, holders: &BTreeSet<SiteId>) -> Result<Project> {
+    fn add(&self, site: &SiteId, terms: Terms, holders: &BTreeSet<SiteId>, mut batch: Batch) -> Result<Project> {
         let _updating = lock(&self.updating);
         if let Some(known) = self.get(&terms.id, site)? {
             return Ok(known);
@@ -196,37 +204,37 @@ impl Research {
         let first = |it: &SiteId| Standing::at(if it == site { Stage::Pending } else { Stage::Sending });
         let holders = holders.iter().map(|it| (it.clone(), first(it))).collect();
         let project = Project { site: site.clone(), terms, holders, is_ended: false, acknowledged: UnixMillis(0) };
-        let (store, name, mut batch) = (&self.holder.store, name_of(&project.terms.id, site), Batch::new());
+        let (store, key) = (&self.holder.store, (project.terms.id, site.clone()));
         // Its researchers must hear of recalls after a restore too. The holders repeat everything else.
         if !project.is_at_holder() {
-            store.journal_as(&mut batch, Prefix::ResearchProjects, &name, &project);
+            RESEARCH_PROJECTS.journal_as(store, &mut batch, &key, &project);
         }
-        store.put(&mut batch, Prefix::ResearchProjects, &name, &project);
+        RESEARCH_PROJECTS.put(store, &mut batch, &key, &project);
         store.submit(batch)?;
         Ok(project)
     }
 
-    fn update(&self, project: &Project, change: impl FnOnce(&mut Project)) -> Result<Project> {
+    fn update(&self, project: &Project, mut batch: Batch, change: impl FnOnce(&mut Project)) -> Result<Project> {
         let (_updating, id, site) = (lock(&self.updating), &project.terms.id, &project.site);
         let mut present = self.get(id, site)?.ok_or(ResearchError::NotFound)?;
         let decisions =
             |it: &Project| (it.is_ended, it.acknowledged, Vec::from_iter(it.holders.values().map(|it| it.stage)));
         let before = decisions(&present);
         change(&mut present);
-        let (store, name, mut batch) = (&self.holder.store, name_of(id, site), Batch::new());
+        let (store, key) = (&self.holder.store, (*id, site.clone()));
         // A restore must not resume what this site has ended.
         let is_over = present.is_ended || present.holders.get(site).is_some_and(|it| it.stage.is_final());
         if is_over && decisions(&present) != before {
-            store.journal_as(&mut batch, Prefix::ResearchProjects, &name, &present);
+            RESEARCH_PROJECTS.journal_as(store, &mut batch, &key, &present);
         }
-        store.put(&mut batch, Prefix::ResearchProjects, &name, &present);
+        RESEARCH_PROJECTS.put(store, &mut batch, &key, &present);
         store.submit(batch)?;
         Ok(present)
     }
 
     /// A final stage never changes.
-    fn set_standing(&self, project: &Project, holder: &SiteId, new: Standing) -> Result<Project> {
-        self.update(project, |it| {
+    fn set_standing(&self, project: &Project, holder: &SiteId, new: Standing, batch: Batch) -> Result<Project> {
+        self.update(project, batch, |it| {
             if let Some(standing) = it.holders.get_mut(holder).filter(|it| !it.stage.is_final()) {
                 *standing = new;
             }
@@ -249,15 +257,13 @@ impl Research {
 
     /// The project's copies at this site. Blocks for the disk.
     pub fn copies_of(&self, project: &Project) -> Result<Vec<DeidentifiedCopy>> {
-        self.copies.select(|it| project.includes(&it).then_some(it))
+        self.copies.select_in(project.terms.set(), |it| project.includes(&it).then_some(it))
     }
 
     /// Closes the copies of the holders for which their project is over.
     fn close_ended(&self) -> Result<()> {
-        let open = |it: DeidentifiedCopy| {
-            (it.set.usage == Usage::Research && !it.is_closed()).then_some((it.set.id, it.holder, it.key))
-        };
-        for (id, holder, key) in self.copies.select(open)? {
+        let open = |it: DeidentifiedCopy| (it.set.usage == Usage::Research).then_some((it.set.id, it.holder, it.key));
+        for (id, holder, key) in self.copies.select_open(open)? {
             if self.get(&id, &key.site)?.is_some_and(|it| self.stage(&it, &holder).is_final()) {
                 self.copies.close(&key, Cause::Ended)?;
             }
@@ -271,9 +277,10 @@ impl Research {
         Ok(agreed.is_some() || holder == other || self.holder.authoriser.config.are_siblings(holder, other))
     }
 
-    async fn record(&self, caller: &Caller, detail: String) -> Result<()> {
-        self.holder.audit.record_change(caller, Action::Research, Concerning::Nobody, detail).await;
-        self.holder.store.sync().await
+    /// A batch with the audit record of a project's change.
+    fn audited(&self, caller: &Caller, detail: &str) -> Result<Batch> {
+        let mut batch = Batch::new();
+        self.holder.audit.stage(&mut batch, caller, Action::Research, &Concerning::Nobody, detail).map(|()| batch)
     }
 
     fn approved(&self, copy: &DeidentifiedCopy) -> Result<Option<Project>> {

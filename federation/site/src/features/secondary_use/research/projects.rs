@@ -6,6 +6,7 @@ use futures::future;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::wire::Format;
 use tessera_policy::{Role, Uid};
+use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, Question, RESEARCH};
 use super::{Criteria, Project, Research, ResearchError, Stage, Standing, Terms};
@@ -48,8 +49,9 @@ impl Research {
                 return Err(ResearchError::UnknownResearcher.into());
             }
         }
-        let project = self.add(&caller.site, terms, &holders)?;
-        self.record(caller, format!("applied for the research project {}", hex::encode(id))).await?;
+        let batch = self.audited(caller, &format!("applied for the research project {}", hex::encode(id)))?;
+        let project = self.add(&caller.site, terms, &holders, batch)?;
+        self.copies.sync().await?;
         self.to_ask.fire();
         Ok(project)
     }
@@ -65,16 +67,19 @@ impl Research {
 
     /// Ends a project. Its copies can no longer be read, and are deleted everywhere.
     pub async fn end(&self, caller: &Caller, id: &[u8; 16]) -> Result<()> {
-        self.update(&self.project(caller, id)?, |it| it.is_ended = true)?;
+        let batch = self.audited(caller, &format!("ended the research project {}", hex::encode(id)))?;
+        self.update(&self.project(caller, id)?, batch, |it| it.is_ended = true)?;
         self.to_ask.fire();
-        self.record(caller, format!("ended the research project {}", hex::encode(id))).await
+        self.copies.sync().await
     }
 
     /// Confirms that the downloads of the studies that were recalled up to this time are deleted.
     pub async fn acknowledge(&self, caller: &Caller, id: &[u8; 16], until: UnixMillis) -> Result<()> {
         let until = until.min(self.holder.clock.now());
-        self.update(&self.project(caller, id)?, |it| it.acknowledged = it.acknowledged.max(until))?;
-        self.record(caller, format!("confirmed the recalls of the research project {}", hex::encode(id))).await
+        let batch =
+            self.audited(caller, &format!("confirmed the recalls of the research project {}", hex::encode(id)))?;
+        self.update(&self.project(caller, id)?, batch, |it| it.acknowledged = it.acknowledged.max(until))?;
+        self.copies.sync().await
     }
 
     pub(crate) async fn ask_holders(&self) -> Result<Round> {
@@ -105,7 +110,7 @@ impl Research {
             Err(Unanswered::OldRelease) => (Standing::at(Stage::OldRelease), Vec::new()),
             _ => return Ok(Round::Retry),
         };
-        let project = &self.set_standing(project, holder, standing)?;
+        let project = &self.set_standing(project, holder, standing, Batch::new())?;
         let stage = self.stage(project, holder);
         let ready = BTreeSet::from_iter(ready.iter().map(Uid::as_str).filter(|_| stage == Stage::Approved));
         for uid in &ready {

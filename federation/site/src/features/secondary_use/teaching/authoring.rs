@@ -18,8 +18,18 @@ use crate::features::consultation::wire::Source as StudySource;
 use crate::features::consultation::{Case, IssuedReport};
 use crate::features::deidentified::{Cause, CopyError, CopyKey, NewCopy, State};
 use crate::features::reports::is_from_algorithm;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// Teaching case: its author, and its text and check until its de-identified copy closes.
+    pub(super) TEACHING_CASES: Table<Key, Record> {
+        number: Prefix::TeachingCases, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Copy,
+        restore: Recovered("A withdrawal is journalled; other changes are lost, and each case needs a new check"),
+        correction: Checked, deletion: When("its author withdraws it"),
+    }
+}
 
 pub(super) const TEXT_CHARS_MAX: usize = 4_000;
 const KEY_IMAGES_MAX: usize = 6;
@@ -225,7 +235,7 @@ impl Teaching {
         let author = report.signer.iter().chain([&report.author]).find(|it| it.is(&expert.site, &expert.user)).cloned();
         let (author, study) = (author.ok_or(TeachingError::NotAllowed)?, case.state.study().uid.as_str().to_owned());
         require(content.heading.audience != Audience::Private, TeachingError::Invalid)?;
-        for earlier in self.select(Prefix::TeachingCases, |it: &Record| it.is_by(expert) && it.check.is_none())? {
+        for earlier in TEACHING_CASES.select(&self.store, |it| it.is_by(expert) && it.check.is_none())? {
             require(self.copies.origin(&earlier.copy)?.is_none_or(|it| it.source != study), TeachingError::Proposed)?;
         }
         self.create(expert, author, self.new_key(case.state.owner()), study, content).await
@@ -262,12 +272,12 @@ impl Teaching {
             report_changes,
             is_outdated: false,
         };
-        self.store.write(Prefix::TeachingCases, &key.bytes(), &record)?;
         if caller.site != key.site {
             actor.user = format!("{}@{}", caller.user, caller.site.as_str());
         }
-        self.record(&actor, study, "added a teaching case".into()).await?;
-        Ok(key)
+        let mut batch = self.audited(&actor, study, "added a teaching case")?;
+        TEACHING_CASES.put(&self.store, &mut batch, &key, &record);
+        self.copies.holder.audit.durable(self.store.submit(batch)?).await.map(|()| key)
     }
 
     fn validate(&self, content: &Content, original: &StudyRecord) -> Result<()> {
@@ -286,19 +296,21 @@ impl Teaching {
         require(!(content.heading.is_exercise && is_revealed), TeachingError::RevealsAnswer)
     }
 
-    async fn record(&self, caller: &Caller, study: String, detail: String) -> Result<()> {
-        self.copies.holder.audit.record_change(caller, Action::Teaching, Concerning::Study(study), detail).await;
-        self.store.sync().await
+    /// A batch with the audit record of a case's change.
+    fn audited(&self, caller: &Caller, study: String, detail: &str) -> Result<Batch> {
+        let (audit, mut batch) = (&self.copies.holder.audit, Batch::new());
+        audit.stage(&mut batch, caller, Action::Teaching, &Concerning::Study(study), detail).map(|()| batch)
     }
 
-    /// Applies a change to the revision that the caller saw. Returns the original's UID.
+    /// Applies a change to the revision that the caller saw, and audits it with `detail`.
     fn update(
         &self,
         caller: &Caller,
         key: &Key,
         revision: u32,
+        detail: &str,
         change: impl FnOnce(&mut Record) -> Result<()>,
-    ) -> Result<String> {
+    ) -> Result<()> {
         let _updating = lock(&self.updating);
         let mut record = self.find(caller, key)?;
         require(record.revision == revision, TeachingError::Changed)?;
@@ -306,14 +318,15 @@ impl Teaching {
         change(&mut record)?;
         self.validate(record.content.as_ref().ok_or(TeachingError::NotFound)?, &original)?;
         record.revision += 1;
-        self.store.write(Prefix::TeachingCases, &key.bytes(), &record)?;
-        Ok(original.description.study)
+        let mut batch = self.audited(caller, original.description.study, detail)?;
+        TEACHING_CASES.put(&self.store, &mut batch, key, &record);
+        self.store.submit(batch).map(drop)
     }
 
     /// The case needs a new check afterwards. The key images have the copy's UIDs.
     pub async fn edit(&self, caller: &Caller, key: &Key, revision: u32, content: Content) -> Result<()> {
         let is_shared = content.heading.audience == Audience::Alliance;
-        let study = self.update(caller, key, revision, |record| {
+        self.update(caller, key, revision, "edited a teaching case", |record| {
             require(record.may_edit(caller), TeachingError::NotAllowed)?;
             let is_of_copy = content.solution.key_images.iter().all(|it| it.image.study.as_str() == record.copy.uid);
             (record.author, record.content, record.check) = (self.person(caller)?, Some(content), None);
@@ -323,20 +336,20 @@ impl Teaching {
         for site in self.copies.origin(&copy)?.filter(|_| !is_shared).map(|it| it.recipients).unwrap_or_default() {
             self.copies.recall(&copy, &site, Cause::Ended)?;
         }
-        self.record(caller, study, "edited a teaching case".into()).await
+        self.copies.sync().await
     }
 
     /// The second person's check of text and pixels. `basis` is what lets the hospital teach with the study.
     pub async fn publish(&self, caller: &Caller, key: &Key, revision: u32, basis: &str) -> Result<()> {
         require(is_filled(basis, 200), TeachingError::Invalid)?;
-        let study = self.update(caller, key, revision, |record| {
+        self.update(caller, key, revision, &format!("published a teaching case: {basis}"), |record| {
             require(self.may_publish(caller, record), TeachingError::NotAllowed)?;
             require(self.copies.get(&record.copy)?.is_some_and(|it| it.state == State::Ready), TeachingError::Changed)?;
             let restore = self.store.restored().map(|it| it.at);
             record.check = Some(Check { by: self.person(caller)?, basis: basis.to_owned(), restore });
             Ok(())
         })?;
-        self.record(caller, study, format!("published a teaching case: {basis}")).await
+        self.copies.sync().await
     }
 
     pub(super) fn may_publish(&self, caller: &Caller, record: &Record) -> bool {
@@ -348,39 +361,38 @@ impl Teaching {
     pub async fn withdraw(&self, caller: &Caller, key: &Key) -> Result<()> {
         let record = self.find(caller, key)?;
         require(record.may_withdraw(caller, self.stage(&record)), TeachingError::NotAllowed)?;
-        let origin = self.copies.origin(&record.copy)?;
-        self.copies.close(&record.copy, Cause::Ended)?;
-        self.note_withdrawal(caller, record)?;
-        match origin {
-            Some(origin) => self.record(caller, origin.source, "withdrew a teaching case".into()).await,
-            None => self.store.sync().await,
-        }
+        let batch = match self.copies.origin(&record.copy)? {
+            Some(origin) => self.audited(caller, origin.source, "withdrew a teaching case")?,
+            None => Batch::new(),
+        };
+        self.close_case(caller, record, batch)?;
+        self.copies.sync().await
     }
 
     /// The journal gets the note without the text, so that a restore does not bring the case back.
-    fn note_withdrawal(&self, caller: &Caller, record: Record) -> Result<()> {
-        let (_updating, name, mut batch) = (lock(&self.updating), record.key.bytes(), Batch::new());
+    fn close_case(&self, caller: &Caller, record: Record, mut batch: Batch) -> Result<()> {
+        let _updating = lock(&self.updating);
         let note = Record { content: None, check: None, report_changes: BTreeSet::new(), ..record };
-        self.store.journal_as(&mut batch, Prefix::TeachingCases, &name, &note);
+        TEACHING_CASES.journal_as(&self.store, &mut batch, &note.key, &note);
         if note.is_by(caller) {
-            self.store.delete(&mut batch, Prefix::TeachingCases, &name);
+            TEACHING_CASES.delete(&self.store, &mut batch, &note.key);
         }
-        self.store.submit(batch).map(drop)
+        self.copies.close_with(&note.copy, Cause::Ended, batch)
     }
 
     pub(super) fn purge_cases(&self) -> Result<bool> {
         // A restore may have brought back a withdrawn case's images.
-        for note in self.select(Prefix::TeachingCases, |it: &Record| it.content.is_none())? {
+        for note in TEACHING_CASES.select(&self.store, |it| it.content.is_none())? {
             self.copies.close(&note.copy, Cause::Ended)?;
         }
         let (_updating, mut has_open) = (lock(&self.updating), false);
-        for mut record in self.select(Prefix::TeachingCases, |it: &Record| it.content.is_some())? {
+        for mut record in TEACHING_CASES.select(&self.store, |it| it.content.is_some())? {
             if self.copies.get(&record.copy)?.is_some_and(|it| !it.is_closed()) {
                 has_open = true;
             } else {
                 (record.content, record.check) = (None, None);
                 record.report_changes.clear();
-                self.store.write(Prefix::TeachingCases, &record.key.bytes(), &record)?;
+                TEACHING_CASES.write(&self.store, &record.key, &record)?;
             }
         }
         Ok(has_open)

@@ -7,8 +7,21 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, Card, Course, Filter, Key, LEARNERS_MAX, LISTED_MAX, Person, Plan, Progress, Wanted};
 use super::{Gathered, Teaching, TeachingError, fits, is_filled, require};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// Course: its plan and the list of its recordings.
+    pub(super) COURSES: Table<Key, Course> {
+        number: Prefix::Courses, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Course, restore: Backup, correction: Impersonal, deletion: With(|course: &Course| [&course.key]),
+    }
+    /// Course: its learners at this node.
+    ENROLMENTS: Table<Key, Vec<Person>> {
+        number: Prefix::Enrolments, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Course, restore: Backup, correction: Impersonal, deletion: With(|course: &Course| [&course.key]),
+    }
+}
 
 const CASES_MAX: usize = 50;
 
@@ -47,8 +60,7 @@ fn courses_in(answer: Answer) -> Vec<Course> {
 
 impl Teaching {
     pub(super) fn find_course(&self, caller: &Caller, key: &Key) -> Result<Course> {
-        let course: Option<Course> = self.store.get(Prefix::Courses, &key.bytes())?;
-        Ok(course.filter(|it| it.is_open_to(caller)).ok_or(TeachingError::NotFound)?)
+        Ok(COURSES.get(&self.store, key)?.filter(|it| it.is_open_to(caller)).ok_or(TeachingError::NotFound)?)
     }
 
     pub(super) fn taught(&self, caller: &Caller, key: &Key) -> Result<Course> {
@@ -58,7 +70,7 @@ impl Teaching {
 
     /// Without their cases and recordings.
     pub(super) fn own_courses(&self, caller: &Caller) -> Result<Vec<Course>> {
-        let mut courses = self.select(Prefix::Courses, |it: &Course| it.is_open_to(caller))?;
+        let mut courses = COURSES.select(&self.store, |it| it.is_open_to(caller))?;
         courses.sort_by_key(|it| Reverse(it.added));
         courses.truncate(LISTED_MAX + 1);
         for course in &mut courses {
@@ -109,25 +121,21 @@ impl Teaching {
                 added,
             },
         };
-        self.store.write(Prefix::Courses, &course.key.bytes(), &course)?;
+        COURSES.write(&self.store, &course.key, &course)?;
         Ok(course.key)
     }
 
     pub async fn delete_course(&self, caller: &Caller, key: &Key) -> Result<()> {
         {
             let (_updating, mut batch) = (lock(&self.updating), Batch::new());
-            for recording in self.taught(caller, key)?.recordings {
-                self.delete_parts(&mut batch, key, &recording);
-            }
-            self.store.delete(&mut batch, Prefix::Courses, &key.bytes());
-            self.store.delete(&mut batch, Prefix::Enrolments, &key.bytes());
+            self.store.delete_owned(&mut batch, &self.taught(caller, key)?)?;
             self.store.submit(batch)?;
         }
         self.store.sync().await
     }
 
     fn learners(&self, course: &Key) -> Result<Vec<Person>> {
-        Ok(self.store.get(Prefix::Enrolments, &course.bytes())?.unwrap_or_default())
+        Ok(ENROLMENTS.get(&self.store, course)?.unwrap_or_default())
     }
 
     /// Enrolling lets the teacher see the caller's progress.
@@ -143,7 +151,7 @@ impl Teaching {
                 learners.push(self.person(caller)?);
             }
             require(learners.len() <= LEARNERS_MAX, TeachingError::Invalid)?;
-            self.store.write(Prefix::Enrolments, &key.bytes(), &learners)?;
+            ENROLMENTS.write(&self.store, key, &learners)?;
         }
         self.store.sync().await
     }

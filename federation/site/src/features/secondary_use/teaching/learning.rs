@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_storage::engine::Batch;
 
@@ -12,8 +11,21 @@ use super::serving::WORDS_CHARS_MAX;
 use super::wire::{Answer, Card, Filter, Key, LISTED_MAX, Shown, Stage, Wanted};
 use super::{Gathered, Teaching, TeachingError, fits, is_filled, require};
 use crate::features::deidentified::{CopyKey, DeidentifiedCopy};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// Teaching case and learner: when it was completed, and the report until the case closes.
+    TEACHING_ATTEMPTS: Table<(Key, Learner), Attempt> {
+        number: Prefix::TeachingAttempts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Follows, deletion: Never("it is the learner's progress"),
+    }
+    /// Learner: the completed teaching cases.
+    SOLVED_CASES: Table<Learner, Vec<Key>> {
+        number: Prefix::SolvedCases, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Account, restore: Backup, correction: Impersonal, deletion: Never("it is the learner's progress"),
+    }
+}
 
 /// A search looks into the answers of so many of the latest completed cases.
 const SOLVED_MAX: usize = 5_000;
@@ -38,13 +50,13 @@ pub struct Lesson {
 
 impl Teaching {
     pub(super) fn attempt(&self, case: &Key, site: &SiteId, user: &str) -> Result<Option<Attempt>> {
-        self.store.get(Prefix::TeachingAttempts, &case.of_learner(site, user))
+        TEACHING_ATTEMPTS.get(&self.store, &(case.clone(), learner(site, user)))
     }
 
     /// The newest first.
     pub async fn search(&self, caller: &Caller, filter: &Filter) -> Result<Gathered<Card>> {
         require(fits(&filter.words, WORDS_CHARS_MAX), TeachingError::Invalid)?;
-        let cases: Vec<Key> = self.store.get(Prefix::SolvedCases, &solver(caller))?.unwrap_or_default();
+        let cases = SOLVED_CASES.get(&self.store, &learner(&caller.site, &caller.user))?.unwrap_or_default();
         let wanted = |sites: &[SiteId]| {
             let is_concerned = (!filter.is_unpublished || sites.contains(&caller.site))
                 && filter.among.as_ref().is_none_or(|keys| keys.iter().any(|it| sites.contains(&it.site)));
@@ -93,33 +105,32 @@ impl Teaching {
         if let Some(first) = self.attempt(&attempt.case, &caller.site, &caller.user)? {
             return require(first.report == attempt.report, TeachingError::Changed);
         }
-        let mut solved: Vec<Key> = self.store.get(Prefix::SolvedCases, &solver(caller))?.unwrap_or_default();
+        let learner = learner(&caller.site, &caller.user);
+        let mut solved = SOLVED_CASES.get(&self.store, &learner)?.unwrap_or_default();
         solved.insert(0, attempt.case.clone());
         solved.truncate(SOLVED_MAX);
-        self.store.put(&mut batch, Prefix::SolvedCases, &solver(caller), &solved);
-        self.store.put(
-            &mut batch,
-            Prefix::TeachingAttempts,
-            &attempt.case.of_learner(&caller.site, &caller.user),
-            attempt,
-        );
+        SOLVED_CASES.put(&self.store, &mut batch, &learner, &solved);
+        TEACHING_ATTEMPTS.put(&self.store, &mut batch, &(attempt.case.clone(), learner), attempt);
         self.store.submit(batch).map(drop)
     }
 
     pub(super) fn purge_reports(&self) -> Result<bool> {
         let mut has_open = false;
-        for attempt in self.select(Prefix::TeachingAttempts, |it: &Attempt| it.report.is_some())? {
+        for attempt in TEACHING_ATTEMPTS.select(&self.store, |it| it.report.is_some())? {
             if self.copies.get(&attempt.copy)?.is_some_and(|it| !it.is_closed()) {
                 has_open = true;
             } else {
-                let name = attempt.case.of_learner(&attempt.copy.site, &attempt.user);
-                self.store.write(Prefix::TeachingAttempts, &name, &Attempt { report: None, ..attempt })?;
+                let name = (attempt.case.clone(), learner(&attempt.copy.site, &attempt.user));
+                TEACHING_ATTEMPTS.write(&self.store, &name, &Attempt { report: None, ..attempt })?;
             }
         }
         Ok(has_open)
     }
 }
 
-fn solver(caller: &Caller) -> Vec<u8> {
-    encode(&(&caller.site, caller.user.to_lowercase()))
+/// A site, and a user name in lower case.
+type Learner = (SiteId, String);
+
+fn learner(site: &SiteId, user: &str) -> Learner {
+    (site.clone(), user.to_lowercase())
 }

@@ -14,8 +14,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::wire::v1::Role as NodeRole;
 use tessera_consensus::{SiteId, kernel};
@@ -30,7 +28,7 @@ use crate::features::consultation::Consultations;
 use crate::features::deidentified::{Copies, Usage};
 use crate::features::orders::Orders;
 use crate::retry::run_checks;
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::{Caller, Result};
 
 /// How long a list waits for another node.
@@ -114,20 +112,6 @@ impl Teaching {
     pub(crate) fn purge(&self) -> Result<bool> {
         let has_cases = self.purge_cases()?;
         Ok(self.purge_reports()? || has_cases)
-    }
-
-    fn select<T: Serialize + DeserializeOwned>(
-        &self,
-        prefix: Prefix,
-        is_wanted: impl Fn(&T) -> bool,
-    ) -> Result<Vec<T>> {
-        let mut found = Vec::new();
-        self.store.vault().for_each(&**self.store.engine(), prefix, |_, it: T| {
-            if is_wanted(&it) {
-                found.push(it);
-            }
-        })?;
-        Ok(found)
     }
 
     fn new_key(&self, site: &SiteId) -> Key {

@@ -1,21 +1,30 @@
 //! A course's recordings. They are stored encrypted at the teacher's site, in parts that each fit an answer.
 
 use serde_bytes::ByteBuf;
-use tessera_consensus::wire::encode;
 use tessera_storage::engine::Batch;
 
-use super::wire::{Answer, Key, Recording, Wanted};
+use super::courses::COURSES;
+use super::wire::{Answer, Course, Key, Recording, Wanted};
 use super::{Teaching, TeachingError, is_filled, require};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result, lock};
+
+tables! {
+    /// Course, recording and part: its bytes.
+    RECORDING_PARTS: Table<(Key, u32, u32), ByteBuf> {
+        number: Prefix::RecordingParts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Course, restore: Backup, correction: Kept,
+        deletion: With(|course: &Course| course.recordings.iter().flat_map(|it| parts_of(&course.key, it))),
+    }
+}
 
 const PART_BYTES_MAX: usize = 400 << 10;
 /// That is 200 MiB.
 const PARTS_MAX: u32 = 512;
 const RECORDINGS_MAX: usize = 10;
 
-fn part_name(course: &Key, recording: u32, part: u32) -> Vec<u8> {
-    encode(&(course, recording, part))
+fn parts_of(course: &Key, recording: &Recording) -> impl Iterator<Item = (Key, u32, u32)> {
+    (0..recording.stored).map(move |part| (course.clone(), recording.number, part))
 }
 
 impl Teaching {
@@ -28,7 +37,7 @@ impl Teaching {
         let (_updating, mut batch) = (lock(&self.updating), Batch::new());
         let mut course = self.taught(caller, key)?;
         change(&mut course.recordings, &mut batch)?;
-        self.store.put(&mut batch, Prefix::Courses, &key.bytes(), &course);
+        COURSES.put(&self.store, &mut batch, key, &course);
         self.store.submit(batch).map(drop)
     }
 
@@ -55,7 +64,7 @@ impl Teaching {
         self.change_recordings(caller, course, |all, batch| {
             let next = all.iter_mut().find(|it| it.number == recording && it.stored == part && part < it.parts);
             next.ok_or(TeachingError::Changed)?.stored += 1;
-            self.store.put(batch, Prefix::RecordingParts, &part_name(course, recording, part), &ByteBuf::from(bytes));
+            RECORDING_PARTS.put(&self.store, batch, &(course.clone(), recording, part), &ByteBuf::from(bytes));
             Ok(())
         })?;
         self.store.sync().await
@@ -64,24 +73,15 @@ impl Teaching {
     pub async fn delete_recording(&self, caller: &Caller, course: &Key, recording: u32) -> Result<()> {
         self.change_recordings(caller, course, |all, batch| {
             let position = all.iter().position(|it| it.number == recording).ok_or(TeachingError::NotFound)?;
-            self.delete_parts(batch, course, &all.remove(position));
+            parts_of(course, &all.remove(position)).for_each(|it| RECORDING_PARTS.delete(&self.store, batch, &it));
             Ok(())
         })?;
         self.store.sync().await
     }
 
-    pub(super) fn delete_parts(&self, batch: &mut Batch, course: &Key, recording: &Recording) {
-        for part in 0..recording.stored {
-            self.store.delete(batch, Prefix::RecordingParts, &part_name(course, recording.number, part));
-        }
-    }
-
     pub(super) fn own_part(&self, caller: &Caller, course: &Key, recording: u32, part: u32) -> Result<ByteBuf> {
         self.find_course(caller, course)?;
-        Ok(self
-            .store
-            .get(Prefix::RecordingParts, &part_name(course, recording, part))?
-            .ok_or(TeachingError::NotFound)?)
+        Ok(RECORDING_PARTS.get(&self.store, &(course.clone(), recording, part))?.ok_or(TeachingError::NotFound)?)
     }
 
     pub async fn part(&self, caller: &Caller, course: &Key, recording: u32, part: u32) -> Result<Vec<u8>> {

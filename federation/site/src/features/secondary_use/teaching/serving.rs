@@ -8,12 +8,11 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::{Role, UserAssertion};
 
-use super::authoring::Record;
+use super::authoring::{Record, TEACHING_CASES};
 use super::wire::{Answer, Audience, Card, Filter, Id, Key, LISTED_MAX, Question, Shown, Stage, Wanted};
 use super::{Teaching, TeachingError, fits, require};
 use crate::catalogue;
 use crate::features::deidentified::{CopyError, DeidentifiedCopy, Owner, State, Usage};
-use crate::store::Prefix;
 use crate::{Caller, Result};
 
 pub(super) const WORDS_CHARS_MAX: usize = 100;
@@ -88,8 +87,7 @@ impl Teaching {
     }
 
     fn load_case(&self, key: &Key) -> Result<Option<Record>> {
-        let record: Option<Record> = self.store.get(Prefix::TeachingCases, &key.bytes())?;
-        record.map(|it| self.apply_corrections(it)).transpose()
+        TEACHING_CASES.get(&self.store, key)?.map(|it| self.apply_corrections(it)).transpose()
     }
 
     pub(super) fn find(&self, caller: &Caller, key: &Key) -> Result<Record> {
@@ -144,9 +142,8 @@ impl Teaching {
     async fn cards(&self, caller: &Caller, filter: &Filter, solved: &BTreeSet<Id>) -> Result<Vec<Card>> {
         require(fits(&filter.words, WORDS_CHARS_MAX), TeachingError::Invalid)?;
         let is_listed = |stage: Stage| (stage != Stage::Published) == filter.is_unpublished;
-        let mut records = self.select(Prefix::TeachingCases, |it: &Record| {
-            filter.among.as_ref().is_none_or(|keys| keys.contains(&it.key))
-        })?;
+        let mut records =
+            TEACHING_CASES.select(&self.store, |it| filter.among.as_ref().is_none_or(|keys| keys.contains(&it.key)))?;
         records.sort_by_key(|it| Reverse(it.added));
         let mut cards = Vec::new();
         for record in records {

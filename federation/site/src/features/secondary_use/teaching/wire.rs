@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use tessera_clinical::Day;
-use tessera_consensus::wire::{DecodeError, encode};
+use tessera_consensus::wire::DecodeError;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
@@ -42,15 +42,6 @@ impl Key {
             .split_once('-')
             .and_then(|(id, site)| Some(Self { site: site.parse().ok()?, id: hex::decode(id).ok()?.try_into().ok()? }));
         Ok(key.ok_or(TeachingError::NotFound)?)
-    }
-
-    pub(super) fn bytes(&self) -> Vec<u8> {
-        encode(self)
-    }
-
-    /// The name of a learner's record about it.
-    pub(super) fn of_learner(&self, site: &SiteId, user: &str) -> Vec<u8> {
-        encode(&(self, site, user.to_lowercase()))
     }
 
     pub(super) const fn set(&self) -> Set {

@@ -3,11 +3,11 @@
 use futures::lock::MutexGuard;
 use tessera_policy::Identifier;
 
+use super::holds::LEGAL_HOLDS;
 use super::{Hold, Retention};
 use crate::Result;
 use crate::catalogue::declared::{Job, Lane};
 use crate::catalogue::{StudyRecord, cache};
-use crate::store::Prefix;
 
 impl Retention {
     /// No hold is placed until the guard is dropped.
@@ -26,7 +26,7 @@ impl Retention {
                 || (is_evidence
                     && case.state.assignments.iter().any(|it| self.audit.config.is_own(&it.offer.expert.site)))
         });
-        let holds = self.stored::<Hold>(Prefix::LegalHolds)?;
+        let holds = LEGAL_HOLDS.all(&self.store)?;
         Ok(is_in_case || (!holds.is_empty() && self.covering(&holds, &self.ties_of_study(study)?)?.is_some()))
     }
 

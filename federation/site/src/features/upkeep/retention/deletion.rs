@@ -1,21 +1,22 @@
 //! Carries out approved plans, and repeats the deletions that a restore has undone.
 //!
-//! An item's deletion, its record and the plan's progress are one write, so a plan resumes exactly after a crash. The
-//! registrar then withdraws a study from the ledger, and the archive frees the bytes.
+//! An item's deletion, its audit record and the plan's progress are one write, so a plan resumes exactly after a crash.
+//! The registrar then withdraws a study from the ledger, and the archive frees the bytes.
 
 use std::sync::Arc;
 
 use futures::future;
-use tessera_consensus::wire::encode;
 use tessera_storage::engine::Batch;
 
+use super::holds::LEGAL_HOLDS;
+use super::plans::DELETION_PLANS;
 use super::survey::{Survey, Verdict};
-use super::{Hold, Item, Listed, Plan, PlanState, Retention};
+use super::{Item, Listed, Plan, PlanState, Retention};
 use crate::catalogue::{self, evidence, removal};
 use crate::features::audit::Action;
-use crate::features::deletions::Deletion;
+use crate::features::deletions::{DELETIONS, Deletion};
 use crate::retry::{Round, run_rounds};
-use crate::store::{OwnStudy, Prefix};
+use crate::store::OwnStudy;
 use crate::{Caller, Result};
 
 impl Retention {
@@ -35,8 +36,7 @@ impl Retention {
     }
 
     pub(crate) async fn run_plans(self: &Arc<Self>) -> Result<Round> {
-        for plan in self.stored::<Plan>(Prefix::DeletionPlans)?.into_iter().filter(|it| it.state == PlanState::Deleting)
-        {
+        for plan in DELETION_PLANS.select(&self.store, |it| it.state == PlanState::Deleting)? {
             if self.require_all_holds().is_err() {
                 return Ok(Round::Retry);
             }
@@ -54,7 +54,7 @@ impl Retention {
     async fn step(self: &Arc<Self>, caller: &Caller, id: &str, all: &[Listed], survey: &Arc<Survey>) -> Result<bool> {
         let _changing = self.changing.lock().await;
         let plan = self.plan(caller, id)?;
-        let save = |plan: Plan| self.store.write(Prefix::DeletionPlans, id.as_bytes(), &plan);
+        let save = |plan: Plan| DELETION_PLANS.write(&self.store, id, &plan);
         let listed = match all.get((plan.deleted + plan.spared) as usize) {
             _ if plan.state != PlanState::Deleting => return Ok(false),
             None => return save(Plan { state: PlanState::Done, ..plan }).map(|_| false),
@@ -68,29 +68,15 @@ impl Retention {
                 Item::Study(uid) => format!("study {uid}"),
                 Item::Referral(id) => format!("referral {id}"),
             };
-            // First, so that no crash leaves a deletion unrecorded.
             let detail = format!("{what} by plan {id}, approved by {}", plan.approvers.join(" and "));
-            self.audit.record_access(caller, Action::Deleted, listed.about(), detail).await?;
             let (deletion, mut batch) =
                 (Deletion { item: listed.item.clone(), plan: id.to_owned(), changed_ms }, Batch::new());
-            self.store.put(&mut batch, Prefix::Deletions, &encode(&listed.item), &deletion);
-            self.store.put(
-                &mut batch,
-                Prefix::DeletionPlans,
-                id.as_bytes(),
-                &Plan { deleted: plan.deleted + 1, ..plan.clone() },
-            );
+            self.audit.stage(&mut batch, caller, Action::Deleted, &listed.about(), &detail)?;
+            DELETIONS.put(&self.store, &mut batch, &listed.item, &deletion);
+            DELETION_PLANS.put(&self.store, &mut batch, id, &Plan { deleted: plan.deleted + 1, ..plan.clone() });
             if self.offload(move |this| this.delete(&deletion, batch)).await? {
-                return self.store.sync().await.map(|()| true);
+                return self.audit.durable(self.store.submit(Batch::new())?).await.map(|()| true);
             }
-            self.audit
-                .record_change(
-                    caller,
-                    Action::DeletionPlan,
-                    listed.about(),
-                    format!("{what} has just changed, and is kept"),
-                )
-                .await;
         }
         save(Plan { spared: plan.spared + 1, ..plan }).map(|_| true)
     }
@@ -98,7 +84,7 @@ impl Retention {
     /// When an item last changed, if it is still due and is what the approvers saw.
     fn recheck(&self, survey: &Survey, plan: &Plan, listed: &Listed) -> Result<Option<u64>> {
         self.require_all_holds()?;
-        let (changed_ms, holds) = (self.changed_ms(&listed.item)?, self.stored::<Hold>(Prefix::LegalHolds)?);
+        let (changed_ms, holds) = (self.changed_ms(&listed.item)?, LEGAL_HOLDS.all(&self.store)?);
         let verdict = self.judge(survey, &holds, (&plan.site, plan.years), listed.item.clone())?;
         let is_same =
             matches!(verdict, Verdict::Due(now) if now.patients == listed.patients && now.bytes == listed.bytes);
@@ -149,14 +135,12 @@ impl Retention {
     }
 
     pub(super) fn is_deleted_by(&self, plan: &Plan, item: &Item) -> Result<bool> {
-        Ok(self.store.get::<Deletion>(Prefix::Deletions, &encode(item))?.is_some_and(|it| it.plan == plan.id))
+        Ok(DELETIONS.get(&self.store, item)?.is_some_and(|it| it.plan == plan.id))
     }
 
     fn outstanding(&self) -> Result<Vec<Deletion>> {
-        let mut found = Vec::new();
-        let visit = |_, it| found.extend(self.is_outstanding(&it).map(|is_here| is_here.then_some(it)).transpose());
-        self.store.vault().for_each(&**self.store.engine(), Prefix::Deletions, visit)?;
-        found.into_iter().collect()
+        let if_outstanding = |it: Deletion| Ok(self.is_outstanding(&it)?.then_some(it));
+        DELETIONS.scan(&self.store).filter_map(|it| it.and_then(if_outstanding).transpose()).collect()
     }
 
     /// Deletes again what a backup has brought back, unless a hold covers it now.
@@ -179,7 +163,7 @@ impl Retention {
 
     fn delete_unless_held(&self, survey: &Survey, deletion: &Deletion) -> Result<()> {
         let ties = self.ties(survey, &deletion.item)?.unwrap_or_default();
-        if self.covering(&self.stored(Prefix::LegalHolds)?, &ties)?.is_none() && self.delete(deletion, Batch::new())? {
+        if self.covering(&LEGAL_HOLDS.all(&self.store)?, &ties)?.is_none() && self.delete(deletion, Batch::new())? {
             tracing::info!(plan = deletion.plan, "deleted again what a restore had brought back");
         }
         Ok(())

@@ -7,6 +7,7 @@ use futures::lock::MutexGuard;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Identifier;
+use tessera_storage::engine::Batch;
 
 use super::survey::Ties;
 use super::{Retention, RetentionError};
@@ -14,8 +15,16 @@ use crate::catalogue::quarantine::{self, ItemId, Justification, Selection};
 use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::{DISPUTES, Dispute};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
+
+tables! {
+    /// Legal hold: its target, patient and reason.
+    pub(super) LEGAL_HOLDS: Table<str, Hold> {
+        number: Prefix::LegalHolds, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Patient, restore: Restriction, correction: Kept, deletion: When("it is released"),
+    }
+}
 
 /// The order of variants is part of the disk format.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -106,10 +115,10 @@ impl Retention {
 
     async fn put_hold(&self, caller: &Caller, hold: &Hold) -> Result<()> {
         self.retrieve_held(hold, hold.identifiers.clone())?;
-        self.store.durable(self.store.write(Prefix::LegalHolds, hold.id.as_bytes(), hold)?).await?;
-        let detail = hold.detail("placed", &hold.justification.reason);
-        self.audit.record_change(caller, Action::LegalHold, self.subject_for(caller, hold), detail).await;
-        Ok(())
+        let (detail, mut batch) = (hold.detail("placed", &hold.justification.reason), Batch::new());
+        self.audit.stage(&mut batch, caller, Action::LegalHold, &self.subject_for(caller, hold), &detail)?;
+        LEGAL_HOLDS.put(&self.store, &mut batch, &hold.id, hold);
+        self.audit.durable(self.store.submit(batch)?).await
     }
 
     /// A patient's other identifiers may come from the crosswalk of a site that the caller must not see.
@@ -153,25 +162,19 @@ impl Retention {
 
     pub async fn release_hold(&self, caller: &Caller, id: &str, reason: &str) -> Result<()> {
         let (why, _changing) = (Justification::new(&caller.user, reason)?, self.changing.lock().await);
-        let hold = self.store.get::<Hold>(Prefix::LegalHolds, id.trim().as_bytes())?;
+        let hold = LEGAL_HOLDS.get(&self.store, id.trim())?;
         let hold = hold.filter(|it| caller.may_see(it.site.as_str())).ok_or(RetentionError::NotFound("legal hold"))?;
-        self.audit
-            .record_access(
-                caller,
-                Action::LegalHold,
-                self.subject_for(caller, &hold),
-                hold.detail("released", &why.reason),
-            )
-            .await?;
-        self.store.durable(self.store.remove(Prefix::LegalHolds, hold.id.as_bytes())?).await?;
+        let (detail, mut batch) = (hold.detail("released", &why.reason), Batch::new());
+        self.audit.stage(&mut batch, caller, Action::LegalHold, &self.subject_for(caller, &hold), &detail)?;
+        LEGAL_HOLDS.delete(&self.store, &mut batch, &hold.id);
+        self.audit.durable(self.store.submit(batch)?).await?;
         self.restored.fire();
         Ok(())
     }
 
     /// The holds in force, newest first.
     pub async fn holds(&self, caller: &Caller) -> Result<Vec<Hold>> {
-        let mut all = self.stored::<Hold>(Prefix::LegalHolds)?;
-        all.retain(|it| caller.may_see(it.site.as_str()));
+        let mut all = LEGAL_HOLDS.select(&self.store, |it| caller.may_see(it.site.as_str()))?;
         all.sort_by_key(|it| std::cmp::Reverse(it.at));
         self.audit
             .record_listed(caller, "legal holds", all.iter().map(|it| self.subject_for(caller, it)).collect())
@@ -189,7 +192,7 @@ impl Retention {
 
     /// The cases whose dispute a restore has lost, while its hold is in force. It may block.
     pub fn lost_disputes(&self, caller: &Caller) -> Result<BTreeSet<String>> {
-        let holds = self.stored::<Hold>(Prefix::LegalHolds)?;
+        let holds = LEGAL_HOLDS.all(&self.store)?;
         let own = holds.iter().filter(|it| it.is_for_dispute() && caller.may_see(it.site.as_str()));
         own.filter_map(|it| self.lost_case(it).transpose()).collect()
     }
@@ -227,7 +230,7 @@ impl Retention {
     }
 
     fn check_quarantined(&self, ids: BTreeSet<ItemId>) -> Result<()> {
-        let (view, holds, count) = (self.catalogue.view(), self.stored::<Hold>(Prefix::LegalHolds)?, ids.len());
+        let (view, holds, count) = (self.catalogue.view(), LEGAL_HOLDS.all(&self.store)?, ids.len());
         if holds.is_empty() {
             return Ok(());
         }

@@ -107,14 +107,4 @@ impl Retention {
         let this = self.clone();
         self.runtime.offload(move || work(&this)).await
     }
-
-    /// Every record under a prefix. A truncated list could omit a hold.
-    fn stored<T: serde::Serialize + serde::de::DeserializeOwned>(
-        &self,
-        prefix: crate::store::Prefix,
-    ) -> crate::Result<Vec<T>> {
-        let mut all = Vec::new();
-        self.store.vault().for_each(&**self.store.engine(), prefix, |_, it| all.push(it))?;
-        Ok(all)
-    }
 }

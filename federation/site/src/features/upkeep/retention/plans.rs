@@ -7,13 +7,27 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
+use super::holds::LEGAL_HOLDS;
 use super::survey::Verdict;
-use super::{Hold, INPATIENT_YEARS, Item, Listed, OUTPATIENT_YEARS, Retention, RetentionError, YEARS_MAX};
+use super::{INPATIENT_YEARS, Item, Listed, OUTPATIENT_YEARS, Retention, RetentionError, YEARS_MAX};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::removal;
 use crate::features::audit::{Action, Concerning};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
+
+tables! {
+    /// Deletion plan: itself, with its approvals and progress.
+    pub(super) DELETION_PLANS: Table<str, Plan> {
+        number: Prefix::DeletionPlans, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Kept, deletion: When("the plan lapses without two approvals"),
+    }
+    /// Deletion plan: what it lists, and whose that is.
+    PLANNED_ITEMS: Table<str, Vec<Listed>> {
+        number: Prefix::PlannedItems, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Kept, deletion: When("the plan lapses without two approvals"),
+    }
+}
 
 const ITEMS_MAX: usize = 10_000;
 const APPROVALS: usize = 2;
@@ -86,11 +100,11 @@ impl Retention {
         };
         let (listed, plan) = self.offload(move |this| this.select(&mut plan).map(|listed| (listed, plan))).await?;
         let (_changing, mut batch) = (self.changing.lock().await, Batch::new());
-        for old in self.stored::<Plan>(Prefix::DeletionPlans)?.iter().filter(|it| self.has_lapsed(it)) {
-            self.store.delete(&mut batch, Prefix::DeletionPlans, old.id.as_bytes());
-            self.store.delete(&mut batch, Prefix::PlannedItems, old.id.as_bytes());
+        for old in DELETION_PLANS.all(&self.store)?.iter().filter(|it| self.has_lapsed(it)) {
+            DELETION_PLANS.delete(&self.store, &mut batch, &old.id);
+            PLANNED_ITEMS.delete(&self.store, &mut batch, &old.id);
         }
-        self.store.put(&mut batch, Prefix::PlannedItems, plan.id.as_bytes(), &listed);
+        PLANNED_ITEMS.put(&self.store, &mut batch, &plan.id, &listed);
         self.save(caller, "previewed", plan, batch).await
     }
 
@@ -99,7 +113,7 @@ impl Retention {
     }
 
     fn select(&self, plan: &mut Plan) -> Result<Vec<Listed>> {
-        let (survey, holds, mut listed) = (self.survey()?, self.stored::<Hold>(Prefix::LegalHolds)?, Vec::new());
+        let (survey, holds, mut listed) = (self.survey()?, LEGAL_HOLDS.all(&self.store)?, Vec::new());
         let (mut page, mut from, until) =
             (Vec::from_iter(survey.items()), Vec::new(), self.cutoff(plan.years).to_string());
         loop {
@@ -128,26 +142,26 @@ impl Retention {
             "{verb} {}: {} items after {} years: {}",
             plan.id, plan.items, plan.years, plan.justification.reason
         );
-        self.audit.record_access(caller, Action::DeletionPlan, Concerning::Nobody, detail).await?;
-        self.store.put(&mut batch, Prefix::DeletionPlans, plan.id.as_bytes(), &plan);
-        self.store.durable(self.store.submit(batch)?).await.map(|()| plan)
+        self.audit.stage(&mut batch, caller, Action::DeletionPlan, &Concerning::Nobody, &detail)?;
+        DELETION_PLANS.put(&self.store, &mut batch, &plan.id, &plan);
+        self.audit.durable(self.store.submit(batch)?).await.map(|()| plan)
     }
 
     /// Newest first.
     pub fn plans(&self, caller: &Caller) -> Result<Vec<Plan>> {
-        let mut all = self.stored::<Plan>(Prefix::DeletionPlans)?;
-        all.retain(|it| caller.may_see(it.site.as_str()) && !self.has_lapsed(it));
+        let mut all =
+            DELETION_PLANS.select(&self.store, |it| caller.may_see(it.site.as_str()) && !self.has_lapsed(it))?;
         all.sort_by_key(|it| std::cmp::Reverse(it.at));
         Ok(all)
     }
 
     pub(super) fn plan(&self, caller: &Caller, id: &str) -> Result<Plan> {
-        let plan = self.store.get::<Plan>(Prefix::DeletionPlans, id.trim().as_bytes())?;
+        let plan = DELETION_PLANS.get(&self.store, id.trim())?;
         Ok(plan.filter(|it| caller.may_see(it.site.as_str())).ok_or(RetentionError::NotFound("deletion plan"))?)
     }
 
     pub(super) fn listed(&self, plan: &Plan) -> Result<Vec<Listed>> {
-        Ok(self.store.get(Prefix::PlannedItems, plan.id.as_bytes())?.unwrap_or_default())
+        Ok(PLANNED_ITEMS.get(&self.store, &plan.id)?.unwrap_or_default())
     }
 
     /// What a plan lists, each with whether the plan has deleted it.

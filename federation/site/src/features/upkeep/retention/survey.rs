@@ -14,9 +14,10 @@ use crate::catalogue::{self, LocalPatient, StudyRecord, declared, evidence, remo
 use crate::features::consultation::Case;
 use crate::features::consultation::referrals::Side;
 use crate::features::consultation::referrals::wire::Referral;
+use crate::features::encounters::LAST_VISITS;
 use crate::features::harvest;
-use crate::features::recognition::{Prompt, corrections};
-use crate::store::{Prefix, Store};
+use crate::features::recognition::{PROMPTS, corrections};
+use crate::store::Store;
 use crate::{DAY_MS, Result};
 
 /// Identifiers of one person that are followed. Nothing is deleted of a person with more.
@@ -124,17 +125,17 @@ impl Retention {
             survey.add(&self.store, &self.ties_of_referral(&referral), []);
             survey.records.push(Item::Referral(referral.id()));
         })?;
-        let mut read = Ok(());
-        self.store.vault().for_each(&**self.store.engine(), Prefix::Prompts, |_, prompt: Prompt| {
-            let later = corrections(&self.store, &prompt.id).map_err(|error| read = Err(error)).unwrap_or_default();
+        for prompt in PROMPTS.scan(&self.store) {
+            let prompt = prompt?;
+            let later = corrections(&self.store, &prompt.id)?;
             let decisions = Vec::from_iter(prompt.decision.iter().chain(&later));
             let last_use = date_at(decisions.last().map_or(prompt.at, |it| it.at).0);
             let kept = decisions.iter().filter(|it| it.evidence.is_some());
             let patients = prompt.identifiers.iter().chain([&prompt.patient]).cloned().collect();
             let ties = Ties { sites: [prompt.site.clone()].into(), patients, last_use, ..Ties::default() };
             survey.add(&self.store, &ties, kept.map(|it| (it.study.uid.to_string(), it.study.copy())));
-        })?;
-        read.map(|()| survey)
+        }
+        Ok(survey)
     }
 
     /// These identifiers with all that crosswalk rows join to them, even rows that the images contradict.
@@ -243,7 +244,7 @@ impl Retention {
             dates.extend(survey.last_uses.get(&self.store.vault().name_hash(&encode(identifier))));
             dates.extend((!self.orders.patients_under(identifier).is_empty()).then_some(u32::MAX));
             for as_inpatient in [false, true] {
-                let visit = self.store.get::<u64>(Prefix::LastVisits, &encode(&(identifier, as_inpatient)))?;
+                let visit = LAST_VISITS.get(&self.store, &(identifier.clone(), as_inpatient))?;
                 is_inpatient |= as_inpatient && visit.is_some();
                 dates.extend(visit.map(date_at));
             }
