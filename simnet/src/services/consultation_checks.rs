@@ -261,7 +261,8 @@ impl Services {
                 self.hold(id.as_bytes(), EXISTS);
             }
             let Some(case) = self.check_own_case(id)? else { continue };
-            if case.entries().any(|it| it.by.is_none() && matches!(it.event, Event::Note { .. })) {
+            if case.entries().any(|it| it.by.is_none() && matches!(it.event, Event::Note { .. } | Event::Annotated(_)))
+            {
                 self.note("consultation outlasts a restore");
             }
             let written = self.witness.casebook().cases.written.get(&id).cloned().unwrap_or_default();

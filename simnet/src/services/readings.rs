@@ -6,7 +6,7 @@ use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, SiteRequest, Topic};
-use tessera_site::features::consultation::wire::{Body, CaseMessage, Entry, EntryId, Event, Offer};
+use tessera_site::features::consultation::wire::{Annotation, Body, CaseMessage, Entry, EntryId, Event, Offer};
 
 use crate::network::Host;
 
@@ -74,6 +74,9 @@ impl Readings {
             Event::Declined { assignment, .. } if entry.by.is_some() => {
                 self.holding(*assignment).into_iter().for_each(|it| it.close(position));
             }
+            Event::Annotated(Annotation::Returned(it)) => {
+                self.holding(it.assignment).into_iter().for_each(|it| it.close(position));
+            }
             Event::Ended(id, _) => self.all.iter_mut().filter(|it| it.id == *id).for_each(|it| it.close(position)),
             Event::Reported(report) => {
                 let Some(reading) = self.holding(report.assignment) else { return };
@@ -84,7 +87,7 @@ impl Readings {
             }
             Event::Cancelled { .. } => self.is_closed = true,
             // The logs from before and after a restore were merged here. Each may have filled the seat.
-            Event::Note { .. } if entry.by.is_none() => {
+            Event::Note { .. } | Event::Annotated(_) if entry.by.is_none() => {
                 self.has_overlap = BTreeSet::from_iter(self.open().map(|it| it.offer.seat)).len() < self.open().count();
             }
             _ => {}

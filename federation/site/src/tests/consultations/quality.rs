@@ -15,13 +15,13 @@ impl Alliance {
     }
 
     /// The error's code.
-    fn appraise(&self, user: &str, id: &str, appraisal: Appraisal) -> Option<&'static str> {
+    pub(super) fn appraise(&self, user: &str, id: &str, appraisal: Appraisal) -> Option<&'static str> {
         let (service, caller) = self.user(user);
         error_code(ready(service.appraise(&caller, id, appraisal, "说明")).map(|_| self.settle()))
     }
 
     /// Reports, positive, audited, agreed, ratings, stars and disputes.
-    fn outcome_sums(&self, node: usize) -> [u64; 7] {
+    pub(super) fn outcome_sums(&self, node: usize) -> [u64; 7] {
         let mut it = crate::features::consultation::Outcomes::default();
         for row in self.at(node).outcomes(&self[node].caller()).unwrap().values() {
             it.combine(row, u64::saturating_add);
@@ -29,7 +29,7 @@ impl Alliance {
         [it.reports, it.positive, it.audited, it.audit_agreed, it.ratings, it.stars, it.disputed]
     }
 
-    fn holds_at(&self, node: usize) -> Vec<String> {
+    pub(super) fn holds_at(&self, node: usize) -> Vec<String> {
         ok(self[node].retention.hold_disputes());
         ok(self[node].retention.holds(&self[node].caller())).into_iter().map(|it| it.id).collect()
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::say;
-use tessera_site::features::consultation::wire::{Event, Person};
+use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{Case, ConsultationError, Filing, Identity, ReportStatus};
 use tessera_site::{SiteError, catalogue};
 use tokio::time::sleep;
@@ -29,11 +29,13 @@ impl Operations {
         let opinions =
             state.reports.iter().take_while(|other| other.id != it.id).filter(|it| it.status == ReportStatus::Opinion);
         let added = case.entries().take_while(|entry| entry.id != it.id).filter_map(|entry| match &entry.event {
-            Event::Supplemented(material, _) => Some(material.text.as_str()),
+            Event::Supplemented(..) | Event::Annotated(Annotation::PatientConfirmed { .. }) => {
+                Some(state.wording(entry)?.0)
+            }
             _ => None,
         });
         let history =
-            Vec::from_iter([request.material.text.as_str()].into_iter().chain(added).filter(|it| !it.is_empty()));
+            Vec::from_iter([request.material.text.clone()].into_iter().chain(added).filter(|it| !it.is_empty()));
         let critical = case.entries().take_while(|entry| entry.id != it.id).filter_map(|entry| {
             let raised = state.critical.iter().find(|it| it.id == entry.id)?;
             Some((format!("{}：{}", raised.name, raised.text).trim_matches('：').to_owned(), raised.at.0))

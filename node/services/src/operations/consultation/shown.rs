@@ -11,7 +11,7 @@ use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_consensus::UnixMillis;
 use tessera_site::features::consultation::wire::{Ending, Entry, EntryId, Event, Person, Source, Study, StudyChange};
-use tessera_site::features::consultation::{Case, CaseState, IssuedReport, PART_SEPARATOR, Remark};
+use tessera_site::features::consultation::{Case, CaseState, IssuedReport, Remark};
 use tessera_site::{Caller, catalogue};
 
 use super::super::Operations;
@@ -46,22 +46,23 @@ pub(super) fn held_reading(study: catalogue::StudyRecord) -> HeldReading {
 }
 
 /// An entry's kind, text, assignment and detail. `None` for one that means nothing to people.
-fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a str, Option<EntryId>, Option<String>)> {
+fn event_parts<'a>(
+    state: &'a CaseState,
+    entry: &'a Entry,
+    wording: Option<&'a str>,
+) -> Option<(Kind, &'a str, Option<EntryId>, Option<String>)> {
     if let Some(remark) = Remark::of(entry) {
         return Some(match remark {
             Remark::Doubt => (Kind::IdentityInDoubt, "", None, None),
             Remark::Confirmed(by) => (Kind::PatientConfirmed, "", None, Some(by.into())),
             Remark::Moved => return None,
-            Remark::VersionsLost(_) => {
-                let Event::Note { text, .. } = &entry.event else { return None };
-                (Kind::Note, text.as_str(), None, None)
-            }
+            Remark::VersionsLost(_) => (Kind::Note, wording?, None, None),
             Remark::Resolved => (Kind::IdentityResolved, "", None, None),
             Remark::ReportWithdrawn(version) => (Kind::ReportWithdrawn, "", None, Some(version.to_string())),
         });
     }
-    if let Some(comment) = state.return_comment(&entry.event) {
-        return Some((Kind::Returned, comment, None, None));
+    if state.return_comment(&entry.event).is_some() {
+        return Some((Kind::Returned, wording?, None, None));
     }
     let finding = |id: &EntryId| state.critical.iter().find(|it| it.id == *id).map_or("", |it| &it.name);
     Some(match &entry.event {
@@ -76,8 +77,8 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Assigned(_) => (Kind::Assigned, "", Some(entry.id), None),
         Event::Unassigned(_) => (Kind::Unassigned, "", None, None),
         Event::Accepted(id) => (Kind::Accepted, "", Some(*id), None),
-        Event::Declined { assignment, obstacle, reason } => {
-            (Kind::Declined, reason, Some(*assignment), obstacle.map(name))
+        Event::Declined { assignment, obstacle, .. } => {
+            (Kind::Declined, wording?, Some(*assignment), obstacle.map(name))
         }
         Event::MaterialRequested { assignment, text } => (Kind::MaterialRequested, text, Some(*assignment), None),
         Event::Escalated(id, Ending::Late) => (Kind::Late, "", Some(*id), None),
@@ -92,12 +93,7 @@ fn event_parts<'a>(state: &'a CaseState, entry: &'a Entry) -> Option<(Kind, &'a 
         Event::Received(_) => (Kind::Received, "", None, None),
         Event::Reopened { reason, .. } => (Kind::Reopened, reason, None, None),
         Event::Cancelled { reason } => (Kind::Cancelled, reason, None, None),
-        Event::Note { .. } if entry.result().is_some() || entry.is_signature() => return None,
-        // The second part has the coordinates of the image's lines.
-        Event::Note { text, key_image: Some(_) } => {
-            (Kind::Note, text.split(PART_SEPARATOR).next().unwrap_or_default(), None, None)
-        }
-        Event::Note { text, .. } => (Kind::Note, text, None, None),
+        Event::Note { .. } | Event::Annotated(_) => (Kind::Note, wording?, None, None),
         Event::StudyChanged { change, study, .. } => {
             let kind = match change {
                 StudyChange::Renamed => return None,
@@ -212,14 +208,15 @@ impl Operations {
     }
 
     fn case_event(&self, state: &CaseState, entry: &Entry) -> Option<CaseEvent> {
-        let (kind, text, assignment, detail) = event_parts(state, entry).filter(|_| !state.is_about_meeting(entry))?;
-        let key_image = if let Event::Note { key_image, .. } = &entry.event { key_image.as_ref() } else { None };
+        let (wording, key_image) = state.wording(entry).unzip();
+        let (kind, text, assignment, detail) =
+            event_parts(state, entry, wording.as_deref()).filter(|_| !state.is_about_meeting(entry))?;
         let is_automatic = matches!(entry.event, Event::Declined { obstacle: Some(_), .. });
         Some(CaseEvent {
             kind,
             time: time(entry.at),
             by: entry.by.as_ref().filter(|_| !is_automatic).map(|it| self.participant(it)),
-            text: text.replace(PART_SEPARATOR, "\n"),
+            text: text.into(),
             edits: state.return_edits(&entry.event).map(|[findings, impression, advice]| ReportEdits {
                 findings,
                 impression,
@@ -229,7 +226,7 @@ impl Operations {
                 .zip(&state.assignments)
                 .find_map(|(number, it)| (Some(it.id) == assignment).then_some(number)),
             detail,
-            key_image: key_image.map(|it| KeyImage {
+            key_image: key_image.flatten().map(|it| KeyImage {
                 study_uid: it.study.to_string(),
                 series_uid: it.series.to_string(),
                 sop_instance_uid: it.instance.to_string(),

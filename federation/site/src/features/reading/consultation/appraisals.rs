@@ -1,21 +1,22 @@
 //! What people say about a reading afterwards: a rating, a fee waiver or a dispute.
 //!
-//! Release 0.2 cannot decode new events. An appraisal is therefore a note with a heading, which is part of the wire
-//! format. Anybody in the case can type such a note, so its author decides whether it counts.
+//! Any site in the case can send one, so its author decides whether it counts.
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use tessera_policy::Role;
 
 use super::actions::ENTRIES_MAX;
-use super::wire::{Entry, Event, Person};
+use super::wire::{Annotation, Entry, Event, Person};
 use super::{AssignmentState, Case, Consultations, IssuedReport, checked, invalid, required};
 use crate::{Caller, Result};
 
-const STARS_MAX: u8 = 5;
+pub(super) const STARS_MAX: u8 = 5;
 pub(super) const COMMENT_CHARS_MAX: usize = 500;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The order of variants is part of the wire format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Appraisal {
     /// Stars, for the signer.
     Rating(u8),
@@ -24,29 +25,11 @@ pub enum Appraisal {
     Dispute,
 }
 
-impl Appraisal {
-    fn heading(self) -> String {
-        match self {
-            Self::Rating(stars) => format!("【评价 {stars}星】"),
-            Self::Waiver(percent) => format!("【费用减免 {percent}%】"),
-            Self::Dispute => "【争议】".into(),
-        }
-    }
-}
-
 impl Entry {
     /// With its author, and its comment or reason.
-    pub(super) fn appraisal(&self) -> Option<(Appraisal, &Person, &str)> {
-        let Event::Note { text, key_image: None } = &self.event else { return None };
-        let (heading, comment) = text.strip_prefix('【')?.split_once('】')?;
-        let number = |start: &str, end: char| heading.strip_prefix(start)?.strip_suffix(end)?.parse::<u8>().ok();
-        let appraisal = match (number("评价 ", '星'), number("费用减免 ", '%')) {
-            (Some(stars @ 1..=STARS_MAX), _) => Appraisal::Rating(stars),
-            (_, Some(percent @ 0..=100)) => Appraisal::Waiver(percent),
-            _ if heading == "争议" => Appraisal::Dispute,
-            _ => return None,
-        };
-        Some((appraisal, self.by.as_ref()?, comment))
+    pub(super) fn appraisal(&self) -> Option<(Appraisal, &Person, String)> {
+        let Annotation::Appraised(appraisal, comment) = &*self.annotation()? else { return None };
+        Some((*appraisal, self.by.as_ref()?, comment.clone()))
     }
 
     pub(crate) fn is_dispute(&self) -> bool {
@@ -107,7 +90,7 @@ impl Consultations {
             Appraisal::Waiver(_) => return Err(invalid("percent", "waive 0 to 100 per cent")),
             Appraisal::Dispute => ("dispute", required("reason", text, COMMENT_CHARS_MAX)?),
         };
-        let note = Event::Note { text: format!("{}{comment}", appraisal.heading()), key_image: None };
-        self.change(caller, id, step, |_, _| Ok(Some(note))).await
+        let event = Event::Annotated(Annotation::Appraised(appraisal, comment));
+        self.change(caller, id, step, |_, _| Ok(Some(event))).await
     }
 }

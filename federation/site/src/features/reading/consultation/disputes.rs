@@ -15,8 +15,17 @@ use super::wire::{Entry, Person};
 use super::{AssignmentState, Case, CaseState, CaseWriter, ConsultationError, Consultations, File, invalid};
 use crate::catalogue::{self, ObjectRecord};
 use crate::features::audit::Action;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, Result};
+
+tables! {
+    /// Hold ID: a dispute whose legal hold is not placed yet.
+    pub(crate) DISPUTES: Table<str, Dispute> {
+        number: Prefix::Disputes, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Queued again when the case's log returns"), correction: Kept,
+        deletion: When("its hold is placed"),
+    }
+}
 
 /// A dispute whose hold at one site is not placed yet. The order of fields is part of the disk format.
 #[derive(Serialize, Deserialize)]
@@ -32,6 +41,13 @@ pub(crate) struct Dispute {
 impl Dispute {
     /// Begins the reason of its hold.
     pub const HEADING: &'static str = "【争议】";
+
+    /// Keeps the reason that an officer typed for a hold from passing for a dispute's.
+    pub fn escape(reason: &mut String) {
+        if reason.starts_with(Self::HEADING) {
+            super::notes::escape(reason);
+        }
+    }
 }
 
 pub struct Evidence {
@@ -65,7 +81,7 @@ impl CaseWriter {
                     by: if by.site == *site { by.user.clone() } else { format!("{}@{}", by.name, by.site) },
                     reason: Dispute::HEADING.chars().chain(reason.chars().take(COMMENT_CHARS_MAX)).collect(),
                 };
-                self.store.put(batch, Prefix::Disputes, dispute.hold.as_bytes(), &dispute);
+                DISPUTES.put(&self.store, batch, &dispute.hold, &dispute);
             }
         }
     }

@@ -13,7 +13,7 @@ use tessera_storage::engine::Batch;
 use super::book::expert_key;
 use super::meetings::wire::MeetingEvent;
 use super::priors::PriorEvent;
-use super::wire::{Body, CaseMessage, Entry, Event, Offer};
+use super::wire::{Annotation, Body, CaseMessage, Entry, Event, Offer};
 use super::writer::{Change, ENTRY_BYTES_MAX};
 use super::{Case, CaseState, Consultations, MINUTE_MS};
 use crate::Result;
@@ -192,6 +192,10 @@ impl Consultations {
                 .iter()
                 .rfind(|it| it.signer.as_ref().is_some_and(|it| it.is(from, &by.user)))
                 .and_then(|it| state.assignment(it.report.assignment)),
+            Event::Annotated(Annotation::Returned(_)) => {
+                state.return_of(&entry.event).and_then(|it| state.assignment(it.assignment))
+            }
+            Event::Annotated(_) => entry.annotation().and(state.assignment_of(from, &by.user)),
             Event::Note { .. } | Event::Critical { .. } | Event::Phoned { .. } => state.assignment_of(from, &by.user),
             _ => None,
         };

@@ -1,15 +1,13 @@
 //! The key images of a report.
 //!
-//! A report's format is frozen, so each key image is a note that its author's node writes just before the report. Earlier
-//! releases show it in the discussion. The note's heading and its lines are part of the wire format.
+//! A report's format is frozen, so each key image is an entry that its author's node writes just before the report.
 
 use serde::{Deserialize, Serialize};
 
-use super::wire::{Entry, Event, KeyImage, Source};
-use super::{Case, IssuedReport, PART_SEPARATOR};
+use super::wire::{Annotation, Entry, Event, KeyImage, Source};
+use super::{Case, IssuedReport};
 
 pub(super) const KEY_IMAGES_MAX: usize = 6;
-const LINES_HEADING: &str = "标注线坐标：";
 
 /// An image as its reader saw it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,22 +22,6 @@ pub struct SeenImage {
     /// The measurements' lines, in thousandths of the image's width and height from its top left corner. If the
     /// text numbers the measurements, an empty line ends each.
     pub lines: Vec<Vec<[i16; 2]>>,
-}
-
-fn write_lines(lines: &[Vec<[i16; 2]>]) -> String {
-    let lines = lines.iter().map(|line| Vec::from_iter(line.iter().map(|[x, y]| format!("{x},{y}"))).join(" "));
-    format!("{LINES_HEADING}{}", Vec::from_iter(lines).join(";"))
-}
-
-fn read_lines(text: &str) -> Option<Vec<Vec<[i16; 2]>>> {
-    let point = |text: &str| -> Option<[i16; 2]> {
-        let (x, y) = text.split_once(',')?;
-        Some([x.parse().ok()?, y.parse().ok()?])
-    };
-    text.strip_prefix(LINES_HEADING)?
-        .split(';')
-        .map(|line| line.split_whitespace().map(point).collect::<Option<Vec<_>>>())
-        .collect()
 }
 
 impl SeenImage {
@@ -66,23 +48,7 @@ impl SeenImage {
     }
 
     pub(super) fn event(&self) -> Event {
-        let window = self.window.map(|(width, centre)| format!(" 窗宽{width} 窗位{centre}")).unwrap_or_default();
-        let mut text = format!("【关键图像 第{}帧{window}】{}", self.frame, self.text);
-        if !self.lines.is_empty() {
-            text = [text, write_lines(&self.lines)].join(PART_SEPARATOR);
-        }
-        Event::Note { text, key_image: Some(self.image.clone()) }
-    }
-
-    fn of(entry: &Entry) -> Option<Self> {
-        let Event::Note { text, key_image: Some(image) } = &entry.event else { return None };
-        let (heading, text) = text.strip_prefix("【关键图像 第")?.split_once('】')?;
-        let (frame, window) = heading.split_once('帧')?;
-        let window = window.strip_prefix(" 窗宽").and_then(|it| it.split_once(" 窗位"));
-        let window = window.and_then(|(width, centre)| width.parse().ok().zip(centre.parse().ok()));
-        let (text, lines) = text.split_once(PART_SEPARATOR).unwrap_or((text, ""));
-        let lines = read_lines(lines).unwrap_or_default();
-        Some(Self { image: image.clone(), frame: frame.parse().ok()?, window, text: text.into(), lines })
+        Event::Annotated(Annotation::KeyImage(Box::new(self.clone())))
     }
 }
 
@@ -105,10 +71,11 @@ impl Case {
         let Some(by) = self.entries().nth(position).and_then(|it| it.by.as_ref()) else { return images };
         let is_own = |it: &&Entry| it.by.as_ref().is_some_and(|it| it.is(&by.site, &by.user));
         for entry in self.entries().take(position).filter(is_own) {
-            if matches!(entry.event, Event::Reported(_) | Event::Declined { .. }) {
-                images.clear();
+            match (&entry.event, entry.annotation().as_deref()) {
+                (Event::Reported(_) | Event::Declined { .. }, _) | (_, Some(Annotation::Returned(_))) => images.clear(),
+                (_, Some(Annotation::KeyImage(seen))) => images.push((**seen).clone()),
+                _ => {}
             }
-            images.extend(SeenImage::of(entry));
         }
         images.retain(|it| it.image.study == study.uid && study.source != Source::Withdrawn);
         images.truncate(KEY_IMAGES_MAX);

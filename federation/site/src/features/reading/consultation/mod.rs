@@ -13,6 +13,7 @@
 
 mod actions;
 mod alarm;
+mod annotations;
 mod appraisals;
 mod attachments;
 mod authenticity;
@@ -35,6 +36,7 @@ mod key_images;
 mod lists;
 mod marks;
 pub mod meetings;
+mod notes;
 mod outcomes;
 mod party_view;
 mod pool;
@@ -77,8 +79,8 @@ pub use appraisals::Appraisal;
 pub use attachments::{ATTACHMENT_BYTES_MAX, File};
 pub use backlog::{Backlog, Filing, Notice, NoticeKind};
 pub use book::{Case, CaseBook};
-pub(crate) use disputes::Dispute;
 pub use disputes::Evidence;
+pub(crate) use disputes::{DISPUTES, Dispute};
 pub use drafts::Draft;
 pub use emergencies::Emergencies;
 pub(crate) use figures::count_step;

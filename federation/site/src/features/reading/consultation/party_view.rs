@@ -3,7 +3,7 @@
 //! A party has every entry while it takes part. Afterwards it only learns what becomes of a report that it holds, and of
 //! its own critical findings and late reports. A kept pool learns that a report has ended it.
 
-use super::wire::{Entry, EntryId, Event, Person};
+use super::wire::{Annotation, Entry, EntryId, Event, Person};
 use super::{CaseState, Remark};
 
 pub(super) struct PartyView<'a, F> {
@@ -58,6 +58,9 @@ impl<'a, F: Fn(&Person) -> bool> PartyView<'a, F> {
             Event::Assigned(_) | Event::Ended(..) | Event::Reopened { .. } if self.holds_report => entry.event.clone(),
             Event::Declined { assignment, obstacle, .. } if self.holds_report => {
                 Event::Declined { assignment: *assignment, obstacle: *obstacle, reason: String::new() }
+            }
+            Event::Annotated(Annotation::Returned(it)) if self.holds_report => {
+                Event::Declined { assignment: it.assignment, obstacle: None, reason: String::new() }
             }
             Event::Cancelled { .. } => Event::Cancelled { reason: String::new() },
             Event::Acknowledged { finding, .. } if self.raised(finding) => {

@@ -1,5 +1,5 @@
-//! A case's laboratory results. Each version is a note without an author, which no user can write and which release 0.2
-//! can show. So results reach exactly the sites that get the log, and return with it after a restore.
+//! A case's laboratory results. Each version is an entry without an author. So results reach exactly the sites that get
+//! the log, and return with it after a restore.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use tessera_policy::Role;
 
 use super::actions::ENTRIES_MAX;
 use super::dispatch::assertion;
-use super::wire::{Entry, Event, Source};
+use super::wire::{Annotation, Entry, Event, Source};
 use super::writer::Change;
 use super::{Case, Consultations, invalid};
 use crate::catalogue::StudyRecord;
@@ -20,17 +20,15 @@ const RESULTS_MAX: usize = 50;
 /// A hosted request leaves room for the results that arrive while it is read.
 const HOSTED_RESULTS_MAX: usize = 30;
 
-fn note(result: &LabResult) -> Event {
-    Event::Note { text: result.to_note(), key_image: None }
+fn event(result: &LabResult) -> Event {
+    Event::Annotated(Annotation::LabResult(Box::new(result.clone())))
 }
 
 impl Entry {
     /// The version of a laboratory result that this entry carries.
     pub fn result(&self) -> Option<LabResult> {
-        match &self.event {
-            Event::Note { text, .. } if self.by.is_none() => LabResult::from_note(text),
-            _ => None,
-        }
+        let Annotation::LabResult(result) = &*self.annotation()? else { return None };
+        Some((**result).clone())
     }
 }
 
@@ -71,11 +69,11 @@ impl Consultations {
             return Err(invalid("results", format!("choose at most {RESULTS_MAX} of this patient's recent results")));
         }
         results.retain(|it| keys.contains(&it.key()));
-        Ok(results.iter().map(note).collect())
+        Ok(results.iter().map(event).collect())
     }
 
     pub(super) fn hosted_results(&self, study: &StudyRecord) -> Result<Vec<Event>> {
-        Ok(self.laboratory.recent(study)?.iter().take(HOSTED_RESULTS_MAX).map(note).collect())
+        Ok(self.laboratory.recent(study)?.iter().take(HOSTED_RESULTS_MAX).map(event).collect())
     }
 
     /// The versions that an own case lacks. An open case under hosting also gets new results.
@@ -97,7 +95,7 @@ impl Consultations {
     /// The entries that take results back. They disclose nothing, so they need no decision.
     pub(super) fn withdrawn_results(&self, case: &Case) -> Result<Vec<Event>> {
         let lacking = if case.results().is_empty() { Vec::new() } else { self.lacking_results(case)? };
-        Ok(lacking.iter().filter(|it| it.status == Status::Withdrawn).map(note).collect())
+        Ok(lacking.iter().filter(|it| it.status == Status::Withdrawn).map(event).collect())
     }
 
     /// Whether the rules now refuse an expert elsewhere who would get the next entry, as after an opt-out.
@@ -128,7 +126,7 @@ impl Consultations {
             outdated.retain(|had| had.status != Status::Withdrawn && versions.iter().any(|it| it.id == had.id));
             versions = outdated.iter().map(LabResult::withdrawn).collect();
         }
-        versions.iter().try_for_each(|it| self.writer.append(&mut change, None, note(it)))?;
+        versions.iter().try_for_each(|it| self.writer.append(&mut change, None, event(it)))?;
         if versions.is_empty() { Ok(()) } else { self.writer.commit(change).map(drop) }
     }
 }

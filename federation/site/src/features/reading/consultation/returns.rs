@@ -1,36 +1,34 @@
 //! An auditor returns a preliminary report to its author, and gets the revised one.
-//!
-//! Release 0.2 cannot decode new events. A return is therefore a declined audit whose reason begins with a mark, which is
-//! part of the wire format. An owner of that release shows the comment, and asks another auditor.
-//! The comment, each edited section and each measurement are separate parts of that reason.
 
 use tessera_clinical::consultation::Duty;
 use tessera_clinical::consultation::routing::Obstacle;
 
 use super::candidates::Seat;
 use super::reports::checked_text;
-use super::wire::{Event, Offer, Person};
+use super::wire::{Annotation, Event, Offer, Person, Return};
 use super::writer::Change;
 use super::{
-    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, PART_SEPARATOR, required,
+    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, notes, required,
 };
 use crate::{Caller, Result};
 
-const MARK: &str = "【退回修改】";
 const COMMENT_CHARS_MAX: usize = 2_000;
-const EDIT_HEADINGS: [&str; 3] = ["影像所见改为：", "诊断意见改为：", "建议改为："];
 
 impl CaseState {
     /// The findings, impression and advice, each if the auditor edited it. `None` unless the event returns a report.
     pub fn return_edits(&self, event: &Event) -> Option<[Option<String>; 3]> {
-        let parts = self.return_comment(event)?.split(PART_SEPARATOR).skip(1);
-        Some(EDIT_HEADINGS.map(|heading| parts.clone().find_map(|it| it.strip_prefix(heading)).map(str::to_owned)))
+        self.return_of(event).map(|it| it.edits)
     }
 
-    /// The auditor's comment, if the event returns a report.
+    /// The auditor's comment, if the event returns a report. Before protocol 4, the edits and measurements follow it.
     pub fn return_comment<'a>(&self, event: &'a Event) -> Option<&'a str> {
-        let Event::Declined { assignment, obstacle: None, reason } = event else { return None };
-        self.assignment(*assignment).filter(|it| it.offer.duty == Duty::Audit).and(reason.strip_prefix(MARK))
+        notes::return_text(event).filter(|_| self.return_of(event).is_some())
+    }
+
+    /// Only an audit can end with a return.
+    pub(super) fn return_of(&self, event: &Event) -> Option<Return> {
+        let Annotation::Returned(it) = &*event.annotation()? else { return None };
+        (self.assignment(it.assignment)?.offer.duty == Duty::Audit).then(|| (**it).clone())
     }
 
     /// This round's writers and auditors, the newest first.
@@ -67,7 +65,7 @@ impl CaseState {
 }
 
 impl Consultations {
-    /// The auditor's edits and measurements move into the comment, so that they do not hide the revised report.
+    /// The auditor's edits and measurements move into the return, so that they do not hide the revised report.
     pub(super) fn return_event(
         &self,
         caller: &Caller,
@@ -77,17 +75,17 @@ impl Consultations {
     ) -> Result<Event> {
         let (own, written) =
             case.assignment_to(caller).zip(case.state.preliminary()).ok_or(ConsultationError::NotAllowed("return"))?;
-        let mut lines = vec![format!("{MARK}{}", required("comment", comment, COMMENT_CHARS_MAX)?)];
+        let (comment, mut edits) = (required("comment", comment, COMMENT_CHARS_MAX)?, [None, None, None]);
         if let Some(draft) = self.draft(caller, case)? {
             let (old, new) = (&written.report.text, checked_text(&draft.text)?);
             let sections =
                 [(&old.findings, &new.findings), (&old.impression, &new.impression), (&old.advice, &new.advice)];
-            let edited = EDIT_HEADINGS.into_iter().zip(sections).filter(|(_, (old, new))| old != new);
-            lines.extend(edited.map(|(heading, (_, new))| format!("{heading}{new}")));
+            edits = sections.map(|(old, new)| (old != new).then(|| new.clone()));
             self.delete_draft(&mut change.batch, caller, case);
         }
-        lines.extend(self.return_marks(caller, case, change)?);
-        Ok(Event::Declined { assignment: own.id, obstacle: None, reason: lines.join(PART_SEPARATOR) })
+        let measurements = self.return_marks(caller, case, change)?;
+        let returned = Return { assignment: own.id, comment, edits, measurements };
+        Ok(Event::Annotated(Annotation::Returned(Box::new(returned))))
     }
 
     /// The offer to the expert whose turn it is, however busy. `None` if there is none, or they are not available.

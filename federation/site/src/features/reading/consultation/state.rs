@@ -300,6 +300,12 @@ impl CaseState {
         self.attachments.extend(material.attachments.iter().cloned());
     }
 
+    fn resume_readings(&mut self, due: UnixMillis) {
+        for it in self.assignments.iter_mut().filter(|it| it.state == AssignmentState::AwaitingMaterial) {
+            (it.state, it.offer.due) = (AssignmentState::Reading, it.offer.due.max(due));
+        }
+    }
+
     fn open_assignment(&mut self, id: EntryId) -> Option<&mut Assignment> {
         self.assignments.iter_mut().find(|it| it.id == id && it.is_open())
     }
@@ -324,7 +330,10 @@ impl CaseState {
             Remark::Moved => {}
             Remark::VersionsLost(version) => self.last_version = self.last_version.max(version),
             Remark::Doubt => self.identity = Identity::InDoubt,
-            Remark::Confirmed(_) => self.identity = Identity::Confirmed,
+            Remark::Confirmed(_) => {
+                self.identity = Identity::Confirmed;
+                self.resume_readings(UnixMillis(0));
+            }
             Remark::Resolved => self.identity = Identity::Undoubted,
             Remark::ReportWithdrawn(version) => {
                 self.reports.iter_mut().for_each(|it| it.is_withdrawn |= it.version == Some(version))
@@ -343,9 +352,7 @@ impl CaseState {
         match &entry.event {
             Event::Supplemented(material, due) => {
                 self.add(material);
-                for it in self.assignments.iter_mut().filter(|it| it.state == AssignmentState::AwaitingMaterial) {
-                    (it.state, it.offer.due) = (AssignmentState::Reading, it.offer.due.max(*due));
-                }
+                self.resume_readings(*due);
                 None
             }
             Event::Unassigned(vacancy) if self.is_open => {
@@ -395,6 +402,10 @@ impl CaseState {
             return None;
         }
         let position = self.entries;
+        if let Some(returned) = self.return_of(&entry.event) {
+            self.open_assignment(returned.assignment)?.end(AssignmentState::Returned, position);
+            return None;
+        }
         match &entry.event {
             Event::Assigned(offer) => {
                 self.vacancies.remove(&offer.seat);
@@ -428,10 +439,6 @@ impl CaseState {
                 }
                 it.state = AssignmentState::Reading;
                 it.effect(CaseStep::Accepted)
-            }
-            Event::Declined { assignment, .. } if self.return_comment(&entry.event).is_some() => {
-                self.open_assignment(*assignment)?.end(AssignmentState::Returned, position);
-                None
             }
             Event::Declined { assignment, obstacle, .. } => {
                 let it = self.assignments.iter_mut().find(|it| it.id == *assignment && it.is_awaited())?;

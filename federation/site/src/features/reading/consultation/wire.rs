@@ -15,6 +15,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::MESSAGE_BYTES_MAX;
 use tessera_policy::Uid;
 
+pub use super::annotations::{Annotation, Return};
 use crate::catalogue::copies::CopyId;
 
 /// Random. An assignment and a critical finding have the ID of the entry that made them.
@@ -266,6 +267,8 @@ pub enum Event {
     Meeting(super::meetings::wire::MeetingEvent),
     /// Needs protocol 4.
     Priors(super::priors::PriorEvent),
+    /// Needs protocol 4. Until then, the case's writer logs it as a text.
+    Annotated(Annotation),
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -15,7 +15,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::book::Record;
 use super::party_view::PartyView;
 use super::state::Effect;
-use super::wire::{Body, CaseMessage, Entry, EntryId, Event, Person};
+use super::wire::{Annotation, Body, CaseMessage, Entry, EntryId, Event, Person};
 use super::{
     Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, authenticity, figures,
     invalid, lists, tally,
@@ -119,9 +119,9 @@ impl CaseWriter {
 
     /// Appends to the owner's log. At an expert's site, the step is sent to the owner and is pending.
     pub(super) fn append(&self, change: &mut Change, by: Option<Person>, event: Event) -> Result<()> {
-        let entry = self.entry(by, event);
         // A return and a key image join texts that are each within their own limit.
-        let is_joined = matches!(entry.event, Event::Declined { .. } | Event::Note { key_image: Some(_), .. });
+        let is_joined = matches!(event, Event::Annotated(Annotation::Returned(_) | Annotation::KeyImage(_)));
+        let entry = self.entry(by, super::notes::for_log(event, self.ledger.has_protocol_4()?));
         if is_joined && encode(&entry).len() > ENTRY_BYTES_MAX {
             return Err(invalid(
                 "mark",
