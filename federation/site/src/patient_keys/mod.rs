@@ -41,7 +41,7 @@ use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
 use crate::store::{Store, tables};
-use crate::{Result, SiteError, lock};
+use crate::{Result, SiteError, lock, message};
 
 /// A study that is older than this, or undated, is registered as backfill.
 const LIVE_DAYS: i32 = 7;
@@ -60,12 +60,14 @@ tables! {
 pub enum KeyError {
     #[error("a regulator's node only collects statistics and cannot look up patients")]
     Observer,
-    #[error("cannot look up a patient whose key is not cached: too few core nodes answered: {last}")]
+    #[error("{}", message!("cannot look up a patient whose key is not cached: too few core nodes answered: {last}"))]
     CoreUnreachable { last: String },
     /// `retry_in_ms` is set if the core refused, and not this node's own count. `allowed` is then one core node's share.
-    #[error("cannot look up a patient whose key is not cached: the lookup budget of {allowed} keys a day is used up")]
+    #[error("{}", message!(
+        "cannot look up a patient whose key is not cached: the lookup budget of {allowed} keys a day is used up"
+    ))]
     BudgetExhausted { allowed: u64, resets_at: UnixMillis, retry_in_ms: Option<u64> },
-    #[error("old studies must wait: the lookup budget's {allowed} backfill keys a day are used up")]
+    #[error("{}", message!("old studies must wait: the lookup budget's {allowed} backfill keys a day are used up"))]
     BackfillPaused { allowed: u64, resets_at: UnixMillis },
     #[error(transparent)]
     Blinding(#[from] BlindError),

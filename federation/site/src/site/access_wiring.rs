@@ -51,7 +51,7 @@ impl DisclosureServices {
         });
         let copies = working_copies(base, identity, registrations, consent);
         let validity = copies.validity.clone();
-        let audit = audit(base, identity, lookups, &copies);
+        let audit = consent.consents.audit.clone();
         let holder = Arc::new(Holder {
             validity: validity.clone(),
             watched: WatchList::new(base.store.clone()),
@@ -102,13 +102,23 @@ impl DisclosureServices {
     }
 }
 
-fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupServices, copies: &WorkingCopies) -> Arc<Audit> {
+pub(super) fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupServices) -> Arc<Audit> {
+    let origins = Arc::new(CopyOrigins {
+        config: base.config.clone(),
+        encounters: base.encounters.clone(),
+        cases: base.cases.clone(),
+        assignments: base.assignments.clone(),
+        consultations: base.consultations.clone(),
+        policy: base.policy.clone(),
+        store: base.store.clone(),
+        listing: Default::default(),
+    });
     Arc::new(Audit {
         config: base.config.clone(),
         log: lookups.log.clone(),
         input: identity.input.clone(),
         identities: identity.identities.clone(),
-        origins: copies.origins.clone(),
+        origins,
         catalogue: base.catalogue.clone(),
         store: base.store.clone(),
         runtime: base.ports.runtime.clone(),
@@ -122,16 +132,7 @@ fn working_copies(
     registrations: &Arc<Registrations>,
     consent: &ConsentServices,
 ) -> Arc<WorkingCopies> {
-    let origins = Arc::new(CopyOrigins {
-        config: base.config.clone(),
-        encounters: base.encounters.clone(),
-        cases: base.cases.clone(),
-        assignments: base.assignments.clone(),
-        consultations: base.consultations.clone(),
-        policy: base.policy.clone(),
-        store: base.store.clone(),
-        listing: Default::default(),
-    });
+    let origins = consent.consents.audit.origins.clone();
     let validity = Arc::new(Validity {
         clock: base.clock.clone(),
         config: base.config.clone(),

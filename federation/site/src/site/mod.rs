@@ -4,6 +4,7 @@ mod access_wiring;
 mod clinical_wiring;
 mod feed_wiring;
 mod film_wiring;
+pub(crate) mod inbox;
 mod media_wiring;
 mod restriction_wiring;
 mod wiring;
@@ -156,7 +157,8 @@ impl Site {
         let identity = IdentityServices::open(&base, &registrations)?;
         let registration = RegistrationServices::new(&base, &identity, &registrations);
         let lookups = LookupServices::new(&base, &identity, &registrations);
-        let consent = ConsentServices::new(&base, &identity, &lookups);
+        let audit = access_wiring::audit(&base, &identity, &lookups);
+        let consent = ConsentServices::new(&base, &identity, &lookups, &audit);
         let disclosure = DisclosureServices::new(&base, &identity, &registrations, &lookups, &consent);
         let users = UserServices::open(&base, &disclosure)?;
         let access = AccessServices::new(&base, &identity, &disclosure, &users);
@@ -303,7 +305,7 @@ impl Site {
 
     /// The node runs this service with its own port.
     pub fn algorithms(&self) -> Arc<Algorithms> {
-        Algorithms::new(&self.exchange.consultations, &self.base.ports.images)
+        Algorithms::new(&self.exchange.consultations, &self.base)
     }
 
     /// Answers a request from the node that the transport has authenticated.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::{DisclosureServices, Ports, SiteSetup};
 use crate::catalogue::Catalogue;
 use crate::clock::Clock;
+use crate::delivery::Deliveries;
 use crate::features::accounts::{Accounts, SignIn, Tokens};
 use crate::features::audit::Audit;
 use crate::features::break_glass::Cases;
@@ -47,6 +48,7 @@ pub struct Base {
     pub assignments: Arc<Assignments>,
     pub consultations: Arc<CaseBook>,
     pub results: Arc<ResultQueue>,
+    pub deliveries: Arc<Deliveries>,
     pub ports: Ports,
 }
 
@@ -102,6 +104,7 @@ impl Base {
         });
         let classifier =
             Classifier { catalogue: catalogue.clone(), store: store.clone(), cached_rules: Default::default() };
+        let deliveries = Deliveries::new(&clock);
         Ok(Self {
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
@@ -113,7 +116,8 @@ impl Base {
                 updating: Default::default(),
             }),
             consultations: Arc::new(CaseBook::open(store.clone(), clock.wall().0 as u32)?),
-            results: Arc::new(ResultQueue::open(store.clone())?),
+            results: Arc::new(ResultQueue::open(store.clone(), &deliveries)?),
+            deliveries,
             config,
             catalogue,
             store,
@@ -302,10 +306,11 @@ pub struct ConsentServices {
 }
 
 impl ConsentServices {
-    pub(super) fn new(base: &Base, identity: &IdentityServices, lookups: &LookupServices) -> Self {
+    pub(super) fn new(base: &Base, identity: &IdentityServices, lookups: &LookupServices, audit: &Arc<Audit>) -> Self {
         let records = Arc::new(ConsentRecords::new(base.store.clone(), base.ledger.clone()));
         let deadlines = Arc::new(Deadlines::new(base.store.clone(), base.ledger.clone()));
         let recorder = Arc::new(Recorder {
+            audit: audit.clone(),
             records: records.clone(),
             deadlines: deadlines.clone(),
             keys: base.keys.clone(),
@@ -317,6 +322,7 @@ impl ConsentServices {
             retry: Default::default(),
         });
         let codes = Arc::new(Codes {
+            audit: audit.clone(),
             config: base.config.clone(),
             input: identity.input.clone(),
             store: base.store.clone(),
@@ -326,6 +332,7 @@ impl ConsentServices {
             last_redemption: Default::default(),
         });
         let consents = Arc::new(Consents {
+            audit: audit.clone(),
             config: base.config.clone(),
             records: records.clone(),
             recorder: recorder.clone(),

@@ -96,7 +96,7 @@ fn retries_wait_while_the_outbox_is_full() {
     let shared = patient(1);
     let consents @ [conflicted, revoked] = [(); 2].map(|()| world[B].record_grant(&shared));
     world[B].report_consent_outcome(conflicted, Err(rejections::PRESENCE_TAKEN));
-    world[B].consent.recorder.revoke_pending(&revoked).expect("a working disk").expect("it is pending");
+    world[B].consent.recorder.revoke_pending(None, &revoked).expect("a working disk").expect("it is pending");
     world[B].load_rows(&["TRIAL,1,hospital,TRIAL/2"]);
     world[B].identity.links.queue_retry(&shared, &patient(2)).expect("a working disk");
     let waiting = world[B].outbox().waiting();
@@ -171,7 +171,7 @@ fn a_grant_revoked_while_its_retry_awaits_a_key_is_not_resubmitted() {
     let key = ok(node.base.keys.for_writing(&patient(1)));
     let consent = node.record_grant(&patient(1));
     node.report_consent_outcome(consent, Err(rejections::TAG_TAKEN));
-    recorder.revoke_pending(&consent).expect("a working disk").expect("it is pending");
+    recorder.revoke_pending(None, &consent).expect("a working disk").expect("it is pending");
     let waiting = node.outbox().waiting();
     recorder.requeue(&consent, &key).expect("it is left alone");
     node.retry_conflicts();

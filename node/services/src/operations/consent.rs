@@ -12,12 +12,12 @@ use tessera_base::time::rfc3339;
 use tessera_federation::machine::rejections;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, Grantee, PurposeScope, StudyScope, Uid};
-use tessera_site::Caller;
-use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
     NoDenial, OptedOut, RevokeConsent, Revoked, Submitted,
 };
+use tessera_site::text::Message;
+use tessera_site::{Caller, message};
 
 use super::policy::site_named;
 use super::{Operations, joined, parse_purpose, time_text};
@@ -116,11 +116,9 @@ impl ConsentApi for Operations {
     async fn new_code(&self, call: ConsentCodeCall) -> Result<ConsentCode> {
         let ConsentCodeCall { id, to_site, purpose, study, days } = call;
         let patient = self.patient(&id);
-        let request = IssueCode { patient: patient.clone(), scope: scope(&to_site, &purpose, study.as_deref(), days)? };
+        let request = IssueCode { patient, scope: scope(&to_site, &purpose, study.as_deref(), days)? };
         let issued =
             self.site.consent.codes.issue(&self.caller(), request).await.map_err(|error| self.failed(error))?;
-        self.record(Action::ConsentCodeIssued, Concerning::Patient(patient), format!("to {to_site} for {purpose}"))
-            .await;
         let (code, valid_days, until) = (issued.reveal(), issued.valid_days, rfc3339(issued.until.0));
         Ok(ConsentCode { code, valid_days, to_site, purpose, until })
     }
@@ -131,13 +129,8 @@ impl ConsentApi for Operations {
         let (consents, caller) = (&self.site.consent.consents, self.caller());
         let granted = self.answer(match &call.form {
             Some(form) => consents.record_form(&caller, &patient, scope, form).await,
-            None => {
-                consents.grant(&caller, GrantConsent { patient: patient.clone(), scope, code: call.patient_code }).await
-            }
+            None => consents.grant(&caller, GrantConsent { patient, scope, code: call.patient_code }).await,
         })?;
-        let form = call.form.map(|form| format!(", signed form {}", form.trim())).unwrap_or_default();
-        let detail = format!("{} to {} for {}{form}", granted.consent, call.to_site, call.purpose);
-        self.record(Action::ConsentGranted, Concerning::Patient(patient), detail).await;
         Ok(done(granted.consent, &granted))
     }
 
@@ -145,8 +138,6 @@ impl ConsentApi for Operations {
         let (patient, against) = (self.patient(&call.patient), site_named(call.site.as_deref())?);
         let OptedOut { denial, others, is_local } =
             self.answer(self.site.consent.consents.opt_out(&self.caller(), &patient, against).await)?;
-        let detail = format!("{} against {}", denial.consent, call.site.as_deref().unwrap_or("all sites"));
-        self.record(Action::OptedOut, Concerning::Patient(patient), detail).await;
         let undone = is_local.then(|| {
             "other hospitals do not know this patient ID, so the opt-out may not cover their studies. Record it again \
              with the patient's resident ID or passport number"
@@ -158,13 +149,11 @@ impl ConsentApi for Operations {
 
     async fn revoke(&self, call: ConsentRevokeCall) -> Result<ConsentDone> {
         let consent: ConsentId =
-            call.consent.parse().map_err(|_| Error::refused(format!("invalid consent ID {}", call.consent)))?;
+            call.consent.parse().map_err(|_| Error::refused(message!("invalid consent ID {}", call.consent)))?;
         let patient = call.id.map(|id| self.patient(&id));
-        let request = RevokeConsent { consent, patient: patient.clone() };
+        let request = RevokeConsent { consent, patient };
         let revoked = self.site.consent.consents.revoke(&self.caller_named(&call.user), request).await;
         let revoked = revoked.map_err(|error| self.failed(error))?;
-        let about = patient.map_or(Concerning::Nobody, Concerning::Patient);
-        self.record_for(&call.user, Action::ConsentRevoked, about, consent.to_string()).await;
         Ok(match revoked {
             Revoked::Grant(revocation) => done(consent, &revocation),
             Revoked::Denial { revocation, access } => {
@@ -195,12 +184,12 @@ impl ConsentApi for Operations {
 }
 
 impl Operations {
-    pub(super) fn how_to_lift(&self, blocking: &BlockingDenial) -> String {
+    pub(super) fn how_to_lift(&self, blocking: &BlockingDenial) -> Message {
         let (denial, author) = (blocking.denial, self.site_name(&blocking.author));
         if blocking.is_being_lifted {
-            return format!("denial {denial} applies until its revocation is certified; retry in a moment");
+            return message!("denial {denial} applies until its revocation is certified; retry in a moment");
         }
-        format!(
+        message!(
             "the patient withdrew consent at {author}, and denial {denial} overrides every consent, including new \
              ones. To lift it, the patient must ask {author} to run `tessera consent revoke {denial}`"
         )

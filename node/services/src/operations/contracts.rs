@@ -7,13 +7,14 @@ use tessera_federation::ContractId;
 use tessera_policy::Purpose;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
+use tessera_site::message;
 
 use super::{Operations, joined};
 
 const HOUR_MS: u64 = 3_600_000;
 
 fn contract_id(call: &ContractCall) -> Result<ContractId> {
-    call.contract.parse().map_err(|_| Error::refused(format!("invalid contract ID {}", call.contract)))
+    call.contract.parse().map_err(|_| Error::refused(message!("invalid contract ID {}", call.contract)))
 }
 
 impl ContractApi for Operations {

@@ -17,7 +17,7 @@ use tessera_storage::engine::Batch;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::submission::{CommandContext, Commands};
-use crate::{Result, SiteError};
+use crate::{Result, SiteError, message};
 
 /// How long an operation waits for certification.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
@@ -40,11 +40,13 @@ pub enum DocumentError {
     InvalidNote,
     #[error("the text is the same as the version in force")]
     Unchanged,
-    #[error("version {newest} was enacted in the meantime; apply the change to that version")]
+    #[error("{}", message!("version {newest} was enacted in the meantime; apply the change to that version"))]
     Outdated { newest: u32 },
-    #[error("no open proposal has the ID {0}; it may have been enacted, withdrawn or overtaken by another version")]
+    #[error("{}", message!(
+        "no open proposal has the ID {_0}; it may have been enacted, withdrawn or overtaken by another version"
+    ))]
     ProposalNotFound(String),
-    #[error("this node does not have version {0} of the document")]
+    #[error("{}", message!("this node does not have version {_0} of the document"))]
     VersionNotFound(u32),
     #[error("only a core node can approve a proposal")]
     NotCore,
@@ -140,6 +142,18 @@ impl Documents {
 
     /// Proposes a validated text as the successor of version `replaces`. Repeating an open proposal returns it.
     pub async fn propose(&self, subject: Subject, replaces: u32, text: &str, note: &str) -> Result<(Hash, Standing)> {
+        self.propose_with(subject, replaces, text, note, |_| Ok(Batch::new())).await
+    }
+
+    /// The same, in one write with the batch that `change` makes for the proposal's ID.
+    pub(crate) async fn propose_with(
+        &self,
+        subject: Subject,
+        replaces: u32,
+        text: &str,
+        note: &str,
+        change: impl FnOnce(&Hash) -> Result<Batch>,
+    ) -> Result<(Hash, Standing)> {
         self.require_writable()?;
         if let v2::Scope::Site(site) | v2::Scope::SiteApproved(site) = &subject.scope {
             self.ledger.require_own_site(site)?;
@@ -158,37 +172,36 @@ impl Documents {
             return Ok((open.id, Standing::Proposed { approvals_missing: self.approvals_missing(&open)? }));
         }
         let applied = || Ok(documents::submitted_at(self.ledger.state(), &node, last)?);
-        self.submit(v2::DOCUMENT, parts.iter().map(Format::to_bytes).collect(), &header.subject, replaces, applied)
-            .await?;
+        let commands = parts.iter().map(Format::to_bytes).collect();
+        self.submit(v2::DOCUMENT, commands, change(&id)?, &header.subject, replaces, applied).await?;
         Ok((id, self.standing(&id, &header.subject, replaces)?))
     }
 
     /// Approves a proposal that the caller has validated.
     pub async fn approve(&self, proposal: &Document) -> Result<Standing> {
-        if !self.ledger.is_core()? {
-            return Err(DocumentError::NotCore.into());
-        }
-        match self.approvals_missing(proposal)? {
-            approvals_missing @ 1.. if proposal.approvals.contains(&self.ledger.node()) => {
-                Ok(Standing::Proposed { approvals_missing })
-            }
-            _ => self.vote(proposal, true).await,
-        }
+        self.vote(proposal, true, Batch::new()).await
     }
 
     pub async fn withdraw(&self, proposal: &Document) -> Result<Standing> {
-        if proposal.proposer != self.ledger.node() {
-            return Err(DocumentError::NotProposer.into());
-        }
-        self.vote(proposal, false).await
+        self.vote(proposal, false, Batch::new()).await
     }
 
-    async fn vote(&self, proposal: &Document, approves: bool) -> Result<Standing> {
+    /// Approves or withdraws, in one write with `change`. A repeated approval writes nothing.
+    pub(crate) async fn vote(&self, proposal: &Document, approves: bool, change: Batch) -> Result<Standing> {
+        let (node, approvals_missing) = (self.ledger.node(), self.approvals_missing(proposal)?);
+        match approves {
+            true if !self.ledger.is_core()? => return Err(DocumentError::NotCore.into()),
+            true if approvals_missing > 0 && proposal.approvals.contains(&node) => {
+                return Ok(Standing::Proposed { approvals_missing });
+            }
+            false if proposal.proposer != node => return Err(DocumentError::NotProposer.into()),
+            _ => {}
+        }
         self.require_writable()?;
         let vote = DocumentVote { version: v2::VERSION, proposer: proposal.proposer, proposal: proposal.id, approves };
         let (subject, replaces) = (&proposal.header.subject, proposal.header.replaces);
         let applied = || Ok(documents::voted_at(self.ledger.state(), &self.ledger.node(), &vote)?);
-        self.submit(v2::DOCUMENT_VOTE, vec![vote.to_bytes()], subject, replaces, applied).await?;
+        self.submit(v2::DOCUMENT_VOTE, vec![vote.to_bytes()], change, subject, replaces, applied).await?;
         self.standing(&proposal.id, subject, replaces)
     }
 
@@ -205,12 +218,13 @@ impl Documents {
         &self,
         kind: Kind,
         commands: Vec<Vec<u8>>,
+        change: Batch,
         subject: &Subject,
         replaces: u32,
         applied: impl Fn() -> Result<Option<LedgerIndex>>,
     ) -> Result<()> {
         let draft = |public| CommandContext::None.draft(Lane::Urgent, kind, public, None);
-        self.commands.enqueue_all_durably(commands.into_iter().map(draft).collect(), Batch::new()).await?;
+        self.commands.enqueue_all_durably(commands.into_iter().map(draft).collect(), change).await?;
         let is_settled = || {
             Ok(self.in_force(subject)?.is_some_and(|version| version.number() > replaces)
                 || applied()?.is_some_and(|index| self.ledger.is_certified(index)))

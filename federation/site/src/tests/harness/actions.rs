@@ -74,7 +74,7 @@ impl Node {
         let prove = |consent: &ConsentId, terms: &ConsentTerms| {
             code.map_or(EvidenceProof::Attestation, |(issuer, code)| code.confirm(&issuer, consent, terms))
         };
-        ok(self.consent.recorder.record(&self.site_id(), patient.clone(), terms, prove))
+        ok(self.consent.recorder.record(None, &self.site_id(), patient.clone(), terms, prove))
     }
 
     /// Queues a 30-day grant to hospital B for treatment, attested by this site.

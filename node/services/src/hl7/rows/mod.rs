@@ -13,7 +13,7 @@ use tessera_api::intake::{IntakeOutcome, IntakeResult};
 use tessera_api::{Error, Kind, Result};
 use tessera_base::time::now_ms;
 use tessera_hl7::{Condition, Fault, Zone};
-use tessera_site::Caller;
+use tessera_site::{Caller, message};
 
 pub use self::messages::Row;
 use self::messages::{Stage, Writer};
@@ -71,7 +71,7 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     let (kind, stage) = row.write(&mut writer, last.map_or(Stage::Other, |it| it.stage))?;
     let message = writer.finish(&sender.config.application, row.changed(), kind, &hex::encode(&receipt[..10]));
     if message.len() > MESSAGE_BYTES_MAX {
-        let text = format!("the row exceeds {} MiB; send a smaller file", MESSAGE_BYTES_MAX >> 20);
+        let text = message!("the row exceeds {} MiB; send a smaller file", MESSAGE_BYTES_MAX >> 20);
         return Err(Error::new(Kind::TooLarge, "request.invalid_body", text));
     }
     let message = Arc::new(message.into_bytes());

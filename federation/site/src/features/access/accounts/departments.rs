@@ -2,7 +2,7 @@
 
 use super::directory::{DISPLAY_NAME_CHARS_MAX, key_of};
 use super::{AccountError, Accounts};
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::Action;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -33,12 +33,9 @@ impl Accounts {
         if department.chars().count() > DISPLAY_NAME_CHARS_MAX || department.chars().any(char::is_control) {
             return Err(AccountError::InvalidDisplayName.into());
         }
-        let ticket = DEPARTMENTS.write(&self.store, &key, &department)?;
-        self.store.durable(ticket).await?;
         let detail = format!("department of {key} set to {}", if department.is_empty() { "-" } else { &department });
-        self.audit
-            .record_change(&caller.acting_for(&account.site), Action::AccountChanged, Concerning::Nobody, detail)
-            .await;
-        Ok(())
+        let mut batch = self.audit.batch(&caller.acting_for(&account.site), Action::AccountChanged, &detail)?;
+        DEPARTMENTS.put(&self.store, &mut batch, &key, &department);
+        self.audit.durable(self.store.submit(batch)?).await
     }
 }

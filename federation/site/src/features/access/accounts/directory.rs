@@ -15,7 +15,7 @@ use super::password::Hasher;
 use super::sessions::Sessions;
 use super::totp::SecondFactor;
 use super::{AccountError, Password, Principal, tokens};
-use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::audit::{Action, Audit};
 use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -202,14 +202,12 @@ impl Accounts {
                 return Err(AccountError::NameTaken(stored.name.into()).into());
             }
             self.check_room()?;
-            self.submit(Batch::new(), &key, &stored)?
+            let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
+            let batch = self.audit.batch(&caller.acting_for(&stored.site), Action::AccountAdded, &detail)?;
+            self.submit(batch, &key, &stored)?
         };
         self.note_existence();
-        let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
-        self.audit
-            .record_change(&caller.acting_for(&stored.site), Action::AccountAdded, Concerning::Nobody, detail)
-            .await;
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         Ok(self.account(stored))
     }
 
@@ -235,7 +233,8 @@ impl Accounts {
             hash = Some(self.hasher.hash_new(found.name.as_str(), password).await?);
         }
         let has_new_password = hash.is_some();
-        let changed = self.update(&key, |stored| {
+        let batch = self.audit.batch(&caller.acting_for(&found.site), Action::AccountChanged, &detail)?;
+        let changed = self.update(batch, &key, |stored| {
             Ok(Stored {
                 display_name: display_name.unwrap_or(stored.display_name),
                 roles: roles.unwrap_or(stored.roles),
@@ -254,9 +253,6 @@ impl Accounts {
         if has_new_password || change.unlock {
             lock(&self.lockout).clear(&key);
         }
-        self.audit
-            .record_change(&caller.acting_for(&changed.site), Action::AccountChanged, Concerning::Nobody, detail)
-            .await;
         Ok(self.account(changed))
     }
 
@@ -276,15 +272,20 @@ impl Accounts {
         !stored.is_disabled && self.config.is_own(&stored.site)
     }
 
-    /// Replaces an account atomically and durably.
-    pub(super) async fn update(&self, key: &str, change: impl FnOnce(Stored) -> Result<Stored>) -> Result<Stored> {
+    /// Replaces an account atomically and durably, together with `batch`.
+    pub(super) async fn update(
+        &self,
+        batch: Batch,
+        key: &str,
+        change: impl FnOnce(Stored) -> Result<Stored>,
+    ) -> Result<Stored> {
         let (changed, ticket) = {
             let _writing = lock(&self.writing);
             let changed = change(self.get(key)?.ok_or_else(|| AccountError::NotFound(key.to_owned()))?)?;
-            let ticket = self.submit(Batch::new(), key, &changed)?;
+            let ticket = self.submit(batch, key, &changed)?;
             (changed, ticket)
         };
-        self.store.durable(ticket).await.map(|()| changed)
+        self.audit.durable(ticket).await.map(|()| changed)
     }
 
     pub(super) fn account(&self, stored: Stored) -> Account {

@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Role;
-use tessera_storage::engine::{Batch, Ticket};
+use tessera_storage::engine::Ticket;
 
 use super::directory::key_of;
 use super::tokens::USER_SUFFIX;
 use super::{AccountError, Accounts};
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::Action;
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
@@ -172,10 +172,9 @@ impl Accounts {
                     ExportState::Pending | ExportState::Used => return Err(AccountError::ApprovalRequired.into()),
                 },
             };
-            (self.save_export(&export)?, export)
+            (self.save_export(caller, &export, &export.detail())?, export)
         };
-        self.audit.record_change(caller, Action::ExportApproval, Concerning::Nobody, export.detail()).await;
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         if export.state == ExportState::Used { Ok(()) } else { Err(AccountError::ApprovalRequired.into()) }
     }
 
@@ -197,8 +196,9 @@ impl Accounts {
     }
 
     /// The journal keeps a restore from reviving an approval that was used or withdrawn.
-    fn save_export(&self, export: &BulkExport) -> Result<Ticket> {
-        let (mut batch, name) = (Batch::new(), (export.site.clone(), export.user.clone(), export.kind));
+    fn save_export(&self, caller: &Caller, export: &BulkExport, detail: &str) -> Result<Ticket> {
+        let mut batch = self.audit.batch(caller, Action::ExportApproval, detail)?;
+        let name = (export.site.clone(), export.user.clone(), export.kind);
         if export.state != ExportState::Pending {
             BULK_EXPORTS.journal_as(&self.store, &mut batch, &name, export);
         }
@@ -234,10 +234,9 @@ impl Accounts {
                 return Err(AccountError::NotApprover.into());
             }
             let export = BulkExport { state, until, studies, decided_by: caller.user.clone(), reason, ..open };
-            (self.save_export(&export)?, export)
+            let detail = format!("{}; decided for {days} days", export.detail());
+            (self.save_export(caller, &export, &detail)?, export)
         };
-        let detail = format!("{}; decided for {days} days", export.detail());
-        self.audit.record_change(caller, Action::ExportApproval, Concerning::Nobody, detail).await;
-        self.store.durable(ticket).await.map(|()| export)
+        self.audit.durable(ticket).await.map(|()| export)
     }
 }

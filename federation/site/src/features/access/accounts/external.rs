@@ -81,11 +81,11 @@ impl Accounts {
         Err(AccountError::UnusableName.into())
     }
 
-    /// Creates or refreshes the user's account, and returns it as it was before and as it is now.
-    async fn save_external(&self, user: &ExternalUser) -> Result<(Option<Stored>, Stored)> {
+    /// Creates or refreshes the user's account.
+    async fn save_external(&self, user: &ExternalUser) -> Result<Stored> {
         let Grant { site, roles, title } =
             user.grant.clone().filter(|it| !it.roles.is_empty()).ok_or(AccountError::NoMappedRole)?;
-        let (before, after, ticket) = {
+        let (after, ticket) = {
             let _writing = lock(&self.writing);
             let before = self.get_external(user)?;
             let (name, second_factor) = match &before {
@@ -99,15 +99,20 @@ impl Accounts {
                 Stored { name, display_name, site, roles, title, is_disabled: false, password_hash, second_factor };
             // A full disk must not keep out a user whose account needs no change.
             if before.as_ref().is_some_and(|it| terms(it) == terms(&after) && it.display_name == after.display_name) {
-                return Ok((before, after));
+                return Ok(after);
             }
             let mut batch = Batch::new();
+            if before.as_ref().map(terms) != Some(terms(&after)) {
+                let action = if before.is_some() { Action::AccountChanged } else { Action::AccountAdded };
+                let detail = format!("{}; set by the identity provider", terms(&after));
+                batch = self.audit.batch(&self.account(after.clone()).principal.caller(), action, &detail)?;
+            }
             EXTERNAL_ACCOUNTS.put(&self.store, &mut batch, user, &key);
             let ticket = self.submit(batch, &key, &after)?;
-            (before, after, ticket)
+            (after, ticket)
         };
         self.note_existence();
-        self.store.durable(ticket).await.map(|()| (before, after))
+        self.audit.durable(ticket).await.map(|()| after)
     }
 }
 
@@ -122,20 +127,14 @@ impl SignIn {
     pub async fn sign_in_external(&self, user: &ExternalUser, address: &str) -> Result<SignedIn> {
         let accounts = &self.accounts;
         let origin = format!("from {address} as subject {:?} of {}", user.subject, user.issuer);
-        let (before, stored) = match accounts.save_external(user).await {
+        let stored = match accounts.save_external(user).await {
             Ok(saved) => saved,
             Err(error) => {
                 self.refuse_external(user, format!("{} {origin}, named {:?}", error.code(), user.name)).await?;
                 return Err(error);
             }
         };
-        let (key, detail) = (key_of(stored.name.as_str()), terms(&stored));
-        let caller = accounts.account(stored).principal.caller();
-        if before.as_ref().map(terms).as_ref() != Some(&detail) {
-            let action = if before.is_some() { Action::AccountChanged } else { Action::AccountAdded };
-            let detail = format!("{detail}; set by the identity provider");
-            accounts.audit.record_change(&caller, action, Concerning::Nobody, detail).await;
-        }
+        let (key, caller) = (key_of(stored.name.as_str()), accounts.account(stored).principal.caller());
         accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, origin).await?;
         let (session, now) = (SessionKey(hex::encode(accounts.runtime.random::<32>())), accounts.runtime.monotonic());
         let recent_ms = user.authenticated_ago_ms.map_or(0, |ago_ms| RECENT_MS.saturating_sub(ago_ms));
@@ -163,12 +162,14 @@ impl SignIn {
                 let (key, without_roles) =
                     (key_of(stored.name.as_str()), Stored { roles: BTreeSet::new(), ..stored.clone() });
                 lock(&accounts.sessions).end_all_of(&key, None);
-                ticket = Some(accounts.submit(Batch::new(), &key, &without_roles)?);
+                let caller = accounts.account(stored.clone()).principal.caller();
+                let batch = accounts.audit.batch(&caller, Action::SignInFailed, &detail)?;
+                ticket = Some(accounts.submit(batch, &key, &without_roles)?);
             }
             stored
         };
         if let Some(ticket) = ticket {
-            accounts.store.durable(ticket).await?;
+            return accounts.audit.durable(ticket).await;
         }
         self.record_failure(stored, detail).await;
         Ok(())

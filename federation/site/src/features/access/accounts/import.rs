@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::{Role, Title, UserId};
-use tessera_storage::engine::{Batch, Ticket};
+use tessera_storage::engine::Ticket;
 
 use super::departments::DEPARTMENTS;
 use super::directory::{ACCOUNTS, ACCOUNTS_MAX, Stored, checked_display_name, key_of, role_list};
 use super::{AccountError, Accounts, initial, tokens};
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::Action;
 use crate::{Caller, Result, lock};
 
 #[derive(Clone)]
@@ -57,8 +57,7 @@ struct Run<'a> {
     options: ImportOptions,
     /// The site's accounts before the import.
     known: BTreeSet<(String, String)>,
-    /// What the last row adds to the audit trail.
-    event: Option<(Action, String)>,
+    /// The last row's write.
     ticket: Option<Ticket>,
 }
 
@@ -83,16 +82,13 @@ impl Accounts {
         }
         let known =
             all.iter().filter(|it| it.site == site).map(|it| person(it.name.as_str(), &it.display_name)).collect();
-        let mut run = Run { accounts: self, caller, options, known, event: None, ticket: None };
+        let mut run = Run { accounts: self, caller, options, known, ticket: None };
         let mut results = Vec::new();
         for employee in staff {
             results.push(run.import(employee)?);
-            if let Some((action, detail)) = run.event.take() {
-                self.audit.record_change(caller, action, Concerning::Nobody, detail).await;
+            if let Some(ticket) = run.ticket.take() {
+                self.audit.durable(ticket).await?;
             }
-        }
-        if let Some(ticket) = run.ticket {
-            self.store.durable(ticket).await?;
         }
         Ok(results)
     }
@@ -111,7 +107,13 @@ impl Run<'_> {
             return Ok(Imported { outcome, initial_password: None });
         }
         let mut stored = before.map_or_else(|| self.new_account(it), Ok)?;
-        let (mut batch, mut initial_password) = (Batch::new(), None);
+        let name = stored.name.as_str();
+        let (action, detail) = match outcome {
+            Created => (Action::AccountAdded, format!("{name} at {}: roles {}", stored.site, role_list(&stored.roles))),
+            Reissued => (Action::AccountChanged, format!("{name}: new initial password")),
+            _ => (Action::AccountChanged, format!("{name}: department")),
+        };
+        let (mut batch, mut initial_password) = (accounts.audit.batch(self.caller, action, &detail)?, None);
         if matches!(outcome, Created | Reissued) {
             let (password, hash) = accounts.initial_password();
             (initial_password, stored.password_hash) = (Some(password), hash);
@@ -121,12 +123,6 @@ impl Run<'_> {
         }
         self.ticket = Some(accounts.submit(batch, &key, &stored)?);
         accounts.note_existence();
-        let name = stored.name.as_str();
-        self.event = Some(match outcome {
-            Created => (Action::AccountAdded, format!("{name} at {}: roles {}", stored.site, role_list(&stored.roles))),
-            Reissued => (Action::AccountChanged, format!("{name}: new initial password")),
-            _ => (Action::AccountChanged, format!("{name}: department")),
-        });
         Ok(Imported { outcome, initial_password })
     }
 

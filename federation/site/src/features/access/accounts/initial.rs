@@ -5,7 +5,7 @@
 
 use super::directory::{Stored, key_of};
 use super::{AccountError, Accounts, Credentials, Password, SignIn, SignedIn};
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::Action;
 use crate::{DAY_MS, Result, lock};
 
 pub const INITIAL_PASSWORD_DAYS: u64 = 14;
@@ -42,7 +42,9 @@ impl SignIn {
     pub async fn sign_in_replacing(&self, mut credentials: Credentials, new: Option<Password>) -> Result<SignedIn> {
         let (accounts, key) = (&self.accounts, key_of(&credentials.name));
         let stored = accounts.get(&key)?.filter(|it| accounts.is_usable(it));
-        if let Some(expires) = stored.and_then(|it| expiry(&it, &credentials.password)) {
+        if let Some(stored) = stored
+            && let Some(expires) = expiry(&stored, &credentials.password)
+        {
             if expires <= accounts.runtime.clocks().wall.0 {
                 return Err(AccountError::InitialPasswordExpired.into());
             }
@@ -55,12 +57,10 @@ impl SignIn {
                 expiry(&stored, &initial).ok_or(AccountError::WrongCredentials)?;
                 Ok(Stored { password_hash, ..stored })
             };
-            let changed = accounts.update(&key, replace).await?;
-            accounts.note_chosen_password(&changed)?;
-            let caller = accounts.account(changed).principal.caller();
+            let caller = accounts.account(stored).principal.caller();
+            let batch = accounts.audit.batch(&caller, Action::AccountChanged, "own password")?;
+            accounts.note_chosen_password(&accounts.update(batch, &key, replace).await?)?;
             lock(&accounts.lockout).clear(&key);
-            let detail = "own password".to_owned();
-            accounts.audit.record_change(&caller, Action::AccountChanged, Concerning::Nobody, detail).await;
         }
         self.sign_in(credentials).await
     }

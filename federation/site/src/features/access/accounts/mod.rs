@@ -42,16 +42,16 @@ pub use steps::Step;
 pub use tokens::{NewToken, Token, Tokens};
 pub use totp::TotpSetup;
 
-use crate::Caller;
+use crate::{Caller, message};
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "account.", serialize_all = "snake_case")]
 pub enum AccountError {
-    #[error("the name {0} is already in use")]
+    #[error("{}", message!("the name {_0} is already in use"))]
     NameTaken(String),
     #[error("names that end in {} are reserved for tokens", tokens::USER_SUFFIX)]
     NameReserved,
-    #[error("no account is named {0}")]
+    #[error("{}", message!("no account is named {_0}"))]
     NotFound(String),
     #[error("at least one role is required")]
     RoleRequired,
@@ -79,7 +79,9 @@ pub enum AccountError {
     WrongCode,
     #[error("no authenticator setup is in progress; start it again")]
     NoTotpSetup,
-    #[error("too many failed attempts; try again in {} min, or ask an administrator", .retry_in_s.div_ceil(60))]
+    #[error("{}", message!(
+        "too many failed attempts; try again in {} min, or ask an administrator", .retry_in_s.div_ceil(60)
+    ))]
     Locked { retry_in_s: u64 },
     #[error("the session has ended; sign in again")]
     SessionEnded,
@@ -93,7 +95,7 @@ pub enum AccountError {
     InvalidLaunchLink,
     #[error("a launch only shows one patient's studies and decides on their recognition; sign in for anything else")]
     OutsideLaunch,
-    #[error("no token has the ID or name {0}")]
+    #[error("{}", message!("no token has the ID or name {_0}"))]
     TokenNotFound(String),
     #[error("a token must be valid for 1 to {} days", tokens::DAYS_MAX)]
     InvalidDays,

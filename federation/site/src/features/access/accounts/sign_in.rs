@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tessera_policy::USER_ID_CHARS_MAX;
+use tessera_storage::engine::Batch;
 
 use super::directory::{Stored, key_of};
 use super::steps::Passed;
@@ -94,7 +95,7 @@ impl SignIn {
             stored.second_factor = Some(used.ok_or(AccountError::WrongCode)?);
             Ok(stored)
         };
-        self.accounts.update(key, redeem).await.map(drop)
+        self.accounts.update(Batch::new(), key, redeem).await.map(drop)
     }
 
     /// Checks a session, and reads its account as it is now.
@@ -128,9 +129,10 @@ impl SignIn {
             stored.password_hash = hash;
             Ok(stored)
         };
-        let changed = accounts.update(&key, replace).await?;
+        let batch =
+            accounts.audit.batch(&session.account.principal.caller(), Action::AccountChanged, "own password")?;
+        let changed = accounts.update(batch, &key, replace).await?;
         lock(&accounts.sessions).end_all_of(&key, Some(&session.key));
-        self.record(session, Action::AccountChanged, "own password").await;
         accounts.note_chosen_password(&changed)?;
         self.pass(session, |passed| passed.password = true);
         Ok(())
@@ -158,8 +160,9 @@ impl SignIn {
             stored.second_factor = Some(factor);
             Ok(stored)
         };
-        self.accounts.update(&session.account_key(), replace).await?;
-        self.record(session, Action::AccountChanged, "own authenticator").await;
+        let caller = session.account.principal.caller();
+        let batch = self.accounts.audit.batch(&caller, Action::AccountChanged, "own authenticator")?;
+        self.accounts.update(batch, &session.account_key(), replace).await?;
         self.pass(session, |passed| passed.second_factor = true);
         self.with_setup(session, |pending| *pending = None)
     }

@@ -6,13 +6,12 @@ use std::sync::{Arc, Mutex};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Role, UserId};
-use tessera_storage::engine::Batch;
 
 use super::directory::{checked_roles, key_of, role_list};
 use super::duties::{DUTIES, suits_token};
 use super::{AccountError, Accounts, Principal};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::Action;
 use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, lock};
 
@@ -110,6 +109,8 @@ impl Tokens {
             created,
             expires: created.plus_ms(u64::from(request.days) * DAY_MS),
         };
+        let detail = format!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
+        let detail = if may_launch { format!("launch token {detail}") } else { detail };
         let ticket = {
             let _writing = lock(&self.writing);
             let all: Vec<Token> = TOKENS.all(&self.store)?;
@@ -119,20 +120,15 @@ impl Tokens {
             if all.len() >= TOKENS_MAX {
                 return Err(AccountError::TooMany.into());
             }
-            let mut batch = Batch::new();
+            let mut batch =
+                self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenCreated, &detail)?;
             TOKENS.put(&self.store, &mut batch, &token.hash, &token);
             if may_launch {
                 LAUNCH_TOKENS.put(&self.store, &mut batch, &token.hash, &true);
             }
             self.store.submit(batch)?
         };
-        let detail = format!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
-        let detail = if may_launch { format!("launch token {detail}") } else { detail };
-        self.accounts
-            .audit
-            .record_change(&caller.acting_for(&token.site), Action::TokenCreated, Concerning::Nobody, detail)
-            .await;
-        self.store.durable(ticket).await.map(|()| (token, secret))
+        self.accounts.audit.durable(ticket).await.map(|()| (token, secret))
     }
 
     /// The tokens of the caller's sites, by name.
@@ -147,16 +143,12 @@ impl Tokens {
         let by_name = || all.iter().find(|token| key_of(&token.name) == wanted);
         let token = all.iter().find(|token| token.id() == wanted).or_else(by_name);
         let token = token.ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?;
-        let mut batch = Batch::new();
+        let detail = format!("{} ({})", token.name, token.id());
+        let mut batch = self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenRevoked, &detail)?;
         TOKENS.delete(&self.store, &mut batch, &token.hash);
         self.store.delete_owned(&mut batch, token)?;
         let ticket = self.store.submit(batch)?;
-        let detail = format!("{} ({})", token.name, token.id());
-        self.accounts
-            .audit
-            .record_change(&caller.acting_for(&token.site), Action::TokenRevoked, Concerning::Nobody, detail)
-            .await;
-        self.store.durable(ticket).await.map(|()| token.clone())
+        self.accounts.audit.durable(ticket).await.map(|()| token.clone())
     }
 
     pub fn authenticate(&self, secret: &str) -> Result<Principal> {

@@ -199,6 +199,12 @@ impl Audit {
         Ok(())
     }
 
+    /// A new batch with the staged record of a change that concerns no patient.
+    pub(crate) fn batch(&self, caller: &Caller, action: Action, detail: &str) -> Result<Batch> {
+        let mut batch = Batch::new();
+        self.stage(&mut batch, caller, action, &Concerning::Nobody, detail).map(|()| batch)
+    }
+
     /// Waits until a change is durable and its staged record is in the trail.
     pub async fn durable(&self, ticket: Ticket) -> Result<()> {
         self.store.durable(ticket.max(self.log.try_chain_staged())).await

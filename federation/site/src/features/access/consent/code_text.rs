@@ -3,6 +3,8 @@
 use tessera_consensus::SiteId;
 use tessera_federation::confirmation::PatientCode;
 
+use crate::message;
+
 const CODE_CHARS: usize = 16;
 
 /// Why a text is not a consent code. The code is secret, so no message repeats it.
@@ -12,11 +14,11 @@ pub enum CodeError {
     NoSite,
     #[error("the part before the slash is not a site ID")]
     InvalidSite,
-    #[error("{0} is not a site of this federation")]
+    #[error("{}", message!("{_0} is not a site of this federation"))]
     UnknownSite(SiteId),
-    #[error("character {position} after the slash is {character:?}, which codes never contain")]
+    #[error("{}", message!("character {position} after the slash is {character:?}, which codes never contain"))]
     Character { position: usize, character: char },
-    #[error("it has {0} letters and digits after the slash instead of {CODE_CHARS}")]
+    #[error("{}", message!("it has {_0} letters and digits after the slash instead of {CODE_CHARS}"))]
     Length(usize),
 }
 

@@ -17,6 +17,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::terms::validity_start;
 use super::{ConsentError, GrantScope};
 use crate::clock::Clock;
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -61,6 +62,7 @@ impl IssuedCode {
 }
 
 pub struct Codes {
+    pub(crate) audit: Arc<Audit>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) store: Arc<Store>,
@@ -74,6 +76,14 @@ pub struct Codes {
 impl Codes {
     /// Issues a code for a patient of the caller's site.
     pub async fn issue(&self, caller: &Caller, request: IssueCode) -> Result<IssuedCode> {
+        let (mut batch, about) = (Batch::new(), Concerning::Patient(request.patient.clone()));
+        let detail = format!("to {} for {}", request.scope.to_site, request.scope.purpose);
+        self.audit.stage(&mut batch, caller, Action::ConsentCodeIssued, &about, &detail)?;
+        self.issue_in(batch, caller, request).await
+    }
+
+    /// The same in one write with `batch`, and without an audit record of its own.
+    pub(crate) async fn issue_in(&self, mut batch: Batch, caller: &Caller, request: IssueCode) -> Result<IssuedCode> {
         let IssueCode { patient, scope } = request;
         let identifier = self.input.for_consent(caller, &patient).await?;
         let valid_days = self.config.consent_code_days;
@@ -96,9 +106,10 @@ impl Codes {
                 return Err(ConsentError::TooManyCodes.into());
             }
             codes.push(HandedOut::new(&code, caller.site.clone(), scope.terms(until)?, redeem_by));
-            CODES.write(&self.store, &identifier, &codes)?
+            CODES.put(&self.store, &mut batch, &identifier, &codes);
+            self.store.submit(batch)?
         };
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         Ok(IssuedCode { site: caller.site.clone(), code, valid_days, until })
     }
 

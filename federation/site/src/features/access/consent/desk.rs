@@ -7,9 +7,11 @@ use tessera_policy::{
     ConsentDecision, ConsentId, ConsentTerms, Grantee, Identifier, Purpose, PurposeScope, StudyScope,
 };
 
+use super::act::{Act, audited};
 use super::grant::Awaited;
 use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
+use crate::features::audit::Action;
 use crate::patient_keys::{Caching, Priority};
 use crate::store::tables;
 use crate::{Caller, Result, SiteError};
@@ -53,7 +55,10 @@ impl Consents {
         self.ledger.require_site(&scope.to_site)?;
         let terms = scope.terms(scope.end(validity_start(&self.clock)?)?)?;
         let hash = Hash::blake3(&[b"tessera/v1/consent-form\0", site.as_str().as_bytes(), b"\0", form.as_bytes()]);
-        let consent = self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Form(hash)).await?;
+        let suffix = format!(" to {} for {}, signed form {form}", scope.to_site, scope.purpose);
+        let act = self.act(caller, Action::ConsentGranted, Some(patient), suffix);
+        let consent =
+            self.recorder.record(Some(&act), site, identifier, terms, |_, _| EvidenceProof::Form(hash)).await?;
         self.await_certified(consent, Awaited::Consent).await
     }
 
@@ -62,15 +67,17 @@ impl Consents {
     pub async fn opt_out(&self, caller: &Caller, patient: &str, against: Option<SiteId>) -> Result<OptedOut> {
         let (site, typed) = (self.config.site_of(caller)?, self.input.for_consent(caller, patient).await?);
         against.iter().try_for_each(|against| self.ledger.require_site(against))?;
+        let suffix = format!(" against {}", against.as_ref().map_or("all sites", SiteId::as_str));
+        let act = self.act(caller, Action::OptedOut, Some(patient), suffix);
         let grantee = against.map_or(Grantee::AllTreatingSites, |against| Grantee::Site(policy_site(&against)));
         let terms = ConsentTerms::new(ConsentDecision::Deny, grantee, StudyScope::All, PurposeScope::Any, None)?;
         // A holder reads consents only under the numbers that it knows, and never under this site's patient IDs.
         let mut numbers = self.input.person_wide(&typed)?;
         let is_local = numbers.is_empty();
         let first = if is_local { typed } else { numbers.remove(0) };
-        let (denial, mut others) = (self.deny_once(site, first, &terms).await?, Vec::new());
+        let (denial, mut others) = (self.deny_once(Some(&act), site, first, &terms).await?, Vec::new());
         for number in numbers {
-            others.push(self.deny_once(site, number, &terms).await?);
+            others.push(self.deny_once(None, site, number, &terms).await?);
         }
         // The times of the last one in the ledger hold for all. One that waited for its key can be out of order.
         let mut submitted = self.await_certified(others.last().copied().unwrap_or(denial), Awaited::Consent).await?;
@@ -89,15 +96,22 @@ impl Consents {
         Ok(OptedOut { denial: Submitted { consent: denial, ..submitted }, others, is_local })
     }
 
-    async fn deny_once(&self, site: &SiteId, under: Identifier, terms: &ConsentTerms) -> Result<ConsentId> {
+    async fn deny_once(
+        &self,
+        act: Option<&Act<'_>>,
+        site: &SiteId,
+        under: Identifier,
+        terms: &ConsentTerms,
+    ) -> Result<ConsentId> {
         let _granting = self.granting.lock().await;
         if let Some(denial) = self.earlier_opt_out(site, &under, terms).await? {
             // After a wrong merge, it may be a second person who asks.
-            let size = self.ledger.replica().size().0;
-            self.store.durable(REPEATED_DENIALS.write(&self.store, &denial, &size)?).await?;
+            let mut batch = audited(act, &denial)?;
+            REPEATED_DENIALS.put(&self.store, &mut batch, &denial, &self.ledger.replica().size().0);
+            self.audit.durable(self.store.submit(batch)?).await?;
             return Ok(denial);
         }
-        let denial = self.recorder.record(site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
+        let denial = self.recorder.record(act, site, under, terms.clone(), |_, _| EvidenceProof::Attestation).await?;
         self.changes.local_change();
         Ok(denial)
     }

@@ -13,6 +13,7 @@ use tessera_policy::{ConsentId, ConsentTerms, Identifier};
 use super::records::PendingState;
 use super::terms::validity_start;
 use super::{CodeError, ConsentError, Consents, GrantScope, RevocationTimes, code_text};
+use crate::features::audit::Action;
 use crate::patient_keys::Caching;
 use crate::{Caller, InputError, Result};
 
@@ -60,8 +61,12 @@ impl Consents {
             return Err(InputError::ForeignCaller(scope.to_site).into());
         }
         let terms = scope.terms(end)?;
+        let suffix = format!(" to {} for {}", scope.to_site, scope.purpose);
+        let act = self.act(caller, Action::ConsentGranted, Some(&patient), suffix);
         let consent = match code {
-            None => self.recorder.record(site, identifier, terms, |_, _| EvidenceProof::Attestation).await?,
+            None => {
+                self.recorder.record(Some(&act), site, identifier, terms, |_, _| EvidenceProof::Attestation).await?
+            }
             Some(text) => {
                 let (issuer, code) = self.parse_code(&text)?;
                 // A grant opens its author's studies too, which a sibling's code must not.
@@ -70,10 +75,11 @@ impl Consents {
                 let prove = |consent: &ConsentId, terms: &ConsentTerms| code.confirm(&issuer, consent, terms);
                 match self.recorded_before(&identifier, &terms, &issuer, &code).await? {
                     Some(consent) => consent,
-                    None => self.recorder.record(site, identifier, terms, prove).await?,
+                    None => self.recorder.record(Some(&act), site, identifier, terms, prove).await?,
                 }
             }
         };
+        act.finish(&consent).await;
         self.await_certified(consent, Awaited::Consent).await
     }
 

@@ -70,6 +70,7 @@ impl Consents {
         pending.retain(|it| {
             person.identifiers.contains(&it.identifier) && !person.consents_under.contains_key(&it.details.consent)
         });
+        pending.sort_by_key(|it| it.details.recorded_at);
         entries.extend(pending.into_iter().map(pending_entry));
         Ok(entries)
     }

@@ -6,6 +6,7 @@
 //! - [`Deadlines`] says by when every holder enforces a revocation
 //! - [`Consents`] has the operations: grant, opt out, revoke and list
 
+mod act;
 mod code_text;
 mod codes;
 mod deadlines;
@@ -46,6 +47,7 @@ pub(crate) use {grant::Awaited, recorder::revocation_draft, records::PendingStat
 
 use crate::SiteConfig;
 use crate::clock::Clock;
+use crate::features::audit::Audit;
 use crate::features::history::Persons;
 use crate::features::identity::PatientInput;
 use crate::ledger::{AccessChanges, Ledger, PrunedEntries};
@@ -55,6 +57,7 @@ use crate::store::Store;
 use crate::submission::Commands;
 
 pub struct Consents {
+    pub(crate) audit: Arc<Audit>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) records: Arc<ConsentRecords>,
     pub(crate) recorder: Arc<Recorder>,

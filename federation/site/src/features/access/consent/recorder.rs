@@ -16,10 +16,12 @@ use tessera_federation::wire::v1::{self, ConsentDetails, ConsentPublic, Evidence
 use tessera_policy::{ConsentId, ConsentTerms, Identifier};
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::act::{Act, audited};
 use super::records::{CONSENTS, PendingConsent, PendingState};
 use super::terms::is_denial;
 use super::{ConsentRecords, Deadlines};
 use crate::clock::Clock;
+use crate::features::audit::Audit;
 use crate::ledger::Ledger;
 use crate::patient_keys::{PatientKeys, Priority};
 use crate::ports::Runtime;
@@ -29,6 +31,7 @@ use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator}
 use crate::{Result, SiteError};
 
 pub struct Recorder {
+    pub(crate) audit: Arc<Audit>,
     pub(crate) records: Arc<ConsentRecords>,
     pub(crate) deadlines: Arc<Deadlines>,
     pub(crate) keys: Arc<PatientKeys>,
@@ -66,6 +69,7 @@ impl Recorder {
     /// Queues a consent under a new ID, durably. `prove` supplies the evidence for that ID.
     pub(crate) async fn record(
         &self,
+        act: Option<&Act<'_>>,
         author: &SiteId,
         identifier: Identifier,
         terms: ConsentTerms,
@@ -87,30 +91,30 @@ impl Recorder {
         super::note_consent(&self.store, &identifier, &details.terms)?;
         let key = self.keys.for_writing_as(&identifier, priority_of(&details)).await;
         let pending = PendingConsent { identifier, details, state: PendingState::Queued, is_revoked: false };
+        let batch = audited(act, &consent)?;
         let ticket = match key {
             Ok(key) => {
                 let allocator = self.commands.allocator();
-                self.enqueue(&allocator, &key, &pending, next_slot(&allocator, &key, &pending)?)?
+                self.enqueue(batch, &allocator, &key, &pending, next_slot(&allocator, &key, &pending)?)?
             }
             Err(SiteError::Keys(error)) if error.is_temporary() && is_denial(&pending.details.terms) => {
-                self.defer(pending)?
+                self.defer(batch, pending)?
             }
             Err(error) => return Err(error),
         };
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         Ok(consent)
     }
 
     /// Makes a denial count here without its key. The retry worker queues it once the core answers.
-    fn defer(&self, pending: PendingConsent) -> Result<Ticket> {
+    fn defer(&self, batch: Batch, pending: PendingConsent) -> Result<Ticket> {
         let ticket =
-            self.store.submit(self.batch_of(&PendingConsent { state: PendingState::Conflicted, ..pending }))?;
+            self.store.submit(self.added_to(batch, &PendingConsent { state: PendingState::Conflicted, ..pending }))?;
         self.retry.fire();
         Ok(ticket)
     }
 
-    fn batch_of(&self, pending: &PendingConsent) -> Batch {
-        let mut batch = Batch::new();
+    fn added_to(&self, mut batch: Batch, pending: &PendingConsent) -> Batch {
         CONSENTS.put(&self.store, &mut batch, &pending.details.consent, &pending.identifier);
         self.records.put_pending(&mut batch, pending);
         self.journal(&mut batch, pending);
@@ -119,6 +123,7 @@ impl Recorder {
 
     fn enqueue(
         &self,
+        batch: Batch,
         allocator: &SlotAllocator<'_>,
         key: &IdentifierKey,
         pending: &PendingConsent,
@@ -129,16 +134,16 @@ impl Recorder {
         let presence = slot.presence.map(|tag| history::presence(key, v1::CONSENT, &details.author, tag, &mut rng));
         let public = ConsentPublic { version: v1::VERSION, consent, tag: slot.tag, presence }.to_bytes();
         let sealed = key.seal_format(Binding::tag(v1::CONSENT, Part::Details, &slot.tag), details, &mut rng).to_bytes();
-        let batch = self.batch_of(pending);
+        let batch = self.added_to(batch, pending);
         let context = CommandContext::Consent { consent, is_revocation: false };
         allocator.enqueue(context.draft(lane_of(pending), v1::CONSENT, public, Some(sealed)), batch)
     }
 
     /// Revokes a pending consent here, and has its revocation follow it into the ledger. `None` if it is not pending.
-    pub(crate) fn revoke_pending(&self, consent: &ConsentId) -> Result<Option<Ticket>> {
+    pub(crate) fn revoke_pending(&self, act: Option<&Act<'_>>, consent: &ConsentId) -> Result<Option<Ticket>> {
         let _updating = self.records.lock();
         let Some(pending) = self.records.pending(consent)? else { return Ok(None) };
-        let mut batch = Batch::new();
+        let mut batch = audited(act, consent)?;
         self.records.put_pending(&mut batch, &PendingConsent { is_revoked: true, ..pending });
         self.records.put_revoked(&mut batch, consent, None)?;
         let ticket = self.store.submit(batch)?;
@@ -231,7 +236,8 @@ impl Recorder {
             self.records.put_pending(&mut batch, &PendingConsent { state, ..pending });
             return self.store.submit(batch).map(drop);
         }
-        self.enqueue(&allocator, key, &PendingConsent { state: PendingState::Queued, ..pending }, slot?).map(drop)
+        let pending = PendingConsent { state: PendingState::Queued, ..pending };
+        self.enqueue(Batch::new(), &allocator, key, &pending, slot?).map(drop)
     }
 }
 

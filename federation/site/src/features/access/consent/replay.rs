@@ -53,7 +53,7 @@ impl Recorder {
             Some(known) if self.ledger.is_certified(known.index) || self.records.pending(&consent)?.is_none() => {
                 self.commands.enqueue(vec![revocation_draft(consent)], Batch::new()).map(drop)
             }
-            _ => self.revoke_pending(&consent).map(drop),
+            _ => self.revoke_pending(None, &consent).map(drop),
         }
     }
 }

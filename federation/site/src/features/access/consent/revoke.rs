@@ -11,12 +11,14 @@ use tessera_federation::outbox::Draft;
 use tessera_federation::policy_site;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, ConsentTerms, Grantee};
-use tessera_storage::engine::{Batch, Ticket};
+use tessera_storage::engine::Ticket;
 
+use super::act::{Act, audited};
 use super::grant::Awaited;
 use super::recorder::revocation_draft;
 use super::terms::{denial_of, is_denial};
 use super::{AccessAfterLifting, ConsentError, Consents, Submitted};
+use crate::features::audit::Action;
 use crate::features::history::{Occasion, Person};
 use crate::{Caller, InputError, Result, SiteError};
 
@@ -62,17 +64,25 @@ impl Consents {
         self.config.site_of(caller)?;
         self.refuse_siblings_consent(caller, &request).await?;
         let consent = request.consent;
+        let act = self.act(caller, Action::ConsentRevoked, request.patient.as_deref(), String::new());
         match machine::consent(self.ledger.state(), &consent)? {
-            Some(known) if known.revoked.is_some() => {}
+            Some(known) if known.revoked.is_some() => act.finish(&consent).await,
             Some(known) if self.ledger.may_change(&known.node)? => {
                 // After a recovery of the core, an uncertified consent could follow its own revocation.
-                let follows = !self.ledger.is_certified(known.index) && self.revoke_pending(&consent).await?;
+                let follows = !self.ledger.is_certified(known.index) && self.revoke_pending(&act, &consent).await?;
                 if !follows {
-                    self.revoke_here(&consent, vec![revocation_draft(consent)]).await?;
+                    self.revoke_here(Some(&act), &consent, vec![revocation_draft(consent)]).await?;
                 }
             }
-            Some(known) => return self.deny_instead(caller, &request, &known).await,
-            None if self.revoke_pending(&consent).await? => {}
+            Some(known) => {
+                // Another site's denial stays in force, so the trail must not say that it was revoked.
+                let is_grant = !self.was_urgent(&known).unwrap_or(false);
+                self.revoke_here(is_grant.then_some(&act), &consent, Vec::new()).await?;
+                let revoked = self.deny_instead(caller, &request, &known).await?;
+                act.finish(&consent).await;
+                return Ok(revoked);
+            }
+            None if self.revoke_pending(&act, &consent).await? => {}
             None => return Err(ConsentError::NotFound(consent).into()),
         }
         // Checked first, because a denial that never reaches the ledger is forgotten during the wait.
@@ -111,8 +121,13 @@ impl Consents {
     }
 
     /// Makes the consent void at this site, even if the outbox has no room for `drafts`.
-    pub(super) async fn revoke_here(&self, consent: &ConsentId, drafts: Vec<Draft>) -> Result<()> {
-        let mut batch = Batch::new();
+    pub(super) async fn revoke_here(
+        &self,
+        act: Option<&Act<'_>>,
+        consent: &ConsentId,
+        drafts: Vec<Draft>,
+    ) -> Result<()> {
+        let mut batch = audited(act, consent)?;
         self.records.put_revoked(&mut batch, consent, None)?;
         match self.commands.enqueue(drafts, batch.clone()) {
             Err(full) if full.is_outbox_full() => self.enforce(self.store.submit(batch)?).await.and(Err(full)),
@@ -121,20 +136,19 @@ impl Consents {
     }
 
     /// Returns `false` if the consent is not pending.
-    pub(super) async fn revoke_pending(&self, consent: &ConsentId) -> Result<bool> {
-        let Some(ticket) = self.recorder.revoke_pending(consent)? else { return Ok(false) };
+    pub(super) async fn revoke_pending(&self, act: &Act<'_>, consent: &ConsentId) -> Result<bool> {
+        let Some(ticket) = self.recorder.revoke_pending(Some(act), consent)? else { return Ok(false) };
         self.enforce(ticket).await.map(|()| true)
     }
 
     /// Has running transfers decided again, and waits until the local revocation is durable.
-    async fn enforce(&self, ticket: Ticket) -> Result<()> {
+    pub(super) async fn enforce(&self, ticket: Ticket) -> Result<()> {
         self.changes.local_change();
-        self.store.durable(ticket).await
+        self.audit.durable(ticket).await
     }
 
     async fn deny_instead(&self, caller: &Caller, request: &RevokeConsent, known: &ConsentRecord) -> Result<Revoked> {
         let consent = request.consent;
-        self.revoke_here(&consent, Vec::new()).await?;
         let names: Vec<String> = self.ledger.sites_of(&known.node)?.into_iter().map(|site| site.legal_name).collect();
         let author = names.join(", ");
         let only_here = |why| Ok(Revoked::OnlyHere { why, author: author.clone() });
@@ -158,7 +172,9 @@ impl Consents {
         let terms = denial_of(&found.details.terms)?;
         let denial = match self.own_denial(&person, &terms) {
             Some(denial) => Ok(denial),
-            None => self.recorder.record(&caller.site, under.clone(), terms, |_, _| EvidenceProof::Attestation).await,
+            None => {
+                self.recorder.record(None, &caller.site, under.clone(), terms, |_, _| EvidenceProof::Attestation).await
+            }
         };
         let mut denial = match denial {
             Ok(denial) => self.await_certified(denial, Awaited::Consent).await?,
@@ -185,6 +201,11 @@ impl Consents {
         }
         let Some(record) = machine::consent(self.ledger.state(), consent)? else { return Ok(false) };
         self.pruned.restore(vec![record.index]).await?;
+        self.was_urgent(&record)
+    }
+
+    /// False also while its entry is pruned here.
+    fn was_urgent(&self, record: &ConsentRecord) -> Result<bool> {
         let Some(entry) = self.ledger.replica().kept_entry(record.index)? else { return Ok(false) };
         Ok(Leaf::from_bytes(&entry.leaf)?.command.body.stream.lane == Lane::Urgent)
     }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
 use tessera_federation::{history, policy_site, policy_time};
 use tessera_policy::{ConsentId, Grantee, Identifier};
+use tessera_storage::engine::Batch;
 
 use super::codes::CODES;
 use super::desk::REPEATED_DENIALS;
@@ -13,8 +14,11 @@ use super::recorder::revocation_draft;
 use super::records::PendingState;
 use super::terms::is_denial;
 use super::{Codes, Consents};
-use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::audit::{Action, Concerning};
 use crate::{Caller, Result};
+
+/// How the audit details of an undo end.
+const UNDONE: &str = ": a merge was undone";
 
 /// The consents that existed at some moment. It depends on no clock.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -28,7 +32,6 @@ pub(crate) struct Period<'a> {
     pub since: &'a Watermark,
     pub until: Option<&'a Watermark>,
     pub caller: &'a Caller,
-    pub audit: &'a Audit,
 }
 
 /// A grant that an undo has revoked, or a denial that it has recorded.
@@ -60,11 +63,6 @@ impl Period<'_> {
     /// Whether something that happened at this size of the ledger may have happened after the merge.
     fn had_begun(&self, size: Option<u64>) -> bool {
         size.is_some_and(|size| size >= self.since.certified)
-    }
-
-    async fn record(&self, action: Action, patient: &Identifier, what: String) {
-        let about = Concerning::Patient(patient.reveal_command_form());
-        self.audit.record_change(self.caller, action, about, format!("{what}: a merge was undone")).await;
     }
 }
 
@@ -119,14 +117,15 @@ impl Consents {
             if !opens || !stands || period.since.has(&grant) || !period.had_by_end(&grant) {
                 continue;
             }
+            let patient = grant.under.reveal_command_form();
+            let act = self.act(period.caller, Action::ConsentRevoked, Some(&patient), UNDONE.into());
             // With a full outbox, the others must still become void here.
-            if !self.revoke_pending(consent).await?
-                && let Err(error) = self.revoke_here(consent, vec![revocation_draft(*consent)]).await
+            if !self.revoke_pending(&act, consent).await?
+                && let Err(error) = self.revoke_here(Some(&act), consent, vec![revocation_draft(*consent)]).await
             {
                 result = Err(error);
                 continue;
             }
-            period.record(Action::ConsentRevoked, &grant.under, consent.to_string()).await;
             ended.push(ConsentChange { consent: *consent, patient: grant.under });
         }
         result
@@ -143,15 +142,18 @@ impl Consents {
         for identifier in identifiers {
             let codes = self.codes.issued_to(identifier)?.into_iter();
             let (codes, ended): (Vec<_>, Vec<_>) = codes.partition(|code| kept.contains(&code.fingerprint()));
-            if !ended.is_empty() {
-                CODES.write(&self.store, identifier, &codes)?;
-                self.changes.local_change();
+            if ended.is_empty() {
+                continue;
             }
+            let (mut batch, about) = (Batch::new(), Concerning::Patient(identifier.reveal_command_form()));
             for code in ended {
                 let what = code.spent().map_or("a consent code".to_owned(), |grant| format!("the code of {grant}"));
-                period.record(Action::ConsentRevoked, identifier, what).await;
+                let detail = format!("{what}{UNDONE}");
+                self.audit.stage(&mut batch, period.caller, Action::ConsentRevoked, &about, &detail)?;
                 count += 1;
             }
+            CODES.put(&self.store, &mut batch, identifier, &codes);
+            self.enforce(self.store.submit(batch)?).await?;
         }
         Ok(count)
     }
@@ -198,9 +200,11 @@ impl Consents {
                 for under in own.iter().filter(|it| is_document(it) || !(has_document || it.kind().is_person_wide())) {
                     if self.earlier_opt_out(site, under, terms).await?.is_none() {
                         let attest = |_: &_, _: &_| EvidenceProof::Attestation;
-                        let consent = self.recorder.record(site, under.clone(), terms.clone(), attest).await?;
+                        let patient = under.reveal_command_form();
+                        let act = self.act(period.caller, Action::OptedOut, Some(&patient), UNDONE.into());
+                        let consent =
+                            self.recorder.record(Some(&act), site, under.clone(), terms.clone(), attest).await?;
                         self.changes.local_change();
-                        period.record(Action::OptedOut, under, consent.to_string()).await;
                         added.push(ConsentChange { consent, patient: under.clone() });
                     }
                 }

@@ -27,16 +27,16 @@ pub use person::{Gap, IDENTIFIERS_MAX, Person, Persons};
 pub use studies::{History, HistoryEntry, LinkPath, PatientHistory};
 pub use unreadable::{UnreadableRecord, UnreadableRecords};
 
-use crate::SiteError;
+use crate::{SiteError, message};
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "lookup.", serialize_all = "snake_case")]
 pub enum LookupError {
-    #[error("lookup refused: cannot write it to the lookup log: {0}")]
+    #[error("{}", message!("lookup refused: cannot write it to the lookup log: {_0}"))]
     NotLogged(Box<SiteError>),
-    #[error("the record of lookup {0} is missing")]
+    #[error("{}", message!("the record of lookup {_0} is missing"))]
     RecordMissing(u64),
-    #[error("the record of lookup {0} was altered")]
+    #[error("{}", message!("the record of lookup {_0} was altered"))]
     RecordAltered(u64),
     #[error("the newest lookup record was altered")]
     HeadAltered,

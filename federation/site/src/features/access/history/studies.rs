@@ -165,10 +165,22 @@ impl History {
             },
             has_encounter_access: self.policy.in_force(&caller.site).is_ok_and(|it| it.settings.encounter_access),
             encounter: self.encounters.find(caller, &self.input.aliases(&patient)?),
-            decisions: self.prompts.decisions(caller, &person.identifiers, &person.found.studies)?,
+            decisions: self.decisions(caller, person)?,
             patient,
             studies,
         })
+    }
+
+    /// After a merge is undone or a row is removed, a prompt is still indexed under both patients.
+    fn decisions(&self, caller: &Caller, person: &Person) -> Result<Vec<RecordedDecision>> {
+        let mut own = Vec::new();
+        for decision in self.prompts.decisions(caller, &person.identifiers, &person.found.studies)? {
+            let aliases = decision.prompt.as_ref().map(|it| self.input.aliases(&it.patient)).transpose()?;
+            if aliases.is_none_or(|all| all.iter().any(|it| person.identifiers.contains(it))) {
+                own.push(decision);
+            }
+        }
+        Ok(own)
     }
 
     /// Whether an own study is no longer this person's, although the ledger does not have its withdrawal yet.

@@ -10,11 +10,12 @@ use tessera_consensus::{Hash, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::Subject;
 use tessera_policy::Level;
+use tessera_storage::engine::{Batch, Ticket};
 
 use super::in_force::parse_rules;
+use super::trust::Trust;
 use super::{AccessSettings, PolicyDocument};
-use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::consultation::signatures::Trust;
+use crate::features::audit::{Action, Audit};
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
 use crate::{Caller, Result, SiteConfig};
@@ -159,9 +160,9 @@ impl PolicyEditor {
         if change.before == change.after {
             return Err(DocumentError::Unchanged.into());
         }
-        let proposed =
-            self.documents.propose(change.subject.clone(), change.replaces, &change.after, &draft.note).await;
-        self.record(caller, "proposed", change, proposed).await
+        let (subject, audited) = (change.subject.clone(), |id: &Hash| self.audited(caller, "proposed", &change, id));
+        let proposed = self.documents.propose_with(subject, change.replaces, &change.after, &draft.note, audited).await;
+        self.finish(change, proposed).await
     }
 
     /// What an open proposal would change. `None` for a proposal of another feature's document.
@@ -177,14 +178,16 @@ impl PolicyEditor {
         let (proposal, change) = self.open_proposal(caller, id)?;
         // Unlike the displayed text, this fails for bytes that are no text.
         self.validate(change.document, &self.documents.text(&proposal)?)?;
-        let standing = self.documents.approve(&proposal).await;
-        self.record(caller, "approved", change, standing.map(|standing| (proposal.id, standing))).await
+        let batch = self.audited(caller, "approved", &change, &proposal.id)?;
+        let standing = self.documents.vote(&proposal, true, batch).await;
+        self.finish(change, standing.map(|standing| (proposal.id, standing))).await
     }
 
     pub async fn withdraw(&self, caller: &Caller, id: &str) -> Result<Change> {
         let (proposal, change) = self.open_proposal(caller, id)?;
-        let standing = self.documents.withdraw(&proposal).await;
-        self.record(caller, "withdrew", change, standing.map(|standing| (proposal.id, standing))).await
+        let batch = self.audited(caller, "withdrew", &change, &proposal.id)?;
+        let standing = self.documents.vote(&proposal, false, batch).await;
+        self.finish(change, standing.map(|standing| (proposal.id, standing))).await
     }
 
     fn open_proposal(&self, caller: &Caller, id: &str) -> Result<(Document, Change)> {
@@ -199,19 +202,14 @@ impl PolicyEditor {
         if self.config.hides_sites_from(caller) { Err(DocumentError::SharedNode.into()) } else { Ok(()) }
     }
 
-    /// Audits a change that was queued, also if it is still pending.
-    async fn record(
-        &self,
-        caller: &Caller,
-        verb: &str,
-        change: Change,
-        outcome: Result<(Hash, Standing)>,
-    ) -> Result<Change> {
-        if matches!(outcome, Ok(_) | Err(crate::SiteError::Document(DocumentError::Pending))) {
-            let id = outcome.as_ref().map_or_else(|_| "pending".to_owned(), |(id, _)| short_id(id));
-            let detail = format!("{verb} {} version {} ({id})", change.document.name(), change.replaces + 1);
-            self.audit.record_change(caller, Action::PolicyChanged, Concerning::Nobody, detail).await;
-        }
+    fn audited(&self, caller: &Caller, verb: &str, change: &Change, id: &Hash) -> Result<Batch> {
+        let detail = format!("{verb} {} version {} ({})", change.document.name(), change.replaces + 1, short_id(id));
+        self.audit.batch(caller, Action::PolicyChanged, &detail)
+    }
+
+    /// Waits for the audit record, also of a change that is still pending.
+    async fn finish(&self, change: Change, outcome: Result<(Hash, Standing)>) -> Result<Change> {
+        self.audit.durable(Ticket::ZERO).await?;
         Ok(Change { proposal: Some(outcome?), ..change })
     }
 }

@@ -11,6 +11,8 @@ mod service;
 
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::message;
+
 pub use classifier::{Classification, Classifier, Override};
 pub use rule::{Class, Rule};
 pub use service::{ClassifiedStudy, Sensitivity};
@@ -31,9 +33,9 @@ pub enum SensitivityError {
     NoEffect,
     #[error("a site can have at most {} rules", service::RULES_MAX)]
     TooManyRules,
-    #[error("this site has no rule named {0}")]
+    #[error("{}", message!("this site has no rule named {_0}"))]
     RuleNotFound(String),
-    #[error("this site holds no study {0}")]
+    #[error("{}", message!("this site holds no study {_0}"))]
     StudyNotFound(String),
     #[error("a reason of 1 to {} characters is required", service::REASON_CHARS_MAX)]
     InvalidReason,

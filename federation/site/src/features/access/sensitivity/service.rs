@@ -74,29 +74,32 @@ impl Sensitivity {
         rule.name = rule.name.trim().to_owned();
         rule.validate()?;
         let detail = format!("rule {}: {}", rule.name, class_text(&rule.class));
-        let ticket = self.change_rules(&self.config.site_managed_by(caller, site)?, |rules| {
+        let batch = self.audit.batch(caller, Action::SensitivityChanged, &detail)?;
+        let ticket = self.change_rules(batch, &self.config.site_managed_by(caller, site)?, |rules| {
             rules.retain(|other| other.name != rule.name);
             rules.push(rule);
             if rules.len() > RULES_MAX { Err(SensitivityError::TooManyRules) } else { Ok(()) }
         })?;
-        self.announce(caller, Concerning::Nobody, detail, ticket).await
+        self.announce(ticket).await
     }
 
     pub async fn remove_rule(&self, caller: &Caller, site: Option<SiteId>, name: &str) -> Result<()> {
-        let ticket = self.change_rules(&self.config.site_managed_by(caller, site)?, |rules| {
+        let batch = self.audit.batch(caller, Action::SensitivityChanged, &format!("rule {name} removed"))?;
+        let ticket = self.change_rules(batch, &self.config.site_managed_by(caller, site)?, |rules| {
             let place = rules.iter().position(|rule| rule.name == name.trim());
             rules.remove(place.ok_or_else(|| SensitivityError::RuleNotFound(name.to_owned()))?);
             Ok(())
         })?;
-        self.announce(caller, Concerning::Nobody, format!("rule {name} removed"), ticket).await
+        self.announce(ticket).await
     }
 
     fn change_rules(
         &self,
+        mut batch: Batch,
         site: &SiteId,
         change: impl FnOnce(&mut Vec<Rule>) -> Result<(), SensitivityError>,
     ) -> Result<Ticket> {
-        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        let _writing = self.catalogue.lock();
         let before = self.classifier.rules(site.as_str())?;
         let mut rules = Vec::clone(&before);
         change(&mut rules)?;
@@ -130,7 +133,7 @@ impl Sensitivity {
             rules.extend(rule);
             Ok(())
         };
-        self.change_rules(&site, replace).map(drop)
+        self.change_rules(Batch::new(), &site, replace).map(drop)
     }
 
     /// Submits a batch, and has every study's visibility checked again.
@@ -159,18 +162,24 @@ impl Sensitivity {
             let uid = study.description.study.clone();
             let by_hand = class.map(|class| Override { class, by: caller.user.clone(), reason: reason.to_owned() });
             SENSITIVITY_OVERRIDES.set(&self.store, &mut batch, &uid, by_hand.as_ref());
+            self.audit.stage(
+                &mut batch,
+                caller,
+                Action::SensitivityChanged,
+                &Concerning::Study(uid.clone()),
+                &detail,
+            )?;
             // If the visibility stays the same, the registrar finds nothing to write.
             catalogue::reopen(&mut study, &mut batch);
             (uid, self.store.submit(batch)?)
         };
-        self.announce(caller, Concerning::Study(uid.clone()), detail, ticket).await?;
+        self.announce(ticket).await?;
         self.classified(self.own_study(caller, &uid)?)
     }
 
-    async fn announce(&self, caller: &Caller, about: Concerning, detail: String, ticket: Ticket) -> Result<()> {
+    async fn announce(&self, ticket: Ticket) -> Result<()> {
         self.changes.local_change();
-        self.audit.record_change(caller, Action::SensitivityChanged, about, detail).await;
-        self.store.durable(ticket).await
+        self.audit.durable(ticket).await
     }
 
     /// A patient's studies at the caller's sites, newest first.
