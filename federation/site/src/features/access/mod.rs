@@ -4,6 +4,7 @@ pub mod accounts;
 pub mod audit;
 pub mod break_glass;
 pub mod consent;
+pub mod contracts;
 pub mod disclosure;
 pub mod encounters;
 pub mod harvest;

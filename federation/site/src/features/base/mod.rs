@@ -1,5 +1,5 @@
-//! The federation's governed documents and contracts.
+//! The federation's governed documents.
 
-pub mod contracts;
+pub mod commitments;
 pub(crate) mod deletions;
 pub mod governance;

@@ -22,7 +22,7 @@ use crate::clock::Clock;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::submission::{CommandContext, Commands};
-use crate::{Caller, DAY_MS, Result, SiteConfig};
+use crate::{Caller, DAY_MS, Result, SiteConfig, message};
 
 /// How long an operation waits for certification.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
@@ -30,13 +30,13 @@ const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "contract.", serialize_all = "snake_case")]
 pub enum ContractError {
-    #[error("{0} is not a site of this federation")]
+    #[error("{}", message!("{_0} is not a site of this federation"))]
     UnknownParty(SiteId),
     #[error("a contract allows at most 14 days offline")]
     OfflineTooLong,
     #[error(transparent)]
     InvalidTerms(DecodeError),
-    #[error("the ledger has no contract {0}")]
+    #[error("{}", message!("the ledger has no contract {_0}"))]
     NotFound(ContractId),
     #[error("this hospital is not a party to the contract")]
     NotAParty,
