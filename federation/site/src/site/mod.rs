@@ -125,8 +125,9 @@ pub struct Site {
     pub supervisor: Arc<Supervisor>,
 }
 
-fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base) -> Arc<Contracts> {
+fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base, audit: Arc<Audit>) -> Arc<Contracts> {
     Arc::new(Contracts {
+        audit,
         config: config.clone(),
         commands: commands.clone(),
         ledger: ledger.clone(),
@@ -155,9 +156,9 @@ impl Site {
         let registrations =
             Arc::new(Registrations { store: store.clone(), catalogue: catalogue.clone(), ledger: ledger.clone() });
         let identity = IdentityServices::open(&base, &registrations)?;
-        let registration = RegistrationServices::new(&base, &identity, &registrations);
         let lookups = LookupServices::new(&base, &identity, &registrations);
         let audit = access_wiring::audit(&base, &identity, &lookups);
+        let registration = RegistrationServices::new(&base, &identity, &registrations, &audit);
         let consent = ConsentServices::new(&base, &identity, &lookups, &audit);
         let disclosure = DisclosureServices::new(&base, &identity, &registrations, &lookups, &consent);
         let users = UserServices::open(&base, &disclosure)?;
@@ -187,7 +188,7 @@ impl Site {
         users.audit.upgrade_views(|| note_foreign_cases(&users.audit, &exchange.consultations.book))?;
         lookups.log.try_chain_staged();
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
-        let contracts = contracts(&base);
+        let contracts = contracts(&base, audit);
         let statistics =
             Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
         let mut handlers: Vec<Arc<dyn OutcomeHandler>> = vec![

@@ -5,7 +5,6 @@ use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;
-use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 use tessera_site::message;
 
@@ -31,15 +30,15 @@ impl ContractApi for Operations {
             offline_ms: u64::from(call.hours) * HOUR_MS,
             days: call.days,
         };
-        self.contract_answer("propose", self.site.contracts.propose(&self.caller(), request).await).await
+        self.contract_answer(self.site.contracts.propose(&self.caller(), request).await)
     }
 
     async fn agree_to_contract(&self, call: ContractCall) -> Result<ContractShown> {
-        self.contract_answer("agree", self.site.contracts.agree(&self.caller(), contract_id(&call)?).await).await
+        self.contract_answer(self.site.contracts.agree(&self.caller(), contract_id(&call)?).await)
     }
 
     async fn end_contract(&self, call: ContractCall) -> Result<ContractShown> {
-        self.contract_answer("end", self.site.contracts.end(&self.caller(), contract_id(&call)?).await).await
+        self.contract_answer(self.site.contracts.end(&self.caller(), contract_id(&call)?).await)
     }
 
     fn contracts(&self) -> Result<Vec<ContractShown>> {
@@ -49,10 +48,8 @@ impl ContractApi for Operations {
 }
 
 impl Operations {
-    async fn contract_answer(&self, verb: &str, result: tessera_site::Result<Contract>) -> Result<ContractShown> {
-        let shown = self.contract_shown(result.map_err(|error| self.failed(error))?);
-        self.record(Action::ContractChanged, Concerning::Nobody, format!("{verb} {}", shown.contract)).await;
-        Ok(shown)
+    fn contract_answer(&self, result: tessera_site::Result<Contract>) -> Result<ContractShown> {
+        Ok(self.contract_shown(self.answer(result)?))
     }
 
     fn contract_shown(&self, Contract { terms, state }: Contract) -> ContractShown {

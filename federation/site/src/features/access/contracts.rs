@@ -16,9 +16,9 @@ use tessera_federation::machine::contracts::{ContractRecord, contract, contracts
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, CONTRACT_FRESHNESS_MS_MAX, ContractEndPublic, ContractPublic};
 use tessera_policy::Purpose;
-use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::features::audit::{Action, Audit};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::submission::{CommandContext, Commands};
@@ -76,6 +76,7 @@ pub enum ContractState {
 }
 
 pub struct Contracts {
+    pub(crate) audit: Arc<Audit>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) ledger: Arc<Ledger>,
@@ -108,7 +109,7 @@ impl Contracts {
         };
         terms.validate().map_err(ContractError::InvalidTerms)?;
         self.require_signable(caller, &terms)?;
-        self.submit(terms.contract, v1::CONTRACT, terms.to_bytes()).await
+        self.submit(caller, "propose", terms.contract, v1::CONTRACT, terms.to_bytes()).await
     }
 
     pub async fn agree(&self, caller: &Caller, id: ContractId) -> Result<Contract> {
@@ -120,7 +121,7 @@ impl Contracts {
             return Ok(self.describe(record));
         }
         self.require_signable(caller, &record.terms)?;
-        self.submit(id, v1::CONTRACT, record.terms.to_bytes()).await
+        self.submit(caller, "agree", id, v1::CONTRACT, record.terms.to_bytes()).await
     }
 
     pub async fn end(&self, caller: &Caller, id: ContractId) -> Result<Contract> {
@@ -128,7 +129,14 @@ impl Contracts {
         if record.ended.is_some() {
             return Ok(self.describe(record));
         }
-        self.submit(id, v1::CONTRACT_END, ContractEndPublic { version: v1::VERSION, contract: id }.to_bytes()).await
+        self.submit(
+            caller,
+            "end",
+            id,
+            v1::CONTRACT_END,
+            ContractEndPublic { version: v1::VERSION, contract: id }.to_bytes(),
+        )
+        .await
     }
 
     /// The contracts that name one of the caller's sites.
@@ -156,9 +164,18 @@ impl Contracts {
         Ok((record, own.ok_or(ContractError::NotAParty)?))
     }
 
-    async fn submit(&self, id: ContractId, kind: Kind, public: Vec<u8>) -> Result<Contract> {
+    async fn submit(
+        &self,
+        caller: &Caller,
+        verb: &str,
+        id: ContractId,
+        kind: Kind,
+        public: Vec<u8>,
+    ) -> Result<Contract> {
         let since = self.ledger.replica().size();
-        self.commands.enqueue_durably(CommandContext::None.draft(Lane::Bulk, kind, public, None), Batch::new()).await?;
+        let batch = self.audit.batch(caller, Action::ContractChanged, &format!("{verb} {id}"))?;
+        let draft = CommandContext::None.draft(Lane::Bulk, kind, public, None);
+        self.audit.durable(self.commands.enqueue(vec![draft], batch)?).await?;
         let has_changed = |record: &ContractRecord| {
             let newest = record.ended.or(record.agreed.last().map(|(_, index)| *index));
             newest.is_some_and(|index| index.0 >= since.0 && self.ledger.is_certified(index))

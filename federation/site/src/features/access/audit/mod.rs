@@ -205,6 +205,23 @@ impl Audit {
         self.stage(&mut batch, caller, action, &Concerning::Nobody, detail).map(|()| batch)
     }
 
+    /// A new batch with the record of a change that concerns a patient.
+    pub(crate) fn batch_about(
+        &self,
+        caller: &Caller,
+        action: Action,
+        about: &Concerning,
+        detail: &str,
+    ) -> Result<Batch> {
+        let mut batch = Batch::new();
+        self.stage(&mut batch, caller, action, about, detail).map(|()| batch)
+    }
+
+    /// Like [`Self::durable`], for every change so far.
+    pub(crate) async fn sync(&self) -> Result<()> {
+        self.durable(self.store.submit(Batch::new())?).await
+    }
+
     /// Waits until a change is durable and its staged record is in the trail.
     pub async fn durable(&self, ticket: Ticket) -> Result<()> {
         self.store.durable(ticket.max(self.log.try_chain_staged())).await

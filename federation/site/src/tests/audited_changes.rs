@@ -1,0 +1,88 @@
+//! A change and its audit record are one write.
+
+use futures::FutureExt;
+use tessera_policy::{Purpose, Role};
+
+use super::harness::{A, B, HOUR_MS, Node, World, error_code, ok, patient, ready, treatment_at_b};
+use crate::features::audit::Action;
+use crate::features::consent::{GrantConsent, RevokeConsent};
+use crate::features::contracts::ProposeContract;
+
+/// Oldest first.
+fn details(node: &Node, action: Action) -> Vec<String> {
+    let events = ok(node.users.audit.durable_records(0, usize::MAX)).into_iter().map(|it| it.event);
+    events.filter(|it| it.action == action).map(|it| it.detail).collect()
+}
+
+fn state(node: &Node) -> (String, usize) {
+    (node.users.accounts.department("li").unwrap(), details(node, Action::AccountChanged).len())
+}
+
+fn with_account() -> World {
+    let world = World::new();
+    world[A].new_user_at("hospital-a", "li", Role::Physician);
+    world
+}
+
+/// The first write is the change, and the second chains its record.
+#[test]
+fn after_a_crash_a_change_has_exactly_one_record_and_a_lost_change_has_none() {
+    for (surviving_writes, department, records) in [(0, "", 0), (1, "ICU", 1), (2, "ICU", 1)] {
+        let mut world = with_account();
+        let (node, disk) = (&world[A], world[A].host.disk.clone().auto_flush(false));
+        assert!(node.users.accounts.set_department(&node.caller(), "li", "ICU").now_or_never().is_none());
+        assert_eq!((disk.unsynced(), disk.flush_next(surviving_writes)), (2, surviving_writes));
+        for _ in 0..2 {
+            world.restart(A);
+            assert_eq!(state(&world[A]), (department.into(), records), "{surviving_writes} writes survive");
+            assert_eq!(world[A].lookups.log.verify(0).unwrap().events, 1 + records as u64);
+        }
+    }
+}
+
+#[test]
+fn a_refused_batch_leaves_neither_the_change_nor_its_record() {
+    let mut world = with_account();
+    world[A].host.disk.set_full(true);
+    let refused = ready(world[A].users.accounts.set_department(&world[A].caller(), "li", "ICU"));
+    assert_eq!(error_code(refused), Some("storage.disk_full"));
+    world[A].host.disk.set_full(false);
+    world.restart(A);
+    assert_eq!(state(&world[A]), (String::new(), 0));
+}
+
+#[test]
+fn consents_and_contracts_are_in_the_trail_while_the_core_has_not_answered() {
+    let world = World::new();
+    let (node, caller, typed) = (&world[A], &world[A].caller(), patient(1).reveal_command_form());
+    let (consents, consent) = (&node.consent.consents, world.grant(A, &patient(2)));
+    node.issue_code(&patient(1), treatment_at_b()).unwrap();
+    let grant = GrantConsent { patient: typed.clone(), scope: treatment_at_b(), code: None };
+    assert!(consents.grant(caller, grant).now_or_never().is_none());
+    assert!(consents.opt_out(caller, &typed, None).now_or_never().is_none());
+    assert!(consents.revoke(caller, RevokeConsent { consent, patient: None }).now_or_never().is_none());
+    let (with, purposes) = ([world[B].site_id()].into(), [Purpose::Treatment].into());
+    let contract = ProposeContract { with, purposes, offline_ms: HOUR_MS, days: 1 };
+    assert!(node.contracts.propose(caller, contract).now_or_never().is_none());
+    for (action, part) in [
+        (Action::ConsentCodeIssued, "to hospital-b for treatment"),
+        (Action::ConsentGranted, " to hospital-b for treatment"),
+        (Action::OptedOut, " against all sites"),
+        (Action::ConsentRevoked, &consent.to_string()),
+        (Action::ContractChanged, "propose "),
+    ] {
+        let found = details(node, action);
+        assert!(matches!(&found[..], [only] if only.contains(part)), "{action:?}: {found:?}");
+    }
+}
+
+#[test]
+fn withdrawing_another_sites_grant_is_recorded_and_failing_to_lift_its_denial_is_not() {
+    let world = World::new();
+    let (grant, typed) = (world.grant(A, &patient(1)), patient(2).reveal_command_form());
+    let opted_out = world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), &typed, None));
+    let lifted = world.revoke(B, opted_out.unwrap().denial.consent, Some(&patient(2)));
+    assert_eq!(error_code(lifted), Some("consent.foreign_denial"));
+    world.revoke(B, grant, Some(&patient(1))).unwrap();
+    assert_eq!(details(&world[B], Action::ConsentRevoked), [grant.to_string()]);
+}
