@@ -22,7 +22,7 @@ states! {
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Deliveries {
-    /// Oldest first, and at most 1,000.
+    /// Oldest first.
     pub undelivered: Vec<UndeliveredMessage>,
     pub awaited: Vec<AwaitedSite>,
 }
@@ -46,4 +46,25 @@ pub struct AwaitedSite {
     pub site_name: String,
     /// It answers once it is upgraded.
     pub old_release: bool,
+}
+
+/// A delivery queue in which something waits or has expired.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct DeliveryQueue {
+    /// `messages`, `rejected-messages`, `webhook`, `sms`, `filings`, `results`, `signatures`, `algorithms` or `commitments`.
+    pub name: String,
+    pub waiting: u64,
+    pub oldest: Option<String>,
+    /// Of an item that still waits.
+    pub last_error: Option<String>,
+    /// The items that were dropped undelivered. It returns to zero three days after the last one.
+    pub expired: u64,
+}
+
+impl From<tessera_site::delivery::QueueStatus> for DeliveryQueue {
+    fn from(it: tessera_site::delivery::QueueStatus) -> Self {
+        let (name, oldest) = (it.name.to_owned(), it.oldest.map(|at| tessera_base::time::rfc3339(at.0)));
+        Self { name, waiting: it.waiting as u64, oldest, last_error: it.last_error, expired: it.expired }
+    }
 }

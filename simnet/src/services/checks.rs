@@ -133,6 +133,7 @@ impl Services {
                 ("changed acceptances without an alert", self.unalerted()?),
                 ("index keys to share", self.unshared_keys()?),
                 ("open consultations", self.unreported()),
+                ("unfiled reports", self.consultations().writer.filings.all()?.len()),
                 ("undelivered messages", self.undelivered()?),
                 ("regulator still counting", self.regulator.iter().filter(|it| it.is_counting()).count()),
             ];

@@ -261,6 +261,7 @@ impl Services {
                 self.hold(id.as_bytes(), EXISTS);
             }
             let Some(case) = self.check_own_case(id)? else { continue };
+            self.check_filed(&case)?;
             if case.entries().any(|it| it.by.is_none() && matches!(it.event, Event::Note { .. } | Event::Annotated(_)))
             {
                 self.note("consultation outlasts a restore");

@@ -7,6 +7,7 @@
 //! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
 //! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
+//! - `filing`: that every signed report is filed once
 //! - `pool`, `shared_node`: hosted reading, and a county that reads on its township's node
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
 //! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
@@ -30,6 +31,7 @@ mod consultations;
 mod desk;
 mod devices;
 mod fetch;
+mod filing;
 mod films;
 mod harvest;
 mod index_keys;
@@ -294,6 +296,7 @@ impl Services {
             self.spawn(Self::deal_badly);
         }
         self.site.start();
+        self.start_filing();
         self.start_harvest();
         self.spawn(Self::confirm_restore);
         self.spawn(|this| async move {

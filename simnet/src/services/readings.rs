@@ -126,6 +126,8 @@ pub(super) struct CaseRecord {
     pub written: BTreeMap<ConsultationId, Vec<(Host, String)>>,
     /// The entries that a hospital's webhook was called for.
     pub announced: BTreeSet<(Host, EntryId)>,
+    /// Each filed version, as text or as PDF, with the start of the process that filed it last.
+    pub filed: BTreeMap<(Host, ConsultationId, u32, bool), UnixMillis>,
     pub sent: BTreeMap<(Host, ConsultationId), SentLog>,
 }
 

@@ -22,3 +22,9 @@ pub use patient::*;
 
 mod upkeep;
 pub use upkeep::*;
+
+/// Site-to-site messages, and the inbox that passes them to the features of every layer.
+pub mod messages {
+    pub use super::access::messages::*;
+    pub use crate::site::inbox::Inbox;
+}

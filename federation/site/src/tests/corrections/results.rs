@@ -24,7 +24,7 @@ use crate::tests::harness::{A, B, EXAMINED, ok};
 use crate::{Caller, lock};
 
 #[derive(Default)]
-struct His {
+pub(super) struct His {
     /// The ID of the result that it refuses.
     refused: Mutex<String>,
     received: Mutex<Vec<String>>,
@@ -45,7 +45,7 @@ impl Transport for His {
     }
 }
 
-fn connect(scene: &Scene, at: usize, issuer: &str) -> Arc<His> {
+pub(super) fn connect(scene: &Scene, at: usize, issuer: &str) -> Arc<His> {
     let (his, kinds) = (
         Arc::<His>::default(),
         vec![Report, Correction, Withdrawal, CriticalFinding, Recognition, RecognitionWithdrawal],
@@ -56,10 +56,10 @@ fn connect(scene: &Scene, at: usize, issuer: &str) -> Arc<His> {
 }
 
 /// What arrives, and then why the rest does not.
-fn deliver(scene: &Scene, at: usize, his: &His) -> String {
+pub(super) fn deliver(scene: &Scene, at: usize, his: &His) -> String {
     let queue = &scene[at].base.results;
     for _ in 0..2 {
-        ok(scene[at].results().round(&queue.destinations()[0]));
+        ok(scene[at].results().round());
     }
     let mut lines = std::mem::take(&mut *lock(&his.received));
     lines.extend(queue.undelivered().unwrap().iter().map(|it| format!("{:?}", it.1.cause)));
@@ -70,7 +70,7 @@ fn queued(scene: &Scene, at: usize) -> Vec<String> {
     scene[at].base.results.undelivered().unwrap().into_iter().map(|it| it.0.id).collect()
 }
 
-fn sign(scene: &Scene, (id, expert): &(String, Caller), reason: &str) {
+pub(super) fn sign(scene: &Scene, (id, expert): &(String, Caller), reason: &str) {
     let text =
         Text { findings: "两肺纹理清晰。".into(), impression: "未见异常。".into(), advice: String::new() };
     let submission = Submission { text, reason: reason.into(), is_confirmed: true };
@@ -364,4 +364,25 @@ fn an_undelivered_result_names_its_doctor() {
     let (scene, ..) = reported("HOSPITAL-A");
     let (result, _) = scene[A].base.results.undelivered().unwrap().remove(0);
     assert_eq!(result.doctor(&scene[A].exchange.consultations.book), Some(scene[A].caller().user));
+}
+
+#[test]
+fn each_signed_version_is_filed_once_and_its_text_does_not_wait_for_the_pdf() {
+    let (mut scene, _, case) = reported("HOSPITAL-A");
+    sign(&scene, &case, "笔误");
+    assert_eq!([false; 2].map(|has_font| scene[A].file_reports(has_font)), ["SR 1, SR 2 for 1", ""]);
+    ok(scene[A].base.store.sync());
+    scene.0.restart(A);
+    assert_eq!([true; 2].map(|has_font| scene[A].file_reports(has_font)), ["DOC 1, DOC 2 for 1", ""]);
+    assert!(scene[A].exchange.consultations.writer.filings.all().unwrap().is_empty());
+}
+
+#[test]
+fn a_report_is_not_filed_once_it_is_withdrawn_or_its_study_has_moved() {
+    for (event, expected) in [("merge", "DOC 1, SR 1"), ("conflict", "DOC 1, SR 1"), ("move", ""), ("withdrawal", "")] {
+        let (scene, _, case) = reported("HOSPITAL-A");
+        happen(&scene, event, &case.0);
+        assert_eq!(scene[A].file_reports(true), expected, "{event}");
+        assert!(scene[A].exchange.consultations.writer.filings.all().unwrap().is_empty(), "{event}");
+    }
 }

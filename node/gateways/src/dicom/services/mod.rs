@@ -59,7 +59,7 @@ pub struct Services {
 impl Services {
     /// Also starts delivering the commitment reports that an earlier run left.
     pub fn start(node: &Arc<Node>) -> anyhow::Result<Arc<Self>> {
-        let commitments = Commitments::open(node.clone())?;
+        let commitments = Commitments::new(node.clone());
         node.site.supervisor.spawn("storage commitment", &commitments, Commitments::deliver);
         Ok(Arc::new(Self { node: node.clone(), commitments }))
     }

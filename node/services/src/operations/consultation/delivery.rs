@@ -1,21 +1,20 @@
 //! Brings a case's results out of the node: reports as a page, FHIR or DICOM.
 
 use std::sync::Arc;
-use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
 use tessera_base::say;
 use tessera_site::features::consultation::wire::{Annotation, Event, Person};
-use tessera_site::features::consultation::{Case, ConsultationError, Filing, Identity, ReportStatus};
+use tessera_site::features::consultation::{
+    Case, ConsultationError, Identity, ReportFiler, ReportStatus, SignedReport,
+};
+use tessera_site::ports::ImageError;
 use tessera_site::{SiteError, catalogue};
-use tokio::time::sleep;
 
 use super::super::Operations;
 use crate::reporting::{Issued, Signer, Status};
-
-const FILING_RETRY: Duration = Duration::from_secs(30);
-const SIGNATURE_POLL: Duration = Duration::from_secs(2);
 
 impl Operations {
     fn signer(&self, it: &Person) -> Signer {
@@ -111,59 +110,36 @@ impl Operations {
         let archive = self.archive.clone();
         Ok(tokio::task::spawn_blocking(move || archive.report_file(&object)).await??)
     }
+}
 
-    async fn file_report(&self, Filing { case, version }: &Filing) -> anyhow::Result<()> {
-        let Some(case) = self.consultations().revalidate(case)? else { return Ok(()) };
-        if case.state.version(*version).is_some_and(|it| it.is_withdrawn) {
-            return Ok(());
-        }
-        let issued = self.issued(&case, *version)?;
-        let pdf = self.document(&case, issued.clone(), true, None).await;
-        // The study may have been moved to another patient a moment ago.
-        let Some(study) = self.consultations().study_of(&case)? else { return Ok(()) };
-        let earlier = case.state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
-        let predecessor = earlier.filter(|it| it < version).max().map(|it| consultation_report_uids(case.id(), it));
-        let (signed, uids) = (issued.signed(predecessor), consultation_report_uids(case.id(), *version));
-        // The text is filed even if the PDF has to wait, as for a font.
-        let outcome = match pdf {
-            Ok(pdf) => self.archive.file_pdf(&study, &uids.1, &signed, pdf).await,
-            Err(error) => Err(error.into()),
-        };
-        self.archive.file_signed(&study, uids, &signed).await.and(outcome)
+fn unfiled(error: impl Into<anyhow::Error>) -> ImageError {
+    ImageError(say::whole(&error.into()))
+}
+
+type Filed<'a, T> = BoxFuture<'a, std::result::Result<T, ImageError>>;
+
+impl ReportFiler for Operations {
+    fn render<'a>(&'a self, case: &'a Case, version: u32) -> Filed<'a, Vec<u8>> {
+        Box::pin(async move {
+            let issued = self.issued(case, version).map_err(unfiled)?;
+            self.document(case, issued, true, None).await.map_err(unfiled)
+        })
+    }
+
+    fn store<'a>(&'a self, report: &'a SignedReport, pdf: Option<Vec<u8>>) -> Filed<'a, ()> {
+        Box::pin(async move {
+            let SignedReport { case, version, predecessor, study, .. } = report;
+            let uids = |version| consultation_report_uids(case.id(), version);
+            let signed = self.issued(case, *version).map_err(unfiled)?.signed(predecessor.map(uids));
+            match pdf {
+                Some(pdf) => self.archive.file_pdf(study, &uids(*version).1, &signed, pdf).await.map_err(unfiled),
+                None => self.archive.file_signed(study, uids(*version), &signed).await.map_err(unfiled),
+            }
+        })
     }
 }
 
 /// Files each signed report with its study, as a structured report and as a PDF.
 pub async fn file_reports(operations: Arc<Operations>) -> anyhow::Result<()> {
-    let service = operations.consultations();
-    loop {
-        let (changed, mut has_failed) = (service.book.on_change(), false);
-        let mut is_waiting = false;
-        for filing in service.writer.filings.all()? {
-            if service
-                .book
-                .get(&filing.case)
-                .ok()
-                .flatten()
-                .is_some_and(|it| service.awaits_signature(&it, filing.version))
-            {
-                is_waiting = true;
-                continue;
-            }
-            match operations.file_report(&filing).await {
-                Ok(()) => service.writer.filings.remove(&filing)?,
-                Err(error) => {
-                    tracing::error!(case = %filing.case, error = say::whole(&error), "failed to file a report; will retry");
-                    has_failed = true;
-                }
-            }
-        }
-        if has_failed {
-            sleep(FILING_RETRY).await;
-        } else if is_waiting {
-            _ = tokio::time::timeout(SIGNATURE_POLL, changed).await;
-        } else {
-            changed.await;
-        }
-    }
+    Ok(operations.site.exchange.consultations.clone().file_reports(operations).await?)
 }

@@ -7,7 +7,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::wire::v2::Topic;
 
 use super::Messages;
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Result, lock};
 
 /// How long a restored node leaves its old records alone while answers are outstanding.
@@ -27,11 +27,20 @@ pub(crate) struct Awaited {
     pub has_asked_all: bool,
 }
 
+tables! {
+    /// The sites that this node has asked for what its latest restore lost, and those that have answered.
+    pub(crate) AWAITED_SITES: Table<(), Awaited> {
+        number: Prefix::AwaitedSites, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Every site is asked again"), correction: Impersonal,
+        deletion: Never("there is only one"),
+    }
+}
+
 impl Messages {
     /// `None` until the first requests after the latest restore are queued.
     pub(crate) fn awaited(&self) -> Result<Option<Awaited>> {
         let Some(restore) = self.store.restored() else { return Ok(None) };
-        Ok(self.store.get::<Awaited>(Prefix::AwaitedSites, b"")?.filter(|it| it.restore == restore.at))
+        Ok(AWAITED_SITES.get(&self.store, &())?.filter(|it| it.restore == restore.at))
     }
 
     /// The active sites that have not answered since the restore, and whether that is because of their release.

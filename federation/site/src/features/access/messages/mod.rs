@@ -1,21 +1,22 @@
 //! Site-to-site messages, which bypass the ledger.
 //!
 //! A service queues a message in the same write as the change that causes it. [`Messages`] repeats it until the
-//! recipient has stored its effect, and [`Inbox`] applies each one once. Messages of one sender, recipient and topic
+//! recipient has stored its effect, and its inbox applies each one once. Messages of one sender, recipient and topic
 //! arrive in order. The transport encrypts them from node to node, also through a relay. A rejected message leaves
 //! that order, and is kept and repeated, because a restored recipient may take it once it has reconciled.
 
 mod awaited;
-mod inbox;
 mod questions;
+mod receiving;
 mod sending;
 mod undelivered;
 
 use strum::{IntoStaticStr, VariantNames};
 
-pub(crate) use awaited::{Awaited, Parties};
-pub use inbox::{Inbox, MessageHandler};
+pub(crate) use awaited::{AWAITED_SITES, Awaited, Parties};
 pub use questions::Unanswered;
+pub use receiving::MessageHandler;
+pub(crate) use receiving::RECEIVED_MESSAGES;
 pub use sending::{Messages, Queued};
 pub use undelivered::{Failure, Undelivered};
 

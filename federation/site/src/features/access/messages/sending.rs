@@ -1,16 +1,12 @@
 //! Queues messages durably, and delivers them. An unreachable site holds up no other.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
-use futures::StreamExt;
-use futures::future::{self, Either};
-use futures::stream::FuturesUnordered;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::MessageId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
@@ -20,17 +16,49 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::MessageError;
 use crate::clock::Clock;
+use crate::delivery::{Blocks, InTable, Outcome, Place, Policy, Queue};
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
-use crate::retry::{Backoff, Trigger};
-use crate::store::{Prefix, Store};
+use crate::retry::ROUND_PAUSE;
+use crate::store::{Store, tables};
 use crate::{Result, lock};
 use event_listener::{Event, EventListener};
 
 /// Undelivered messages to one site.
 pub(super) const QUEUED_MAX: usize = 2_000;
-const RETRY_PAUSE_MIN: Duration = Duration::from_millis(500);
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(20);
+const SENDING: Policy = Policy {
+    name: "messages",
+    action: "deliver a message",
+    backoff_ms: (500, 20_000),
+    concurrency: 1,
+    lifetime_ms: None,
+};
+const REPEATING: Policy = Policy { name: "rejected-messages", backoff_ms: (250, 600_000), ..SENDING };
+
+tables! {
+    /// Message ID: the sender, recipient and topic of a message that waits for another site.
+    QUEUED_MESSAGES: Table<MessageId, Queued> {
+        number: Prefix::QueuedMessages, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal, deletion: When("the site has answered"),
+    }
+    /// Message ID: the same for a message that the site has rejected.
+    REJECTED_MESSAGES: Table<MessageId, Queued> {
+        number: Prefix::RejectedMessages, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal,
+        deletion: When("the site takes it, or no working copy can depend on it"),
+    }
+    /// Message ID: the same for a delivered recall, which is sent again if that site is restored.
+    DELIVERED_RECALLS: Table<MessageId, Queued> {
+        number: Prefix::DeliveredRecalls, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Impersonal,
+        deletion: When("no working copy can depend on it"),
+    }
+    /// Message ID: its content.
+    MESSAGE_BODIES: Table<MessageId, ByteBuf> {
+        number: Prefix::MessageBodies, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
+        indexes: [], owner: Node, restore: Backup, correction: Kept, deletion: When("its message is"),
+    }
+}
 
 /// Sender, recipient and topic.
 type Lane = (SiteId, SiteId, Topic);
@@ -53,6 +81,13 @@ impl Queued {
     pub const fn topic(&self) -> Topic {
         self.lane.2
     }
+
+    /// Each lane is a destination. Its name starts with the recipient and the topic, so that these can be counted.
+    fn place(&self, key: &[u8]) -> Place {
+        let (from, to, topic) = &self.lane;
+        let (destination, key) = (encode(&(to, topic, from)), Some(key.to_vec()));
+        Place { destination, key, rank: (0, self.order), since: Some(self.since) }
+    }
 }
 
 pub struct Messages {
@@ -62,12 +97,12 @@ pub struct Messages {
     pub(super) peers: Arc<dyn Peers>,
     pub(super) runtime: Arc<dyn Runtime>,
     next_order: AtomicU64,
-    added: Trigger,
+    pub(super) queue: Arc<Queue<Queued>>,
+    pub(super) rejections: Arc<Queue<Queued>>,
     /// The sites whose last delivery failed, with the monotonic time of the first failure.
     failing: Mutex<BTreeMap<SiteId, UnixMillis>>,
     /// The topics that a site has refused because its release does not know them.
     pub(super) unsupported: Mutex<BTreeSet<(SiteId, Topic)>>,
-    pub(super) retry_rejected: Trigger,
     attempted: Event,
 }
 
@@ -80,32 +115,34 @@ impl Messages {
             peers: base.ports.peers.clone(),
             runtime: base.ports.runtime.clone(),
             next_order: AtomicU64::new(0),
-            added: Trigger::default(),
+            queue: Queue::new(&base.deliveries, SENDING, InTable(&QUEUED_MESSAGES, |it| it.id), |it| it.place(&[])),
+            rejections: Queue::new(&base.deliveries, REPEATING, InTable(&REJECTED_MESSAGES, |it| it.id), |it| {
+                it.place(&it.about)
+            }),
             failing: Mutex::default(),
             unsupported: Mutex::default(),
-            retry_rejected: Trigger::default(),
             attempted: Event::new(),
         };
-        this.next_order.store(this.queued()?.last().map_or(0, |last| last.order + 1), Ordering::Relaxed);
+        let last = this.queued()?.iter().chain(&this.rejected()?).map(|it| it.order).max();
+        this.next_order.store(last.map_or(0, |last| last + 1), Ordering::Relaxed);
         Ok(this)
     }
 
     /// The messages that wait for delivery, oldest first.
     pub fn queued(&self) -> Result<Vec<Queued>> {
-        self.stored(Prefix::QueuedMessages)
+        Ok(self.queue.select(|_| true)?.into_iter().map(Arc::unwrap_or_clone).collect())
     }
 
-    pub(super) fn stored(&self, prefix: Prefix) -> Result<Vec<Queued>> {
-        let mut queued = Vec::new();
-        self.store.vault().for_each(&**self.store.engine(), prefix, |_, it: Queued| queued.push(it))?;
-        queued.sort_by_key(|it| it.order);
-        Ok(queued)
+    /// How many messages wait for a site.
+    pub(crate) fn waiting_for(&self, to: &SiteId) -> Result<usize> {
+        self.queue.waiting(|lane| lane.starts_with(&encode(to)))
     }
 
     /// Refuses new work for a site that has a long backlog. Replies need not ask.
     pub(crate) fn require_room(&self, to: &SiteId) -> Result<()> {
         // Recalls wait for as long as the site runs release 0.2.
-        let waiting = self.queued()?.iter().filter(|it| it.recipient() == to && it.lane.2 != Topic::RECALL).count();
+        let (all, recalls) = (encode(to), encode(&(to, Topic::RECALL)));
+        let waiting = self.queue.waiting(|lane| lane.starts_with(&all) && !lane.starts_with(&recalls))?;
         if waiting < QUEUED_MAX { Ok(()) } else { Err(MessageError::QueueFull.into()) }
     }
 
@@ -114,22 +151,17 @@ impl Messages {
         body.validate()?;
         let (id, order) =
             (MessageId::from_bytes(self.runtime.random()), self.next_order.fetch_add(1, Ordering::Relaxed));
-        self.store.put(
-            batch,
-            Prefix::QueuedMessages,
-            id.as_bytes(),
-            &Queued { id, order, lane, about, since: self.clock.now() },
-        );
-        self.store.put(batch, Prefix::MessageBodies, id.as_bytes(), &ByteBuf::from(body.to_bytes()));
+        self.queue.put(batch, Queued { id, order, lane, about, since: self.clock.now() });
+        MESSAGE_BODIES.put(&self.store, batch, &id, &ByteBuf::from(body.to_bytes()));
         Ok(())
     }
 
     pub(crate) fn submit(&self, batch: Batch) -> Result<Ticket> {
-        self.store.submit(batch).inspect(|_| self.added.fire())
+        self.store.submit(batch).inspect(|_| self.queue.wake())
     }
 
     pub(crate) fn wake(&self) {
-        self.added.fire();
+        self.queue.wake();
     }
 
     /// How long deliveries to a site have been failing; `None` if the last one succeeded, or there was none.
@@ -144,129 +176,100 @@ impl Messages {
 
     /// Queues the recalls that a restored site was sent. They keep their IDs, so it applies only those that it lost.
     pub(crate) fn repeat_recalls(&self, (from, to): &super::Parties) -> Result<()> {
-        let (mut delivered, mut batch) = (self.stored(Prefix::DeliveredRecalls)?, Batch::new());
-        delivered.retain(|it| it.lane.0 == *from && it.lane.1 == *to);
-        delivered.sort_by_key(|it| it.since);
-        for mut it in delivered {
-            it.order = self.next_order.fetch_add(1, Ordering::Relaxed);
-            self.store.delete(&mut batch, Prefix::DeliveredRecalls, it.id.as_bytes());
-            self.store.put(&mut batch, Prefix::QueuedMessages, it.id.as_bytes(), &it);
+        let mut delivered = DELIVERED_RECALLS.select(&self.store, |it| it.lane.0 == *from && it.lane.1 == *to)?;
+        delivered.sort_by_key(|it| (it.since, it.order));
+        let mut batch = Batch::new();
+        for it in delivered {
+            DELIVERED_RECALLS.delete(&self.store, &mut batch, &it.id);
+            self.queue.put(&mut batch, Queued { order: self.next_order.fetch_add(1, Ordering::Relaxed), ..it });
         }
         self.submit(batch).map(drop)
     }
 
     /// Changes the delivered recalls of one disclosure.
     pub(crate) fn edit_recalls<T: Format>(&self, about: &[u8; 16], edit: impl Fn(&mut T)) -> Result<()> {
-        for Queued { id, .. } in self.stored(Prefix::DeliveredRecalls)?.iter().filter(|it| it.about == *about) {
-            let Some(bytes) = self.store.get::<ByteBuf>(Prefix::MessageBodies, id.as_bytes())? else { continue };
+        for Queued { id, .. } in DELIVERED_RECALLS.select(&self.store, |it| it.about == *about)? {
+            let Some(bytes) = MESSAGE_BODIES.get(&self.store, &id)? else { continue };
             let mut body = T::from_bytes(&bytes)?;
             edit(&mut body);
-            self.store.write(Prefix::MessageBodies, id.as_bytes(), &ByteBuf::from(body.to_bytes()))?;
+            MESSAGE_BODIES.write(&self.store, &id, &ByteBuf::from(body.to_bytes()))?;
         }
         Ok(())
     }
 
     /// Deletes the delivered recalls and the rejected messages that were queued before this time.
     pub(crate) fn prune(&self, before: UnixMillis) -> Result<()> {
-        for prefix in [Prefix::DeliveredRecalls, Prefix::RejectedMessages] {
-            self.stored(prefix)?.iter().filter(|it| it.since < before).try_for_each(|it| self.move_to(it, None))?;
+        for table in [&DELIVERED_RECALLS, &REJECTED_MESSAGES] {
+            for Queued { id, .. } in table.select(&self.store, |it| it.since < before)? {
+                let mut batch = Batch::new();
+                table.delete(&self.store, &mut batch, &id);
+                MESSAGE_BODIES.delete(&self.store, &mut batch, &id);
+                self.store.submit(batch)?;
+            }
         }
         Ok(())
     }
 
-    /// Keeps a message under this prefix alone, or deletes it.
-    fn move_to(&self, queued: &Queued, kept: Option<Prefix>) -> Result<()> {
-        let (name, mut batch) = (queued.id.as_bytes(), Batch::new());
-        for prefix in [Prefix::QueuedMessages, Prefix::RejectedMessages, Prefix::DeliveredRecalls] {
-            self.store.delete(&mut batch, prefix, name);
-        }
-        match kept {
-            Some(prefix) => self.store.put(&mut batch, prefix, name, queued),
-            None => self.store.delete(&mut batch, Prefix::MessageBodies, name),
-        }
-        self.store.submit(batch).map(drop)
-    }
-
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        future::try_join(self.run_lanes(), self.run_rejected()).await.map(drop)
-    }
-
-    async fn run_lanes(&self) -> Result<()> {
-        let (mut running, mut busy) = (FuturesUnordered::new(), BTreeSet::new());
-        loop {
-            for Queued { lane, .. } in self.queued()? {
-                if busy.insert(lane.clone()) {
-                    running.push(self.drain(lane));
-                }
-            }
-            if running.is_empty() {
-                self.added.fired().await;
-            } else if let Either::Left((Some(lane), _)) = future::select(running.next(), pin!(self.added.fired())).await
-            {
-                busy.remove(&lane?);
-            }
-        }
-    }
-
-    /// Delivers what a lane holds now. Only a disk failure is an error.
-    async fn drain(&self, lane: Lane) -> Result<Lane> {
-        for queued in self.queued()?.iter().filter(|it| it.lane == lane) {
-            let mut backoff = Backoff::new(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
-            loop {
-                match self.deliver(queued).await {
-                    Ok(true) => break,
-                    Err(error) if error.is_disk_failure() => return Err(error),
-                    Ok(false) | Err(_) => self.runtime.sleep(backoff.next_pause()).await,
-                }
-            }
-        }
-        Ok(lane)
+        let (queued, rejected) = (self.queue.run(|it| self.attempt(it)), self.rejections.run(|it| self.repeat(it)));
+        futures::future::try_join(queued, rejected).await.map(drop)
     }
 
     /// Makes one attempt, and returns whether the message has left the queue.
+    #[cfg(test)]
     pub(crate) async fn deliver(&self, queued: &Queued) -> Result<bool> {
-        let (id, (from, to, topic)) = (queued.id, queued.lane.clone());
-        let Some(body) = self.store.get::<ByteBuf>(Prefix::MessageBodies, id.as_bytes())? else { return Ok(true) };
-        // A message must not tell of a change that a power failure could still undo.
         self.store.sync().await?;
+        Ok(matches!(self.attempt(Arc::new(queued.clone())).await?, Outcome::Done))
+    }
+
+    pub(super) async fn attempt(&self, queued: Arc<Queued>) -> Result<Outcome> {
+        let (id, (from, to, topic)) = (queued.id, queued.lane.clone());
+        let Some(body) = MESSAGE_BODIES.get(&self.store, &id)? else { return Ok(Outcome::Done) };
         let (started, node) = (self.runtime.monotonic(), self.ledger.node_of(&to)?);
         let request = SiteRequest::Deliver(Message { id, from, to, topic, body: body.into_vec() });
         let reply = match node {
             Some(node) => self.peers.ask_site(node.join.node_id(), request).await.ok(),
             None => None,
         };
-        self.settle(queued, reply, started).inspect(|_| _ = self.attempted.notify(usize::MAX))
+        self.settle(&queued, reply, started).inspect(|_| _ = self.attempted.notify(usize::MAX))
     }
 
-    fn settle(&self, queued: &Queued, reply: Option<SiteReply>, started: UnixMillis) -> Result<bool> {
-        let (to, topic) = (queued.recipient(), queued.topic());
-        let is_rejected = self.store.get::<Queued>(Prefix::RejectedMessages, queued.id.as_bytes())?.is_some();
+    fn settle(&self, queued: &Queued, reply: Option<SiteReply>, started: UnixMillis) -> Result<Outcome> {
+        let (to, topic, mut batch) = (queued.recipient(), queued.topic(), Batch::new());
+        let is_rejected = REJECTED_MESSAGES.contains(&self.store, &queued.id)?;
         match reply {
-            Some(SiteReply::Delivered) => {
-                self.move_to(queued, (topic == Topic::RECALL).then_some(Prefix::DeliveredRecalls))?;
-                if topic == Topic::RETURNED {
-                    self.retry_rejected.fire();
-                }
+            Some(SiteReply::Delivered) if topic == Topic::RECALL => {
+                DELIVERED_RECALLS.put(&self.store, &mut batch, &queued.id, queued);
             }
-            _ if is_rejected => return Ok(true),
+            Some(SiteReply::Delivered) => MESSAGE_BODIES.delete(&self.store, &mut batch, &queued.id),
+            _ if is_rejected => {
+                return Ok(Outcome::failed(Blocks::Nothing, format!("the site {to} has rejected a message")));
+            }
             Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic >= Topic::RECALL => {
                 // The site is reachable, and takes the message once it is upgraded.
                 lock(&self.unsupported).insert((to.clone(), topic));
                 lock(&self.failing).remove(to);
-                return Ok(false);
+                return Ok(Outcome::failed(Blocks::Key, format!("the site {to} must be upgraded first")));
             }
             Some(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
                 tracing::warn!(%to, id = %queued.id, "a site rejected a message; will retry");
-                self.move_to(queued, Some(Prefix::RejectedMessages))?;
-                self.retry_rejected.fire();
+                self.rejections.put_delayed(&mut batch, queued.clone(), ROUND_PAUSE);
             }
             _ => {
                 lock(&self.failing).entry(to.clone()).or_insert(started);
-                return Ok(false);
+                return Ok(Outcome::failed(Blocks::Key, format!("the site {to} does not answer")));
             }
         }
+        let queue = if is_rejected { &self.rejections } else { &self.queue };
+        queue.remove(batch, queued)?;
         lock(&self.failing).remove(to);
         lock(&self.unsupported).remove(&(to.clone(), topic));
-        Ok(true)
+        if topic == Topic::RETURNED {
+            // A restored site may now take what it rejected: about the same thing, or anything once it has all.
+            let has_all = self.queue.waiting(|lane| lane.starts_with(&encode(&(to, topic))))? == 0;
+            let due = self.rejections.select(|it| it.recipient() == to && (has_all || it.about == queued.about))?;
+            due.iter().try_for_each(|it| self.rejections.retry(it))?;
+        }
+        Ok(Outcome::Done)
     }
 }

@@ -1,20 +1,18 @@
 //! Lists the messages that were rejected or cannot be delivered, and repeats the rejected ones.
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use strum::IntoStaticStr;
 use tessera_federation::wire::v2::Topic;
 
 use super::{Messages, Queued};
-use crate::retry::{Backoff, ROUND_PAUSE, retry_on_error};
-use crate::store::Prefix;
+use crate::delivery::Outcome;
 use crate::{DAY_MS, Result, lock};
 
 /// A shorter outage, such as a restart, raises no alert.
 const OUTAGE_MS: u64 = 60_000;
 /// After this a message that is rejected, or whose recipient has left, raises no alert. It stays listed.
 const ABANDONED_MS: u64 = 30 * DAY_MS;
-const REJECTED_PAUSE_MAX: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -35,7 +33,9 @@ pub struct Undelivered {
 
 impl Messages {
     pub fn rejected(&self) -> Result<Vec<Queued>> {
-        self.stored(Prefix::RejectedMessages)
+        let mut all = self.rejections.stored()?;
+        all.sort_by_key(|it| it.order);
+        Ok(all)
     }
 
     fn is_recent(&self, message: &Queued) -> bool {
@@ -62,26 +62,13 @@ impl Messages {
         Ok(all)
     }
 
-    pub(super) async fn run_rejected(&self) -> Result<()> {
-        let mut backoff = Backoff::new(ROUND_PAUSE, REJECTED_PAUSE_MAX);
-        loop {
-            if !self.repeat_rejected().await? {
-                self.retry_rejected.fired().await;
-            } else if self.runtime.timeout(backoff.next_pause(), self.retry_rejected.fired()).await.is_none() {
-                continue;
-            }
-            backoff.reset();
-            self.runtime.sleep(ROUND_PAUSE).await;
-        }
+    pub(super) async fn repeat(&self, rejected: Arc<Queued>) -> Result<Outcome> {
+        if self.is_recent(&rejected) { self.attempt(rejected).await } else { Ok(Outcome::Abandoned) }
     }
 
     /// Returns whether there was anything to repeat.
+    #[cfg(test)]
     pub(crate) async fn repeat_rejected(&self) -> Result<bool> {
-        let mut rejected = self.rejected()?;
-        rejected.retain(|it| self.is_recent(it));
-        for it in &rejected {
-            retry_on_error(self.deliver(it).await.map(drop), "a rejected message")?;
-        }
-        Ok(!rejected.is_empty())
+        self.rejections.round(|_| true, |it| self.repeat(it)).await
     }
 }

@@ -1,72 +1,79 @@
 //! Sends jobs: one at a time to each algorithm, so that a slow one holds up no other.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{self, BoxFuture, Either};
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
+use tessera_consensus::UnixMillis;
+use tessera_consensus::wire::encode;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::planning::{RETRY_MS, input_hash};
 use super::{Algorithms, DeliveryError, Port};
 use crate::catalogue::algorithms::{self as records, Algorithm, Backlog, Failure, Job};
 use crate::catalogue::{self, ObjectRecord};
+use crate::delivery::{Blocks, Deliveries, Outcome, Place, Policy, Queue, Records};
 use crate::features::audit::Concerning;
-use crate::retry::retry_on_error;
+use crate::store::Store;
 use crate::{Caller, Result};
 
-/// The unsent jobs of an algorithm that take turns.
-const CANDIDATES_MAX: usize = 16;
-const BACKOFF_MS_MAX: u64 = 30_000;
+/// A job ends at its own deadline, which also covers the answer.
+const POLICY: Policy = Policy {
+    name: "algorithms",
+    action: "send a study to an algorithm",
+    backoff_ms: (1_000, 30_000),
+    concurrency: 1,
+    lifetime_ms: None,
+};
 
-type Sending<'a> = FuturesUnordered<BoxFuture<'a, Result<String>>>;
+/// The catalogue's index of unsent jobs. It follows each job's record, so the queue writes nothing.
+struct Unsent;
+
+impl Records<Job> for Unsent {
+    fn id(&self, job: &Job) -> Vec<u8> {
+        encode(&(&job.study, job.number))
+    }
+
+    fn all(&self, store: &Store) -> Result<Vec<Job>> {
+        let (view, mut jobs) = (&**store.engine(), Vec::new());
+        for algorithm in records::all(view)? {
+            jobs.extend(records::unsent(view, &algorithm.id(), usize::MAX)?);
+        }
+        Ok(jobs)
+    }
+
+    fn contains(&self, store: &Store, job: &Job) -> Result<bool> {
+        let stored = records::job(&**store.engine(), &job.study, job.number)?;
+        Ok(stored.is_some_and(|it| it.created_ms == job.created_ms && it.is_open() && it.sent_ms.is_none()))
+    }
+
+    fn put(&self, _: &Store, _: &mut Batch, _: &Job) {}
+
+    fn delete(&self, _: &Store, _: &mut Batch, _: &Job) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// Newest first, so that a backlog does not hold up the patient who is being examined.
+pub(super) fn queue(deliveries: &Arc<Deliveries>) -> Arc<Queue<Job>> {
+    Queue::new(deliveries, POLICY, Unsent, |job| Place {
+        destination: encode(&job.algorithm),
+        key: None,
+        rank: (0, !job.created_ms),
+        since: Some(UnixMillis(job.created_ms)),
+    })
+}
 
 impl Algorithms {
-    pub(super) async fn run_deliveries(self: &Arc<Self>, port: &dyn Port) -> Result<()> {
-        let (mut sending, mut busy) = (Sending::new(), BTreeSet::<String>::new());
-        // An empty set would be ready at once.
-        sending.push(future::pending().boxed());
-        loop {
-            let (changed, mut times) = (self.catalogue.on_algorithm_work(), Vec::new());
-            for (algorithm, job) in self.next_jobs(&busy, &mut times)? {
-                busy.insert(algorithm.id());
-                sending.push(self.attempt(port, algorithm, job).boxed());
-            }
-            let next_ms = times.into_iter().min();
-            if let Some(Either::Left((Some(id), _))) = self.wait(next_ms, future::select(sending.next(), changed)).await
-            {
-                busy.remove(&id?);
-            }
-        }
-    }
-
-    /// The job that each idle algorithm gets now. Adds to `times` when others are to be retried.
-    fn next_jobs(&self, busy: &BTreeSet<String>, times: &mut Vec<u64>) -> Result<Vec<(Algorithm, Job)>> {
-        let (now_ms, mut next) = (self.now_ms(), Vec::new());
+    pub(super) async fn attempt(self: &Arc<Self>, port: &dyn Port, job: Arc<Job>) -> Result<Outcome> {
+        let Some(job) = records::job(self.catalogue.view(), &job.study, job.number)? else { return Ok(Outcome::Done) };
         // Only the ledger may know that an algorithm was stopped after the backup.
-        if self.audit.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger) {
-            times.push(now_ms + RETRY_MS);
-            return Ok(next);
+        let is_unsure = self.audit.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger);
+        match self.running()?.into_iter().find(|it| it.id() == job.algorithm && !is_unsure) {
+            Some(algorithm) => self.send(port, &algorithm, &job).await,
+            None => Ok(Outcome::postponed(Blocks::Destination, Duration::from_millis(RETRY_MS))),
         }
-        for algorithm in self.running()?.into_iter().filter(|it| !busy.contains(&it.id())) {
-            let jobs = records::unsent(self.catalogue.view(), &algorithm.id(), CANDIDATES_MAX)?;
-            match jobs.iter().find(|it| it.retry_ms <= now_ms) {
-                Some(job) => next.push((algorithm, job.clone())),
-                None => times.extend(jobs.iter().map(|it| it.retry_ms)),
-            }
-        }
-        Ok(next)
-    }
-
-    /// Returns the algorithm's ID.
-    async fn attempt(self: &Arc<Self>, port: &dyn Port, algorithm: Algorithm, job: Job) -> Result<String> {
-        if let Err(error) = self.send(port, &algorithm, &job).await {
-            retry_on_error(Err(error), "an algorithm's job")?;
-            self.runtime.sleep(Duration::from_millis(RETRY_MS)).await;
-        }
-        Ok(job.algorithm)
     }
 
     /// Counts an attempt and returns its images. A job whose images have changed is planned anew instead.
@@ -87,9 +94,11 @@ impl Algorithms {
         Ok(None)
     }
 
-    async fn send(self: &Arc<Self>, port: &dyn Port, algorithm: &Algorithm, job: &Job) -> Result<()> {
+    async fn send(self: &Arc<Self>, port: &dyn Port, algorithm: &Algorithm, job: &Job) -> Result<Outcome> {
         let (this, given) = (self.clone(), (algorithm.clone(), job.clone()));
-        let Some(images) = self.runtime.offload(move || this.begin(&given.0, &given.1)).await? else { return Ok(()) };
+        let Some(images) = self.runtime.offload(move || this.begin(&given.0, &given.1)).await? else {
+            return Ok(Outcome::Done);
+        };
         let user = format!("AE {}", algorithm.device);
         let device = Caller { is_confined: true, ..Caller::operator(job.site.clone(), &user, Role::Service) };
         if job.retry_ms == 0 {
@@ -98,13 +107,18 @@ impl Algorithms {
         }
         // After a crash, a result must still find its job.
         self.audit.store.sync().await?;
-        let outcome = port.deliver(algorithm, &device, &job.study, images).await;
-        if let Err(DeliveryError::Interrupted(cause) | DeliveryError::Refused(cause)) = &outcome {
-            tracing::warn!(algorithm = %job.label, %cause, "failed to send a study to an algorithm");
-        }
+        let error = port.deliver(algorithm, &device, &job.study, images).await.err();
+        let outcome = match &error {
+            Some(DeliveryError::Interrupted(cause)) => Outcome::failed(Blocks::Key, format!("{}: {cause}", job.label)),
+            Some(DeliveryError::Refused(cause)) => {
+                tracing::warn!(algorithm = %job.label, %cause, "failed to send a study to an algorithm");
+                Outcome::Done
+            }
+            None => Outcome::Done,
+        };
         let (this, job) = (self.clone(), job.clone());
-        self.runtime.offload(move || this.finish(&job, outcome.err())).await?;
-        self.audit.store.sync().await
+        self.runtime.offload(move || this.finish(&job, error)).await?;
+        self.audit.store.sync().await.map(|()| outcome)
     }
 
     fn finish(&self, job: &Job, error: Option<DeliveryError>) -> Result<()> {
@@ -112,9 +126,7 @@ impl Algorithms {
         self.update(job, |job, _| match error {
             None => job.sent_ms = Some(now_ms),
             Some(DeliveryError::Refused(_)) => job.failure = Some(Failure::Refused),
-            Some(DeliveryError::Interrupted(_)) => {
-                job.retry_ms = now_ms + (500_u64 << job.attempts.min(6)).min(BACKOFF_MS_MAX);
-            }
+            Some(DeliveryError::Interrupted(_)) => job.retry_ms = now_ms,
         })
     }
 }

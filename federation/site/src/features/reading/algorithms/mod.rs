@@ -11,16 +11,17 @@ use std::sync::Arc;
 
 use futures::future::{self, BoxFuture};
 use tessera_consensus::wire::encode;
-use tessera_storage::engine::Batch;
+use tessera_storage::engine::{Batch, Ticket};
 
 pub use review::{Decision, Run};
 
 use crate::catalogue::algorithms::{self as records, Algorithm, Content, Figures, Job, Mode};
 use crate::catalogue::{Catalogue, ObjectRecord};
+use crate::delivery::Queue;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consultation::Consultations;
 use crate::ports::{ImageError, Images, Runtime};
-use crate::{Caller, Result};
+use crate::{Base, Caller, Result};
 
 /// A node's algorithms are one record of the catalogue.
 const LIST_BYTES_MAX: usize = 60_000;
@@ -70,6 +71,7 @@ pub struct Algorithms {
     audit: Arc<Audit>,
     images: Arc<dyn Images>,
     runtime: Arc<dyn Runtime>,
+    unsent: Arc<Queue<Job>>,
 }
 
 fn validate(it: &Algorithm) -> Result<()> {
@@ -128,19 +130,21 @@ fn collide(one: &Algorithm, other: &Algorithm) -> bool {
 }
 
 impl Algorithms {
-    pub(crate) fn new(consultations: &Arc<Consultations>, images: &Arc<dyn Images>) -> Arc<Self> {
+    pub(crate) fn new(consultations: &Arc<Consultations>, base: &Base) -> Arc<Self> {
         Arc::new(Self {
             catalogue: consultations.catalogue.clone(),
             consultations: consultations.clone(),
             audit: consultations.audit.clone(),
-            images: images.clone(),
+            images: base.ports.images.clone(),
+            unsent: delivery::queue(&base.deliveries),
             runtime: consultations.runtime.clone(),
         })
     }
 
     pub async fn run(self: Arc<Self>, port: Arc<dyn Port>) -> Result<()> {
         let priorities = self.consultations.run_priorities();
-        future::try_join3(self.run_planning(&port), self.run_deliveries(&*port), priorities).await.map(drop)
+        let deliveries = self.unsent.run(|job| self.attempt(&*port, job));
+        future::try_join3(self.run_planning(&port), deliveries, priorities).await.map(drop)
     }
 
     pub fn list(&self, caller: &Caller) -> Result<Vec<(Algorithm, Figures)>> {
@@ -159,37 +163,43 @@ impl Algorithms {
         if !caller.may_see(new.site.as_str()) {
             return Err(AlgorithmError::NotFound.into());
         }
-        self.change_list(&new.id(), |all| {
-            all.retain(|it| it.id() != new.id());
-            if all.iter().any(|it| collide(it, &new)) {
-                return Err(AlgorithmError::DeviceInUse.into());
-            }
-            all.push(new.clone());
-            all.sort_by_key(Algorithm::label);
-            Ok(())
-        })?;
         let (label, device) = (new.label(), &new.device);
         let detail = match new.mode {
             Mode::Visible => format!("algorithm {label} runs on {device}"),
             Mode::Shadow => format!("algorithm {label} runs unseen on {device}"),
             Mode::Stopped => format!("algorithm {label} was stopped"),
         };
-        self.record(&caller.acting_for(&new.site), detail).await
+        let ticket = self.change_list(&new.id(), |all| {
+            all.retain(|it| it.id() != new.id());
+            if all.iter().any(|it| collide(it, &new)) {
+                return Err(AlgorithmError::DeviceInUse.into());
+            }
+            all.push(new.clone());
+            all.sort_by_key(Algorithm::label);
+            Ok((caller.acting_for(&new.site), detail))
+        })?;
+        self.audit.durable(ticket).await
     }
 
     /// Its results stay. Its device becomes an ordinary one again, except for the studies that it was sent.
     pub async fn remove(&self, caller: &Caller, id: &str) -> Result<()> {
-        let old = self.change_list(id, |all| {
+        let ticket = self.change_list(id, |all| {
             let at = all.iter().position(|it| it.id() == id && caller.may_see(it.site.as_str()));
-            Ok(all.remove(at.ok_or(AlgorithmError::NotFound)?))
+            let old = all.remove(at.ok_or(AlgorithmError::NotFound)?);
+            Ok((caller.acting_for(&old.site), format!("algorithm {} was removed", old.label())))
         })?;
-        self.record(&caller.acting_for(&old.site), format!("algorithm {} was removed", old.label())).await
+        self.audit.durable(ticket).await
     }
 
-    fn change_list<T>(&self, id: &str, change: impl FnOnce(&mut Vec<Algorithm>) -> Result<T>) -> Result<T> {
+    /// `change` returns the author and the detail of the audit record.
+    fn change_list(
+        &self,
+        id: &str,
+        change: impl FnOnce(&mut Vec<Algorithm>) -> Result<(Caller, String)>,
+    ) -> Result<Ticket> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         let mut all = records::all(self.catalogue.view())?;
-        let outcome = change(&mut all)?;
+        let (caller, detail) = change(&mut all)?;
         if encode(&all).len() > LIST_BYTES_MAX {
             return Err(AlgorithmError::TooMany.into());
         }
@@ -198,13 +208,8 @@ impl Algorithms {
             records::review_held(self.catalogue.view(), &saved.site, &mut batch)?;
         }
         self.catalogue.journal_algorithm(&mut batch, id, all.iter().find(|it| it.id() == id));
-        self.catalogue.submit(batch)?;
-        Ok(outcome)
-    }
-
-    async fn record(&self, caller: &Caller, detail: String) -> Result<()> {
-        self.audit.record_change(caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
-        self.audit.store.sync().await
+        self.audit.stage(&mut batch, &caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
+        Ok(self.catalogue.submit(batch)?)
     }
 
     fn running(&self) -> Result<Vec<Algorithm>> {

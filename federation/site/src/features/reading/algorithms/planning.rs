@@ -46,7 +46,7 @@ impl Algorithms {
     }
 
     /// The output of `event`, unless the wall clock reaches `until_ms` first.
-    pub(super) async fn wait<T>(&self, until_ms: Option<u64>, event: impl Future<Output = T>) -> Option<T> {
+    async fn wait<T>(&self, until_ms: Option<u64>, event: impl Future<Output = T>) -> Option<T> {
         match until_ms.map(|ms| ms.saturating_sub(self.now_ms()).min(RETRY_MS)) {
             Some(ms) => self.runtime.timeout(Duration::from_millis(ms), event).await,
             None => Some(event.await),
@@ -151,7 +151,8 @@ impl Algorithms {
             return Ok(());
         }
         records::put_job(view, &mut batch, &job)?;
-        Ok(self.catalogue.submit(batch).map(drop)?)
+        self.unsent.put(&mut batch, job);
+        Ok(self.catalogue.submit(batch).map(|_| self.unsent.wake())?)
     }
 
     /// Ends the overdue jobs, and returns the next deadline.

@@ -11,12 +11,21 @@ use crate::catalogue::{LocalPatient, StudyRecord};
 use crate::features::consultation::Case;
 use crate::features::consultation::wire::EntryId;
 use crate::features::identity::PatientInput;
-use crate::features::recognition::Prompt;
-use crate::store::Prefix;
+use crate::features::recognition::{DecisionOutlet, Prompt};
+use crate::features::validity::Validity;
+use crate::store::tables;
 use crate::{Result, lock};
 
 /// A PACS that deletes a study longer than this after its report is taken to be freeing space.
 const DELETION_WINDOW_MS: u64 = 30 * 86_400_000;
+
+tables! {
+    /// Case ID: how often its study has moved since it had results, and to which patient last.
+    RESULT_MOVES: Table<ConsultationId, (u64, LocalPatient)> {
+        number: Prefix::ResultMoves, scope: Node, key: By(|id| id.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Follows, deletion: With(|case: &ConsultationId| [*case]),
+    }
+}
 
 /// A deletion in the PACS is recorded as a move to this patient.
 fn nobody() -> LocalPatient {
@@ -48,9 +57,19 @@ pub(super) fn is_void(input: &PatientInput, prompt: &Prompt, to: &Addressee) -> 
     Ok(prompt.is_recalled() || input.filed_as(prompt.site.as_str(), &filed).is_some_and(|it| !ids.contains(&it)))
 }
 
-impl ResultQueue {
-    /// Queues an acceptance's withdrawal if one is due. A new alert is enough, since the decision may be on its way.
-    pub(crate) fn put_recall(
+impl DecisionOutlet for ResultQueue {
+    fn put_decision(&self, batch: &mut Batch, validity: &Validity, prompt: &Prompt, corrections: usize) -> Result<()> {
+        if let Some(decision) = prompt.decision.as_ref().filter(|_| !self.destinations().is_empty()) {
+            let subject = Subject::Decision(prompt.id, validity.of_patient(&prompt.patient)?);
+            // A withdrawal has the number 1.
+            let number = 2 * corrections as u64;
+            self.put(batch, &Queued::new(&prompt.site, ResultKind::Recognition, decision.at, subject), number);
+        }
+        Ok(())
+    }
+
+    /// A new alert is enough, since the decision may be on its way.
+    fn put_recall(
         &self,
         batch: &mut Batch,
         input: &PatientInput,
@@ -69,9 +88,15 @@ impl ResultQueue {
         Ok(())
     }
 
+    fn wake(&self) {
+        self.waiting.wake();
+    }
+}
+
+impl ResultQueue {
     /// How often a case's study has moved, and to whom last.
     pub(super) fn moves(&self, case: &ConsultationId) -> Result<Option<(u64, LocalPatient)>> {
-        self.store.get(Prefix::ResultMoves, case.as_bytes())
+        RESULT_MOVES.get(&self.store, case)
     }
 
     /// Queues a withdrawal and the results, once for each move of a case's study. `first` is its patient at the request.
@@ -103,7 +128,7 @@ impl ResultQueue {
             state.critical.iter().for_each(|it| self.put_finding(&mut batch, case, count, it.id, now));
             self.put(&mut batch, &result_of(case, ResultKind::Report, now, Subject::Move(id, count)), 2 * count + 1);
         }
-        self.store.put(&mut batch, Prefix::ResultMoves, id.as_bytes(), &(count, patient));
+        RESULT_MOVES.put(&self.store, &mut batch, &id, &(count, patient));
         self.store.submit(batch).map(|_| self.wake())
     }
 

@@ -1,95 +1,65 @@
 //! Sends each destination its results, in order for each study, until they are acknowledged.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::content::Prepared;
 use super::queue::Subject;
 use super::{Cause, Destination, Failure, Outgoing, Queued, ResultKind, Results};
 use crate::catalogue::LocalPatient;
+use crate::delivery::{Blocks, Outcome};
 use crate::features::audit::{Action, Concerning};
-use crate::retry::{Backoff, ROUND_PAUSE, Round, retry_on_error};
 use crate::{Caller, Result, lock};
 
-const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// The least time between two attempts with a result that was refused or not answered.
-const UNACKNOWLEDGED_PAUSE_MS: u64 = 30_000;
+/// The time between two attempts with a result that was refused or not answered.
+const UNACKNOWLEDGED_PAUSE: Duration = Duration::from_secs(30);
 
 impl Results {
-    /// Destinations do not wait for each other.
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        let mut workers = Vec::new();
-        for destination in self.queue.destinations() {
-            workers.push(self.serve(destination));
-        }
-        future::try_join_all(workers).await.map(drop)
+        self.queue.waiting.run(|it| self.attempt(it)).await
     }
 
-    async fn serve(&self, to: &Destination) -> Result<()> {
-        let (runtime, mut backoff) = (&self.consultations.runtime, Backoff::new(ROUND_PAUSE, PAUSE_MAX));
-        loop {
-            let changed = self.queue.changed.listen();
-            let round = self.round(to).await.or_else(|error| retry_on_error(Err(error), "the results for the HIS"))?;
-            if round == Round::Done {
-                backoff.reset();
-                changed.await;
-            } else {
-                runtime.sleep(ROUND_PAUSE).await;
-                runtime.timeout(backoff.next_pause(), changed).await;
-            }
-        }
+    /// Tries the results that are new or held.
+    #[cfg(test)]
+    pub(crate) async fn round(&self) -> Result<bool> {
+        let is_held = |it: &Queued| self.cause(it).is_some_and(|cause| cause != Cause::Unacknowledged);
+        self.queue.waiting.round(is_held, |it| self.attempt(it)).await
     }
 
-    pub(crate) async fn round(&self, to: &Destination) -> Result<Round> {
-        let (mut blocked, mut moved, mut round) = (BTreeSet::<String>::new(), BTreeSet::<String>::new(), Round::Done);
-        let all = self.queue.all()?;
-        for result in all {
-            if !result.is_for(to) || blocked.contains(&result.study) {
-                continue;
-            }
+    fn cause(&self, result: &Queued) -> Option<Cause> {
+        lock(&self.queue.failures).get(&result.id).map(|it| it.cause)
+    }
+
+    async fn attempt(&self, result: Arc<Queued>) -> Result<Outcome> {
+        let failure = match self.queue.destinations().iter().find(|it| result.is_for(it)) {
+            None => Some(Cause::NoDestination.into()),
+            Some(_) if self.follows_moved(&result)? => Some(Cause::Moved.into()),
+            Some(to) => self.send(to, &result).await?,
+        };
+        let Some(failure) = failure else {
+            lock(&self.queue.failures).remove(&result.id);
+            return Ok(Outcome::Done);
+        };
+        let (blocks, pause) = match failure.cause {
+            Cause::Unreachable | Cause::NoDestination => (Blocks::Destination, None),
+            Cause::Unacknowledged => (Blocks::Key, Some(UNACKNOWLEDGED_PAUSE)),
             // A moved study's results hold up neither their withdrawal nor the new patient's case.
-            let is_entry = matches!(result.subject, Subject::Case(..));
-            let is_report = matches!(result.kind, ResultKind::Report | ResultKind::Correction);
-            let cause = if is_entry && is_report && moved.contains(&result.about()) {
-                Some(self.fail(&result, Cause::Moved.into()))
-            } else {
-                self.attempt(to, &result).await?
-            };
-            match cause {
-                None => continue,
-                Some(Cause::Unreachable) => return Ok(Round::Retry),
-                Some(Cause::Moved) => _ = moved.insert(result.about()),
-                Some(_) if result.study.is_empty() => {}
-                Some(_) => _ = blocked.insert(result.study),
-            }
-            round = Round::Retry;
-        }
-        Ok(round)
+            Cause::Moved => (Blocks::Nothing, None),
+            _ => (Blocks::Key, None),
+        };
+        let error = Some(format!("{}: {:?}", result.destination, failure.cause));
+        lock(&self.queue.failures).insert(result.id.clone(), failure);
+        Ok(Outcome::Retry { blocks, error, pause })
     }
 
-    fn fail(&self, result: &Queued, failure: Failure) -> Cause {
-        let (cause, now) = (failure.cause, self.consultations.runtime.monotonic());
-        let before = lock(&self.queue.failures).insert(result.id.clone(), (failure, now));
-        if before.is_none_or(|it| it.0.cause != cause) {
-            tracing::warn!(id = %result.id, destination = %result.destination, ?cause, "a result is undelivered");
-        }
-        cause
-    }
-
-    fn is_paused(&self, result: &Queued) -> bool {
-        let now = self.consultations.runtime.monotonic();
-        lock(&self.queue.failures)
-            .get(&result.id)
-            .is_some_and(|(it, at)| it.cause == Cause::Unacknowledged && now.since(*at) < UNACKNOWLEDGED_PAUSE_MS)
-    }
-
-    fn was_tried(&self, result: &Queued) -> bool {
-        let cause = lock(&self.queue.failures).get(&result.id).map(|it| it.0.cause);
-        matches!(cause, Some(Cause::Unreachable | Cause::Unacknowledged))
+    /// Whether a report would overtake an earlier result of its case, which was held because the study had moved.
+    fn follows_moved(&self, result: &Queued) -> Result<bool> {
+        let is_moved = |it: &Arc<Queued>| it.about() == result.about() && self.cause(it) == Some(Cause::Moved);
+        Ok(matches!((&result.subject, result.kind), (Subject::Case(..), ResultKind::Report | ResultKind::Correction))
+            && self.queue.waiting.ahead_of(result)?.iter().any(is_moved))
     }
 
     async fn audit(&self, outgoing: &Outgoing) -> Result<()> {
@@ -105,31 +75,24 @@ impl Results {
         self.consultations.audit.record_access(&caller, Action::Export, about, detail).await
     }
 
-    /// `None` if the result has left the queue.
-    async fn attempt(&self, to: &Destination, result: &Queued) -> Result<Option<Cause>> {
-        if self.queue.get(&result.id)?.is_none() {
-            return Ok(None);
-        }
-        if self.is_paused(result) {
-            return Ok(Some(Cause::Unacknowledged));
-        }
-        let outcome = match self.prepare(to, result) {
-            Ok(Prepared::Ready(outgoing)) => {
-                if self.queue.remember(result, &outgoing.to)? || !self.was_tried(result) {
-                    self.audit(&outgoing).await?;
-                }
-                // The receiver must not learn of what a power failure could still undo.
-                self.queue.store.sync().await?;
-                to.transport.send(&outgoing).await
-            }
-            Ok(Prepared::Obsolete) => return self.queue.remove(&result.id).map(|()| None),
-            Ok(Prepared::Held(cause)) => Err(Failure::from(cause)),
+    /// `None` if the result was acknowledged, or is obsolete.
+    async fn send(&self, to: &Destination, result: &Queued) -> Result<Option<Failure>> {
+        let outgoing = match self.prepare(to, result) {
+            Ok(Prepared::Ready(outgoing)) => outgoing,
+            Ok(Prepared::Obsolete) => return Ok(None),
+            Ok(Prepared::Held(cause)) => return Ok(Some(cause.into())),
             Err(error) if error.is_disk_failure() => return Err(error),
-            Err(error) => Err(Failure { cause: Cause::Unreadable, detail: error.to_string() }),
+            Err(error) => return Ok(Some(Failure { cause: Cause::Unreadable, detail: error.to_string() })),
         };
-        match outcome {
-            Ok(()) => self.queue.finish(&result.id).map(|()| None),
-            Err(failure) => Ok(Some(self.fail(result, failure))),
+        let was_tried = matches!(self.cause(result), Some(Cause::Unreachable | Cause::Unacknowledged));
+        if self.queue.remember(result, &outgoing.to)? || !was_tried {
+            self.audit(&outgoing).await?;
+        }
+        // A later withdrawal must find the addressee, also after a power failure.
+        self.queue.store.sync().await?;
+        match to.transport.send(&outgoing).await {
+            Ok(()) => self.queue.finish(Batch::new(), result).map(|()| None),
+            Err(failure) => Ok(Some(failure)),
         }
     }
 }

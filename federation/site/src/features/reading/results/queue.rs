@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
-use event_listener::Event as Signal;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
@@ -12,15 +11,36 @@ use tessera_federation::{ConsultationId, RecognitionId};
 use tessera_storage::engine::Batch;
 
 use super::{Addressee, Cause, Destination, Failure, ResultKind};
+use crate::delivery::{Deliveries, InTable, Place, Policy, Queue};
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consultation::wire::{Entry, EntryId, Event};
 use crate::features::consultation::{CaseBook, CaseState, Remark, ReportStatus};
-use crate::features::recognition::Prompt;
-use crate::features::validity::{Ground, Validity};
-use crate::store::{Prefix, Store};
-use crate::{Result, lock};
+use crate::features::validity::Ground;
+use crate::store::{Store, tables};
+use crate::{Caller, Result, lock};
 
 /// In hexadecimal, this fills the 20 characters of an HL7 control ID.
 const ID_BYTES: usize = 10;
+const POLICY: Policy = Policy {
+    name: "results",
+    action: "deliver a result",
+    backoff_ms: (500, 30_000),
+    concurrency: 1,
+    lifetime_ms: None,
+};
+
+tables! {
+    /// Result ID: a report, critical finding or recognition decision that the HIS has not acknowledged.
+    QUEUED_RESULTS: Table<String, Queued> {
+        number: Prefix::QueuedResults, scope: Node, key: By(|id| text(id)), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Checked, deletion: When("it is acknowledged, obsolete or discarded"),
+    }
+    /// Case or prompt ID: the patient and order under which each destination got its last result.
+    RESULT_ADDRESSEES: Table<[u8; 16], BTreeMap<String, Addressee>> {
+        number: Prefix::ResultAddressees, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Kept, deletion: With(|case: &ConsultationId| [*case.as_bytes()]),
+    }
+}
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Subject {
@@ -72,10 +92,20 @@ impl Queued {
         Some(parts.join(" · "))
     }
 
-    fn key(&self) -> &[u8] {
+    fn key(&self) -> &[u8; 16] {
         match &self.subject {
             Subject::Case(case, _) | Subject::Move(case, _) | Subject::MovedFinding(case, ..) => case.as_bytes(),
             Subject::Decision(prompt, _) => prompt.as_bytes(),
+        }
+    }
+
+    fn place(&self) -> Place {
+        let key = (!self.study.is_empty()).then(|| encode(&self.study));
+        Place {
+            destination: encode(&(&self.destination, &self.site)),
+            key,
+            rank: (0, self.sequence),
+            since: Some(self.at),
         }
     }
 
@@ -104,17 +134,18 @@ pub struct ResultQueue {
     pub(super) store: Arc<Store>,
     destinations: OnceLock<Vec<Destination>>,
     next: AtomicU64,
-    /// Each result's last failure in this run, with its monotonic time.
-    pub(super) failures: Mutex<BTreeMap<String, (Failure, UnixMillis)>>,
-    pub(super) changed: Signal,
+    /// Each result's last failure in this run. It may name a patient, so the queue's status has only its cause.
+    pub(super) failures: Mutex<BTreeMap<String, Failure>>,
+    pub(super) waiting: Arc<Queue<Queued>>,
     pub(super) addressing: Mutex<()>,
 }
 
 impl ResultQueue {
-    pub(crate) fn open(store: Arc<Store>) -> Result<Self> {
+    pub(crate) fn open(store: Arc<Store>, deliveries: &Arc<Deliveries>) -> Result<Self> {
         let (destinations, next, failures, addressing) = Default::default();
-        let this = Self { store, destinations, next, failures, changed: Signal::new(), addressing };
-        this.next.store(this.all()?.last().map_or(0, |it| it.sequence + 1), Ordering::SeqCst);
+        let waiting = Queue::new(deliveries, POLICY, InTable(&QUEUED_RESULTS, |it| it.id.clone()), Queued::place);
+        let this = Self { store, destinations, next, failures, waiting, addressing };
+        this.next.store(this.waiting.select(|_| true)?.last().map_or(0, |it| it.sequence + 1), Ordering::SeqCst);
         Ok(this)
     }
 
@@ -127,57 +158,24 @@ impl ResultQueue {
         self.destinations.get().map(Vec::as_slice).unwrap_or_default()
     }
 
-    pub(super) fn put(&self, batch: &mut Batch, result: &Queued, entry: EntryId) -> bool {
-        let mut is_queued = false;
+    pub(super) fn put(&self, batch: &mut Batch, result: &Queued, entry: EntryId) {
         for to in self.destinations().iter().filter(|it| it.site == result.site && it.kinds.contains(&result.kind)) {
             let hash = blake3::hash(&encode(&(&to.name, result.about(), entry)));
             let (id, sequence) = (hex::encode(&hash.as_bytes()[..ID_BYTES]), self.next.fetch_add(1, Ordering::SeqCst));
-            let queued = Queued { id, destination: to.name.clone(), sequence, ..result.clone() };
-            self.store.put(batch, Prefix::QueuedResults, queued.id.as_bytes(), &queued);
-            is_queued = true;
+            self.waiting.put(batch, Queued { id, destination: to.name.clone(), sequence, ..result.clone() });
         }
-        is_queued
     }
 
-    /// Queues the result of a new entry in an own case, and returns whether there is one.
-    pub(crate) fn put_entry(&self, batch: &mut Batch, case: ConsultationId, state: &CaseState, entry: &Entry) -> bool {
-        let Some(kind) = kind_of(state, entry) else { return false };
+    /// Queues the result of a new entry in an own case, if it has one.
+    pub(crate) fn put_entry(&self, batch: &mut Batch, case: ConsultationId, state: &CaseState, entry: &Entry) {
+        let Some(kind) = kind_of(state, entry) else { return };
         let (study, accession) = (state.study().uid.to_string(), state.study().accession.clone());
         let result = Queued::new(state.owner(), kind, entry.at, Subject::Case(case, entry.id));
-        self.put(batch, &Queued { study, accession, ..result }, entry.id)
-    }
-
-    pub(crate) fn put_decision(
-        &self,
-        batch: &mut Batch,
-        validity: &Validity,
-        prompt: &Prompt,
-        corrections: usize,
-    ) -> Result<()> {
-        if let Some(decision) = prompt.decision.as_ref().filter(|_| !self.destinations().is_empty()) {
-            let subject = Subject::Decision(prompt.id, validity.of_patient(&prompt.patient)?);
-            // A withdrawal has the number 1.
-            let number = 2 * corrections as u64;
-            self.put(batch, &Queued::new(&prompt.site, ResultKind::Recognition, decision.at, subject), number);
-        }
-        Ok(())
-    }
-
-    /// Call it after submitting a batch with a result.
-    pub(crate) fn wake(&self) {
-        self.changed.notify(usize::MAX);
-    }
-
-    /// In the order in which they were queued.
-    pub(super) fn all(&self) -> Result<Vec<Queued>> {
-        let mut all = Vec::<Queued>::new();
-        self.store.vault().for_each(&**self.store.engine(), Prefix::QueuedResults, |_, it: Queued| all.push(it))?;
-        all.sort_by_key(|it| it.sequence);
-        Ok(all)
+        self.put(batch, &Queued { study, accession, ..result }, entry.id);
     }
 
     pub fn get(&self, id: &str) -> Result<Option<Queued>> {
-        self.store.get(Prefix::QueuedResults, id.as_bytes())
+        QUEUED_RESULTS.get(&self.store, &id.to_owned())
     }
 
     /// Oldest first.
@@ -185,46 +183,51 @@ impl ResultQueue {
         let explained = |result: Queued| {
             let is_known = self.destinations().iter().any(|it| result.is_for(it));
             let untried = Failure::from(if is_known { Cause::Queued } else { Cause::NoDestination });
-            let failure = lock(&self.failures).get(&result.id).map_or(untried, |it| it.0.clone());
+            let failure = lock(&self.failures).get(&result.id).cloned().unwrap_or(untried);
             (result, failure)
         };
-        Ok(self.all()?.into_iter().map(explained).collect())
+        Ok(self.waiting.select(|_| true)?.into_iter().map(Arc::unwrap_or_clone).map(explained).collect())
     }
 
     /// Has a result tried without its pause. It still keeps its order, and is checked as before.
     pub fn retry(&self, id: &str) {
         lock(&self.failures).remove(id);
-        self.wake();
+        if let Err(error) = self.get(id).and_then(|found| found.map_or(Ok(()), |it| self.waiting.retry(&it))) {
+            tracing::warn!(%error, "failed to retry a result");
+        }
     }
 
     /// Gives a result up, so that the later ones of its study can go.
     pub async fn discard(&self, id: &str) -> Result<()> {
-        self.finish(id)?;
-        self.wake();
+        self.get(id)?.map_or(Ok(()), |it| self.finish(Batch::new(), &it))?;
         self.store.sync().await
     }
 
-    /// Removes a result that was delivered or discarded.
-    pub(super) fn finish(&self, id: &str) -> Result<()> {
-        // A decision is withdrawn only once.
-        if let Some(result) = self.get(id)?.filter(|it| it.kind == ResultKind::RecognitionWithdrawal) {
-            let _addressing = lock(&self.addressing);
-            let mut all = self.addressees(result.key())?;
-            if all.remove(&result.destination).is_some() {
-                self.store.write(Prefix::ResultAddressees, result.key(), &all)?;
-            }
-        }
-        self.remove(id)
+    /// The same, in one write with its audit record.
+    pub async fn discard_as(&self, caller: &Caller, audit: &Audit, result: &Queued) -> Result<()> {
+        let detail = format!("discarded result {} of {} for {}", result.id, result.about(), result.destination);
+        let mut batch = Batch::new();
+        audit.stage(&mut batch, caller, Action::QuarantineDecided, &Concerning::Nobody, &detail)?;
+        self.finish(batch, result)?;
+        audit.durable(self.store.submit(Batch::new())?).await
     }
 
-    pub(super) fn remove(&self, id: &str) -> Result<()> {
-        lock(&self.failures).remove(id);
-        self.store.remove(Prefix::QueuedResults, id.as_bytes()).map(drop)
+    /// Removes a result that was delivered or discarded.
+    pub(super) fn finish(&self, mut batch: Batch, result: &Queued) -> Result<()> {
+        let _addressing = lock(&self.addressing);
+        // A decision is withdrawn only once.
+        if result.kind == ResultKind::RecognitionWithdrawal {
+            let mut all = self.addressees(result.key())?;
+            all.remove(&result.destination);
+            RESULT_ADDRESSEES.set(&self.store, &mut batch, result.key(), Some(&all).filter(|it| !it.is_empty()));
+        }
+        lock(&self.failures).remove(&result.id);
+        self.waiting.remove(batch, result)
     }
 
     /// By destination: the patient and order under which a case's or prompt's last result may have arrived.
-    pub(super) fn addressees(&self, id: &[u8]) -> Result<BTreeMap<String, Addressee>> {
-        Ok(self.store.get(Prefix::ResultAddressees, id)?.unwrap_or_default())
+    pub(super) fn addressees(&self, id: &[u8; 16]) -> Result<BTreeMap<String, Addressee>> {
+        Ok(RESULT_ADDRESSEES.get(&self.store, id)?.unwrap_or_default())
     }
 
     /// Returns whether the addressee is new.
@@ -233,7 +236,7 @@ impl ResultQueue {
         let mut all = self.addressees(result.key())?;
         let is_new = all.insert(result.destination.clone(), addressee.clone()).as_ref() != Some(addressee);
         if is_new {
-            self.store.write(Prefix::ResultAddressees, result.key(), &all)?;
+            RESULT_ADDRESSEES.write(&self.store, result.key(), &all)?;
         }
         Ok(is_new)
     }

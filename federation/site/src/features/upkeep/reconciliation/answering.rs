@@ -1,15 +1,13 @@
 //! Sends a restored site all that it shares with this one, a little at a time, so that new messages are not held up.
 
-use tessera_consensus::wire::encode;
 use tessera_federation::{AssignmentId, ConsultationId, DisclosureId};
 use tessera_storage::engine::Batch;
 
-use super::Reconciliation;
 use super::wire::Body;
+use super::{OWED_ANSWERS, Reconciliation};
 use crate::features::consultation::message_parts;
 use crate::features::messages::Parties;
 use crate::retry::Round;
-use crate::store::Prefix;
 use crate::{Result, lock};
 
 /// An answer adds nothing while this many messages wait for its site.
@@ -32,10 +30,10 @@ impl Reconciliation {
     /// Continues each answer. It may block.
     pub(crate) fn answer(&self) -> Result<Round> {
         let (mut answers, mut round) = (lock(&self.answers), Round::Done);
-        for (parties, request) in self.store.all::<(Parties, [u8; 16])>(Prefix::OwedAnswers, usize::MAX)? {
+        for (parties, request) in OWED_ANSWERS.all(&self.store)? {
             let begun = answers.remove(&parties).filter(|it| it.request == request);
             let mut left = begun.map_or_else(|| self.begin(&parties), |it| Ok(it.left))?;
-            let waiting = self.messages.queued()?.iter().filter(|it| *it.recipient() == parties.1).count();
+            let waiting = self.messages.waiting_for(&parties.1)?;
             if left.is_empty() && waiting == 0 {
                 self.finish(&parties, request)?;
                 continue;
@@ -88,10 +86,10 @@ impl Reconciliation {
     }
 
     fn finish(&self, parties: &Parties, request: [u8; 16]) -> Result<()> {
-        let (_updating, mut batch, name) = (lock(&self.updating), Batch::new(), encode(parties));
+        let (_updating, mut batch) = (lock(&self.updating), Batch::new());
         // The site may have been restored again meanwhile.
-        if self.store.get(Prefix::OwedAnswers, &name)? == Some((parties.clone(), request)) {
-            self.store.delete(&mut batch, Prefix::OwedAnswers, &name);
+        if OWED_ANSWERS.get(&self.store, parties)? == Some((parties.clone(), request)) {
+            OWED_ANSWERS.delete(&self.store, &mut batch, parties);
             self.put(&mut batch, parties, &Body::Done(request))?;
         }
         self.messages.submit(batch).map(drop)

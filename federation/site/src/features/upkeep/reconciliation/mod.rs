@@ -15,7 +15,6 @@ use std::time::Duration;
 use futures::future;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::kernel::{self, Standing};
-use tessera_consensus::wire::encode;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, Topic};
@@ -24,14 +23,22 @@ use tessera_storage::engine::Batch;
 use self::wire::Body;
 use crate::clock::Clock;
 use crate::features::consultation::Consultations;
-use crate::features::messages::{Awaited, MessageHandler, Messages, Parties};
+use crate::features::messages::{AWAITED_SITES, Awaited, MessageHandler, Messages, Parties};
 use crate::features::peer_review::PeerReview;
 use crate::features::recalls::{Recalls, WATCHED_MS};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, Trigger, retry_on_error};
-use crate::store::{Prefix, Store};
+use crate::store::{Store, tables};
 use crate::{Base, DAY_MS, Result, SiteConfig, lock};
+
+tables! {
+    /// An own site and a restored one: that site's request for all that the two share.
+    OWED_ANSWERS: Table<Parties, (Parties, [u8; 16])> {
+        number: Prefix::OwedAnswers, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("everything has been sent"),
+    }
+}
 
 pub struct Reconciliation {
     consultations: Arc<Consultations>,
@@ -149,7 +156,7 @@ impl Reconciliation {
                 }
             }
         }
-        self.store.put(&mut batch, Prefix::AwaitedSites, b"", &awaited);
+        AWAITED_SITES.put(&self.store, &mut batch, &(), &awaited);
         self.messages.submit(batch).map(drop)
     }
 }
@@ -164,13 +171,13 @@ impl MessageHandler for Reconciliation {
                 if let Some(awaited) = awaited.filter(|_| is_restored) {
                     self.put(&mut batch, &parties, &Body::Repeated(awaited.request))?;
                 }
-                self.store.put(&mut batch, Prefix::OwedAnswers, &encode(&parties), &(&parties, id));
+                OWED_ANSWERS.put(&self.store, &mut batch, &parties, &(parties.clone(), id));
                 self.messages.submit(batch)?;
                 self.asked.fire();
             }
             (Body::Done(id), Some(mut awaited)) if id == awaited.request => {
                 awaited.answered.extend(awaited.open.take(&parties));
-                self.store.put(&mut batch, Prefix::AwaitedSites, b"", &awaited);
+                AWAITED_SITES.put(&self.store, &mut batch, &(), &awaited);
                 self.store.submit(batch)?;
             }
             (Body::Log { case, from, entries, is_last }, Some(_)) => {

@@ -8,31 +8,55 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
 use tessera_consensus::kernel::gates;
 use tessera_federation::ConsultationId;
 use tessera_federation::wire::v3;
 use tessera_pki::{Signature, Verified, timestamp};
+use tessera_storage::engine::Batch;
 
 use super::super::actions::ENTRIES_MAX;
 use super::super::wire::{Digest, Event, Person};
 use super::super::writer::Change;
 use super::super::{Case, CaseState, ConsultationError, Consultations, IssuedReport, MINUTE_MS};
 use super::wire::{self, Envelope};
-use super::{ReportSignature, SignatureKind, digest, record_name, statement, verify};
+use super::{ReportSignature, SignatureKind, digest, statement, verify};
+use crate::delivery::{Blocks, Deliveries, InTable, Outcome, Place, Policy, Queue};
 use crate::features::audit::Action;
 use crate::ports::{PeerError, PeerReply};
-use crate::store::Prefix;
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 const DECLINED: &str = "declined";
 const POLL_MS: u64 = 2_000;
-const CONCURRENT_MAX: usize = 16;
 /// After this, the signer must ask again.
 const JOB_LIFETIME_MS: u64 = 7 * DAY_MS;
 const OVERDUE_MS: u64 = 10 * MINUTE_MS;
+const POLICY: Policy = Policy {
+    name: "signatures",
+    action: "add a certificate signature",
+    backoff_ms: (POLL_MS, MINUTE_MS),
+    concurrency: 16,
+    lifetime_ms: Some(JOB_LIFETIME_MS),
+};
+
+tables! {
+    /// Case and version: a report that awaits its certificate signature or time stamp.
+    SIGNINGS: Table<(ConsultationId, u32), Job> {
+        number: Prefix::Signings, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Queued again when the case returns"), correction: Impersonal,
+        deletion: With(|case: &Case| case.state.reports.iter().filter_map(|it| Some((case.id(), it.version?)))),
+    }
+}
+
+pub(crate) type Signings = Arc<Queue<Job>>;
+
+pub(crate) fn signings(deliveries: &Arc<Deliveries>) -> Signings {
+    let place = |it: &Job| Place { rank: (0, it.queued.0), since: Some(it.queued), ..Place::default() };
+    Queue::new(deliveries, POLICY, InTable(&SIGNINGS, |it| (it.case, it.version)), place)
+}
 
 /// The hospital's signature and time-stamp servers. Every call has a time limit, and a failed one is repeated.
 pub trait Signer: Send + Sync + 'static {
@@ -62,7 +86,7 @@ pub enum SignReply {
 
 /// The order of fields is part of the disk format.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Job {
+pub(crate) struct Job {
     id: [u8; 16],
     case: ConsultationId,
     version: u32,
@@ -75,19 +99,14 @@ pub(super) struct Job {
 
 enum Progress {
     Done,
-    Again,
+    /// With the error, if a server has failed.
+    Again(Option<String>),
     Failed(&'static str),
 }
 
 impl Consultations {
     pub(super) fn signing(&self, case: ConsultationId, version: u32) -> Result<Option<Job>> {
-        self.store.get(Prefix::Signings, &record_name(case, version))
-    }
-
-    fn signings(&self) -> Result<Vec<Job>> {
-        let mut jobs = Vec::new();
-        self.store.vault().for_each(&**self.store.engine(), Prefix::Signings, |_, it: Job| jobs.push(it))?;
-        Ok(jobs)
+        SIGNINGS.get(&self.store, &(case, version))
     }
 
     /// Whether a signature server is set, but unused because release 0.2 would show its signatures as encoded text.
@@ -98,7 +117,7 @@ impl Consultations {
     fn has_certificate(&self, person: &Person) -> bool {
         self.signer.get().is_some()
             && !self.signing_awaits_protocol()
-            && !self.signature_trust().anchors(person).1.is_empty()
+            && !self.signature_trust().anchors(&person.site, &person.user).1.is_empty()
     }
 
     fn queue_signing(&self, case: &Case, change: &mut Change, report: &IssuedReport) {
@@ -106,7 +125,7 @@ impl Consultations {
         let statement = digest(statement::of(case, report, &case.state.patient).as_bytes());
         let (id, queued) = (self.runtime.random(), self.clock.now());
         let job = Job { id, case: case.id(), version, signer, statement, queued, fault: None };
-        self.store.put(&mut change.batch, Prefix::Signings, &record_name(case.id(), version), &job);
+        self.writer.signings.put(&mut change.batch, job);
     }
 
     /// Announces and queues the signature of a report, if it is to have one. The report must be the next entry.
@@ -141,7 +160,7 @@ impl Consultations {
     pub(super) fn resume_signing(&self, case: &Case) -> Result<()> {
         let Some(report) = case.state.signed().filter(|_| self.store.restored().is_some()) else { return Ok(()) };
         let (Some(version), Some(signer)) = (report.version, report.signer.clone()) else { return Ok(()) };
-        let is_announced = |it: &Digest| case.announced_tag(report) == Some(self.signing_tag(it).as_str());
+        let is_announced = |it: &Digest| case.announced_tag(report) == Some(self.signing_tag(it));
         let Some(content) = statement::find_by(case, report, is_announced) else { return Ok(()) };
         let is_unfinished =
             |it: ReportSignature| matches!(it.kind, SignatureKind::Pending | SignatureKind::Certificate);
@@ -150,7 +169,13 @@ impl Consultations {
         }
         let (id, statement) = (self.runtime.random(), digest(content.as_bytes()));
         let job = Job { id, case: case.id(), version, signer, statement, queued: report.at, fault: None };
-        self.store.write(Prefix::Signings, &record_name(case.id(), version), &job).map(|_| self.book.announce())
+        self.write_signing(job)
+    }
+
+    fn write_signing(&self, job: Job) -> Result<()> {
+        let mut batch = Batch::new();
+        self.writer.signings.put(&mut batch, job);
+        self.messages.submit(batch).map(|_| self.book.announce())
     }
 
     fn is_signing_overdue(&self, job: &Job) -> bool {
@@ -166,7 +191,7 @@ impl Consultations {
 
     /// The cases for which [`Self::lacks_signature_of`] holds, active or not.
     pub(in super::super) fn unsigned_cases(&self, caller: &Caller) -> BTreeMap<ConsultationId, Arc<Case>> {
-        let own = self.signings().into_iter().flatten().filter(|it| it.signer.is(&caller.site, &caller.user));
+        let own = self.writer.signings.select(|it| it.signer.is(&caller.site, &caller.user)).into_iter().flatten();
         let cases = own.filter_map(|it| self.book.get(&it.case).ok().flatten());
         let cases = cases.filter(|it| it.assignment_to(caller).is_some() && self.lacks_signature_of(caller, it));
         cases.map(|it| (it.id(), it)).collect()
@@ -194,80 +219,63 @@ impl Consultations {
             }
             let mut change = Change::of(&case);
             self.queue_signing(&case, &mut change, report);
+            let detail = format!("requested a certificate signature for {}", case.id());
+            self.audit.stage(&mut change.batch, caller, Action::Consultation, &case.subject(), &detail)?;
             self.writer.commit(change)?
         };
-        let detail = format!("requested a certificate signature for {}", case.id());
-        self.audit.record_change(caller, Action::Consultation, case.subject(), detail).await;
-        self.store.durable(ticket).await.map(|()| case.shown_to(caller))
+        self.audit.durable(ticket).await.map(|()| case.shown_to(caller))
     }
 
     /// The number of reports whose signature or time stamp has failed or is late.
     pub fn overdue_signatures(&self, caller: &Caller) -> Result<usize> {
-        let is_overdue = |it: &&Job| self.is_signing_overdue(it);
-        Ok(self.signings()?.iter().filter(is_overdue).filter(|it| caller.may_see(it.signer.site.as_str())).count())
+        Ok(self
+            .writer
+            .signings
+            .select(|it| self.is_signing_overdue(it) && caller.may_see(it.signer.site.as_str()))?
+            .len())
     }
 
     /// The worker. A job is repeated less often as it ages, and at least every minute.
     pub async fn obtain_signatures(self: Arc<Self>) -> Result<()> {
-        let mut due = BTreeMap::new();
-        loop {
-            let changed = self.book.on_change();
-            match self.signing_round(&mut due).await {
-                Ok(false) => changed.await,
-                Err(error) if error.is_disk_failure() => return Err(error),
-                outcome => {
-                    if let Err(error) = outcome {
-                        tracing::warn!(%error, "failed to add a certificate signature; will retry");
-                    }
-                    self.runtime.timeout(Duration::from_millis(POLL_MS), changed).await;
-                }
-            }
-        }
+        self.writer.signings.run(|job| self.attempt_signing(job)).await
     }
 
-    /// Tries the jobs that are `due`, new ones first. Returns whether there were any jobs.
-    pub(crate) async fn signing_round(&self, due: &mut BTreeMap<[u8; 16], UnixMillis>) -> Result<bool> {
-        let (mut jobs, now, mut attempts) = (self.signings()?, self.runtime.monotonic(), Vec::new());
-        let has_jobs = !jobs.is_empty();
-        *due = jobs.iter().filter_map(|it| Some((it.id, *due.get(&it.id)?))).collect();
-        jobs.retain(|it| due.get(&it.id).is_none_or(|at| *at <= now));
-        jobs.sort_by_key(|it| due.get(&it.id).copied());
-        for job in jobs.into_iter().take(CONCURRENT_MAX) {
-            due.insert(job.id, now.plus_ms((self.clock.now().since(job.queued) / 30).clamp(POLL_MS, MINUTE_MS)));
-            attempts.push(self.attempt_signing(job));
-        }
-        join_all(attempts).await.into_iter().collect::<Result<()>>().map(|()| has_jobs)
+    /// Tries every job, and returns whether there were any.
+    #[cfg(test)]
+    pub(crate) async fn signing_round(&self, _: &mut ()) -> Result<bool> {
+        self.writer.signings.round(|_| true, |job| self.attempt_signing(job)).await
     }
 
-    async fn attempt_signing(&self, job: Job) -> Result<()> {
+    async fn attempt_signing(&self, job: Arc<Job>) -> Result<Outcome> {
         let progress = self.advance_signing(&job).await?;
-        let (_updating, name) = (self.book.lock(), record_name(job.case, job.version));
-        let is_current = self.signing(job.case, job.version)?.is_some_and(|it| it.id == job.id);
+        let _updating = self.book.lock();
         match progress {
-            Progress::Done if is_current => self.store.remove(Prefix::Signings, &name).map(drop),
-            Progress::Failed(fault) if is_current => {
+            Progress::Again(error) => {
+                let pause_ms = (self.clock.now().since(job.queued) / 30).clamp(POLL_MS, MINUTE_MS);
+                Ok(Outcome::Retry { blocks: Blocks::Key, error, pause: Some(Duration::from_millis(pause_ms)) })
+            }
+            Progress::Failed(fault) if self.signing(job.case, job.version)?.is_some_and(|it| it.id == job.id) => {
                 tracing::warn!(case = %job.case, fault, "a report got no certificate signature");
                 if let Some(case) = self.book.get(&job.case)?.filter(|_| fault != DECLINED) {
                     let mut change = Change::of(&case);
                     self.writer.append(&mut change, Some(job.signer.clone()), wire::refusal(job.version, fault))?;
                     self.writer.commit(change).map(drop)?;
                 }
-                let failed = Job { fault: Some(fault.to_owned()), ..job };
-                self.store.write(Prefix::Signings, &name, &failed).map(|_| self.book.announce())
+                // The stopped job replaces this one.
+                self.write_signing(Job { fault: Some(fault.to_owned()), ..Job::clone(&job) }).map(|()| Outcome::Done)
             }
-            _ => Ok(()),
+            Progress::Done | Progress::Failed(_) => Ok(Outcome::Done),
         }
     }
 
     async fn advance_signing(&self, job: &Job) -> Result<Progress> {
-        let is_alive = self.clock.now().since(job.queued) < JOB_LIFETIME_MS;
-        let Some(case) = self.book.get(&job.case)?.filter(|_| is_alive) else { return Ok(Progress::Done) };
+        let Some(case) = self.book.committed(&job.case)? else { return Ok(Progress::Done) };
         let Some(report) = case.state.version(job.version).filter(|it| !it.is_withdrawn) else {
             return Ok(Progress::Done);
         };
         let Some(content) = statement::find(&case, report, &job.statement) else { return Ok(Progress::Done) };
         let Some(server) = self.signer.get().filter(|_| job.fault.is_none()) else {
-            return Ok(if case.state.is_superseded(report) { Progress::Done } else { Progress::Again });
+            return Ok(if case.state.is_superseded(report) { Progress::Done } else { Progress::Again(None) });
         };
         let sent = self.signature(&case, report)?.and_then(|it| it.verified);
         let is_sent = sent.is_some();
@@ -288,10 +296,7 @@ impl Consultations {
         let (signature, progress) = match stamped {
             None => (signed.signature, Progress::Done),
             Some(Ok(it)) => (it.signature, Progress::Done),
-            Some(Err(error)) => {
-                tracing::warn!(%error, "failed to get a time stamp; will retry");
-                (signed.signature, Progress::Again)
-            }
+            Some(Err(error)) => (signed.signature, Progress::Again(Some(format!("no time stamp: {error}")))),
         };
         let is_new = !is_sent || signature.timestamp.is_some();
         if is_new && !self.send_signature((job.case, job.version), &job.signer, &content, signature)? {
@@ -313,17 +318,14 @@ impl Consultations {
                 let signature = Signature { container, revocation_lists, timestamp: None };
                 self.verify_own(job, &signature, content).map_err(Progress::Failed)
             }
-            Ok(SignReply::Waiting) => Err(Progress::Again),
+            Ok(SignReply::Waiting) => Err(Progress::Again(None)),
             Ok(SignReply::Declined) => Err(Progress::Failed(DECLINED)),
-            Err(error) => {
-                tracing::warn!(%error, "failed to reach the signature server; will retry");
-                Err(Progress::Again)
-            }
+            Err(error) => Err(Progress::Again(Some(error.0))),
         }
     }
 
     fn verify_own(&self, job: &Job, signature: &Signature, content: &str) -> Result<Verified, &'static str> {
-        verify(signature, content, self.signature_trust().anchors(&job.signer), self.clock.now())
+        verify(signature, content, self.signature_trust().anchors(&job.signer.site, &job.signer.user), self.clock.now())
     }
 
     /// Adds a signature to the log. Returns whether it fits.

@@ -2,23 +2,20 @@
 
 use std::sync::{Arc, Mutex};
 
+use serde_bytes::ByteBuf;
 use tessera_consensus::NodeId;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, SiteReply, Topic};
 use tessera_storage::engine::Batch;
 
+use crate::features::messages::{MessageHandler, RECEIVED_MESSAGES};
 use crate::features::reconciliation::Reconciliation;
 use crate::ledger::Ledger;
-use crate::store::{Prefix, Store};
+use crate::store::Store;
 use crate::{Result, SiteConfig, lock};
-
-pub trait MessageHandler: Send + Sync + 'static {
-    /// Adds the message's effect to `batch` and submits it. Returns `false`, and submits nothing, if it rejects
-    /// the message. After an error the sender repeats it.
-    fn receive(&self, message: &Message, batch: Batch) -> Result<bool>;
-}
 
 pub struct Inbox {
     pub reconciliation: Arc<Reconciliation>,
@@ -43,6 +40,28 @@ impl Inbox {
         SiteReply::Refused { code, reasons: Vec::new() }
     }
 
+    /// Runs `answer` only if the authenticated node speaks for the question's sender.
+    pub(crate) async fn answer<A: Format>(
+        &self,
+        from: NodeId,
+        question: &Message,
+        answer: impl Future<Output = Result<A>>,
+    ) -> SiteReply {
+        let sender = kernel::node(self.ledger.state(), &from).ok().flatten();
+        let is_member =
+            sender.is_some_and(|it| it.is_active() && it.role != Role::Observer && it.represents(&question.from));
+        if !is_member || !self.config.is_own(&question.to) || question.from == question.to {
+            return SiteReply::Refused { code: RefusalCode::WRONG_PARTY, reasons: Vec::new() };
+        }
+        match answer.await {
+            Ok(answer) => SiteReply::Answered(ByteBuf::from(answer.to_bytes())),
+            Err(error) => {
+                tracing::debug!(%error, "failed to answer another site's question");
+                SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }
+            }
+        }
+    }
+
     fn apply(&self, from: NodeId, message: &Message) -> Result<Option<RefusalCode>> {
         let sender = kernel::node(self.ledger.state(), &from)?.filter(|it| it.is_active() && it.role != Role::Observer);
         let Some(sender) = sender else { return Ok(Some(RefusalCode::NOT_A_MEMBER)) };
@@ -53,11 +72,11 @@ impl Inbox {
             return Ok(Some(RefusalCode::MALFORMED));
         };
         let (_receiving, mut batch) = (lock(&self.receiving), Batch::new());
-        let name = [message.id.as_bytes(), message.from.as_str().as_bytes()].concat();
-        if self.store.get::<()>(Prefix::ReceivedMessages, &name)?.is_some() {
+        let key = (message.id, message.from.clone());
+        if RECEIVED_MESSAGES.contains(&self.store, &key)? {
             return Ok(None);
         }
-        self.store.put(&mut batch, Prefix::ReceivedMessages, &name, &());
+        RECEIVED_MESSAGES.put(&self.store, &mut batch, &key, &());
         Ok((!handler.receive(message, batch)?).then_some(RefusalCode::DENIED))
     }
 }
