@@ -96,7 +96,7 @@ pub enum Review {
 
 /// Why the consents are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Need {
+pub(crate) enum Need {
     /// A code that confirms a consent is used up.
     Decision,
     /// The same, but consents that cannot be read promptly are left out.
@@ -113,16 +113,16 @@ pub(super) enum Need {
 }
 
 #[derive(Default)]
-pub(super) struct PatientConsents {
+pub(crate) struct PatientConsents {
     found: Vec<FoundConsent>,
     pub judged: Vec<KnownConsent>,
 }
 
 /// The consents already read for one request, by a study's identifiers.
-pub(super) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier, SiteId), Arc<PatientConsents>>;
+pub(crate) type ConsentCache = BTreeMap<(Vec<Identifier>, Identifier, SiteId), Arc<PatientConsents>>;
 
 /// What is known of a study, whoever asks for it.
-pub(super) struct Evidence {
+pub(crate) struct Evidence {
     pub site: SiteId,
     pub facts: StudyFacts,
     pub consents: Arc<PatientConsents>,
@@ -186,7 +186,7 @@ impl Authoriser {
     }
 
     /// A study of the catalogue, registered or not.
-    pub(super) fn held(&self, study: &StudyRecord) -> Result<HeldStudy> {
+    pub(crate) fn held(&self, study: &StudyRecord) -> Result<HeldStudy> {
         let uid = study.description.study.clone();
         match self.registrations.get(&uid)? {
             Some(registration) => Ok(registration.into()),
@@ -194,7 +194,7 @@ impl Authoriser {
         }
     }
 
-    pub(super) async fn evidence(&self, held: &HeldStudy, need: Need, cache: &mut ConsentCache) -> Result<Evidence> {
+    pub(crate) async fn evidence(&self, held: &HeldStudy, need: Need, cache: &mut ConsentCache) -> Result<Evidence> {
         if self.ledger.replica().is_diverged() {
             return Err(DisclosureError::Diverged.into());
         }
@@ -233,7 +233,7 @@ impl Authoriser {
         Ok(Evidence { site: held.site.clone(), facts, consents: cache[&key].clone(), review, once_replaced })
     }
 
-    pub(super) fn evaluate(&self, request: &AccessRequest, evidence: &Evidence) -> Result<Verdict> {
+    pub(crate) fn evaluate(&self, request: &AccessRequest, evidence: &Evidence) -> Result<Verdict> {
         self.evaluate_with(request, evidence, false)
     }
 

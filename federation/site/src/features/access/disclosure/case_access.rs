@@ -28,7 +28,7 @@ pub(crate) struct CaseRefusal {
     pub is_lasting: bool,
 }
 
-pub(super) fn is_lasting(reasons: &[tessera_policy::Reason]) -> bool {
+pub(crate) fn is_lasting(reasons: &[tessera_policy::Reason]) -> bool {
     reasons.iter().any(|it| !matches!(it.code, ReasonCode::Stale | ReasonCode::TimeUntrusted))
 }
 

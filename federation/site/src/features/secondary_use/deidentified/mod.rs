@@ -9,6 +9,7 @@ mod devices;
 mod fetching;
 mod lost;
 mod making;
+mod permission;
 mod reading;
 mod record;
 mod review;
@@ -55,10 +56,13 @@ tables! {
     }
     /// A de-identified copy at its holder: its original, grounds, review and recipients.
     DEIDENTIFIED_ORIGINS: Table<CopyKey, Origin> {
-        number: Prefix::DeidentifiedOrigins, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [],
+        number: Prefix::DeidentifiedOrigins, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [BY_SOURCE],
         owner: Copy, restore: Backup, correction: Checked, deletion: When("its copy closes"),
     }
 }
+
+static BY_SOURCE: Ordered<Origin> =
+    Ordered { name: "source", terms: |it| vec![it.source.as_str().into()], position: |_| 0 };
 
 const OPEN: &[u8] = b"open";
 

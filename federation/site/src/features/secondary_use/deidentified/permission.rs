@@ -5,12 +5,10 @@ use tessera_policy::{
     Action, ConsentDecision, ConsentTerms, Decision, Purpose, Standing, UserAssertion, VisibilityClass,
 };
 
-use super::authoriser::{ConsentCache, Need};
-use super::case_access::is_lasting;
-use super::{AccessRequest, Authoriser, Claim, Grounds};
+use super::{CopyError, Usage};
 use crate::Result;
 use crate::catalogue::StudyRecord;
-use crate::features::deidentified::{CopyError, Usage};
+use crate::features::disclosure::{AccessRequest, Authoriser, Claim, ConsentCache, Grounds, Need, is_lasting};
 use crate::features::sensitivity::Class;
 
 impl Authoriser {
