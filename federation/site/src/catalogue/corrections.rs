@@ -81,7 +81,34 @@ pub(super) fn supersede_all(
     Ok(())
 }
 
+/// Records that wait for the write of a decision, each with the decision's study and justification.
+pub(super) type Attached = Vec<(String, Justification, Batch)>;
+
 impl Catalogue {
+    /// Runs `decide`, and adds `records` to the write that corrects, moves or keeps the study. They cannot be passed,
+    /// because the archive makes that write behind a port. If there is no such write, they are dropped.
+    pub(crate) fn attaching<T>(
+        &self,
+        records: Batch,
+        study: &str,
+        why: &Justification,
+        decide: impl FnOnce() -> T,
+    ) -> T {
+        let own = (study.to_owned(), why.clone(), records);
+        crate::lock(&self.attached).push(own.clone());
+        let decided = decide();
+        crate::lock(&self.attached).retain(|it| *it != own);
+        decided
+    }
+
+    /// Adds a decision's log entry and attached records to its batch.
+    pub(super) fn log_decision(&self, batch: &mut Batch, now_ms: u64, why: &Justification, study: &str, what: String) {
+        if let Some((.., records)) = crate::lock(&self.attached).iter().find(|it| it.0 == study && it.1 == *why) {
+            batch.extend(records.clone());
+        }
+        log(batch, now_ms, why, study, what);
+    }
+
     /// Replaces a study's objects with their corrected `copies`, which are in the same order. Fails if `originals` are
     /// no longer the study's current objects. Takes the writer lock.
     pub fn replace_objects(
@@ -112,7 +139,7 @@ impl Catalogue {
         }
         let verb = if study.patient == before.patient { "corrected" } else { "moved" };
         let (old, new) = (patient_line(&before.description), patient_line(&study.description));
-        log(&mut batch, now_ms, justification, &first.study, format!("{verb} from {old} to {new}"));
+        self.log_decision(&mut batch, now_ms, justification, &first.study, format!("{verb} from {old} to {new}"));
         Ok(self.submit(batch)?)
     }
 
@@ -137,7 +164,7 @@ impl Catalogue {
             0 => "kept with its patient although the PACS names another".to_owned(),
             count => format!("kept with its patient despite {count} resent objects"),
         };
-        log(&mut batch, now_ms, justification, study, what);
+        self.log_decision(&mut batch, now_ms, justification, study, what);
         Ok(Some((resends.len() as u64, self.submit(batch)?)))
     }
 }

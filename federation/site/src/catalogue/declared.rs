@@ -336,8 +336,8 @@ impl Catalogue {
 
     /// Gives a pinned study the description, accession number and date that its PACS states, and returns whether that
     /// changed it. Takes the writer lock.
-    pub(crate) fn relabel(&self, stated: &Description) -> Result<bool, CatalogueError> {
-        let (_writing, mut batch) = (self.lock(), Batch::new());
+    pub(crate) fn relabel(&self, mut batch: Batch, stated: &Description) -> Result<bool, CatalogueError> {
+        let _writing = self.lock();
         let mut study = study(self.view(), &stated.study)?.ok_or(CatalogueError::Damaged)?;
         let mut new = study.description.clone();
         let fields = [&mut new.study_description, &mut new.accession, &mut new.study_date];
@@ -391,7 +391,7 @@ impl Catalogue {
         holds::add_correction(&mut batch, &uid);
         self.settle_patient(&mut batch, &study.description);
         reopen(&mut study, &mut batch);
-        corrections::log(&mut batch, now_ms, justification, &uid, format!("moved from {old} to {new}"));
+        self.log_decision(&mut batch, now_ms, justification, &uid, format!("moved from {old} to {new}"));
         Ok(self.submit(batch)?)
     }
 }

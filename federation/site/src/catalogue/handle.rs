@@ -1,6 +1,5 @@
 //! The shared handle that owns the catalogue's engine and locks.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,6 +8,7 @@ use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, View};
 
 use super::events::{Events, NotifyingEngine};
+use super::feed::{Change, Feed};
 use super::pins::Pins;
 use super::study_locks::{StudyGuard, StudyLocks};
 use super::{CatalogueError, Disposition, ObjectRecord, classify_and_record, holds, quarantine, summary};
@@ -17,10 +17,12 @@ use super::{CatalogueError, Disposition, ObjectRecord, classify_and_record, hold
 pub struct Catalogue {
     engine: Arc<dyn Engine>,
     events: Arc<Events>,
+    pub(crate) feed: Arc<Feed>,
     writer: Mutex<()>,
     study_locks: StudyLocks,
     pins: Pins,
     confirmations: Pins,
+    pub(super) attached: Mutex<super::corrections::Attached>,
     /// Where corrections are journalled, once the site is open.
     pub(crate) journal: std::sync::OnceLock<Arc<crate::store::Store>>,
 }
@@ -28,15 +30,17 @@ pub struct Catalogue {
 impl Catalogue {
     /// Takes over the engine. All writers must use [`Self::engine`] from here on, or listeners miss their changes.
     pub fn new(engine: Arc<dyn Engine>) -> Arc<Self> {
-        let events = Arc::new(Events::default());
-        let engine = Arc::new(NotifyingEngine { engine, events: events.clone() });
+        let (events, feed) = (Arc::new(Events::default()), Arc::new(Feed::new(engine.clone())));
+        let engine = Arc::new(NotifyingEngine { engine, events: events.clone(), feed: feed.clone() });
         Arc::new(Self {
             engine,
             events,
+            feed,
             writer: Mutex::new(()),
             study_locks: StudyLocks::default(),
             pins: Pins::default(),
             confirmations: Pins::default(),
+            attached: Mutex::default(),
             journal: Default::default(),
         })
     }
@@ -107,23 +111,9 @@ impl Catalogue {
         self.events.study_changes.load(Ordering::SeqCst)
     }
 
-    /// The studies that have changed since the last call.
-    pub(crate) fn take_unannounced(&self) -> BTreeSet<String> {
-        crate::lock(&self.events.unannounced).replace(BTreeSet::new()).unwrap_or_default()
-    }
-
-    /// Has a study's disclosures checked, although its record has not changed.
+    /// Enters a study in the feed, although its record has not changed.
     pub(crate) fn touch(&self, study: &str) {
-        self.events.touch(study.to_owned());
-    }
-
-    /// The UIDs of the studies that were changed or touched since the last call.
-    pub(crate) fn take_touched(&self) -> BTreeSet<String> {
-        std::mem::take(&mut crate::lock(&self.events.touched))
-    }
-
-    pub(crate) fn on_touched(&self) -> EventListener {
-        self.events.any_touched.listen()
+        self.feed.add(&Change::Study(study.to_owned()));
     }
 
     /// Waits for the exclusive right to fetch or evict copies of a study.

@@ -179,7 +179,18 @@ impl Catalogue {
         why: Retirement,
         now_ms: u64,
     ) -> Result<Ticket, CatalogueError> {
-        let (_writing, mut batch) = (self.lock(), Batch::new());
+        self.retire_objects_with(Batch::new(), study, sops, (why, now_ms))
+    }
+
+    /// The same, in one write with `batch`.
+    pub(crate) fn retire_objects_with(
+        &self,
+        mut batch: Batch,
+        study: &str,
+        sops: &[String],
+        (why, now_ms): (Retirement, u64),
+    ) -> Result<Ticket, CatalogueError> {
+        let _writing = self.lock();
         retire(self.view(), study, sops, (why, now_ms), &mut batch)?;
         for sop in sops.iter().filter(|_| why == Retirement::Withdrawn) {
             self.journal_withdrawal(&mut batch, study, sop);

@@ -46,6 +46,7 @@ impl FeedServices {
             crosswalk: identity.crosswalk.clone(),
             review: identity.review.clone(),
             orders: orders.clone(),
+            encounters: access.encounters.clone(),
             consents: consents.clone(),
             audit: audit.clone(),
             store: base.store.clone(),

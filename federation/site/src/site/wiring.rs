@@ -187,7 +187,6 @@ impl IdentityServices {
             reconciler: reconciler.clone(),
             registrations: registrations.clone(),
             catalogue: base.catalogue.clone(),
-            store: base.store.clone(),
             changes: base.changes.clone(),
             runtime: base.ports.runtime.clone(),
         });
@@ -215,7 +214,12 @@ pub struct RegistrationServices {
 }
 
 impl RegistrationServices {
-    pub(super) fn new(base: &Base, identity: &IdentityServices, registrations: &Arc<Registrations>) -> Self {
+    pub(super) fn new(
+        base: &Base,
+        identity: &IdentityServices,
+        registrations: &Arc<Registrations>,
+        audit: &Arc<Audit>,
+    ) -> Self {
         let restore = Arc::new(RestoreCheck {
             registrations: registrations.clone(),
             store: base.store.clone(),
@@ -239,6 +243,7 @@ impl RegistrationServices {
             worker: Default::default(),
         });
         let erasure = Arc::new(Erasure {
+            audit: audit.clone(),
             registrations: registrations.clone(),
             keys: base.keys.clone(),
             commands: base.commands.clone(),

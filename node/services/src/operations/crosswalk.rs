@@ -3,7 +3,6 @@
 use tessera_api::Result;
 use tessera_api::identity::{CrosswalkApi, CrosswalkCall, CrosswalkDone};
 use tessera_policy::{CrosswalkRowError, Defect};
-use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};
 use tessera_site::{InputError, SiteError};
 use tessera_table::crosswalk::upload::Rows;
@@ -85,36 +84,22 @@ impl CrosswalkApi for Operations {
             CrosswalkDone { rows: count, ..self.crosswalk_done(&report.map_err(|error| self.failed(error))?) };
         done.refused.extend(unreadable);
         done.refused.sort();
-        if !dry_run && done.new + done.removed > 0 {
-            let detail = format!("{} rows added, {} removed", done.new, done.removed);
-            self.record(Action::CrosswalkChanged, Concerning::Nobody, detail).await;
-        }
         Ok(done)
     }
 }
 
 impl Operations {
-    /// Applies an uploaded file part by part. Unless it is a dry run, it is audited once, even if it stops halfway.
+    /// Applies an uploaded file part by part. Unless it is a dry run, each part is audited.
     pub async fn upload_crosswalk(&self, rows: Rows, remove: bool, dry_run: bool) -> Result<Report> {
-        let (Rows { parts, refused: mut report, .. }, mut failure) = (rows, None);
+        let Rows { parts, refused: mut report, .. } = rows;
         for part in parts {
             let count = part.len() as u64;
             let rows = part.into_iter().map(|line| (line.line, line.fields.into())).collect();
-            match self.site.identity.crosswalk.load(&self.caller(), LoadCrosswalk { rows, remove, dry_run }).await {
-                Ok(loaded) => self.add_part(&mut report, count, &loaded),
-                Err(error) => {
-                    failure = Some(self.failed(error));
-                    break;
-                }
-            }
+            let loaded =
+                self.site.identity.crosswalk.upload(&self.caller(), LoadCrosswalk { rows, remove, dry_run }).await;
+            self.add_part(&mut report, count, &loaded.map_err(|error| self.failed(error))?);
         }
-        if !dry_run {
-            let CrosswalkDone { new, removed, .. } = report.totals;
-            let source = if failure.is_some() { "upload, stopped by an error" } else { "upload" };
-            let detail = format!("{new} rows added, {removed} removed ({source})");
-            self.record(Action::CrosswalkChanged, Concerning::Nobody, detail).await;
-        }
-        failure.map_or(Ok(report), Err)
+        Ok(report)
     }
 
     fn add_part(&self, report: &mut Report, rows: u64, part: &CrosswalkReport) {
@@ -133,7 +118,7 @@ impl Operations {
     /// Everything but the number of rows.
     pub(super) fn crosswalk_done(&self, report: &CrosswalkReport) -> CrosswalkDone {
         CrosswalkDone {
-            refused: worded(&report.refused, |error| self.describe(error)),
+            refused: worded(&report.refused, |error| self.describe(error).into()),
             contradicted: worded(&report.contradicted, |contradiction| contradiction_cause(contradiction).text),
             doubtful: worded(&report.warnings, |warning| self.warning_cause(warning).text),
             ..counts(report)

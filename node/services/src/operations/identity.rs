@@ -11,9 +11,11 @@ use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
 use tessera_site::catalogue::corrections::{Corrected, LoggedDecision, patient_line};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::Concerning;
 use tessera_site::features::identity as site;
 use tessera_site::features::identity::{Decided, IssueDetail};
+use tessera_site::message;
+use tessera_site::text::{English, Message};
 
 use super::{Operations, joined};
 
@@ -29,17 +31,6 @@ fn typed(action: IdentityAction) -> site::IdentityAction {
         }
         IdentityAction::Keep { study } => site::IdentityAction::Keep { study },
         IdentityAction::Confirm { patient, id } => site::IdentityAction::Confirm { patient, identifier: id },
-    }
-}
-
-fn concerned(action: &IdentityAction) -> (&'static str, Vec<Concerning>) {
-    let about = |study: &String| Concerning::Study(study.trim().to_owned());
-    match action {
-        IdentityAction::Accept { studies } => ("accept", studies.iter().map(about).collect()),
-        IdentityAction::Correct { study, .. } => ("correct", vec![about(study)]),
-        IdentityAction::Move { study, .. } => ("move", vec![about(study)]),
-        IdentityAction::Keep { study } => ("keep", vec![about(study)]),
-        IdentityAction::Confirm { patient, .. } => ("confirm", vec![Concerning::Patient(patient.clone())]),
     }
 }
 
@@ -92,18 +83,22 @@ fn decision_shown(logged: LoggedDecision) -> IdentityDecision {
 fn correction_done(study: &Description, corrected: Corrected, needs_review: bool) -> IdentityDecideDone {
     let Corrected { objects, released, variants } = corrected;
     let resends = (released + variants > 0).then(|| {
-        format!(
+        message!(
             "{released} resent objects were added to the study; {variants} duplicate its objects and remain in the \
              quarantine as variants"
         )
     });
-    let review = needs_review.then(|| "the study still needs review; see `tessera identity`".to_owned());
+    let review = needs_review.then(|| "the study still needs review; see `tessera identity`".into());
     let outcome = format!(
         "{objects} objects now belong to {}. The originals are kept. The old ledger record will be withdrawn, which \
          closes working copies at other hospitals, and the study registered again",
         patient_line(study)
     );
-    IdentityDecideDone { outcome, notes: resends.into_iter().chain(review).collect(), reports: Vec::new() }
+    decision_done(outcome, resends.into_iter().chain(review).collect())
+}
+
+fn decision_done(outcome: String, coded_notes: Vec<Message>) -> IdentityDecideDone {
+    IdentityDecideDone { outcome, notes: coded_notes.clone().english(), coded_notes, reports: Vec::new() }
 }
 
 impl IdentityApi for Operations {
@@ -133,13 +128,6 @@ impl IdentityApi for Operations {
         if let IdentityAction::Correct { study, .. } | IdentityAction::Move { study, .. } = &call.action {
             self.pin_to_correct(&self.caller_named(&call.by), study).await?;
         }
-        let (verb, mut concerned) = concerned(&call.action);
-        // The first patient's trail shows where the study went.
-        if let IdentityAction::Move { study, .. } = &call.action {
-            let before = tessera_site::catalogue::study(self.archive.catalogue().view(), study.trim())?;
-            concerned.extend(before.as_ref().map(Concerning::filed));
-        }
-        let detail = format!("{verb}: {}", call.reason);
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
         let progress = self.on_progress();
         let decided = self
@@ -149,16 +137,13 @@ impl IdentityApi for Operations {
             .decide_keeping(&self.caller_named(&call.by), decision, call.keep_reports, progress)
             .await;
         let (decided, moved) = decided.map_err(|error| self.failed(error))?;
-        for about in concerned {
-            self.record_for(&call.by, Action::IdentityDecided, about, detail.clone()).await;
-        }
         let (outcome, notes) = match decided {
             Decided::Corrected { study, corrected, needs_review } => {
-                let reports = self.moved_reports(&call.by, moved).await?;
+                let reports = self.moved_reports(moved).await?;
                 return Ok(IdentityDecideDone { reports, ..correction_done(&study, corrected, needs_review) });
             }
             Decided::Accepted { studies, still_in_doubt } => {
-                let note = |study| format!("study {study} still needs review; see `tessera identity`");
+                let note = |study| message!("study {study} still needs review; see `tessera identity`");
                 (format!("{studies} studies are accepted as one person's"), still_in_doubt.iter().map(note).collect())
             }
             Decided::Kept { study, resent_objects } => {
@@ -170,13 +155,13 @@ impl IdentityApi for Operations {
             }
             Decided::Confirmed { patient, identifier, report } => {
                 let done = self.crosswalk_done(&report);
-                let notes = done.contradicted.into_iter().chain(done.doubtful).map(|(_, why)| why).collect();
+                let notes = done.contradicted.into_iter().chain(done.doubtful).map(|(_, why)| why.into()).collect();
                 (
                     format!("{} is confirmed for {}", identifier.reveal_command_form(), patient.reveal_command_form()),
                     notes,
                 )
             }
         };
-        Ok(IdentityDecideDone { outcome, notes, reports: Vec::new() })
+        Ok(decision_done(outcome, notes))
     }
 }

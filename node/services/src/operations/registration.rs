@@ -4,7 +4,6 @@ use tessera_api::Result;
 use tessera_api::archive::{EraseCall, EraseDone, RegistrationApi};
 use tessera_api::status::VolumeShown;
 use tessera_site::catalogue::{self, RECEIVING_MAX};
-use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::registration::{EraseStudy, Erased};
 use tessera_site::features::statistics::MonthlyVolume;
 
@@ -12,10 +11,9 @@ use super::Operations;
 
 impl RegistrationApi for Operations {
     async fn erase(&self, call: EraseCall) -> Result<EraseDone> {
-        let request = EraseStudy { study: call.study.clone(), reason: call.reason.clone() };
+        let request = EraseStudy { study: call.study, reason: call.reason };
         let erased = self.site.registration.erasure.erase(&self.caller_named(&call.by), request).await;
         let Erased { records, remaining } = erased.map_err(|error| self.failed(error))?;
-        self.record_for(&call.by, Action::StudyErased, Concerning::Study(call.study), call.reason).await;
         Ok(EraseDone { records, remaining })
     }
 

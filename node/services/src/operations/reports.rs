@@ -116,16 +116,10 @@ impl Operations {
         Ok(all.map(|it| if caller.is_confined { Report { text: None, pdf: None, ..it } } else { it }).collect())
     }
 
-    /// Audits and lists what a move did with its study's reports.
-    pub(super) async fn moved_reports(&self, by: &str, moved: MovedReports) -> Result<Vec<MovedReport>> {
+    /// Lists what a move did with its study's reports.
+    pub(super) async fn moved_reports(&self, moved: MovedReports) -> Result<Vec<MovedReport>> {
         let mut all = Vec::new();
         for (objects, kept) in [(moved.kept, true), (moved.left, false)] {
-            let (action, verb) =
-                if kept { (Action::ReportAttached, "kept") } else { (Action::ReportWithdrawn, "not kept") };
-            for it in objects.iter().map(|it| &it.description) {
-                let detail = format!("{}: {verb} in a move", it.sop_instance);
-                self.record_for(by, action, Concerning::Study(it.study.clone()), detail).await;
-            }
             let archive = self.archive.clone();
             for Report { sop_instance_uid, title, author, time, .. } in
                 spawn_blocking(move || documents(&archive, objects)).await?

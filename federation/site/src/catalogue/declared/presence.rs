@@ -116,7 +116,18 @@ impl Catalogue {
     /// Has the registrar withdraw a deleted study, and register one that is back. Returns the previous presence. Takes
     /// the writer lock.
     pub fn set_presence(&self, uid: &str, new: Presence, now_ms: u64) -> Result<Presence, CatalogueError> {
-        let (_writing, mut batch, view) = (self.lock(), Batch::new(), self.view());
+        self.set_presence_with(Batch::new(), uid, new, now_ms)
+    }
+
+    /// The same. `batch` is written with the change, and only if there is one.
+    pub(crate) fn set_presence_with(
+        &self,
+        mut batch: Batch,
+        uid: &str,
+        new: Presence,
+        now_ms: u64,
+    ) -> Result<Presence, CatalogueError> {
+        let (_writing, view) = (self.lock(), self.view());
         let old = presence(view, uid)?;
         if old == new {
             return Ok(old);

@@ -26,7 +26,7 @@ impl Scene {
         ok(self[A].feeds.merges.undo(&self[A].caller(), "X", "two persons"));
     }
 
-    fn trail(&self, at: usize, patient: &str) -> Vec<Action> {
+    pub(super) fn trail(&self, at: usize, patient: &str) -> Vec<Action> {
         let filter = AuditFilter { patient: Some(patient.into()), limit: 100, ..AuditFilter::default() };
         ok(self[at].users.audit.search(&self[at].caller(), filter)).records.iter().map(|it| it.event.action).collect()
     }

@@ -10,7 +10,7 @@ use tessera_policy::{Identifier, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
-use crate::store::{Ordered, Store, side_name, tables};
+use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
 
 /// How long a case opens images.
@@ -156,6 +156,15 @@ impl Cases {
 
     pub fn unreviewed(&self) -> Result<Vec<Case>> {
         UNREVIEWED_CASES.all(&self.store)
+    }
+
+    pub(super) fn page(&self, caller: &crate::Caller, with_reviewed: bool, paging: Paging) -> Result<Page<Case>> {
+        let waiting =
+            self.unreviewed()?.into_iter().map(|it| (Cursor::of(it.opened.0, &(it.id(), it.is_incoming)), it));
+        let reviewed =
+            with_reviewed.then(|| REVIEWED_CASES.ordered(&self.store, &NEWEST, vec![Vec::new()], paging.after));
+        let all = Cursor::sorted(waiting).chain(reviewed.transpose()?.into_iter().flatten());
+        paging.take(all.filter(|found| found.as_ref().map_or(true, |it| caller.may_see(it.1.own_site().as_str()))))
     }
 
     /// Newest first.

@@ -15,6 +15,8 @@ mod service;
 use strum::{IntoStaticStr, VariantNames};
 use tessera_policy::BreakGlassReasonError;
 
+use crate::message;
+
 pub use cases::{Answer, Case, Cases, Review};
 pub use service::{BreakGlass, OpenCase};
 
@@ -41,7 +43,7 @@ pub enum BreakGlassError {
     StudyNotOffered,
     #[error("you cannot review a case that you opened or confirmed")]
     OwnCase,
-    #[error("{0} has already reviewed the case")]
+    #[error("{}", message!("{_0} has already reviewed the case"))]
     AlreadyReviewed(String),
     #[error("the note has at most {} characters, and is required for an unjustified case", service::NOTE_CHARS_MAX)]
     InvalidNote,

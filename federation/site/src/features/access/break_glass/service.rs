@@ -19,6 +19,7 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::disclosure::{DirectLookups, DisclosureError, Fetched, PinStage, Question, Retrieval};
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{OnProgress, Runtime};
+use crate::store::{Page, Paging};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, InputError, Result, SiteError};
 
@@ -86,12 +87,11 @@ impl BreakGlass {
         };
         let (site, holder) = (case.requester.clone(), case.holder.clone());
         let notice = BreakGlassPublic { version: v1::VERSION, break_glass: id, site, holder, at: case.opened };
-        let mut batch = Batch::new();
+        let detail = format!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
+        let mut batch = self.audit.batch_about(caller, Action::BreakGlass, &about(&case), &detail)?;
         self.cases.put(&mut batch, &case);
         let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice.to_bytes(), None);
-        self.commands.enqueue_durably(draft, batch).await?;
-        let detail = format!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
-        self.audit.record_access(caller, Action::BreakGlass, about(&case), detail).await?;
+        self.audit.durable(self.commands.enqueue(vec![draft], batch)?).await?;
         self.ask_holder(case).await
     }
 
@@ -169,18 +169,18 @@ impl BreakGlass {
 
     /// The unreviewed cases, oldest first, and then if wanted the reviewed ones, newest first.
     pub async fn queue(&self, caller: &Caller, with_reviewed: bool) -> Result<Vec<Case>> {
-        let mut cases = self.cases.unreviewed()?;
-        cases.sort_by_key(|case| case.opened);
-        if with_reviewed {
-            cases.extend(self.cases.reviewed()?.collect::<Result<Vec<_>>>()?);
-        }
-        cases.retain(|case| caller.may_see(case.own_site().as_str()));
-        if !cases.is_empty() {
+        Ok(self.queue_page(caller, with_reviewed, Paging::ALL).await?.items)
+    }
+
+    /// A page of [`Self::queue`].
+    pub async fn queue_page(&self, caller: &Caller, with_reviewed: bool, paging: Paging) -> Result<Page<Case>> {
+        let page = self.cases.page(caller, with_reviewed, paging)?;
+        if !page.items.is_empty() {
             self.audit.record_access(caller, Action::BreakGlassQueue, Concerning::Nobody, String::new()).await?;
             let patient = |it: &Case| Some(Concerning::Local(it.own_site().clone(), it.patient.first()?.clone()));
-            self.audit.record_listed(caller, "emergencies", cases.iter().filter_map(patient).collect()).await?;
+            self.audit.record_listed(caller, "emergencies", page.items.iter().filter_map(patient).collect()).await?;
         }
-        Ok(cases)
+        Ok(page)
     }
 
     /// A case that is found unjustified ends at once.
@@ -197,6 +197,10 @@ impl BreakGlass {
             let review = Review { by: caller.user.clone(), time: self.clock.now(), is_justified, note: note.into() };
             let case = Case { review: Some(review), ..self.reviewable(caller, id)? };
             self.cases.put(&mut batch, &case);
+            let detail =
+                format!("case {}: {} {note}", case.id(), if is_justified { "justified" } else { "unjustified" });
+            let reviewer = Caller { site: case.own_site().clone(), ..caller.clone() };
+            self.audit.stage(&mut batch, &reviewer, Action::BreakGlassReviewed, &about(&case), detail.trim())?;
             let public = BreakGlassReviewPublic {
                 version: v2::VERSION,
                 break_glass: case.id(),
@@ -211,10 +215,7 @@ impl BreakGlass {
             (case, self.commands.enqueue(drafts, batch)?)
         };
         self.changes.local_change();
-        let detail = format!("case {}: {} {note}", case.id(), if is_justified { "justified" } else { "unjustified" });
-        let reviewer = Caller { site: case.own_site().clone(), ..caller.clone() };
-        self.audit.record_change(&reviewer, Action::BreakGlassReviewed, about(&case), detail.trim().into()).await;
-        self.cases.store.durable(ticket).await.map(|()| case)
+        self.audit.durable(ticket).await.map(|()| case)
     }
 
     fn reviewable(&self, caller: &Caller, id: &str) -> Result<Case> {

@@ -60,9 +60,7 @@ impl WorkingCopies {
 
     /// Whether a case or the ledger says that the holder's PACS did not send all of a copy's study. It may block.
     pub fn lacks_images(&self, study: &str, copy: &CopyId) -> bool {
-        let cases = self.origins.consultations.active();
-        let mut listed = cases.iter().filter(|it| it.state.is_open).flat_map(|it| &it.state.studies);
-        if listed.any(|it| it.uid.as_str() == study && it.holder == copy.holder && it.is_incomplete()) {
+        if self.origins.consultations.lists_as_incomplete(study, &copy.holder) {
             return true;
         }
         // A copy from an emergency or an assignment may have no keys.

@@ -12,7 +12,7 @@ use crate::catalogue::copies::{self, Closed, CopyRecord};
 use crate::catalogue::{self, Description, LocalPatient};
 use crate::features::identity::PatientInput;
 use crate::features::validity::Viewer;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// Why a working copy is not sent to a device.
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
@@ -24,7 +24,9 @@ pub enum ExportError {
         "the patient has no patient ID at this hospital; register the patient, add the ID to the crosswalk, and retry"
     )]
     NoLocalId,
-    #[error("the patient has {0} patient IDs at this hospital; name the patient by the one that the device should get")]
+    #[error("{}", message!(
+        "the patient has {_0} patient IDs at this hospital; name the patient by the one that the device should get"
+    ))]
     SeveralLocalIds(usize),
 }
 

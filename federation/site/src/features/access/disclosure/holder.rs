@@ -19,6 +19,7 @@ use tessera_federation::wire::v2::{self, DisclosureBasisPublic, UNREGISTERED};
 use tessera_policy::{Action, Decision, Purpose, Reason, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
+use super::assignments::{CaseAssignments, ReviewAssignments};
 use super::authoriser::{ConsentCache, Need};
 use super::grounds::{named_assignment, named_case, named_consultation, names_encounter};
 use super::offers::break_glass_of;
@@ -27,8 +28,6 @@ use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
 use crate::features::audit::{Audit, DISCLOSURE_GROUNDS};
 use crate::features::break_glass::Cases;
-use crate::features::consultation::CaseBook;
-use crate::features::peer_review::Assignments;
 use crate::features::recalls::{Disclosed, Position, WatchList};
 use crate::features::registration::Registrations;
 use crate::features::validity::{Ground, Validity, Viewer};
@@ -45,6 +44,9 @@ const IN_DOUBT: &str = "identity-conflict: the patient data in this study confli
                         consent does not cover it; ask the holder to resolve the conflict, or obtain a consent for \
                         this study alone";
 const REVISION_GONE: &str = "revision-gone: the holder no longer has this revision; look the history up again";
+const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a backup, and discloses nothing \
+                               until its operator confirms its restrictions; retry later, or use \
+                               break-glass in an emergency";
 const UNDECIDED: &str = "the holder could not decide now; try again later";
 
 /// The rules that allowed a request, and the study as it was then if the disclosure is to be watched.
@@ -57,8 +59,8 @@ pub struct Holder {
     pub(crate) authoriser: Arc<Authoriser>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) cases: Arc<Cases>,
-    pub(crate) assignments: Arc<Assignments>,
-    pub(crate) consultations: Arc<CaseBook>,
+    pub(crate) assignments: Arc<dyn ReviewAssignments>,
+    pub(crate) consultations: Arc<dyn CaseAssignments>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) commands: Arc<Commands>,
     pub(crate) catalogue: Arc<Catalogue>,
@@ -108,7 +110,7 @@ impl Holder {
             return Ok(denial(&[Reason::of(code)]));
         };
         if self.store.may_lack_restrictions() && !matches!(claim, Claim::BreakGlass(_) | Claim::Consultation(_)) {
-            return Ok(refusal(RefusalCode::BEHIND, crate::features::restrictions::HOLDER_RESTORED));
+            return Ok(refusal(RefusalCode::BEHIND, HOLDER_RESTORED));
         }
         let Some(held) = self.held(wanted)? else { return no_basis() };
         // Before the decision, so that none on a PACS's attributes alone discloses a study that is pinned meanwhile.
@@ -251,16 +253,16 @@ impl Holder {
     fn claim(&self, request: &RetrievalRequest) -> Result<Option<(Claim, Option<UnixMillis>)>> {
         if request.break_glass.is_none() {
             if let Some(id) = named_assignment(&request.basis)
-                && let Some(assignment) = self.assignments.backing(&self.validity, &id, request)?
+                && let Some(until) = self.assignments.backs_until(&self.validity, &id, request)?
             {
-                return Ok(Some((Claim::Assignment, Some(assignment.terms.expires))));
+                return Ok(Some((Claim::Assignment, Some(until))));
             }
             // A fetch for a consultation rests on its assignment, or on nothing: the copy is not closed by consents.
             if let Some(id) = named_consultation(&request.basis) {
                 let until = Some(self.now().plus_ms(crate::DAY_MS));
                 return Ok(self
                     .consultations
-                    .backing(&self.validity, &id, request)?
+                    .claim(&self.validity, &id, request)?
                     .map(|it| (Claim::Consultation(it), until)));
             }
             return Ok(Some((if names_encounter(&request.basis) { Claim::Encounter } else { Claim::None }, None)));

@@ -7,6 +7,7 @@
 //! - [`WorkingCopies`] decides whether a copy may be shown
 //! - [`Receipts`] brings both sides' receipts into the ledger
 
+mod assignments;
 mod authoriser;
 mod case_access;
 mod copies;
@@ -27,7 +28,6 @@ mod priors;
 mod receipts;
 mod retrieval;
 mod running;
-mod secondary_use;
 
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;
@@ -37,9 +37,11 @@ use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::retrieve::{Absent, Failure};
 use tessera_policy::ConsentId;
 
+pub(crate) use assignments::{CaseAssignments, ReviewAssignments};
 pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
+pub(crate) use authoriser::{ConsentCache, Need};
 pub use case_access::CaseClaim;
-pub(crate) use case_access::{CaseEvidence, CaseRefusal};
+pub(crate) use case_access::{CaseEvidence, CaseRefusal, is_lasting};
 #[cfg(test)]
 pub(crate) use copies::Allowed;
 pub use copies::{IncompleteCopy, WorkingCopies};
@@ -63,6 +65,7 @@ pub use retrieval::{FetchStudy, Fetched, Retrieval};
 
 use crate::catalogue::copies::Closed;
 use crate::features::consent::BlockingDenial;
+use crate::message;
 use crate::ports::PeerError;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
@@ -75,44 +78,48 @@ pub enum DisclosureError {
     /// A record that cannot be read may be a denial.
     #[error(transparent)]
     ConsentsUnreadable(Unread),
-    #[error("cannot read all of the patient's consents: {0:?}")]
+    #[error("{}", message!("cannot read all of the patient's consents: {_0:?}"))]
     CopyConsentsUnreadable(Problem),
     #[error("the patient's keys are not stored with this working copy; fetch it again")]
     CopyKeysMissing,
-    #[error("only {here} of the study's {total} images have arrived; wait until it is complete, or fetch it again")]
+    #[error("{}", message!(
+        "only {here} of the study's {total} images have arrived; wait until it is complete, or fetch it again"
+    ))]
     CopyIncomplete { here: u32, total: u32 },
 
     #[error("this node has not caught up yet; try again in a moment")]
     NotCaughtUp,
-    #[error("the ledger has no study {0} under this identifier")]
+    #[error("{}", message!("the ledger has no study {_0} under this identifier"))]
     StudyNotFound(String),
-    #[error(
+    #[error("{}", message!(
         "the study is not held at {}; this hospital's own studies do not need to be fetched",
         .0.as_deref().unwrap_or("another site")
-    )]
+    ))]
     NotHeldThere(Option<String>),
-    #[error(
-        "{0} knows the patient under a resident ID number, passport number or similar, which a lookup by its local \
+    #[error("{}", message!(
+        "{_0} knows the patient under a resident ID number, passport number or similar, which a lookup by its local \
          patient ID does not reveal: fetch the study under that identifier"
-    )]
+    ))]
     HiddenIdentifier(SiteId),
-    #[error("no active node represents {0}")]
+    #[error("{}", message!("no active node represents {_0}"))]
     HolderInactive(SiteId),
-    #[error("{holder} cannot be reached: {why}")]
+    #[error("{}", message!("{holder} cannot be reached: {why}"))]
     HolderUnreachable { holder: SiteId, why: PeerError },
     /// `reasons` are in the holder's words.
-    #[error("refused by {holder}: {}", .code.advice())]
+    #[error("{}", message!("refused by {holder}: {}", .code.advice()))]
     Refused { holder: SiteId, code: RefusalCode, reasons: Vec<String>, denials: Vec<BlockingDenial> },
     /// The holder may not know of the revocation, so it was not contacted.
-    #[error("the patient revoked consent {consent} at this hospital, and no other consent allows access")]
+    #[error("{}", message!(
+        "the patient revoked consent {consent} at this hospital, and no other consent allows access"
+    ))]
     RevokedHere { consent: ConsentId, denials: Vec<BlockingDenial> },
     /// The holder may not find the denial, so it was not contacted.
     #[error("the patient has refused this hospital access to the study")]
     OptedOut { denials: Vec<BlockingDenial> },
-    #[error("the study was fetched, but access has since ended: {0}")]
+    #[error("{}", message!("the study was fetched, but access has since ended: {_0}"))]
     AccessEnded(Closed),
     #[error("{holder}: {failure}")]
     TransferFailed { holder: SiteId, failure: Failure },
-    #[error("{holder} could not send {} of the study's objects", .missing.len())]
+    #[error("{}", message!("{holder} could not send {} of the study's objects", .missing.len()))]
     Incomplete { holder: SiteId, missing: Vec<Absent>, received: u32 },
 }

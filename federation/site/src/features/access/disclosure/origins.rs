@@ -15,12 +15,10 @@ use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId, DisclosureI
 use tessera_policy::{Duty, Identifier, Purpose, Role};
 use tessera_storage::engine::Batch;
 
+use super::assignments::{CaseAssignments, ReviewAssignments};
 use crate::catalogue::copies::{Authorisation, CopyId, CopyRecord};
 use crate::features::break_glass::Cases;
-use crate::features::consultation::CaseBook;
-use crate::features::consultation::wire::{Source, Study};
 use crate::features::encounters::{EncounterBook, EncounterId};
-use crate::features::peer_review::Assignments;
 use crate::features::policy::Policy;
 use crate::features::recalls::{Cause, Position};
 use crate::store::{Store, tables};
@@ -127,8 +125,8 @@ pub struct CopyOrigins {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) cases: Arc<Cases>,
-    pub(crate) assignments: Arc<Assignments>,
-    pub(crate) consultations: Arc<CaseBook>,
+    pub(crate) assignments: Arc<dyn ReviewAssignments>,
+    pub(crate) consultations: Arc<dyn CaseAssignments>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) store: Arc<Store>,
     /// Held while a patient's list of unregistered copies is replaced.
@@ -299,7 +297,7 @@ impl CopyOrigins {
     pub(crate) fn is_outgrown(&self, caller: &Caller, copy: &CopyId) -> Result<bool> {
         let viewers = self.viewers(copy, &self.fetcher_at(&caller.site, copy, Purpose::Consultation)?)?;
         match viewers.get(&Purpose::Consultation).and_then(|users| users.get(&caller.user)) {
-            Some(Limit::Consultation(id)) => self.consultations.lists_more_images(id, copy),
+            Some(Limit::Consultation(id)) => self.consultations.has_outgrown(id, copy),
             _ => Ok(false),
         }
     }
@@ -311,28 +309,14 @@ impl CopyOrigins {
                     && (!is_approved || self.policy.in_force(&caller.site)?.settings.encounter_access)
             }
             Limit::Prior { case, study } => {
-                let is_listed = |it: &Study| {
-                    matches!(it.source, Source::Elsewhere { .. })
-                        && it.holder == copy.holder
-                        && blake3::hash(it.uid.as_str().as_bytes()) == *study
-                };
                 self.policy.in_force(&caller.site)?.assignment_priors
-                    && self
-                        .consultations
-                        .assigns(case, (&caller.site, &caller.user), |it| it.studies.iter().any(is_listed))
+                    && self.consultations.opens_prior(case, caller, &copy.holder, study)
             }
             Limit::Case(id) => self.cases.get(id)?.is_some_and(|case| self.cases.is_active(&case)),
-            Limit::Assignment(id) => self.assignments.is_open(id)?,
+            Limit::Assignment(id) => self.assignments.lasts(id)?,
             Limit::Consultation(id) => {
                 let with_earlier = self.policy.documents.ledger.has_protocol_4()?;
-                self.consultations.opens(id, (&caller.site, &caller.user), copy, with_earlier)
-                    || self.consultations.referral_opens(
-                        id,
-                        &caller.site,
-                        copy,
-                        self.assignments.clock.now(),
-                        with_earlier,
-                    )?
+                self.consultations.opens_copy(id, caller, copy, self.cases.clock.now(), with_earlier)?
             }
         })
     }

@@ -157,7 +157,12 @@ impl EncounterBook {
     }
 
     /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
-    pub(super) fn put(&self, mut new: Encounter, aliases: &[Identifier]) -> Result<(Encounter, Ticket)> {
+    pub(super) fn put(
+        &self,
+        mut new: Encounter,
+        aliases: &[Identifier],
+        audit: impl FnOnce(&mut Batch, &Encounter) -> Result<()>,
+    ) -> Result<(Encounter, Ticket)> {
         let (now, certainly_past) = (self.now(), self.clock.lower_bound());
         let (mut index, mut batch) = (lock(&self.index), Batch::new());
         let is_same = |it: &&Encounter| {
@@ -174,6 +179,7 @@ impl EncounterBook {
         expired.iter().for_each(|id| ENCOUNTERS.delete(&self.store, &mut batch, id));
         ENCOUNTERS.put(&self.store, &mut batch, &new.id, &new);
         aliases.iter().for_each(|patient| self.put_visit(&mut batch, patient, false));
+        audit(&mut batch, &new)?;
         let ticket = self.store.submit(batch)?;
         expired.iter().for_each(|id| index.remove(id));
         index.insert(new.clone());
@@ -182,12 +188,15 @@ impl EncounterBook {
 
     /// After a restore nobody knows which reported visits have ended.
     pub(crate) fn close_reported(&self) -> Result<()> {
-        self.list(None).iter().filter(|it| it.is_reported()).try_for_each(|it| self.remove(&it.id, false).map(drop))
+        self.list(None)
+            .iter()
+            .filter(|it| it.is_reported())
+            .try_for_each(|it| self.remove(&it.id, false, Batch::new()).map(drop))
     }
 
     /// The routine end of a reported visit is no restriction: there are too many for a journal that is kept for ever.
-    pub(crate) fn remove(&self, id: &EncounterId, is_restriction: bool) -> Result<Ticket> {
-        let (mut index, mut batch) = (lock(&self.index), Batch::new());
+    pub(crate) fn remove(&self, id: &EncounterId, is_restriction: bool, mut batch: Batch) -> Result<Ticket> {
+        let mut index = lock(&self.index);
         if is_restriction {
             self.store.restrict(&mut batch, Kind::ClosedEncounter, &id.0, id);
         }

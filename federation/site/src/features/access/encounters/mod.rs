@@ -12,6 +12,8 @@ mod visits;
 
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::message;
+
 pub(crate) use book::LAST_VISITS;
 pub use book::{Encounter, EncounterBook, EncounterId};
 pub use events::VisitEvent;
@@ -23,11 +25,11 @@ pub use visits::Visit;
 pub enum EncounterError {
     #[error("name the account of the physician or radiologist who treats the patient")]
     ClinicianRequired,
-    #[error("{0} is not an enabled physician or radiologist account of this site")]
+    #[error("{}", message!("{_0} is not an enabled physician or radiologist account of this site"))]
     InvalidClinician(String),
     #[error("a clinician can open only their own encounters")]
     OtherClinician,
-    #[error("an encounter must last 1 to {0} hours")]
+    #[error("{}", message!("an encounter must last 1 to {_0} hours"))]
     InvalidHours(u32),
     #[error("the visit number must have at most {} characters, on one line", service::REFERENCE_CHARS_MAX)]
     InvalidReference,

@@ -83,12 +83,13 @@ impl Encounters {
             opened_by: caller.user.clone(),
             notice: request.is_notice_given.then_some(now),
         };
-        let (encounter, ticket) = self.book.put(new, &aliases)?;
-        let notice = if encounter.notice.is_some() { "patient notified" } else { "no patient notice" };
-        let detail = format!("{} for {}, {hours} h, {notice} {reference}", encounter.id, encounter.clinician);
-        let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
-        self.audit.record_change(&recorder, Action::EncounterOpened, about(&encounter), detail.trim().into()).await;
-        self.store.durable(ticket).await.map(|()| encounter)
+        let (encounter, ticket) = self.book.put(new, &aliases, |batch, encounter| {
+            let notice = if encounter.notice.is_some() { "patient notified" } else { "no patient notice" };
+            let detail = format!("{} for {}, {hours} h, {notice} {reference}", encounter.id, encounter.clinician);
+            let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
+            self.audit.stage(batch, &recorder, Action::EncounterOpened, &about(encounter), detail.trim())
+        })?;
+        self.audit.durable(ticket).await.map(|()| encounter)
     }
 
     fn clinician_for(&self, caller: &Caller, named: Option<&str>) -> Result<Caller> {
@@ -159,10 +160,9 @@ impl Encounters {
         detail: String,
         is_restriction: bool,
     ) -> Result<()> {
-        let ticket = self.book.remove(&encounter.id, is_restriction || !encounter.is_reported())?;
         let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
-        self.audit.record_change(&recorder, Action::EncounterClosed, about(encounter), detail).await;
-        self.store.durable(ticket).await
+        let batch = self.audit.batch_about(&recorder, Action::EncounterClosed, &about(encounter), &detail)?;
+        self.audit.durable(self.book.remove(&encounter.id, is_restriction || !encounter.is_reported(), batch)?).await
     }
 
     /// The clinician in whose name a program looks up or fetches for the patient of an open encounter.

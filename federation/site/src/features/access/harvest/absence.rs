@@ -112,8 +112,9 @@ impl Harvests {
         if declared::presence(self.catalogue.view(), uid)? != Presence::Missing {
             return Ok(());
         }
-        self.catalogue.set_presence(uid, new, self.now_ms())?;
         let verb = if new == Presence::Deleted { "withdrawn" } else { "kept" };
-        self.announce(by, uid, format!("{verb}: the PACS no longer has it")).await
+        let batch = self.audited(by, uid, &format!("{verb}: the PACS no longer has it"))?;
+        self.catalogue.set_presence_with(batch, uid, new, self.now_ms())?;
+        self.announce(by, uid).await
     }
 }

@@ -43,7 +43,7 @@ use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
 use crate::store::Store;
 use crate::supervisor::Supervisor;
-use crate::{Caller, Site, SiteConfig, SiteError, lock};
+use crate::{Caller, Site, SiteConfig, SiteError, lock, message};
 
 /// Begins the description of a study that is offered in an emergency without its PACS's confirmation. It is part of
 /// the protocol, and release 0.2 shows it as it is.
@@ -56,19 +56,19 @@ const DEFAULT_RESCAN_HOURS: u32 = 24;
 pub enum HarvestError {
     #[error("an observer holds no studies, so it cannot harvest a PACS")]
     Observer,
-    #[error("a node has at most {HARVESTS_MAX} harvests")]
+    #[error("{}", message!("a node has at most {HARVESTS_MAX} harvests"))]
     TooMany,
     #[error("{why}")]
     Invalid { field: &'static str, why: String },
-    #[error("{0} is not harvested")]
+    #[error("{}", message!("{_0} is not harvested"))]
     NotHarvested(String),
     #[error(transparent)]
     Pacs(#[from] PacsError),
-    #[error("{0} refused the query for it; see its log")]
+    #[error("{}", message!("{_0} refused the query for it; see its log"))]
     QueryRefused(String),
     #[error("the PACS no longer has it")]
     NotInPacs,
-    #[error("the PACS reported no failure, but only {held} of {expected} objects have arrived")]
+    #[error("{}", message!("the PACS reported no failure, but only {held} of {expected} objects have arrived"))]
     Incomplete { held: usize, expected: usize },
     #[error("its images name another patient and are quarantined")]
     OtherPatient,
@@ -265,12 +265,12 @@ impl Harvests {
         confirm_hours: Option<u32>,
         verb: &str,
     ) -> Result<Status, HarvestError> {
-        let ticket = self.catalogue.submit(settings.batch(confirm_hours))?;
+        let (mut batch, detail) = (settings.batch(confirm_hours), format!("harvest {verb} {}", settings.device));
+        self.audit.stage(&mut batch, caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
+        let ticket = self.catalogue.submit(batch)?;
         lock(&self.errors).remove(&settings.device);
         self.changed.fire();
-        self.store.durable(ticket).await?;
-        let detail = format!("harvest {verb} {}", settings.device);
-        self.audit.record_change(caller, Action::DeviceChanged, Concerning::Nobody, detail).await;
+        self.audit.durable(ticket).await?;
         Ok(self.status(settings)?)
     }
 

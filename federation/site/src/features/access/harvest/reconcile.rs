@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::session::Session;
 use super::{HarvestError, Harvests, PacsError, Query, Settings};
@@ -148,8 +149,12 @@ impl Harvests {
     }
 
     pub(super) async fn set_present(&self, uid: &str) -> Result<(), HarvestError> {
-        match self.catalogue.set_presence(uid, Presence::Present, self.now_ms())? {
-            Presence::Deleted => self.announce(None, uid, "restored: the PACS has it again".into()).await,
+        let batch = match declared::is_deleted(self.catalogue.view(), uid)? {
+            true => self.audited(None, uid, "restored: the PACS has it again")?,
+            false => Batch::new(),
+        };
+        match self.catalogue.set_presence_with(batch, uid, Presence::Present, self.now_ms())? {
+            Presence::Deleted => self.announce(None, uid).await,
             _ => Ok(()),
         }
     }
@@ -170,18 +175,21 @@ impl Harvests {
         })?)
     }
 
-    /// Makes a change count for running transfers and for the ledger, and audits it.
-    pub(super) async fn announce(&self, by: Option<&Caller>, uid: &str, what: String) -> Result<(), HarvestError> {
+    /// A batch with the audit record of a change, which is the PACS's unless an operator makes it.
+    pub(super) fn audited(&self, by: Option<&Caller>, uid: &str, what: &str) -> Result<Batch, HarvestError> {
+        let site = catalogue::study(self.catalogue.view(), uid)?.map(|it| it.site).unwrap_or_default();
+        let pacs = Caller::operator(self.config.site_or_default(&site).id.clone(), "PACS", Role::Service);
+        let about = Concerning::Study(uid.to_owned());
+        Ok(self.audit.batch_about(by.unwrap_or(&pacs), Action::PacsCorrection, &about, what)?)
+    }
+
+    /// Makes a change count for running transfers and for the ledger, and waits until it is durable.
+    pub(super) async fn announce(&self, by: Option<&Caller>, uid: &str) -> Result<(), HarvestError> {
         self.changes.local_change();
         if by.is_none() {
             self.catalogue.register_at_once(uid)?;
         }
-        let pacs =
-            Caller::operator(self.config.site_or_default(&self.study(uid)?.site).id.clone(), "PACS", Role::Service);
-        self.audit
-            .record_change(by.unwrap_or(&pacs), Action::PacsCorrection, Concerning::Study(uid.to_owned()), what)
-            .await;
-        Ok(())
+        Ok(self.audit.sync().await?)
     }
 
     /// Corrects the objects for each patient attribute that the PACS has changed since its last statement.
@@ -224,18 +232,22 @@ impl Harvests {
             justification: Justification::new(&pacs.device, "PACS 已更正 (corrected in the PACS)")
                 .map_err(SiteError::from)?,
         };
-        let (images, record) = (self.images.clone(), study.clone());
-        self.runtime.offload(move || images.correct(&record, &correction, &|_| {})).await.map_err(SiteError::from)?;
-        self.announce(None, &here.study, "revised: the PACS has corrected the patient's data".into()).await
+        let batch = self.audited(None, &here.study, "revised: the PACS has corrected the patient's data")?;
+        let (catalogue, images, record) = (self.catalogue.clone(), self.images.clone(), study.clone());
+        let correct = move || {
+            let (uid, why) = (&record.description.study, &correction.justification);
+            catalogue.attaching(batch, uid, why, || images.correct(&record, &correction, &|_| {}))
+        };
+        self.runtime.offload(correct).await.map_err(SiteError::from)?;
+        self.announce(None, &here.study).await
     }
 
     async fn relabel(&self, last: &Sighting, now: &Description) -> Result<(), HarvestError> {
         if last.is_relabelled || last.stated.as_ref().is_some_and(|before| labels(before) != labels(now)) {
             self.catalogue.update_sighting(&now.study, |it| it.is_relabelled = true)?;
-            if self.catalogue.relabel(now)? {
-                return self
-                    .announce(None, &now.study, "revised: the PACS has corrected the study's data".into())
-                    .await;
+            let batch = self.audited(None, &now.study, "revised: the PACS has corrected the study's data")?;
+            if self.catalogue.relabel(batch, now)? {
+                return self.announce(None, &now.study).await;
             }
         }
         Ok(())
@@ -289,9 +301,11 @@ impl Harvests {
                 return Err(HarvestError::Incomplete { held: 0, expected: listing.objects_stated().max(1) as usize });
             }
         }
-        self.catalogue.retire_objects(study, &gone, Retirement::Trimmed, self.now_ms())?;
+        let batch =
+            self.audited(None, study, &format!("revised: the PACS no longer has {} of its objects", gone.len()))?;
+        self.catalogue.retire_objects_with(batch, study, &gone, (Retirement::Trimmed, self.now_ms()))?;
         self.unsettle(&pacs.device, &record.site, listing)?;
-        self.announce(None, study, format!("revised: the PACS no longer has {} of its objects", gone.len())).await
+        self.announce(None, study).await
     }
 
     /// Makes the next pass look at a study again, although the PACS lists it as before.

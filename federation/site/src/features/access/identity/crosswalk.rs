@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
 
 use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
-use tessera_storage::engine::Ticket;
+use tessera_storage::engine::{Batch, Ticket};
 
 pub(super) use self::amend::Amendment;
 use super::links::Unlinked;
@@ -16,11 +16,11 @@ use super::resolve::links_for;
 use super::rows::{Row, crosswalk_from};
 use super::{Identities, IdentityError, Links, Merges, Reconciler};
 use crate::catalogue::{Catalogue, StudyRecord};
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::registration::Registrations;
 use crate::ledger::AccessChanges;
 use crate::patient_keys::Priority;
 use crate::ports::Runtime;
-use crate::store::Store;
 use crate::{Caller, Result, SiteConfig, SiteError};
 
 #[derive(Debug, Default)]
@@ -79,6 +79,25 @@ pub enum RowWarning {
 /// A request's rows with their line numbers, by local patient ID.
 type Patients = BTreeMap<Identifier, Vec<(u64, Row)>>;
 
+/// Where rows come from, which decides how they are audited.
+#[derive(Clone, Copy)]
+pub(super) enum Source {
+    Request,
+    Upload,
+    /// The decision has its own record.
+    Decision,
+}
+
+impl Source {
+    fn audit_detail(self, CrosswalkReport { new, removed, .. }: &CrosswalkReport) -> Option<String> {
+        match self {
+            Self::Request => (new + removed > 0).then(|| format!("{new} rows added, {removed} removed")),
+            Self::Upload => Some(format!("{new} rows added, {removed} removed (upload)")),
+            Self::Decision => None,
+        }
+    }
+}
+
 /// A patient whose studies or links a request may have affected.
 struct Affected {
     local: Identifier,
@@ -93,7 +112,6 @@ pub struct CrosswalkLoader {
     pub(crate) reconciler: Arc<Reconciler>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) catalogue: Arc<Catalogue>,
-    pub(crate) store: Arc<Store>,
     pub(crate) changes: Arc<AccessChanges>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) merges: OnceLock<Weak<Merges>>,
@@ -101,28 +119,58 @@ pub struct CrosswalkLoader {
 
 impl CrosswalkLoader {
     /// Loads or removes rows. Refused rows are reported; the others take effect.
-    pub async fn load(self: &Arc<Self>, caller: &Caller, mut request: LoadCrosswalk) -> Result<CrosswalkReport> {
+    pub async fn load(self: &Arc<Self>, caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+        self.load_from(Source::Request, caller, request).await
+    }
+
+    /// The same for one part of an uploaded file, which is audited even if it changes nothing.
+    pub async fn upload(self: &Arc<Self>, caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+        self.load_from(Source::Upload, caller, request).await
+    }
+
+    /// The audit trail is built on the identities, and so after this loader.
+    pub(super) fn audit(&self) -> Result<Arc<Audit>> {
+        let merges = self.merges.get().and_then(Weak::upgrade);
+        merges.map(|it| it.audit.clone()).ok_or_else(|| SiteError::inconsistent("the site is not open"))
+    }
+
+    pub(super) async fn load_from(
+        self: &Arc<Self>,
+        source: Source,
+        caller: &Caller,
+        mut request: LoadCrosswalk,
+    ) -> Result<CrosswalkReport> {
         if !self.config.hides_sites_from(caller) {
-            return self.load_admitted(caller, request).await;
+            return self.load_admitted(source, caller, request).await;
         }
         let (this, user) = (self.clone(), caller.clone());
         let confine = move || (this.confine(&user, &mut request), request);
         let (refused, request) = self.runtime.offload(confine).await;
-        let (refused, mut report) = (refused?, self.load_admitted(caller, request).await?);
+        let (refused, mut report) = (refused?, self.load_admitted(source, caller, request).await?);
         report.refused.extend(refused);
         report.warnings.retain_mut(|(_, warning)| self.confine_warning(caller, warning));
         Ok(report)
     }
 
-    async fn load_admitted(self: &Arc<Self>, caller: &Caller, request: LoadCrosswalk) -> Result<CrosswalkReport> {
+    async fn load_admitted(
+        self: &Arc<Self>,
+        source: Source,
+        caller: &Caller,
+        request: LoadCrosswalk,
+    ) -> Result<CrosswalkReport> {
         let undone = self.undo_merges(caller, &request).await?;
         let (this, remove) = (self.clone(), request.remove);
-        let (mut report, affected, ticket) = self.runtime.offload(move || this.store_rows(request)).await?;
+        let (audit, user, of_undo) = (self.audit()?, caller.clone(), undone.as_ref().map(|it| source.audit_detail(it)));
+        let stage = move |batch: &mut Batch, report: &CrosswalkReport| {
+            let Some(detail) = of_undo.unwrap_or_else(|| source.audit_detail(report)) else { return Ok(()) };
+            audit.stage(batch, &user, Action::CrosswalkChanged, &Concerning::Nobody, &detail)
+        };
+        let (mut report, affected, ticket) = self.runtime.offload(move || this.store_rows(request, stage)).await?;
         if let Some(ticket) = ticket {
             report = undone.unwrap_or(report);
             // A changed row may contradict another, so running transfers are decided again.
             self.changes.local_change();
-            self.store.durable(ticket).await?;
+            self.audit()?.durable(ticket).await?;
         }
         let mut deferred = None;
         for patient in affected {
@@ -148,13 +196,17 @@ impl CrosswalkLoader {
         let merges = self.merges.get().and_then(Weak::upgrade).filter(|_| rows.iter().any(Row::is_merge));
         let Some(merges) = merges else { return Ok(None) };
         let (this, preview) = (self.clone(), LoadCrosswalk { rows: request.rows.clone(), remove: true, dry_run: true });
-        let (report, ..) = self.runtime.offload(move || this.store_rows(preview)).await?;
+        let (report, ..) = self.runtime.offload(move || this.store_rows(preview, |_, _| Ok(()))).await?;
         merges.undo_by_rows(caller, &rows).await?;
         Ok(Some(report))
     }
 
     /// Applies the request's rows in one write.
-    fn store_rows(&self, request: LoadCrosswalk) -> Result<(CrosswalkReport, Vec<Affected>, Option<Ticket>)> {
+    fn store_rows(
+        &self,
+        request: LoadCrosswalk,
+        audit: impl FnOnce(&mut Batch, &CrosswalkReport) -> Result<()>,
+    ) -> Result<(CrosswalkReport, Vec<Affected>, Option<Ticket>)> {
         let LoadCrosswalk { rows, remove, dry_run } = request;
         let (identities, mut report) = (&self.identities, CrosswalkReport::default());
         let patients = self.parse_rows(rows, remove, &mut report);
@@ -186,6 +238,7 @@ impl CrosswalkLoader {
         if dry_run {
             return Ok((report, affected, None));
         }
+        audit(edit.batch(), &report)?;
         match edit.submit() {
             Ok(ticket) => Ok((report, affected, Some(ticket))),
             Err(error) => {

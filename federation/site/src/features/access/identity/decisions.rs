@@ -7,12 +7,14 @@ use tessera_policy::{BirthDate, Demographics, Identifier, Issuer, Sex};
 use tessera_storage::engine::Batch;
 
 use super::conflicts::Statement;
+use super::crosswalk::Source;
 use super::rows::Row;
 use super::{CrosswalkReport, IdentityError, IdentityReview, LoadCrosswalk};
 use crate::catalogue::corrections::{Corrected, log, patient_line};
 use crate::catalogue::moves::{MovedReports, is_document};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, Description, LocalPatient, ObjectRecord, StudyRecord, holds, summary};
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::reports::ReportError;
 pub use crate::ports::Attributes;
 use crate::ports::{OnProgress, Progress, Stage, StudyCorrection};
@@ -78,6 +80,21 @@ pub enum Decided {
     },
 }
 
+/// Who makes a decision, and what its log entry and audit record say.
+struct Decider {
+    caller: Caller,
+    why: Justification,
+    detail: String,
+    audit: Arc<Audit>,
+}
+
+impl Decider {
+    /// A batch with the decision's audit record.
+    fn record(&self, about: &Concerning) -> Result<Batch> {
+        self.audit.batch_about(&self.caller, Action::IdentityDecided, about, &self.detail)
+    }
+}
+
 fn checked_text(what: &'static str, text: &str) -> Result<String, IdentityError> {
     let is_valid =
         |group: &str| group.chars().count() <= TEXT_CHARS_MAX && !group.contains(|c: char| c == '\\' || c.is_control());
@@ -139,13 +156,33 @@ impl IdentityReview {
         keep: Option<Vec<String>>,
         progress: OnProgress,
     ) -> Result<(Decided, MovedReports)> {
-        let justification = Justification::new(&caller.user, &decision.reason)?;
+        let verb = match decision.action {
+            IdentityAction::Accept { .. } => "accept",
+            IdentityAction::Correct { .. } => "correct",
+            IdentityAction::Move { .. } => "move",
+            IdentityAction::Keep { .. } => "keep",
+            IdentityAction::Confirm { .. } => "confirm",
+        };
+        let detail = format!("{verb}: {}", decision.reason);
+        self.decide_as(caller, (decision, detail), keep, progress).await
+    }
+
+    /// The same, with this detail in the audit trail.
+    pub(super) async fn decide_as(
+        self: &Arc<Self>,
+        caller: &Caller,
+        (decision, detail): (IdentityDecision, String),
+        keep: Option<Vec<String>>,
+        progress: OnProgress,
+    ) -> Result<(Decided, MovedReports)> {
+        let (why, audit) = (Justification::new(&caller.user, &decision.reason)?, self.crosswalk.audit()?);
+        let by = Decider { caller: caller.clone(), why, detail, audit: audit.clone() };
         self.admit(caller, &decision.action)?;
         if let IdentityAction::Confirm { patient, identifier } = &decision.action {
-            return Ok((self.confirm(caller, patient, identifier, &justification).await?, MovedReports::default()));
+            return Ok((self.confirm(patient, identifier, &by).await?, MovedReports::default()));
         }
         let this = self.clone();
-        let work = move || this.decide_on_studies(decision.action, keep, justification, &progress);
+        let work = move || this.decide_on_studies(decision.action, keep, &by, &progress);
         let decided = self.runtime.offload(work).await;
         // Even a decision that failed halfway may have changed a study.
         self.changes.local_change();
@@ -153,7 +190,7 @@ impl IdentityReview {
         if let Decided::Accepted { still_in_doubt, .. } = &mut decided.0 {
             still_in_doubt.retain(|uid| matches!(self.study_seen_by(caller, uid), Ok(Some(_))));
         }
-        self.store.sync().await?;
+        audit.sync().await?;
         Ok(decided)
     }
 
@@ -161,13 +198,14 @@ impl IdentityReview {
         &self,
         action: IdentityAction,
         keep: Option<Vec<String>>,
-        justification: Justification,
+        by: &Decider,
         progress: &OnProgress,
     ) -> Result<(Decided, MovedReports)> {
         let decided = match action {
-            IdentityAction::Accept { studies } => self.accept(&studies, &justification),
+            IdentityAction::Accept { studies } => self.accept(&studies, by),
             IdentityAction::Keep { study } => {
-                match self.catalogue.keep_with_patient(&study, &justification, self.runtime.clocks().wall.0)? {
+                let keep = || self.catalogue.keep_with_patient(&study, &by.why, self.runtime.clocks().wall.0);
+                match self.catalogue.attaching(by.record(&Concerning::Study(study.clone()))?, &study, &by.why, keep)? {
                     Some((resent_objects, _)) => Ok(Decided::Kept { study, resent_objects }),
                     None => Err(IdentityError::NoResend(study).into()),
                 }
@@ -181,12 +219,12 @@ impl IdentityReview {
                 if self.identities.accept_respelling(&mut batch, &study, &attributes)? {
                     self.store.submit(batch)?;
                 }
-                self.correct(&study, None, attributes, justification, progress)
+                self.correct(&study, None, attributes, by, progress)
             }
             IdentityAction::Move { study, patient_id, issuer, attributes } => {
                 let study = self.own_study(&study)?;
                 let target = self.move_target(&study, &patient_id, issuer.as_deref(), attributes.checked()?)?;
-                return self.move_study(&study, target, keep, &justification, progress);
+                return self.move_study(&study, target, keep, by, progress);
             }
             IdentityAction::Confirm { .. } => Err(SiteError::inconsistent("a confirmation does not concern a study")),
         };
@@ -209,7 +247,7 @@ impl IdentityReview {
         study: &StudyRecord,
         (patient, attributes): (LocalPatient, Attributes),
         keep: Option<Vec<String>>,
-        why: &Justification,
+        by: &Decider,
         progress: &OnProgress,
     ) -> Result<(Decided, MovedReports)> {
         let (uid, reports) = (&study.description.study, self.documents(study)?);
@@ -226,13 +264,21 @@ impl IdentityReview {
             return Err(ReportError::NothingToMove.into());
         }
         self.catalogue.keep_reports(uid, &patient, &keep)?;
-        let decided = self.correct(study, Some(patient), attributes, why.clone(), progress)?;
+        let decided = self.correct(study, Some(patient), attributes, by, progress)?;
         self.catalogue.restore_reports(uid)?;
         let present = BTreeSet::from_iter(self.documents(study)?.iter().map(sop));
         let (kept, left): (Vec<_>, Vec<_>) = reports.into_iter().partition(|it| present.contains(&sop(it)));
         let (mut batch, now_ms) = (Batch::new(), self.runtime.clocks().wall.0);
         kept.iter()
-            .for_each(|it| log(&mut batch, now_ms, why, &sop(it), format!("report kept with moved study {uid}")));
+            .for_each(|it| log(&mut batch, now_ms, &by.why, &sop(it), format!("report kept with moved study {uid}")));
+        let about = Concerning::Study(uid.clone());
+        for (all, action, verb) in
+            [(&kept, Action::ReportAttached, "kept"), (&left, Action::ReportWithdrawn, "not kept")]
+        {
+            for it in all {
+                by.audit.stage(&mut batch, &by.caller, action, &about, &format!("{}: {verb} in a move", sop(it)))?;
+            }
+        }
         self.store.submit(batch)?;
         Ok((decided, MovedReports { kept, left }))
     }
@@ -282,7 +328,7 @@ impl IdentityReview {
         study: &StudyRecord,
         move_to: Option<LocalPatient>,
         attributes: Attributes,
-        justification: Justification,
+        by: &Decider,
         progress: &OnProgress,
     ) -> Result<Decided> {
         let correction = StudyCorrection {
@@ -291,7 +337,7 @@ impl IdentityReview {
             // Every object gets all attributes, so that none keeps a value that contradicts the others.
             attributes: attributes.completed_from(&study.description),
             institution: self.config.site_or_default(&study.site).legal_name.clone(),
-            justification,
+            justification: by.why.clone(),
         };
         let (before, objects_total) = (self.identities.resolve(study)?.local, study.objects.into());
         let copied =
@@ -301,7 +347,11 @@ impl IdentityReview {
             self.catalogue.redeclare(uid, self.runtime.clocks().wall.0)?;
             current = self.own_study(uid)?;
         }
-        let corrected = self.images.correct(&current, &correction, &copied)?;
+        // The first patient's trail shows where a moved study went.
+        let moved = StudyRecord { patient: correction.patient.clone(), ..study.clone() };
+        let records = by.record(&Concerning::Each([&moved, study].map(Concerning::filed).into()))?;
+        let correct = || self.images.correct(&current, &correction, &copied);
+        let corrected = self.catalogue.attaching(records, uid, &by.why, correct)?;
         let study = self.own_study(&study.description.study)?;
         let resolution = self.identities.resolve(&study)?;
         self.reconciler.check_patient(&before)?;
@@ -320,7 +370,7 @@ impl IdentityReview {
                 || !holds::resends(view, uid)?.is_empty()))
     }
 
-    fn accept(&self, uids: &[String], justification: &Justification) -> Result<Decided> {
+    fn accept(&self, uids: &[String], by: &Decider) -> Result<Decided> {
         let identities = &self.identities;
         let first = self.own_study(uids.first().ok_or(IdentityError::NoStudies)?)?;
         let local = identities.resolve(&first)?.local;
@@ -337,12 +387,13 @@ impl IdentityReview {
                 statements.extend(identities.rows.of(local)?.iter().map(of_row));
             }
         }
-        let mut batch = Batch::new();
+        let mut batch =
+            by.record(&Concerning::Each(uids.iter().map(|it| Concerning::Study(it.trim().into())).collect()))?;
         if !identities.accept_statements(&mut batch, &statements) {
             return Err(IdentityError::NoConflict.into());
         }
         let what = format!("accepted {} studies as one person's, among them {}", uids.len(), uids[0]);
-        self.log_and_submit(batch, justification, &local, what)?;
+        self.log_and_submit(batch, &by.why, &local, what)?;
         let mut still_in_doubt = Vec::new();
         for (study, _) in &group.studies {
             self.reconciler.check(study)?;
@@ -353,15 +404,9 @@ impl IdentityReview {
         Ok(Decided::Accepted { studies: uids.len(), still_in_doubt })
     }
 
-    async fn confirm(
-        &self,
-        caller: &Caller,
-        patient: &str,
-        identifier: &str,
-        justification: &Justification,
-    ) -> Result<Decided> {
+    async fn confirm(&self, patient: &str, identifier: &str, by: &Decider) -> Result<Decided> {
         let (local, identifier) =
-            (self.input.parse(&self.input.qualify(caller, patient))?, self.input.parse(identifier)?.unified());
+            (self.input.parse(&self.input.qualify(&by.caller, patient))?, self.input.parse(identifier)?.unified());
         let defect = match identifier.defect() {
             _ if local.kind().is_person_wide() => Err(IdentityError::LocalIdRequired),
             None => Err(IdentityError::NothingToConfirm),
@@ -373,11 +418,13 @@ impl IdentityReview {
             written.split_once(':').ok_or_else(|| SiteError::inconsistent("an identifier has no kind"))?;
         let fields = [local.issuer().as_str(), local.reveal(), kind, value, "", "", ""].map(str::to_owned).to_vec();
         let row = Row::parse(fields.clone(), &self.identities.issuers)?.parsed;
-        let mut batch = Batch::new();
+        let mut batch = by.record(&Concerning::Patient(patient.to_owned()))?;
         self.identities.rows.confirm(&mut batch, &row);
-        self.log_and_submit(batch, justification, row.local(), format!("confirmed {written} although {defect}"))?;
-        let report =
-            self.crosswalk.load(caller, LoadCrosswalk { rows: vec![(1, fields)], ..Default::default() }).await?;
+        self.log_and_submit(batch, &by.why, row.local(), format!("confirmed {written} although {defect}"))?;
+        let report = self
+            .crosswalk
+            .load_from(Source::Decision, &by.caller, LoadCrosswalk { rows: vec![(1, fields)], ..Default::default() })
+            .await?;
         match report.refused.first() {
             Some((_, why)) => Err(IdentityError::ConfirmedNotLinked(Box::new(why.clone())).into()),
             None => Ok(Decided::Confirmed { patient: row.local().clone(), identifier, report: Box::new(report) }),

@@ -10,7 +10,6 @@ use tessera_policy::{Identifier, is_placeholder_patient_id};
 
 use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
-use crate::features::orders::{OrderRequest, Unapplied};
 use crate::store::tables;
 use crate::{Caller, Result, SiteError};
 
@@ -79,7 +78,7 @@ impl IdentityFeed {
         documents.sort_by_key(|it| it.0.clone());
         let mut sent = sent.to_owned();
         // These count as they arrive: a wrong clock must not block corrections, and 9999 may be many patients.
-        let horizon = self.merges.orders.standards.today()?.plus(2).compact();
+        let horizon = self.merges.orders.today()?.plus(2).compact();
         if sent.is_empty() || sent > horizon || is_placeholder_patient_id(local.reveal()) {
             let known = own.times.iter().chain([&own.merged]).chain(documents.iter().map(|it| &it.0));
             sent = known.max().cloned().unwrap_or_default();
@@ -140,7 +139,7 @@ impl IdentityFeed {
             Err(refusal @ SiteError::Identity(_)) => outcome.refused.push(refusal),
             Err(error) => return Err(error),
         }
-        self.merges.orders.update_patient(program, id, &survivor).await
+        self.merges.orders.on_patient_changed(program, id, &survivor).await
     }
 
     /// Like [`Self::update`], in the order of `sent`. Open orders get the patient's data.
@@ -150,31 +149,25 @@ impl IdentityFeed {
         (patient, documents): (&PatientRecord, &[String]),
         sent: &str,
     ) -> Result<FeedOutcome> {
-        let later = self.later(program, patient, sent)?;
-        self.note(program, &later, &valid(documents), None)?;
-        let mut outcome = self.update(program, patient, &later.without(documents, &[true, false])).await?;
-        self.merges.orders.update_patient(program, &patient.patient_id, &later.patient).await?;
-        self.repeat_merge(program, &later, &mut outcome).await?;
-        Ok(outcome)
+        let update =
+            |latest| async move { self.merges.orders.on_patient_changed(program, &patient.patient_id, &latest).await };
+        Ok(self.report_with(program, (patient, documents), sent, update).await?.0)
     }
 
-    /// Applies one message's orders, with what it says about their patient.
-    pub async fn report_orders(
+    /// Applies what a message says about its patient, and then the rest of it with the patient's latest data.
+    pub(crate) async fn report_with<T, F: Future<Output = Result<T>>>(
         &self,
         program: &Caller,
         (patient, documents): (&PatientRecord, &[String]),
-        mut requests: Vec<OrderRequest>,
-    ) -> Result<(FeedOutcome, Vec<Unapplied>)> {
-        let later = self.later(program, patient, requests.first().map_or("", |it| it.sent.as_str()))?;
+        sent: &str,
+        rest: impl FnOnce(PatientRecord) -> F,
+    ) -> Result<(FeedOutcome, T)> {
+        let later = self.later(program, patient, sent)?;
         self.note(program, &later, &valid(documents), None)?;
-        // First, since the order's check looks the patient up under these documents.
         let mut outcome = self.update(program, patient, &later.without(documents, &[true, false])).await?;
-        for request in &mut requests {
-            request.details.patient.clone_from(&later.patient);
-        }
-        let unapplied = self.merges.orders.apply(program, &requests).await;
+        let applied = rest(later.patient.clone()).await;
         self.repeat_merge(program, &later, &mut outcome).await?;
-        Ok((outcome, unapplied?))
+        Ok((outcome, applied?))
     }
 
     /// Like [`Self::merge`], in the order of `sent`. Open orders move to the survivor.
@@ -203,9 +196,9 @@ impl IdentityFeed {
         }
         self.note(program, &later, &valid(&given), Some(&dropped))?;
         if let Some(id) = prior_id {
-            self.merges.orders.update_patient(program, id, &later.patient).await?;
+            self.merges.orders.on_patient_changed(program, id, &later.patient).await?;
         }
-        self.merges.orders.update_patient(program, &survivor.patient_id, &later.patient).await?;
+        self.merges.orders.on_patient_changed(program, &survivor.patient_id, &later.patient).await?;
         self.repeat_merge(program, &later, &mut outcome).await?;
         Ok(outcome)
     }

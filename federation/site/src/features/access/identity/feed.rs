@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_policy::{Demographics, Identifier, is_placeholder_patient_id};
+use tessera_storage::engine::Batch;
 
 use super::crosswalk::Amendment;
 use super::{
@@ -140,11 +141,7 @@ impl IdentityFeed {
     }
 
     async fn amend(&self, caller: &Caller, amendment: Amendment, outcome: &mut FeedOutcome) -> Result<()> {
-        let about = Concerning::Patient(amendment.local.reveal_command_form());
-        let (report, is_changed) = self.crosswalk.amend(amendment).await?;
-        if is_changed {
-            self.audit.record_change(caller, Action::CrosswalkChanged, about, "from the patient feed".into()).await;
-        }
+        let report = self.crosswalk.amend(caller, amendment).await?;
         outcome.refused.extend(report.refused.into_iter().map(|(_, why)| why));
         outcome.contradicted.extend(report.contradicted.into_iter().map(|(_, why)| why));
         Ok(())
@@ -208,16 +205,20 @@ impl IdentityFeed {
         let mut dropped = replaced(&stated, prior_documents, prior.is_some());
         let all = self.joined_documents(retired.iter().chain([&local]), &stated, &dropped)?;
         if let Some(prior) = &prior {
-            let is_repeated = self.retired(&local)?.contains(prior);
-            self.merges.journal(caller, (prior, &local, survivor), [&stated, &valid(prior_documents), &dropped])?;
+            let mut batch = Batch::new();
             // Before the rows change, so that each record names only its own patient.
-            if !is_repeated {
+            if !self.retired(&local)?.contains(prior) {
                 let both =
                     Concerning::Each([prior, &local].map(|id| Concerning::Patient(id.reveal_command_form())).into());
-                self.audit
-                    .record_change(caller, Action::IdentityDecided, both, "merge: from the patient feed".into())
-                    .await;
+                self.audit.stage(&mut batch, caller, Action::IdentityDecided, &both, "merge: from the patient feed")?;
             }
+            self.merges.journal(
+                batch,
+                caller,
+                (prior, &local, survivor),
+                [&stated, &valid(prior_documents), &dropped],
+            )?;
+            self.audit.sync().await?;
         }
         // The invalid ones too, so that the outcome names them.
         let mut numbers = documents.to_vec();

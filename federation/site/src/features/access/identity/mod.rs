@@ -40,6 +40,7 @@ pub use input::{Hint, PatientInput};
 pub(crate) use links::CONFIRMED;
 pub use links::Links;
 pub use merges::{Listed, MergeEntry, Merges, Undone};
+pub(crate) use merges::{PatientOrders, Placed};
 pub use reconcile::Reconciler;
 pub use resolve::Identities;
 pub use review::{IdentityIssue, IdentityReview, IssueDetail, OpenReviews, Page};

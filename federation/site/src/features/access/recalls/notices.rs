@@ -87,12 +87,12 @@ impl RecallNotices {
         let Some(Notice { id, site, recall, patient, .. }) = notice.filter(|it| it.is_for(caller)) else {
             return Ok(());
         };
-        let ticket = RECALL_NOTICES.remove(&self.store, &id)?;
         let detail =
             format!("recall of {} by {}: {}", recall.study.study_uid, recall.study.site, <&str>::from(recall.cause));
         let (caller, about) = (Caller { site, ..caller.clone() }, Concerning::Identifiers(patient));
-        self.audit.record_change(&caller, Action::AlertAcknowledged, about, detail).await;
-        self.store.durable(ticket).await
+        let mut batch = self.audit.batch_about(&caller, Action::AlertAcknowledged, &about, &detail)?;
+        RECALL_NOTICES.delete(&self.store, &mut batch, &id);
+        self.audit.durable(self.store.submit(batch)?).await
     }
 
     /// Takes the patient's name off a study's open notices. They stay, because a doctor may still have to act.

@@ -236,17 +236,18 @@ impl Recalls {
             }
             let recall = Recall { disclosure: *id, study: study.clone(), user, cause, label, only_for };
             self.messages.put(&mut batch, (study.site.clone(), to.clone(), Topic::RECALL), *id.as_bytes(), &recall)?;
+            let about = Concerning::Identifiers(then.patient.clone());
+            let detail = format!("{} from {to}: {}", study.study_uid, <&str>::from(cause));
+            self.audit.stage(&mut batch, &Caller::anonymous(study.site.clone()), Action::Recalled, &about, &detail)?;
         }
         let has_ended = self.is_outdated(watch.at) || watch.told.contains(&ENDED);
         self.holder.watched.update(study.study_uid.as_str(), batch, |all| match has_ended {
             true => all.retain(|it| it.id != *id),
             false => all.iter_mut().filter(|it| it.id == *id).for_each(|it| it.clone_from(&watch)),
         })?;
-        for (cause, _) in causes {
+        if !causes.is_empty() {
             self.messages.wake();
-            let about = Concerning::Identifiers(then.patient.clone());
-            let detail = format!("{} from {to}: {}", study.study_uid, <&str>::from(cause));
-            self.audit.record_change(&Caller::anonymous(study.site.clone()), Action::Recalled, about, detail).await;
+            self.audit.sync().await?;
         }
         Ok(())
     }

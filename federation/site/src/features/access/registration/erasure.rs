@@ -19,6 +19,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::registrations::{ERASURES, ErasureDecision};
 use super::{RegistrationError, Registrations};
 use crate::clock::Clock;
+use crate::features::audit::{Action, Audit, Concerning};
 use crate::ledger::{AccessChanges, ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::store::Store;
@@ -45,6 +46,7 @@ pub struct Erased {
 }
 
 pub struct Erasure {
+    pub(crate) audit: Arc<Audit>,
     pub(crate) registrations: Arc<Registrations>,
     pub(crate) keys: Arc<PatientKeys>,
     pub(crate) commands: Arc<Commands>,
@@ -79,6 +81,8 @@ impl Erasure {
         let ticket = {
             let (_writing, mut batch) = (self.registrations.catalogue.lock(), Batch::new());
             ERASURES.put(&self.store, &mut batch, &study, &decision);
+            let about = Concerning::Study(study.clone());
+            self.audit.stage(&mut batch, caller, Action::StudyErased, &about, &decision.reason)?;
             crate::catalogue::mark_changed(&mut batch, &study);
             if self.store.restored().is_some()
                 && let Some(mut it) = crate::catalogue::study(self.registrations.catalogue.view(), &study)?
@@ -87,7 +91,7 @@ impl Erasure {
             }
             self.store.submit(batch)?
         };
-        self.store.durable(ticket).await?;
+        self.audit.durable(ticket).await?;
         self.changes.local_change();
         self.erase_records(&study, known).await
     }

@@ -34,13 +34,16 @@ pub use restore::{MissingStudies, RestoreCheck};
 pub(crate) use worker::FAILURES_MAX;
 
 use crate::ledger::ForeignRecord;
+use crate::message;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "registration.", serialize_all = "snake_case")]
 pub enum RegistrationError {
-    #[error("study {study} is stored, but was not registered within {seconds} s. The node keeps trying")]
+    #[error("{}", message!(
+        "study {study} is stored, but was not registered within {seconds} s. The node keeps trying"
+    ))]
     TimedOut { study: String, seconds: u64 },
-    #[error("this hospital has not registered study {0}")]
+    #[error("{}", message!("this hospital has not registered study {_0}"))]
     NotRegistered(String),
     #[error("a reason is required: it is recorded with the decision")]
     ReasonRequired,
@@ -50,13 +53,15 @@ pub enum RegistrationError {
         "the study is no longer disclosed to anyone, but its registration is still pending: retry when it is certified"
     )]
     StillPending,
-    #[error("cannot read all of this hospital's records for the patient; retry later: {0}")]
+    #[error("{}", message!("cannot read all of this hospital's records for the patient; retry later: {_0}"))]
     RecordsUnreadable(Cause),
     #[error("all ledger records of the study are already erased")]
     AlreadyErased,
-    #[error("this node no longer discloses the study to anyone, but cannot erase it: {0}")]
+    #[error("{}", message!("this node no longer discloses the study to anyone, but cannot erase it: {_0}"))]
     ForeignRecord(ForeignRecord),
-    #[error("study {0} is stored, and will be registered once an operator confirms the restored node's restrictions")]
+    #[error("{}", message!(
+        "study {_0} is stored, and will be registered once an operator confirms the restored node's restrictions"
+    ))]
     RestoreUnconfirmed(String),
     #[error(
         "the ledger may hold further restrictions, and this node has not caught up with it; retry when the core is \

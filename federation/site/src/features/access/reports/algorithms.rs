@@ -67,14 +67,13 @@ impl Reports {
                 return Err(ReportError::InvalidAlgorithm.into());
             }
             catalogue::store(&mut batch, KEY.to_vec(), &all);
+            let detail = format!("algorithms: {all:?}");
+            self.audit.stage(&mut batch, caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
             self.catalogue.submit(batch).map(|_| all)?
         };
         self.changes.local_change();
-        self.audit
-            .record_change(caller, Action::DeviceChanged, Concerning::Nobody, format!("algorithms: {all:?}"))
-            .await;
         let (catalogue, today) = (self.catalogue.clone(), Day::at(self.runtime.clocks().wall.0, 0));
         self.runtime.offload(move || reassess(&catalogue, today)).await?;
-        self.store.sync().await.map(|()| all)
+        self.audit.sync().await.map(|()| all)
     }
 }

@@ -2,13 +2,33 @@
 
 use tessera_clinical::capture::{CaptureKind, MODEL};
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::Reports;
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::{self, ObjectRecord, Retirement, retired};
+use crate::catalogue::{self, ObjectRecord, retired};
 use crate::features::audit::{Action, Concerning};
-use crate::features::orders::CaptureRefusal;
 use crate::{Caller, Result};
+
+#[derive(Debug, thiserror::Error)]
+pub enum CaptureRefusal {
+    #[error("this hospital has no single named patient with this ID; register the patient, or choose an examination")]
+    UnknownPatient,
+    #[error("this patient has no single such study or open order here; choose again")]
+    UnknownStudy,
+    #[error("a photographed film has a study of its own; choose only the patient")]
+    Film,
+    #[error("this file would close an order that it does not fulfil; choose only the patient, or wait for the images")]
+    OpenOrder,
+    #[error("only a doctor or the reporting system may file a report; choose another kind")]
+    Report,
+    #[error("the date must be today or earlier")]
+    Date,
+    #[error("this study has no such filed picture, video or document; search for the patient again")]
+    UnknownFile,
+    #[error("only a doctor or the reporting system may withdraw a report")]
+    ReportWithdrawal,
+}
 
 impl Reports {
     /// The files that were added to a study, oldest first. The caller checks and audits the access. It may block.
@@ -37,16 +57,12 @@ impl Reports {
             }
             return self.withdraw(caller, study, sop, reason).await.map(|_| Ok(()));
         }
-        let is_present = catalogue::object(self.catalogue.view(), sop)?.is_some();
-        let (catalogue, it, now_ms) = (self.catalogue.clone(), object.description, self.runtime.clocks().wall.0);
-        let retire = move || catalogue.retire_objects(&it.study, &[it.sop_instance], Retirement::Withdrawn, now_ms);
-        self.runtime.offload(retire).await?;
-        self.changes.local_change();
-        if is_present {
+        let mut batch = Batch::new();
+        if catalogue::object(self.catalogue.view(), sop)?.is_some() {
             let (about, detail) = (Concerning::Study(study.to_owned()), format!("{sop}: {}", why.reason));
-            self.audit.record_change(caller, Action::CaptureWithdrawn, about, detail).await;
+            self.audit.stage(&mut batch, caller, Action::CaptureWithdrawn, &about, &detail)?;
         }
-        self.store.sync().await.map(Ok)
+        self.retire_durably(batch, study, vec![sop.to_owned()]).await.map(Ok)
     }
 
     fn own_capture(&self, caller: &Caller, study: &str, sop: &str) -> Result<Option<ObjectRecord>> {

@@ -9,8 +9,10 @@ use std::sync::{Arc, Mutex};
 
 use tessera_clinical::facts::is_report;
 use tessera_policy::Uid;
+use tessera_storage::engine::Batch;
 
 pub use algorithms::is_from_algorithm;
+pub use captures::CaptureRefusal;
 pub use feed::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
 
 use crate::catalogue::quarantine::Justification;
@@ -23,12 +25,12 @@ use crate::features::identity::IdentityError;
 use crate::ledger::AccessChanges;
 use crate::ports::{Images, ReportFacts, Runtime};
 use crate::store::Store;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 #[derive(Clone, Debug, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
 #[strum(prefix = "report.", serialize_all = "snake_case")]
 pub enum ReportError {
-    #[error("the study has no report {0}; list its reports again")]
+    #[error("{}", message!("the study has no report {_0}; list its reports again"))]
     NotFound(String),
     #[error("the study consists only of reports, so nothing would move; keep a report, or withdraw them")]
     NothingToMove,
@@ -147,26 +149,30 @@ impl Reports {
 
     async fn retire(&self, caller: &Caller, study: &str, sops: Vec<String>, reason: &str) -> Result<Vec<String>> {
         let (catalogue, images, uid) = (self.catalogue.clone(), self.images.clone(), study.to_owned());
-        let now_ms = self.runtime.clocks().wall.0;
-        let withdrawn = self.runtime.offload(move || retire_versions(&catalogue, &*images, &uid, sops, now_ms)).await?;
-        self.changes.local_change();
-        self.store.sync().await?;
-        for sop in &withdrawn {
-            let about = Concerning::Study(study.to_owned());
-            self.audit.record_change(caller, Action::ReportWithdrawn, about, format!("{sop}: {reason}")).await;
+        let (all, present) = self.runtime.offload(move || versions(&catalogue, &*images, &uid, sops)).await?;
+        let (mut batch, about) = (Batch::new(), Concerning::Study(study.to_owned()));
+        for sop in &present {
+            self.audit.stage(&mut batch, caller, Action::ReportWithdrawn, &about, &format!("{sop}: {reason}"))?;
         }
-        Ok(withdrawn)
+        self.retire_durably(batch, study, all).await.map(|()| present)
+    }
+
+    async fn retire_durably(&self, batch: Batch, study: &str, sops: Vec<String>) -> Result<()> {
+        let (catalogue, uid, now_ms) = (self.catalogue.clone(), study.to_owned(), self.runtime.clocks().wall.0);
+        let retire = move || catalogue.retire_objects_with(batch, &uid, &sops, (Retirement::Withdrawn, now_ms));
+        let ticket = self.runtime.offload(retire).await?;
+        self.changes.local_change();
+        self.audit.durable(ticket).await
     }
 }
 
-/// Retires reports with all that they replaced, which would otherwise be current again. Returns those that were here.
-fn retire_versions(
+/// These reports with all that they replaced, which would otherwise be current again, and those of them that are here.
+fn versions(
     catalogue: &Catalogue,
     images: &dyn Images,
     study: &str,
     mut open: Vec<String>,
-    now_ms: u64,
-) -> Result<Vec<String>> {
+) -> Result<(Vec<String>, Vec<String>)> {
     let (mut all, mut present) = (BTreeSet::new(), Vec::new());
     let mut documents = catalogue::objects_of(catalogue.view(), study, None)?;
     documents.retain(catalogue::moves::is_document);
@@ -187,6 +193,5 @@ fn retire_versions(
             present.push(sop);
         }
     }
-    catalogue.retire_objects(study, &Vec::from_iter(all), Retirement::Withdrawn, now_ms)?;
-    Ok(present)
+    Ok((Vec::from_iter(all), present))
 }

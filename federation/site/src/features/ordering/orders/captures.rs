@@ -12,27 +12,8 @@ use super::service::is_open;
 use super::{Order, Orders, worklist_accession};
 use crate::catalogue::renditions::derived_uid;
 use crate::catalogue::{self, Description, LocalPatient, StudyRecord};
+use crate::features::reports::CaptureRefusal;
 use crate::{Caller, Result};
-
-#[derive(Debug, thiserror::Error)]
-pub enum CaptureRefusal {
-    #[error("this hospital has no single named patient with this ID; register the patient, or choose an examination")]
-    UnknownPatient,
-    #[error("this patient has no single such study or open order here; choose again")]
-    UnknownStudy,
-    #[error("a photographed film has a study of its own; choose only the patient")]
-    Film,
-    #[error("this file would close an order that it does not fulfil; choose only the patient, or wait for the images")]
-    OpenOrder,
-    #[error("only a doctor or the reporting system may file a report; choose another kind")]
-    Report,
-    #[error("the date must be today or earlier")]
-    Date,
-    #[error("this study has no such filed picture, video or document; search for the patient again")]
-    UnknownFile,
-    #[error("only a doctor or the reporting system may withdraw a report")]
-    ReportWithdrawal,
-}
 
 /// What a patient's files can be added to, at the caller's site.
 pub struct CaptureTargets {

@@ -25,9 +25,12 @@ mod unnumbered;
 
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::message;
+
+pub use crate::features::reports::CaptureRefusal;
 pub use accessions::{AccessionCache, worklist_accession};
 pub(crate) use book::OrderBook;
-pub use captures::{CaptureRefusal, CaptureTargets, NewCapture};
+pub use captures::{CaptureTargets, NewCapture};
 pub use contacts::{Contacts, Referral};
 pub use follow_up::OrderFollowUp;
 pub use order::{Order, OrderDetails, OrderId, OrderState, Step};
@@ -40,13 +43,13 @@ pub use studies::ReportSubject;
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "order.", serialize_all = "snake_case")]
 pub enum OrderError {
-    #[error("this node has {} open orders, which is the limit", book::ORDERS_MAX)]
+    #[error("{}", message!("this node has {} open orders, which is the limit", book::ORDERS_MAX))]
     TooMany,
     #[error("the number belongs to another patient's order; cancel that order, or use a new number")]
     OtherPatient,
     #[error("the study is another patient's; correct the report, or the study's patient")]
     StudyOfOtherPatient,
-    #[error("the study and the report disagree on the patient's {0}; correct either")]
+    #[error("{}", message!("the study and the report disagree on the patient's {_0}; correct either"))]
     Contradicted(String),
     #[error("the patient has several studies with this accession number; send the Study Instance UID")]
     AmbiguousStudy,

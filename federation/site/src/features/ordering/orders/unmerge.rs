@@ -1,29 +1,63 @@
-//! Gives orders back to their patient when a merge is undone.
+//! Makes orders follow their patient through updates, merges and undone merges.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::any::Any;
 
+use futures::future::BoxFuture;
+use tessera_clinical::Day;
 use tessera_policy::Identifier;
 
 use super::service::is_open;
 use super::studies::fulfils;
-use super::{Order, OrderId, OrderState, Orders};
-use crate::Result;
+use super::{Order, OrderId, OrderRequest, OrderState, Orders, Unapplied};
 use crate::catalogue::StudyRecord;
-use crate::features::identity::PatientRecord;
+use crate::features::identity::{FeedOutcome, IdentityFeed, Listed, PatientOrders, PatientRecord, Placed};
+use crate::{Caller, Result, SiteError};
 
-/// Orders, each with the patient whom it named.
-type Placed = BTreeMap<OrderId, PatientRecord>;
+fn listed_order(order: &Order) -> Listed {
+    let (it, study_uid) = (order.details.clone(), order.study_uid.clone());
+    Listed { study_uid, accession: it.accession, date: it.scheduled_date, description: it.procedure_text }
+}
 
-impl Orders {
-    /// The open orders of a patient ID, which a merge would move.
-    pub(crate) fn patients_under(&self, id: &Identifier) -> Placed {
+impl IdentityFeed {
+    /// Applies one message's orders, with what it says about their patient. The patient comes first, since an order's
+    /// check looks them up under these documents.
+    pub async fn report_orders(
+        &self,
+        program: &Caller,
+        patient: (&PatientRecord, &[String]),
+        mut requests: Vec<OrderRequest>,
+    ) -> Result<(FeedOutcome, Vec<Unapplied>)> {
+        let orders = <dyn Any>::downcast_ref::<Orders>(&*self.merges.orders);
+        let orders = orders.ok_or_else(|| SiteError::inconsistent("the identity feed has no orders"))?;
+        let sent = requests.first().map(|it| it.sent.clone()).unwrap_or_default();
+        let apply = |latest| async move {
+            requests.iter_mut().for_each(|it| it.details.patient.clone_from(&latest));
+            orders.apply(program, &requests).await
+        };
+        self.report_with(program, patient, &sent, apply).await
+    }
+}
+
+impl PatientOrders for Orders {
+    fn today(&self) -> Result<Day> {
+        self.standards.today()
+    }
+
+    fn on_patient_changed<'a>(
+        &'a self,
+        program: &'a Caller,
+        prior_id: &'a str,
+        patient: &'a PatientRecord,
+    ) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.update_patient(program, prior_id, patient))
+    }
+
+    fn patients_under(&self, id: &Identifier) -> Placed {
         let orders = self.book.of_patient(std::slice::from_ref(id));
         orders.iter().filter(|it| is_open(it)).map(|it| (it.id, it.details.patient.clone())).collect()
     }
 
-    /// Gives the orders that are under one of `from` their earlier patient. Returns all that have that patient now.
-    pub(crate) fn give_back(&self, placed: &Placed, from: &[Identifier]) -> Result<Vec<Arc<Order>>> {
+    fn give_back(&self, placed: &Placed, from: &[Identifier]) -> Result<Vec<Listed>> {
         for order in self.book.of_patient(from) {
             let Some(patient) = placed.get(&order.id) else { continue };
             let local = self.input.local_patient(&order.site, &patient.issuer, &patient.patient_id)?;
@@ -35,12 +69,11 @@ impl Orders {
         Ok(placed
             .iter()
             .filter_map(|(id, patient)| self.book.get(*id).filter(|it| it.details.patient == *patient))
+            .map(|it| listed_order(&it))
             .collect())
     }
 
-    /// Takes the clinician from the open orders that are not among `kept`, and returns them. They stay on the worklist,
-    /// but nothing is looked up for them until they are sent again.
-    pub(crate) fn suspend_others(&self, ids: &[Identifier], kept: &Placed) -> Result<Vec<Arc<Order>>> {
+    fn suspend_others(&self, ids: &[Identifier], kept: &Placed) -> Result<Vec<Listed>> {
         let mut others = self.book.of_patient(ids);
         others.retain(|it| is_open(it) && !kept.contains_key(&it.id));
         for order in &others {
@@ -49,10 +82,10 @@ impl Orders {
                 it.start_over(self.book.now());
             })?;
         }
-        Ok(others)
+        Ok(others.iter().map(|it| listed_order(it)).collect())
     }
 
-    pub(crate) fn is_fulfilled_by(&self, order: OrderId, study: &StudyRecord) -> bool {
+    fn is_fulfilled_by(&self, order: OrderId, study: &StudyRecord) -> bool {
         let order = self.book.get(order).filter(|it| it.state != OrderState::Cancelled);
         order.is_some_and(|it| fulfils(study, &it, &self.book.with_numbers(it.details.numbers())))
     }

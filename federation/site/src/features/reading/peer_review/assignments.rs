@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
-use tessera_consensus::SiteId;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use tessera_federation::wire::v2::{AssignmentTerms, Finding, Rectified};
 use tessera_federation::{AssignmentId, ledger_site};
@@ -12,8 +12,9 @@ use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::features::disclosure::ReviewAssignments;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
-use crate::store::{Cursor, Ordered, Store, side_name, tables};
+use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Result, SiteConfig, lock};
 
 /// The order of variants is part of the disk format.
@@ -79,11 +80,21 @@ static BY_TIME: Ordered<Assignment> = Ordered {
     position: |it| it.terms.assigned.0,
 };
 
+static OPEN_BY_STUDY: Ordered<Assignment> = Ordered {
+    name: "study",
+    terms: |it| Vec::from_iter((it.state == AssignmentState::Open).then(|| it.terms.study.study_uid.as_str().into())),
+    position: |_| 0,
+};
+
+static NEWEST: Ordered<Assignment> =
+    Ordered { name: "newest", terms: |_| vec![Vec::new()], position: |it| !it.terms.assigned.0 };
+
 tables! {
     /// Peer review assignment, for each party at this node: its terms, finding and rectification.
     ASSIGNMENTS: Table<(AssignmentId, bool), Assignment> {
         number: Prefix::Assignments, scope: Node,
-        key: By(|(id, is_from_sibling)| side_name(id.as_bytes(), *is_from_sibling)), format: Frozen, indexes: [BY_TIME],
+        key: By(|(id, is_from_sibling)| side_name(id.as_bytes(), *is_from_sibling)), format: Frozen,
+        indexes: [OPEN_BY_STUDY, BY_TIME, NEWEST],
         owner: Study, restore: Recovered("The other site returns it"), correction: Checked,
         deletion: Never("it is the evidence of quality control"),
     }
@@ -102,6 +113,21 @@ pub struct Assignments {
     pub(crate) updating: Mutex<()>,
 }
 
+impl ReviewAssignments for Assignments {
+    fn backs_until(
+        &self,
+        validity: &Validity,
+        id: &AssignmentId,
+        request: &RetrievalRequest,
+    ) -> Result<Option<UnixMillis>> {
+        Ok(self.backing(validity, id, request)?.map(|it| it.terms.expires))
+    }
+
+    fn lasts(&self, id: &AssignmentId) -> Result<bool> {
+        self.is_open(id)
+    }
+}
+
 impl Assignments {
     /// Held from reading an assignment until its change is submitted.
     pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
@@ -111,6 +137,10 @@ impl Assignments {
     /// Between two sites of this node, it is the holder's record.
     pub fn get(&self, id: &AssignmentId) -> Result<Option<Assignment>> {
         ASSIGNMENTS.get(&self.store, &(*id, false))
+    }
+
+    pub(super) fn open_with_study(&self, uid: &str) -> Result<Vec<Assignment>> {
+        ASSIGNMENTS.ordered(&self.store, &OPEN_BY_STUDY, vec![uid.into()], None)?.map(|it| Ok(it?.1)).collect()
     }
 
     /// The record of each party at this node.
@@ -130,6 +160,17 @@ impl Assignments {
 
     pub fn all(&self) -> Result<Vec<Assignment>> {
         ASSIGNMENTS.all(&self.store)
+    }
+
+    /// Open work and then the others, each with the newest first.
+    pub(super) fn page(&self, paging: Paging, is_wanted: impl Fn(&Assignment) -> bool) -> Result<Page<Assignment>> {
+        let is_work = |it: &Assignment| self.state(it) == AssignmentState::Open || it.awaits_rectification();
+        // Without its highest bit, a position precedes those of the index.
+        let cursor = |it: &Assignment| Cursor::of(!it.terms.assigned.0 << 1 >> 1, &(it.terms.id, it.is_incoming));
+        let work = self.unfinished()?.into_iter().filter(|it| is_work(it) && is_wanted(it));
+        let others = ASSIGNMENTS.ordered(&self.store, &NEWEST, vec![Vec::new()], paging.after)?;
+        let others = others.filter(|found| found.as_ref().map_or(true, |(_, it)| !is_work(it) && is_wanted(it)));
+        paging.take(Cursor::sorted(work.map(|it| (cursor(&it), it))).chain(others))
     }
 
     /// Those that are open, have expired or await a rectification.

@@ -89,7 +89,7 @@ impl Restrictions {
             }
             Kind::SentReferral => Ok(()),
             Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
-            Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true).map(drop),
+            Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true, Batch::new()).map(drop),
             Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),
         }
     }

@@ -33,11 +33,6 @@ use crate::{Caller, Result};
 /// How long the gateways and a confirmation wait for a restored node to catch up.
 const LEDGER_WAIT: Duration = Duration::from_secs(15);
 
-/// The reason in a holder's refusal. It is part of the protocol.
-pub(crate) const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a backup, and discloses nothing \
-                                          until its operator confirms its restrictions; retry later, or use \
-                                          break-glass in an emergency";
-
 /// [`Site::restrictions`](crate::Site::restrictions) constructs it. Its state is the store's.
 pub struct Restrictions {
     pub(crate) accounts: Arc<Accounts>,

@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use futures::channel::oneshot;
 use futures::future::AbortHandle;
+use tessera_storage::engine::Batch;
 
 use crate::catalogue::{Catalogue, StudyGuard};
 use crate::features::accounts::Tokens;
@@ -33,6 +34,7 @@ use crate::retry::Trigger;
 use crate::store::{Store, tables};
 use crate::{
     AccessServices, Base, Caller, ExchangeServices, FeedServices, LookupServices, SiteError, UserServices, lock,
+    message,
 };
 
 use driver::Driver;
@@ -67,7 +69,9 @@ pub enum TransferError {
     QueueFull,
     #[error("the transfer was cancelled")]
     Cancelled,
-    #[error("the transfer did not complete within {AGE_HOURS_MAX} hours; retry it if the study is still needed")]
+    #[error("{}", message!(
+        "the transfer did not complete within {AGE_HOURS_MAX} hours; retry it if the study is still needed"
+    ))]
     TooOld,
     #[error("the user's account is disabled, or no longer has the role in which the study was requested")]
     UserChanged,
@@ -193,6 +197,10 @@ pub struct Queue {
     runtime: Arc<dyn Runtime>,
 }
 
+fn failure_detail(request: &FetchStudy, code: &str) -> String {
+    format!("{} for {}: {code}", request.study, request.purpose)
+}
+
 fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
     let limit = if record.is_background { UNFINISHED_MAX / 2 } else { UNFINISHED_MAX };
     let has_room = table.values().filter(|it| it.now.record.end.is_none()).count() < limit;
@@ -267,18 +275,13 @@ impl Queue {
     }
 
     pub async fn sync(&self) -> Result<(), TransferError> {
-        Ok(self.store.sync().await?)
+        Ok(self.audit.sync().await?)
     }
 
     /// Stops a transfer. What has arrived is kept for as long as any partial copy.
     pub async fn cancel(&self, caller: &Caller, id: &str) -> Result<(), TransferError> {
         let record = self.owned(caller, id)?;
-        if record.end.is_none() {
-            self.change(&record.id, |entry| {
-                entry.now.record.end.is_none().then(|| entry.stop(TransferError::Cancelled, self.now_ms()))
-            })?;
-            self.audit_failure(caller, record.fetch_request(), TransferError::Cancelled.code()).await;
-        }
+        self.stop(caller, &record.id, TransferError::Cancelled, |it| it.record.end.is_none())?;
         self.sync().await
     }
 
@@ -290,7 +293,7 @@ impl Queue {
 
     /// Adds a failed fetch to the audit trail.
     pub async fn audit_failure(&self, caller: &Caller, request: FetchStudy, code: &str) {
-        let detail = format!("{} for {}: {code}", request.study, request.purpose);
+        let detail = failure_detail(&request, code);
         self.audit.record_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
     }
 
@@ -347,12 +350,22 @@ impl Queue {
         TRANSFERS.write(&self.store, &record.id, record).map(drop)
     }
 
-    /// Changes and stores a transfer, if it still exists.
-    fn change<T>(&self, id: &str, change: impl FnOnce(&mut Entry) -> T) -> crate::Result<()> {
-        let mut table = lock(&self.table);
-        let Some(entry) = table.get_mut(id) else { return Ok(()) };
-        change(entry);
-        self.save(&entry.now.record)
+    /// Ends a transfer if it still exists and `is_due`, in one write with its audit record.
+    fn stop(
+        &self,
+        caller: &Caller,
+        id: &str,
+        why: TransferError,
+        is_due: impl Fn(&Snapshot) -> bool,
+    ) -> crate::Result<()> {
+        let (mut table, mut batch) = (lock(&self.table), Batch::new());
+        let Some(entry) = table.get_mut(id).filter(|it| is_due(&it.now)) else { return Ok(()) };
+        let request = entry.now.record.fetch_request();
+        let (detail, about) = (failure_detail(&request, why.code()), Concerning::Patient(request.patient));
+        self.audit.stage(&mut batch, caller, Action::FetchFailed, &about, &detail)?;
+        entry.stop(why, self.now_ms());
+        TRANSFERS.put(&self.store, &mut batch, id, &entry.now.record);
+        self.store.submit(batch).map(drop)
     }
 
     fn remove(&self, table: &mut Table, id: &str) -> crate::Result<()> {

@@ -85,12 +85,9 @@ impl Queue {
         let now_ms = self.now_ms();
         let is_old = |it: &super::Snapshot| it.phase != Phase::Running && it.record.is_too_old(now_ms);
         for old in self.select(is_old) {
-            let record = old.record;
-            if self
-                .change(&record.id, |entry| is_old(&entry.now).then(|| entry.stop(TransferError::TooOld, now_ms)))
-                .is_ok()
-            {
-                self.audit_failure(&record.caller(), record.fetch_request(), TransferError::TooOld.code()).await;
+            let stopped = self.stop(&old.record.caller(), &old.record.id, TransferError::TooOld, is_old);
+            if let Err(error) = stopped.and(self.audit.sync().await) {
+                tracing::debug!(code = error.code(), "failed to store the end of an old transfer");
             }
         }
     }

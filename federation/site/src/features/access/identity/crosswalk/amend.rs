@@ -5,9 +5,10 @@ use std::sync::Arc;
 use tessera_policy::Identifier;
 
 use super::{CrosswalkLoader, CrosswalkReport, merge};
-use crate::Result;
+use crate::features::audit::{Action, Concerning};
 use crate::features::identity::IdentityError;
 use crate::features::identity::rows::Row;
+use crate::{Caller, Result};
 
 /// What is to change for one patient ID.
 pub(in super::super) struct Amendment {
@@ -18,17 +19,25 @@ pub(in super::super) struct Amendment {
 }
 
 impl CrosswalkLoader {
-    /// Returns the report, and whether any row has changed. The change is durable when this returns.
-    pub(in super::super) async fn amend(self: &Arc<Self>, amendment: Amendment) -> Result<(CrosswalkReport, bool)> {
-        let this = self.clone();
-        let (report, is_changed) = self.runtime.offload(move || this.store_amendment(amendment)).await?;
+    /// The change is durable when this returns.
+    pub(in super::super) async fn amend(
+        self: &Arc<Self>,
+        caller: &Caller,
+        amendment: Amendment,
+    ) -> Result<CrosswalkReport> {
+        let (this, caller) = (self.clone(), caller.clone());
+        let (report, is_changed) = self.runtime.offload(move || this.store_amendment(&caller, amendment)).await?;
         if is_changed {
-            self.store.sync().await?;
+            self.audit()?.sync().await?;
         }
-        Ok((report, is_changed))
+        Ok(report)
     }
 
-    fn store_amendment(&self, Amendment { local, added, dropped }: Amendment) -> Result<(CrosswalkReport, bool)> {
+    fn store_amendment(
+        &self,
+        caller: &Caller,
+        Amendment { local, added, dropped }: Amendment,
+    ) -> Result<(CrosswalkReport, bool)> {
         let (identities, mut report) = (&self.identities, CrosswalkReport::default());
         let mut given: Vec<_> =
             self.parse_rows((1..).zip(added).collect(), false, &mut report).into_values().flatten().collect();
@@ -51,6 +60,8 @@ impl CrosswalkLoader {
         if is_changed {
             self.remember_dropped(&local, &before, &after)?;
             edit.replace(&before, &after);
+            let about = Concerning::Patient(local.reveal_command_form());
+            self.audit()?.stage(edit.batch(), caller, Action::CrosswalkChanged, &about, "from the patient feed")?;
             edit.submit()?;
             self.changes.local_change();
         } else {

@@ -27,12 +27,12 @@ impl Merges {
     /// patient by `described`, and takes away `replaced`. The caller holds [`Self::changing`].
     pub(in super::super) fn journal(
         &self,
+        mut batch: Batch,
         caller: &Caller,
         (retired, survivor, named): (&Identifier, &Identifier, &PatientRecord),
         [stated, described, replaced]: [&[Identifier]; 3],
     ) -> Result<()> {
         let (own, others) = (self.group(retired)?, self.group(survivor)?);
-        let mut batch = Batch::new();
         let merge = if let Some(mut repeated) = MERGES.get(&self.store, &pair_name(retired, survivor))? {
             if !repeated.was_reversed {
                 self.add_holdings(&mut repeated.retired, retired)?;
@@ -64,7 +64,7 @@ impl Merges {
                 replaced: replaced.iter().cloned().collect(),
                 consents: self.consents.watermark(&all)?,
                 codes: self.consents.codes.fingerprints(&all)?,
-                encounters: self.orders.encounters.ids_under(&all),
+                encounters: self.encounters.ids_under(&all),
                 ..merge
             })
         };

@@ -5,31 +5,29 @@
 //! that only a crosswalk row attests has an empty journal.
 
 mod journal;
+mod orders;
 mod record;
 mod replay;
 mod rows;
 mod undo;
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
 
+pub(crate) use self::orders::{PatientOrders, Placed};
 use self::record::Merge;
 pub use self::record::{Listed, Undone};
 use super::{CrosswalkLoader, Identities, IdentityError, IdentityReview, PatientInput, PatientRecord};
 use crate::catalogue::quarantine::Justification;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consent::Consents;
-use crate::features::orders::Orders;
+use crate::features::encounters::Encounters;
 use crate::retry::Trigger;
-use crate::store::{Ordered, Store, tables};
+use crate::store::{Cursor, Ordered, Page, Paging, Store, tables};
 use crate::{Caller, Result};
-
-/// An older merge is found by its patient.
-const LISTED_MAX: usize = 100;
 
 /// Lists a merge under each of its patient IDs, and under the empty term.
 static NEWEST: Ordered<Merge> = Ordered {
@@ -37,6 +35,10 @@ static NEWEST: Ordered<Merge> = Ordered {
     terms: |it| vec![Vec::new(), it.retired.id.canonical_bytes(), it.survivor.id.canonical_bytes()],
     position: |it| !it.made.as_ref().map_or(0, |(at, _)| at.0),
 };
+
+fn terms_of(ids: Option<&[Identifier]>) -> Vec<Vec<u8>> {
+    ids.map_or(vec![Vec::new()], |ids| ids.iter().map(Identifier::canonical_bytes).collect())
+}
 
 tables! {
     /// Retired and surviving patient ID: what each had before their merge.
@@ -65,7 +67,8 @@ pub struct Merges {
     pub(crate) input: Arc<PatientInput>,
     pub(crate) crosswalk: Arc<CrosswalkLoader>,
     pub(crate) review: Arc<IdentityReview>,
-    pub(crate) orders: Arc<Orders>,
+    pub(crate) orders: Arc<dyn PatientOrders>,
+    pub(crate) encounters: Encounters,
     pub(crate) consents: Arc<Consents>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) store: Arc<Store>,
@@ -82,8 +85,18 @@ impl From<Merge> for MergeEntry {
 }
 
 impl Merges {
-    /// The merges of one patient, or the latest of all. Those that were made or undone last come first.
+    /// The merges of one patient, or of all. Those that were made or undone last come first.
     pub async fn list(self: &Arc<Self>, caller: &Caller, patient: Option<&str>) -> Result<Vec<MergeEntry>> {
+        Ok(self.page(caller, patient, Paging::ALL).await?.items)
+    }
+
+    /// A page of [`Self::list`].
+    pub async fn page(
+        self: &Arc<Self>,
+        caller: &Caller,
+        patient: Option<&str>,
+        paging: Paging,
+    ) -> Result<Page<MergeEntry>> {
         let qualified = patient.map(|text| self.input.qualify(caller, text));
         let patient = qualified.as_deref();
         let about = patient.map_or(Concerning::Nobody, |text| Concerning::Patient(text.to_owned()));
@@ -95,19 +108,11 @@ impl Merges {
                 && [retired, survivor].into_iter().all(|id| review.manages(&user, id).unwrap_or(false))
         };
         let this = self.clone();
-        let read = move || {
-            let undone = UNDONE_MERGES.select(&this.store, |it| is_wanted(&it.retired.id, &it.survivor.id))?;
-            Result::<Vec<_>>::Ok(
-                this.standing(ids.as_deref(), is_wanted)?.into_iter().chain(undone).map(MergeEntry::from).collect(),
-            )
-        };
-        let mut all = self.review.runtime.offload(read).await?;
-        all.sort_by_key(|it| Reverse(it.undone.as_ref().map(|undone| undone.at).or(it.made.as_ref().map(|it| it.0))));
-        all.truncate(LISTED_MAX);
-        let patients = all.iter().flat_map(|it| [&it.retired.0, &it.survivor.0]);
+        let page = self.review.runtime.offload(move || this.read_page(ids.as_deref(), is_wanted, paging)).await?;
+        let patients = page.items.iter().flat_map(|it| [&it.retired.0, &it.survivor.0]);
         let patients = patients.map(|id| Concerning::Local(caller.site.clone(), id.clone())).collect();
         self.audit.record_listed(caller, "merges", patients).await?;
-        Ok(all)
+        Ok(page)
     }
 
     /// Forgets that the merges of a retired ID were undone, so that the feed may make them again.
@@ -125,10 +130,13 @@ impl Merges {
             for side in merge.undo.iter().flat_map(|undo| &undo.sides) {
                 self.identities.change_separations(&side.ids, |it| it.refused.clear())?;
             }
-            UNDONE_MERGES.remove(&self.store, &merge.name())?;
-            self.record_for_both(caller, &merge, Action::IdentityDecided, format!("allow merge: {}", why.reason)).await;
+            let both = [&merge.retired, &merge.survivor].map(|it| Concerning::Patient(it.id.reveal_command_form()));
+            let (both, detail) = (Concerning::Each(both.into()), format!("allow merge: {}", why.reason));
+            let mut batch = self.audit.batch_about(caller, Action::IdentityDecided, &both, &detail)?;
+            UNDONE_MERGES.delete(&self.store, &mut batch, &merge.name());
+            self.store.submit(batch)?;
         }
-        self.store.sync().await
+        self.audit.sync().await
     }
 
     /// A retired ID, unless it or an ID that it is merged into is another site's.
@@ -145,8 +153,7 @@ impl Merges {
 
     /// The journalled merges of these patient IDs, or of all, newest first.
     fn journalled(&self, ids: Option<&[Identifier]>) -> Result<impl Iterator<Item = Result<Merge>>> {
-        let terms = ids.map_or(vec![Vec::new()], |ids| ids.iter().map(Identifier::canonical_bytes).collect());
-        Ok(MERGES.ordered(&self.store, &NEWEST, terms, None)?.map(|found| Ok(found?.1)))
+        Ok(MERGES.ordered(&self.store, &NEWEST, terms_of(ids), None)?.map(|found| Ok(found?.1)))
     }
 
     /// The journalled merges that retired one of these IDs.
@@ -154,27 +161,48 @@ impl Merges {
         self.journalled(Some(ids))?.filter(|it| it.as_ref().map_or(true, |it| ids.contains(&it.retired.id))).collect()
     }
 
-    /// The newest merges in force whose retired and surviving IDs are wanted. Each of them has one of any `ids`.
-    fn standing(
+    /// The merge in force that retired an ID, from the journal or else from the crosswalk's rows.
+    fn standing(&self, retired: &Identifier) -> Result<Option<Merge>> {
+        let ids = std::slice::from_ref(retired);
+        if let merge @ Some(_) = self.retiring(ids)?.pop() {
+            return Ok(merge);
+        }
+        let survivor = self.identities.rows.merged(Some(ids))?.remove(retired);
+        survivor.map(|it| Ok(Merge::of(self.party(retired)?, self.party(&it)?))).transpose()
+    }
+
+    /// The merges whose retired and surviving IDs are wanted. Each of them has one of any `ids`.
+    fn read_page(
         &self,
         ids: Option<&[Identifier]>,
         is_wanted: impl Fn(&Identifier, &Identifier) -> bool,
-    ) -> Result<Vec<Merge>> {
-        let is_listed = |it: &Result<Merge>| it.as_ref().map_or(true, |it| is_wanted(&it.retired.id, &it.survivor.id));
-        let mut found = self.journalled(ids)?.filter(is_listed).take(LISTED_MAX).collect::<Result<Vec<_>>>()?;
-        let by_rows = if found.len() < LISTED_MAX { self.identities.rows.merged(ids)? } else { BTreeMap::new() };
-        for (retired, survivor) in by_rows.iter().filter(|(retired, survivor)| is_wanted(retired, survivor)) {
-            if found.len() < LISTED_MAX && self.retiring(std::slice::from_ref(retired))?.is_empty() {
-                found.push(Merge::of(self.party(retired)?, self.party(survivor)?));
+        paging: Paging,
+    ) -> Result<Page<MergeEntry>> {
+        let cursor = |at: u64, pair: [&Identifier; 2]| {
+            Cursor::new(!at, self.store.vault().name_hash(&pair.map(Identifier::canonical_bytes).concat()))
+        };
+        let (is_listed, needed) =
+            (|it: &Merge| is_wanted(&it.retired.id, &it.survivor.id), paging.limit.saturating_add(1));
+        let standing = MERGES.ordered(&self.store, &NEWEST, terms_of(ids), paging.after)?;
+        let standing = standing.filter(|found| found.as_ref().map_or(true, |it| is_listed(&it.1)));
+        let mut found = standing.take(needed).collect::<Result<Vec<_>>>()?;
+        // Merges that only the crosswalk's rows show have no time, and come last.
+        if found.get(paging.limit).is_none_or(|it| it.0.position() == u64::MAX) {
+            let (rows, enough) = (self.identities.rows.merged(ids)?, needed.saturating_add(found.len()));
+            let rows = BTreeMap::from_iter(rows.iter().map(|pair| (cursor(0, pair.into()), pair)));
+            for (at, (retired, survivor)) in rows.into_iter().filter(|it| Some(it.0) > paging.after) {
+                if found.len() < enough
+                    && is_wanted(retired, survivor)
+                    && self.retiring(std::slice::from_ref(retired))?.is_empty()
+                {
+                    found.push((at, Merge::of(self.party(retired)?, self.party(survivor)?)));
+                }
             }
         }
-        Ok(found)
-    }
-
-    async fn record_for_both(&self, caller: &Caller, merge: &Merge, action: Action, detail: String) {
-        for party in [&merge.retired, &merge.survivor] {
-            let about = Concerning::Patient(party.id.reveal_command_form());
-            self.audit.record_change(caller, action, about, detail.clone()).await;
+        for it in UNDONE_MERGES.select(&self.store, is_listed)? {
+            let at = it.undo.as_ref().map_or(0, |undo| undo.report.at.0);
+            found.push((cursor(at, [&it.retired.id, &it.survivor.id]), it));
         }
+        paging.take(Cursor::sorted(found.into_iter().map(|(at, it)| (at, it.into()))))
     }
 }

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Identifier, Role};
 
+use super::Placed;
 use crate::features::consent::{ConsentChange, Watermark};
 use crate::features::encounters::EncounterId;
 use crate::features::identity::PatientRecord;
-use crate::features::orders::OrderId;
 
 /// What a patient had before a merge, under their own ID and those that were retired for it.
 #[derive(Serialize, Deserialize)]
@@ -19,7 +19,7 @@ pub(super) struct Party {
     /// The fields of crosswalk rows.
     pub rows: Vec<Vec<String>>,
     pub documents: BTreeSet<Identifier>,
-    pub orders: BTreeMap<OrderId, PatientRecord>,
+    pub orders: Placed,
     /// By UID.
     pub studies: BTreeMap<String, PatientRecord>,
 }

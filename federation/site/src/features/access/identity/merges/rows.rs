@@ -7,6 +7,7 @@ use tessera_storage::engine::Batch;
 
 use super::record::{Merge, Side, Undo, Undone};
 use super::{MERGES, Merges, UNDONE_MERGES};
+use crate::features::audit::{Action, Concerning};
 use crate::features::identity::feed::compete;
 use crate::features::identity::rows::Row;
 use crate::{Caller, Result};
@@ -119,6 +120,10 @@ impl Merges {
             })?;
         }
         edit.replace(&before, &after);
+        for (party, side) in [&merge.retired, &merge.survivor].into_iter().zip(&sides) {
+            let about = self.concerning_only(caller, &party.id, side)?;
+            self.audit.stage(edit.batch(), caller, Action::MergeUndone, &about, &report.reason)?;
+        }
         others.into_iter().for_each(|other| self.forget_other_side(edit.batch(), other, &sides));
         let removed_documents = &documents_in(&present) - &documents_in(&after);
         let shared_documents = &sides[0].documents & &sides[1].documents;
@@ -138,6 +143,13 @@ impl Merges {
         self.crosswalk.changes.local_change();
         self.retry.fire();
         Ok(merge)
+    }
+
+    /// The stored rows still join the two persons, and an audit record must name only its own.
+    fn concerning_only(&self, caller: &Caller, id: &Identifier, side: &Side) -> Result<Concerning> {
+        let (mut aliases, own) = (self.input.aliases(id)?, side.all());
+        aliases.retain(|it| it == id || (own.contains(it) && !self.input.config.hides_sites_from(caller)));
+        Ok(Concerning::Identifiers(aliases))
     }
 
     /// A later merge's journal took the two persons for one. Undoing that merge must not bring their documents together.

@@ -13,11 +13,9 @@ use super::record::{Listed, Merge, Party, Side, Undo, Undone};
 use super::{Merges, UNDONE_MERGES};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, Description, StudyRecord, holds};
-use crate::features::audit::{Action, Concerning};
 use crate::features::consent::Period;
 use crate::features::identity::rows::Row;
 use crate::features::identity::{IdentityError, PatientRecord};
-use crate::features::orders::Order;
 use crate::patient_keys::{Caching, Priority};
 use crate::retry::{Round, retry_on_error, run_rounds};
 use crate::{Caller, Result};
@@ -29,11 +27,6 @@ const WHY: &str = "a merge was undone";
 fn listed_study(study: &StudyRecord) -> Listed {
     let it = study.description.clone();
     Listed { study_uid: it.study, accession: it.accession, date: it.study_date, description: it.study_description }
-}
-
-fn listed_order(order: &Order) -> Listed {
-    let (it, study_uid) = (order.details.clone(), order.study_uid.clone());
-    Listed { study_uid, accession: it.accession, date: it.scheduled_date, description: it.procedure_text }
 }
 
 impl Undo {
@@ -74,19 +67,16 @@ impl Merges {
         reason: String,
         rows: Vec<Row>,
     ) -> Result<Undone> {
-        let (at, by, detail) = (self.consents.clock.wall(), caller.user.clone(), reason.clone());
+        let (at, by) = (self.consents.clock.wall(), caller.user.clone());
         let report = Undone { at, by, reason, is_pending: true, ..Undone::default() };
         let (this, operator, retired) = (self.clone(), caller.clone(), id.clone());
         let split = move || {
-            let merge = this.standing(Some(std::slice::from_ref(&retired)), |id, _| *id == retired)?.pop();
+            let merge = this.standing(&retired)?;
             merge.map(|merge| this.split(&operator, merge, report, &rows)).transpose()
         };
         let changing = self.changing.lock().await;
         let merge = match self.review.runtime.offload(split).await? {
-            Some(merge) => {
-                self.record_for_both(caller, &merge, Action::MergeUndone, detail).await;
-                merge
-            }
+            Some(merge) => self.audit.sync().await.map(|()| merge)?,
             None => {
                 let undone = UNDONE_MERGES.select(&self.store, |it| it.retired.id == id)?.into_iter();
                 undone.max_by_key(|it| it.undo.as_ref().map(|undo| undo.report.at)).ok_or(IdentityError::NotMerged)?
@@ -145,7 +135,7 @@ impl Merges {
             undo.until = Some(self.consents.watermark(&all)?);
         }
         let until = undo.until.clone();
-        let period = Period { since: &merge.consents, until: until.as_ref(), caller: &caller, audit: &self.audit };
+        let period = Period { since: &merge.consents, until: until.as_ref(), caller: &caller };
         let (mut round, ended) = (Round::Done, undo.report.ended_grants.len());
         if !undo.are_consents_done {
             let ending = self.consents.end_grants(&period, &all, &mut undo.report.ended_grants).await;
@@ -153,8 +143,7 @@ impl Merges {
         }
         if !undo.is_sorted {
             undo.report.ended_codes += self.consents.end_codes(&period, &all, &merge.codes).await?;
-            let encounters = &self.orders.encounters;
-            undo.report.ended_encounters += encounters.close_others(&caller, &all, &merge.encounters, WHY).await?;
+            undo.report.ended_encounters += self.encounters.close_others(&caller, &all, &merge.encounters, WHY).await?;
             self.sort_holdings(merge, undo)?;
         }
         if !undo.is_sorted || undo.report.ended_grants.len() > ended {
@@ -183,10 +172,8 @@ impl Merges {
     /// Returns the retired patient's orders, and finds out whose the survivor's studies are.
     fn sort_holdings(&self, Merge { retired, survivor, was_reversed, .. }: &Merge, undo: &mut Undo) -> Result<()> {
         let (ids, report) = (Vec::from_iter(undo.sides[1].ids.iter().cloned()), &mut undo.report);
-        let returned = self.orders.give_back(&retired.orders, &ids)?;
-        report.returned_orders = returned.iter().map(|it| listed_order(it)).collect();
-        report.orders_to_check =
-            self.orders.suspend_others(&ids, &survivor.orders)?.iter().map(|it| listed_order(it)).collect();
+        report.returned_orders = self.orders.give_back(&retired.orders, &ids)?;
+        report.orders_to_check = self.orders.suspend_others(&ids, &survivor.orders)?;
         report.studies_to_check.clear();
         for id in &ids {
             let mut studies = self.identities.studies_of(id)?;
@@ -201,7 +188,7 @@ impl Merges {
         }
         for id in undo.sides[0].ids.iter().filter(|_| *was_reversed) {
             let orders = self.orders.suspend_others(std::slice::from_ref(id), &retired.orders)?;
-            report.orders_to_check.extend(orders.iter().map(|it| listed_order(it)));
+            report.orders_to_check.extend(orders);
             for study in
                 self.identities.studies_of(id)?.iter().filter(|it| !retired.studies.contains_key(&it.description.study))
             {
@@ -259,11 +246,8 @@ impl Merges {
         reason: &'a str,
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            let uid = &study.description.study;
-            let both = Concerning::Each(vec![Concerning::filed(study), Concerning::Study(uid.clone())]);
-            self.review.decide(caller, patient.clone().into_move(uid, reason), Arc::new(drop)).await?;
-            self.audit.record_change(caller, Action::IdentityDecided, both, reason.into()).await;
-            Ok(())
+            let decision = patient.clone().into_move(&study.description.study, reason);
+            self.review.decide_as(caller, (decision, reason.to_owned()), None, Arc::new(drop)).await.map(drop)
         })
     }
 
