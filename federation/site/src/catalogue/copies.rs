@@ -28,6 +28,7 @@ use tessera_policy::{ConsentId, Purpose};
 use tessera_storage::engine::{Batch, Table, View};
 
 use super::{CatalogueError, Description, ObjectRecord, Phase, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord, queries};
+use crate::message;
 
 pub const COPIES: Table = "copies";
 /// The version byte of every value but manifests.
@@ -108,9 +109,9 @@ pub enum Closed {
     Withdrawn,
     #[error("a new year has begun, and its consents cannot be read with the keys stored for this copy")]
     NewYear,
-    #[error("consent {0} was revoked after it was fetched")]
+    #[error("{}", message!("consent {_0} was revoked after it was fetched"))]
     Revoked(ConsentId),
-    #[error("the patient denied access after it was fetched (denial {0})")]
+    #[error("{}", message!("the patient denied access after it was fetched (denial {_0})"))]
     Denied(ConsentId),
     #[error("it was fetched for another user, or the encounter, case or assignment has ended")]
     OtherUser,
@@ -434,10 +435,10 @@ pub fn delete(view: &dyn View, record: &CopyRecord, batch: &mut Batch) -> Result
 
 /// A data set that contradicts the manifest that lists it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error(
+#[error("{}", message!(
     "object {sop_instance} was rejected: its {what} is {found}, but the manifest lists {listed}; notify the holder's \
      operator"
-)]
+))]
 pub struct ManifestMismatch {
     pub sop_instance: String,
     pub what: &'static str,

@@ -3,6 +3,7 @@
 use tessera_storage::engine::EngineError;
 
 use super::STUDY_OBJECTS_MAX;
+use crate::message;
 
 /// Why the catalogue could not be read or changed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -22,6 +23,6 @@ pub enum CatalogueError {
     ChangedDuringCorrection,
     #[error("the working copy was evicted during the fetch; fetch it again")]
     CopyEvicted,
-    #[error("the working copy has {present} of {listed} objects; fetch it again")]
+    #[error("{}", message!("the working copy has {present} of {listed} objects; fetch it again"))]
     CopyIncomplete { present: usize, listed: usize },
 }

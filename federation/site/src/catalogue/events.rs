@@ -1,17 +1,13 @@
 //! Notifies workers of catalogue changes. The engine is wrapped, so that no writer can forget to notify.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use event_listener::Event;
 use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View};
 
 use super::CATALOGUE;
-use crate::lock;
-
-/// Further changed studies wait for the next sweep of all disclosures.
-const TOUCHED_MAX: usize = 100_000;
+use super::feed::Feed;
 
 #[derive(Default)]
 pub(super) struct Events {
@@ -24,30 +20,13 @@ pub(super) struct Events {
     pub changed: Event,
     /// Counts the writes that changed a study or a hold.
     pub study_changes: AtomicU64,
-    /// The UIDs of the studies whose disclosures have not been checked since they changed.
-    pub touched: Mutex<BTreeSet<String>>,
-    pub any_touched: Event,
     pub algorithms: Event,
-    /// Like `touched`, for the patients' text messages, once their worker has asked.
-    pub unannounced: Mutex<Option<BTreeSet<String>>>,
-}
-
-impl Events {
-    pub fn touch(&self, study: String) {
-        if let Some(all) = lock(&self.unannounced).as_mut().filter(|it| it.len() < TOUCHED_MAX) {
-            all.insert(study.clone());
-        }
-        let mut touched = lock(&self.touched);
-        if touched.len() < TOUCHED_MAX {
-            touched.insert(study);
-        }
-        self.any_touched.notify(usize::MAX);
-    }
 }
 
 pub(super) struct NotifyingEngine {
     pub engine: Arc<dyn Engine>,
     pub events: Arc<Events>,
+    pub feed: Arc<Feed>,
 }
 
 impl View for NotifyingEngine {
@@ -71,26 +50,22 @@ impl View for NotifyingEngine {
 impl Engine for NotifyingEngine {
     fn submit(&self, batch: Batch) -> Result<Ticket, EngineError> {
         let (mut opened, mut closed, mut holds, mut changed) = (false, false, false, false);
-        let (mut touched, mut algorithms) = (Vec::new(), false);
+        let mut algorithms = false;
         for operation in batch.operations() {
             match operation {
                 Operation::Put { table: CATALOGUE, key: [b'w', ..], .. } => opened = true,
                 Operation::Delete { table: CATALOGUE, key: [b'w', ..] } => closed = true,
                 Operation::Put { table: CATALOGUE, key: [b'c', ..], .. }
                 | Operation::Delete { table: CATALOGUE, key: [b'c', ..] } => holds = true,
-                Operation::Put { table: CATALOGUE, key: [b'A', study @ ..], .. } => {
-                    changed = true;
-                    touched.push(String::from_utf8_lossy(study).into_owned());
-                }
-                Operation::Delete { table: CATALOGUE, key: [b'A', ..] } => changed = true,
+                Operation::Put { table: CATALOGUE, key: [b'A', ..], .. }
+                | Operation::Delete { table: CATALOGUE, key: [b'A', ..] } => changed = true,
                 Operation::Put { table: CATALOGUE, key: [b'Z', b'A', ..], .. } => algorithms = true,
                 _ => {}
             }
         }
-        let ticket = self.engine.submit(batch)?;
+        let ticket = self.feed.submit(batch)?;
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
-        touched.into_iter().for_each(|study| events.touch(study));
         for (happened, event) in [
             (opened, &events.opened),
             (closed, &events.closed),

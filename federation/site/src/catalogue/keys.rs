@@ -15,6 +15,7 @@
 //! | `p<issuer>\0<id>\0<study>`, `d<date>\0<study>` | Indexes of studies by patient and by date |
 //! | `w<study>`, `R<study>` | Study that is still receiving; one that was reopened without a new object |
 //! | `A<study>`, `K<study>` | Study that has changed since it was assessed; since the consultations looked at it |
+//! | `Q<number>` | The feed of changed studies and patients |
 //! | `O<study>`, `O<study>\0<sop>` | Another site's study and object that left as a marked copy: [`super::outside`] |
 //! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
 //! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |

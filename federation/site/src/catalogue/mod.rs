@@ -23,6 +23,7 @@ pub mod deidentified;
 mod error;
 mod events;
 pub mod evidence;
+pub(crate) mod feed;
 mod handle;
 pub mod holds;
 mod keys;

@@ -14,6 +14,7 @@ use tessera_storage::engine::{Batch, Engine, View};
 
 use super::keys::{self, CATALOGUE, PAGE};
 use super::{CatalogueError, ObjectRecord, Quarantine, Receipt, holds};
+use crate::message;
 
 /// Hexadecimal digits in an item's ID.
 const ID_DIGITS: usize = 16;
@@ -24,7 +25,7 @@ const REASON_CHARS_MAX: usize = 1000;
 const DECISIONS_OF_ITEM_MAX: usize = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("invalid item ID {0:?}")]
+#[error("{}", message!("invalid item ID {_0:?}"))]
 pub struct InvalidItemId(String);
 
 /// The ID by which operators name an item: a hash of its key.
@@ -184,9 +185,9 @@ pub struct Justification {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JustificationError {
-    #[error("{field} is required")]
+    #[error("{}", message!("{field} is required"))]
     Missing { field: &'static str },
-    #[error("{field} must have at most {chars_max} characters")]
+    #[error("{}", message!("{field} must have at most {chars_max} characters"))]
     TooLong { field: &'static str, chars_max: usize },
 }
 

@@ -63,9 +63,9 @@ impl Catalogue {
             batch.put(CATALOGUE, declared::pinned_key(&it.study), []);
             reopen(&mut study, &mut batch);
         }
+        super::feed::Change::Study(it.study.clone()).note(&mut batch);
         self.submit(batch)?;
         drop(writing);
-        self.touch(&it.study);
         Ok(())
     }
 

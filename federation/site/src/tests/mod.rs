@@ -15,6 +15,7 @@ mod consultations;
 mod corrections;
 mod crosswalk;
 mod deadlines;
+mod delivery;
 mod denials;
 mod devices;
 mod encounters;

@@ -22,7 +22,7 @@ pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule,
 pub(crate) use source::{folded, narrow};
 pub(crate) use uncertain::{differs, note_early, review_held};
 
-use super::keys::{CATALOGUE, PAGE, load, read, read_all, store, superseded_key};
+use super::keys::{CATALOGUE, load, read, read_all, store, superseded_key};
 use super::summary::{demographics, is_same_patient};
 use super::{
     CatalogueError, Description, Disposition, ObjectRecord, Quarantine, RECEIVING_MAX, Receipt, StudyRecord, Totals,
@@ -155,9 +155,14 @@ pub(crate) fn unsent(view: &dyn View, algorithm: &str, limit: usize) -> Result<V
     last_jobs(view, &key(b'q', algorithm, &[]), limit)
 }
 
-/// Flagged ones first, and then the newest.
-pub(crate) fn undecided(view: &dyn View, site: &SiteId, task: Task) -> Result<Vec<Job>> {
-    last_jobs(view, &key(b'u', site.as_str(), &[task as u8]), PAGE)
+/// The undecided jobs at the first position from `from` on. Flagged ones come first, and then the newest.
+pub(crate) fn undecided(view: &dyn View, site: &SiteId, task: Task, from: u64) -> Result<Option<(u64, Vec<Job>)>> {
+    // A position is the inverted flag and time of a key, without the time's highest byte, which is 0.
+    let (prefix, [flag, time @ ..]) = (key(b'u', site.as_str(), &[task as u8]), (!from).to_be_bytes());
+    let end = [&prefix[..], &[flag, 0], &time, &[u8::MAX]].concat();
+    let Some((name, _)) = view.scan_back(CATALOGUE, &prefix, Some(&end), 1)?.pop() else { return Ok(None) };
+    let position = !u64::from_be_bytes(std::array::from_fn(|at| name[prefix.len() + at + usize::from(at > 0)]));
+    Ok(Some((position, last_jobs(view, &name[..prefix.len() + 9], usize::MAX)?)))
 }
 
 /// The open job with the earliest deadline.

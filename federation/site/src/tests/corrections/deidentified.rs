@@ -3,6 +3,7 @@
 use super::table::{MANUAL, happen};
 use super::{PERSON, ROW, Scene, scan};
 use crate::catalogue::Description;
+use crate::catalogue::feed::Follower;
 use crate::tests::harness::{A, B, EXAMINED};
 use crate::tests::research::{Trial, agree_on_research};
 
@@ -32,6 +33,11 @@ fn outcome_of(event: &str) -> &'static str {
     }
     happen(&scene, event, consent);
     scene.replicate();
+    let copies = &scene[A].exchange.copies;
+    scene[A].follow(Follower::DeidentifiedCopies, |it| copies.check_study(it));
+    if ["Move", "Removed row", "Erasure", "Hiding", "Deletion in the PACS"].contains(&event) {
+        assert!(copies.select_open(Some).unwrap().is_empty(), "the feed alone closes it after {event}");
+    }
     trial.run(&scene);
     match (trial.readable(&scene), trial.copies(&scene)[0].recall) {
         (0, Some(_)) => "ends !",

@@ -20,6 +20,7 @@ use tessera_policy::{Confirmation, ConsentId, Purpose, Role, SensitiveMark, Titl
 
 use super::harness::{A, B, C, CLINIC, EXAMINED, World, examined, identifier, ok, ready};
 use crate::catalogue::copies::Closed;
+use crate::catalogue::feed::Follower;
 use crate::catalogue::{self, Description};
 use crate::features::accounts::NewAccount;
 use crate::features::break_glass::{Case, OpenCase};
@@ -175,8 +176,9 @@ impl Scene {
     /// Hospital A's recalls and other messages arrive, and the ledger stands still.
     fn recall(&self) {
         let recalls = &self[A].exchange.recalls;
-        recalls.watched_studies().unwrap().iter().for_each(|study| self[A].base.catalogue.touch(study));
-        ok(recalls.check_touched());
+        self[A].follow(Follower::Identity, |it| self[A].identity.reconciler.on_change(it));
+        self[A].base.catalogue.feed.remind(Follower::Recalls, recalls.due_sweep().unwrap());
+        self[A].follow(Follower::Recalls, |it| recalls.on_change(it));
         for messages in [A, B].map(|at| &self[at].exchange.messages) {
             messages.queued().unwrap().iter().for_each(|queued| assert!(ok(messages.deliver(queued))));
         }

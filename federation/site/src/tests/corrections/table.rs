@@ -7,6 +7,7 @@ use strum::IntoEnumIterator;
 use tessera_policy::{Confirmation, ConsentId, Purpose, Role, VisibilityClass};
 
 use super::{PERSON, REPORT, ROW, Scene, archives, record};
+use crate::catalogue::feed::Follower;
 use crate::catalogue::{self, declared::Presence};
 use crate::features::accounts::AccountChange;
 use crate::features::break_glass::OpenCase;
@@ -350,4 +351,16 @@ fn what_a_restored_holder_has_recovered_follows_later_events() {
         let is_named = String::from_utf8_lossy(&kept).contains(&super::scan(EXAMINED, "X").patient_name);
         assert_eq!(is_named, event != "Erasure", "{event}");
     }
+}
+
+#[test]
+fn the_feed_ends_the_review_of_a_moved_study() {
+    let scene = Scene::linked();
+    let outcome = review(&scene);
+    scene.move_away(EXAMINED);
+    scene.recall();
+    assert_eq!(outcome(&scene), "stays");
+    scene[A].follow(Follower::PeerReviews, |it| scene[A].exchange.peer_review.check_study(it));
+    scene.recall();
+    assert_eq!(outcome(&scene), "ends");
 }

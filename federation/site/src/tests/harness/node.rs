@@ -21,8 +21,10 @@ use super::ports::{Network, NoImages, TestPeers};
 use super::transfers::TestTransfers;
 use super::{QUIET_PERIOD_MS, ok};
 use crate::catalogue::copies::COPIES;
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{CATALOGUE, Catalogue};
 use crate::ports::Runtime;
+use crate::retry::Round;
 use crate::store::{Store, VAULT, Vault};
 use crate::{DAY_MS, LocalSite, Ports, Site, SiteConfig, SiteSetup, clock, lock};
 
@@ -156,6 +158,20 @@ impl Node {
         self.identity.reconciler.scan_round().expect("a working disk");
         while self.access.sensitivity.scan_page().expect("a working disk") {}
         self.retry_conflicts();
+    }
+
+    /// One round of a worker that follows the feed.
+    pub(crate) fn follow<F: Future<Output = crate::Result<()>>>(
+        &self,
+        who: Follower,
+        handle: impl Fn(Change) -> F,
+    ) -> Round {
+        ok(self.base.catalogue.feed.catch_up(who, &*self.base.ports.runtime, handle))
+    }
+
+    pub(crate) fn follow_repeats(&self) -> Round {
+        let repeats = self.repeats();
+        self.follow(Follower::Repeats, |it| repeats.on_change(it))
     }
 
     /// One round of the workers that resubmit consents and links.
