@@ -1,5 +1,7 @@
 //! The site's encrypted local records. They share one engine with the catalogue and the outbox, so that a change and
 //! the command it causes are one atomic write.
+//!
+//! Features read and write through a [`Table`]. The functions that take a [`Prefix`] remain for released programs.
 
 mod index;
 pub(crate) mod journal;
@@ -19,7 +21,9 @@ use std::sync::Arc;
 use futures::channel::oneshot;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tessera_consensus::wire::encode;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
+use zeroize::Zeroizing;
 
 pub(crate) use index::{Entry, Index};
 pub use journal::{JournalFiles, MemoryFiles, Restore};
@@ -62,17 +66,11 @@ impl Store {
     }
 
     pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {
-        if let Some(table) = self.table_of(&self.vault.key(prefix, name)) {
-            return self.change(batch, table, name, Some(&tessera_consensus::wire::encode(value)));
-        }
-        self.vault.put(batch, prefix, name, value);
+        self.change(batch, prefix.table(name), name, Some(&Zeroizing::new(encode(value))));
     }
 
     pub fn delete(&self, batch: &mut Batch, prefix: Prefix, name: &[u8]) {
-        if let Some(table) = self.table_of(&self.vault.key(prefix, name)) {
-            return self.change(batch, table, name, None);
-        }
-        self.vault.delete(batch, prefix, name);
+        self.change(batch, prefix.table(name), name, None);
     }
 
     /// Applies a batch at once. It survives a power failure only after [`Self::durable`].

@@ -15,11 +15,25 @@ impl Cursor {
         Self((position as u128) << 64 | tiebreak as u128)
     }
 
+    /// Tells equal positions apart by an ID. Cursors appear in URLs, so it must not be a patient's.
+    pub(crate) fn of(position: u64, id: &impl serde::Serialize) -> Self {
+        let hash = blake3::hash(&tessera_consensus::wire::encode(id));
+        Self::new(position, u64::from_be_bytes(std::array::from_fn(|at| hash.as_bytes()[at])))
+    }
+
+    /// Orders items by their cursors, for [`Paging::take`].
+    pub(crate) fn sorted<T>(items: impl IntoIterator<Item = (Self, T)>) -> impl Iterator<Item = Result<(Self, T)>> {
+        let mut items = Vec::from_iter(items);
+        items.sort_by_key(|it| it.0);
+        items.into_iter().map(Ok)
+    }
+
     pub(crate) const fn position(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
-    pub(super) const fn tiebreak(self) -> u64 {
+    /// In an index, the hash of the record's name.
+    pub(crate) const fn tiebreak(self) -> u64 {
         self.0 as u64
     }
 }

@@ -202,7 +202,7 @@ macro_rules! tables {
     (@deletion $k:ty, With(|$store:ident, $owner:ident: &$o:ty| $keys:expr)) => {
         schema::OnDeletion::<$k>::With(|$store, owner, visit| {
             if let Some($owner) = owner.downcast_ref::<$o>() {
-                for key in $keys {
+                for key in IntoIterator::into_iter($keys) {
                     visit(std::borrow::Borrow::<$k>::borrow(&key));
                 }
             }

@@ -62,9 +62,7 @@ impl Vault {
 
     /// The record's key in the table [`VAULT`].
     pub fn key(&self, prefix: Prefix, name: &[u8]) -> Vec<u8> {
-        let mut key = self.key_prefix(prefix);
-        key.extend_from_slice(blake3::keyed_hash(&self.name_key, name).as_bytes());
-        key
+        self.key_in(prefix.table(name).schema(), name)
     }
 
     pub(crate) fn key_in(&self, table: &Schema, name: &[u8]) -> Vec<u8> {
@@ -80,12 +78,8 @@ impl Vault {
         bytes
     }
 
-    pub(super) fn key_prefix(&self, prefix: Prefix) -> Vec<u8> {
-        let mut bytes = vec![prefix as u8];
-        if prefix.is_per_federation() {
-            bytes.extend_from_slice(self.federation.hash().as_bytes());
-        }
-        bytes
+    fn key_prefix(&self, prefix: Prefix) -> Vec<u8> {
+        self.start_of(prefix.table(b"").schema())
     }
 
     pub fn put<T: Serialize>(&self, batch: &mut Batch, prefix: Prefix, name: &[u8], value: &T) {

@@ -90,6 +90,11 @@ impl Store {
         Ok(())
     }
 
+    #[cfg(test)]
+    pub(crate) fn journal_files(&self) -> Option<Arc<dyn JournalFiles>> {
+        self.journal.files.get().cloned()
+    }
+
     fn known_files(&self) -> Result<usize> {
         Ok(KNOWN_FILES.get(self, &())?.unwrap_or(0))
     }
