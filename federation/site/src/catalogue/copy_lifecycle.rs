@@ -45,11 +45,12 @@ impl Catalogue {
 
     /// Lets a copy be previewed under `authorisation` while it is incomplete.
     pub fn authorise_copy(&self, id: &CopyId, authorisation: Authorisation) -> Result<CopyRecord, CatalogueError> {
-        self.authorise_copy_beside(id, authorisation, &|_, _| false)
+        self.authorise_copy_beside(Batch::new(), id, authorisation, &|_, _| false)
     }
 
     pub(crate) fn authorise_copy_beside(
         &self,
+        mut batch: Batch,
         id: &CopyId,
         authorisation: Authorisation,
         is_siblings: IsSiblings<'_>,
@@ -62,7 +63,8 @@ impl Catalogue {
         (copy.study.objects, copy.study.series) = (manifest.objects.len() as u32, series.len() as u32);
         copy.authorisations.retain(|known| known.purpose != authorisation.purpose || is_siblings(id, known));
         copy.authorisations.push(authorisation);
-        self.put_copy(&copy).map(|()| copy)
+        copies::put(&mut batch, &copy);
+        Ok(self.submit(batch).map(|_| copy)?)
     }
 
     /// Ends an incomplete copy's authorisation for a purpose, because the holder has refused the rest.
@@ -95,11 +97,12 @@ impl Catalogue {
     /// Marks a copy as complete, so that it is shown under `authorisation`, and expires the earlier revisions that have an
     /// object which it lacks. The others may be on somebody's screen.
     pub fn complete_copy(&self, id: &CopyId, authorisation: Authorisation) -> Result<CopyRecord, CatalogueError> {
-        self.complete_copy_beside(id, authorisation, &|_, _| false)
+        self.complete_copy_beside(Batch::new(), id, authorisation, &|_, _| false)
     }
 
     pub(crate) fn complete_copy_beside(
         &self,
+        mut batch: Batch,
         id: &CopyId,
         authorisation: Authorisation,
         is_siblings: IsSiblings<'_>,
@@ -117,7 +120,6 @@ impl Catalogue {
         copy.state = CopyState::Complete;
         copy.authorisations.retain(|known| known.purpose != authorisation.purpose || is_siblings(id, known));
         copy.authorisations.push(authorisation);
-        let mut batch = Batch::new();
         copies::put(&mut batch, &copy);
         for mut other in copies::of_study(view, &copy.study.description.study)? {
             let is_contained = |it: Manifest| copies::hashes(&it).is_subset(&hashes);

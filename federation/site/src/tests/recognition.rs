@@ -46,7 +46,7 @@ fn fetch(world: &World, at: usize, prompt: &Prompt) {
     };
     let (person, seen) = (node.person(&patient(1)), node.replica().certified_size().0);
     let allowed = Allowed { disclosure: DisclosureId::from_bytes([1; 16]), is_complete: true };
-    ok(node.disclosure.copies.authorise(&study.copy(), &person, &scope, allowed, seen));
+    ok(node.disclosure.copies.authorise(Default::default(), &study.copy(), &person, &scope, allowed, seen));
 }
 
 fn decide(world: &World, at: usize, prompt: &Prompt, reason: Option<&str>) -> Result<Prompt> {

@@ -48,7 +48,14 @@ fn fetch(world: &World) -> CopyRecord {
     node.base.catalogue.begin_copy(&id, &manifest(world, &object), now_ms, now_ms + DAY_MS).expect("a working disk");
     node.base.catalogue.add_to_copy(&id, &object).expect("a working disk");
     let allowed = Allowed { disclosure: DisclosureId::from_bytes([1; 16]), is_complete: true };
-    ok(node.disclosure.copies.authorise(&id, &person, &scope(world, &id.holder, &study), allowed, seen))
+    ok(node.disclosure.copies.authorise(
+        Default::default(),
+        &id,
+        &person,
+        &scope(world, &id.holder, &study),
+        allowed,
+        seen,
+    ))
 }
 
 fn why_closed(world: &World) -> Option<Closed> {

@@ -76,6 +76,8 @@ impl Audit {
                 None => (None, Some(uid), Vec::new()),
             },
             Concerning::Copy(copy, uid) => {
+                // A fetch is recorded before its authorisation is stored.
+                let may_cross_sites = may_cross_sites && action != Action::Fetch;
                 (if may_cross_sites { self.fetcher_of(copy, caller)? } else { None }, Some(uid), self.of_copy(copy)?)
             }
             Concerning::Filed { site, study, patient } => {
@@ -140,8 +142,8 @@ impl Audit {
 
     /// An expert, a reviewer or an emergency looks up no patient, so only the images name the holder's.
     fn of_copy(&self, id: &CopyId) -> Result<Vec<Identifier>> {
-        let (copy, identifiers) = (copies::copy(self.catalogue.view(), id)?, self.origins.identifiers(id)?);
-        let is_emergency = copy.iter().flat_map(|it| &it.authorisations).any(|it| it.purpose == Purpose::Emergency);
+        let identifiers = self.origins.identifiers(id)?;
+        let is_emergency = self.origins.was_fetched_for(id, Purpose::Emergency)?;
         if identifiers.is_empty() || is_emergency { self.with_holders_id(id, identifiers) } else { Ok(identifiers) }
     }
 

@@ -10,6 +10,7 @@ use tessera_federation::DisclosureId;
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::Purpose;
+use tessera_storage::engine::Batch;
 
 use super::CopyOrigins;
 use super::grants::FetchScope;
@@ -185,9 +186,10 @@ impl WorkingCopies {
         Ok(is_complete)
     }
 
-    /// Authorises a copy. `seen` is the certified size at which the holder was asked.
+    /// Authorises a copy, in one write with `batch`. `seen` is the certified size at which the holder was asked.
     pub(crate) async fn authorise(
         &self,
+        batch: Batch,
         copy: &CopyId,
         person: &Person,
         scope: &FetchScope<'_>,
@@ -203,12 +205,13 @@ impl WorkingCopies {
         let expires_ms =
             limits.into_iter().flatten().fold(fetched_ms.saturating_add(self.config.working_copy_ms), u64::min);
         self.validity.store_keys(copy, &person.keys)?;
-        self.open(copy, (purpose, allowed), seen, fetched_ms..expires_ms).await
+        self.open(batch, copy, (purpose, allowed), seen, fetched_ms..expires_ms).await
     }
 
     /// The same for a break-glass case, which requests no keys. With cached ones, a withdrawal still closes the copy.
     pub(super) async fn authorise_in_emergency(
         &self,
+        batch: Batch,
         copy: &CopyId,
         case: &Case,
         allowed: Allowed,
@@ -223,13 +226,14 @@ impl WorkingCopies {
         let (purpose, fetched_ms) = (Purpose::Emergency, self.clock.now().0);
         // The limit of each user ends with their own case, so another user's fetch must not shorten it.
         let expires_ms = fetched_ms + UNREGISTERED_LIFETIME_MS;
-        self.open(copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
+        self.open(batch, copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
     }
 
     /// The same under an assignment, where the patient's keys are not known here. A consultation's owner tells this site
     /// when access ends; for peer review, the holder must soon decide again.
     pub(super) async fn authorise_assigned(
         &self,
+        batch: Batch,
         copy: &CopyId,
         purpose: Purpose,
         allowed: Allowed,
@@ -239,11 +243,12 @@ impl WorkingCopies {
         }
         let (fetched_ms, is_review) = (self.clock.now().0, purpose == Purpose::QualityReview);
         let expires_ms = fetched_ms + if is_review { PARTIAL_LOOKUP_LIFETIME_MS } else { UNREGISTERED_LIFETIME_MS };
-        self.open(copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
+        self.open(batch, copy, (purpose, allowed), WITHOUT_CONSENTS, fetched_ms..expires_ms).await
     }
 
     async fn open(
         &self,
+        batch: Batch,
         copy: &CopyId,
         (purpose, Allowed { disclosure, is_complete }): (Purpose, Allowed),
         seen: u64,
@@ -254,8 +259,8 @@ impl WorkingCopies {
         let (origins, site) = (self.origins.clone(), self.origins.fetcher_of(copy, &authorisation)?.site);
         let is_siblings = move |copy: &CopyId, it: &Authorisation| origins.is_siblings(&site, copy, it);
         let open = move || match is_complete {
-            true => catalogue.complete_copy_beside(&id, authorisation, &is_siblings),
-            false => catalogue.authorise_copy_beside(&id, authorisation, &is_siblings),
+            true => catalogue.complete_copy_beside(batch, &id, authorisation, &is_siblings),
+            false => catalogue.authorise_copy_beside(batch, &id, authorisation, &is_siblings),
         };
         Ok(self.runtime.offload(open).await?)
     }

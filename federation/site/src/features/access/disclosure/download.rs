@@ -11,6 +11,7 @@ use tessera_clinical::facts::is_report;
 use tessera_federation::DisclosureId;
 use tessera_federation::retrieve::wire::v1::{RefusalCode, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Failure, Intent, Summary};
+use tessera_storage::engine::Batch;
 
 use super::copies::Allowed;
 use super::grants::FetchScope;
@@ -27,7 +28,8 @@ use crate::features::recalls::Received;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Priority, Progress, Runtime, Stage, Transfer};
 use crate::retry::Trigger;
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::{Caller, Result, message};
 
 /// How often a running transfer checks whether its copy has been closed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -226,8 +228,10 @@ impl Download<'_> {
         let (Retrieval { copies, audit, .. }, caller) = (self.retrieval, self.caller);
         let (copy, purpose) = (self.copy(), self.intent.purpose);
         copies.drop_outdated_viewers(&caller.site, &copy, purpose)?;
+        // Only the images name an assigned study's patient, so the record of the offer names nobody.
+        let is_due = !is_audited || (allowed.is_complete && matches!(self.entitlement, Entitlement::Assigned(_)));
         let record = match self.entitlement {
-            Entitlement::Patient(person, limit) => self.authorise_for_patient(person, limit, allowed).await?,
+            Entitlement::Patient(person, limit) => self.authorise_for_patient(person, limit, allowed, is_due).await?,
             Entitlement::Emergency(case) => {
                 copies.origins.put(
                     &copy,
@@ -237,19 +241,17 @@ impl Download<'_> {
                     Some(Limit::Case(case.id())),
                 )?;
                 copies.put_grounds(&copy, self.intent, self.entitlement)?;
-                copies.authorise_in_emergency(&copy, case, allowed).await?
+                copies.authorise_in_emergency(self.audit_record(is_due)?, &copy, case, allowed).await?
             }
             Entitlement::Assigned(limit) => {
                 copies.origins.put(&copy, &[], (purpose, allowed.disclosure), caller, Some(limit))?;
                 copies.put_grounds(&copy, self.intent, self.entitlement)?;
-                copies.authorise_assigned(&copy, purpose, allowed).await?
+                copies.authorise_assigned(self.audit_record(is_due)?, &copy, purpose, allowed).await?
             }
         };
         Received::keep(&copies.validity, allowed.disclosure, self.intent, &record.study)?;
-        // Only the images name an assigned study's patient, so the record of the offer names nobody.
-        if !is_audited || (allowed.is_complete && matches!(self.entitlement, Entitlement::Assigned(_))) {
-            let detail = self.audit_detail();
-            audit.record_change(caller, Action::Fetch, Concerning::Copy(copy, self.uid().to_owned()), detail).await;
+        if is_due {
+            audit.sync().await?;
         }
         if !allowed.is_complete {
             copies.running.opened(self.uid());
@@ -257,14 +259,23 @@ impl Download<'_> {
         Ok(copies.origins.at_site(&caller.site, record))
     }
 
-    fn audit_detail(&self) -> String {
+    /// Call it once the copy's origin is stored, which names the patient.
+    fn audit_record(&self, is_due: bool) -> Result<Batch> {
+        let about = Concerning::Copy(self.copy(), self.uid().to_owned());
+        match is_due {
+            true => self.retrieval.audit.batch_about(self.caller, Action::Fetch, &about, self.audit_detail()),
+            false => Ok(Batch::new()),
+        }
+    }
+
+    fn audit_detail(&self) -> Message {
         let case = match self.entitlement {
             Entitlement::Assigned(Limit::Consultation(case))
-            | Entitlement::Patient(_, Some(Limit::Prior { case, .. })) => format!(" {case}"),
-            _ => String::new(),
+            | Entitlement::Patient(_, Some(Limit::Prior { case, .. })) => message!(" {case}"),
+            _ => Message::default(),
         };
         let prefetched = if self.how.priority == Priority::Background { ", prefetched" } else { "" };
-        format!("from {} for {}{case}{prefetched}", self.intent.study.site, self.intent.purpose)
+        message!("from {} for {}{case}{prefetched}", self.intent.study.site, self.intent.purpose)
     }
 
     async fn authorise_for_patient(
@@ -272,6 +283,7 @@ impl Download<'_> {
         person: &Person,
         limit: Option<Limit>,
         allowed: Allowed,
+        is_audit_due: bool,
     ) -> Result<CopyRecord> {
         let (Retrieval { copies, clock, .. }, caller) = (self.retrieval, self.caller);
         let (copy, study, purpose) = (&self.copy(), &self.intent.study, self.intent.purpose);
@@ -288,7 +300,9 @@ impl Download<'_> {
             purpose,
             at: clock.now(),
         };
-        let record = copies.authorise(copy, person, &scope, allowed, self.intent.seen.size.0).await?;
+        let record = copies
+            .authorise(self.audit_record(is_audit_due)?, copy, person, &scope, allowed, self.intent.seen.size.0)
+            .await?;
         if limit.is_none() {
             copies.origins.remove_limits(&caller.site, copy, purpose)?;
         }

@@ -27,7 +27,7 @@ use crate::features::registration::modalities;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::Store;
-use crate::{Caller, Result, SiteConfig, lock};
+use crate::{Caller, Result, SiteConfig, lock, message};
 
 /// How long a lookup waits for this replica to reach the requester's, which may hold a new consent or revocation.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
@@ -255,15 +255,15 @@ impl Offers {
         let (user, role) = (format!("{}@{}", lookup.user.user(), lookup.user.site()), lookup.user.role());
         let caller = Caller { is_confined: true, ..Caller::operator(lookup.holder.clone(), &user, role) };
         let outcome = match reply {
-            SiteReply::Studies { studies, .. } => format!("{} studies described", studies.len()),
-            _ => "refused".to_owned(),
+            SiteReply::Studies { studies, .. } => message!("{} studies described", studies.len()),
+            _ => "refused".into(),
         };
         let (action, detail) = match &lookup.emergency {
             Some(it) => {
-                (audit::Action::BreakGlassReceived, format!("case {}, {outcome}: {}", it.case, it.reason.reveal()))
+                (audit::Action::BreakGlassReceived, message!("case {}, {outcome}: {}", it.case, it.reason.reveal()))
             }
-            None => (audit::Action::DirectLookupReceived, format!("for {}, {outcome}", lookup.purpose)),
+            None => (audit::Action::DirectLookupReceived, message!("for {}, {outcome}", lookup.purpose)),
         };
-        self.audit.record_access(&caller, action, Concerning::Identifiers(lookup.patient.clone()), detail).await
+        self.audit.log_access(&caller, action, Concerning::Identifiers(lookup.patient.clone()), detail).await
     }
 }

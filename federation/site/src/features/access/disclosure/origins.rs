@@ -256,6 +256,10 @@ impl CopyOrigins {
         self.store.submit(batch).map(drop)
     }
 
+    pub(crate) fn was_fetched_for(&self, copy: &CopyId, purpose: Purpose) -> Result<bool> {
+        Ok(self.get(copy)?.sites.contains_key(&purpose))
+    }
+
     pub(crate) fn identifiers(&self, copy: &CopyId) -> Result<Vec<Identifier>> {
         Ok(self.get(copy)?.identifiers)
     }

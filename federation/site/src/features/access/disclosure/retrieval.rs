@@ -31,7 +31,7 @@ use crate::features::identity::PatientInput;
 use crate::features::policy::Policy;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Peers, Priority, Runtime, Transfers};
-use crate::{Caller, Result, SiteConfig, SiteError};
+use crate::{Caller, Result, SiteConfig, SiteError, message};
 
 #[derive(Clone, Debug)]
 pub struct FetchStudy {
@@ -242,7 +242,7 @@ impl Retrieval {
         let encounter = self.encounters.find(caller, &self.input.aliases(&self.input.parse(patient)?)?);
         let (user, patient) = (caller.assertion()?, self.direct.identifiers(patient).await?);
         self.direct.node_of(&caller.site, &holder)?;
-        let event = Event { detail: format!("at {holder} for {purpose}"), ..Event::by(caller, Action::DirectLookup) };
+        let event = (Event::by(caller, Action::DirectLookup), message!("at {holder} for {purpose}"));
         self.persons.log.append_event(caller, event, patient.clone()).await?;
         let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());
         Ok(self.direct.ask(Question { holder, user, purpose, patient, has_encounter, emergency: None }).await?.0)

@@ -16,6 +16,7 @@ use crate::features::consultation::referrals::Side;
 use crate::features::consultation::referrals::wire::Referral;
 use crate::features::encounters::LAST_VISITS;
 use crate::features::harvest;
+use crate::features::identity::PatientOrders;
 use crate::features::recognition::{PROMPTS, corrections};
 use crate::store::Store;
 use crate::{DAY_MS, Result};
