@@ -174,6 +174,7 @@ export const TEXT = {
   linked: ['Linked to this patient by {sites}', '由{sites}关联至该患者'],
   own: ['This hospital', '本院'],
   copyHere: ['Already fetched', '已调取'],
+  studyFiles: ['Files: {count}', '{count} 个文件'],
   images: ['Images: {count}', '{count} 幅图像'],
   open: ['Open', '调阅'],
   compare: ['Compare', '对比'],

@@ -27,7 +27,7 @@ export function OfferedStudies({ studies, isBusy, onOpen }: { studies: Offered[]
                 <time>{formatDate(study.study_date)}</time>
                 <div>
                   <p><strong>{formatModalities(study.modalities)}</strong> {study.description}</p>
-                  {!!study.objects && <p className="muted">{t('images', { count: study.objects })}</p>}
+                  {!!study.objects && <p className="muted">{t('studyFiles', { count: study.objects })}</p>}
                   {study.unconfirmed && <Notice type="warning" title={t('unconfirmedStudy')} />}
                 </div>
                 <div><Button type="primary" disabled={isBusy} onClick={() => onOpen(study)}>{t('open')}</Button></div>

@@ -156,7 +156,7 @@ function Entry({ study, transfer, showsName, children }: { study: Study; transfe
   const { t, term } = useText();
   const { namesOf } = useNames();
   const isRestricted = isUndescribed(study);
-  const extent = isRestricted ? t('restrictedHelp') : !!study.objects && t('images', { count: study.objects });
+  const extent = isRestricted ? t('restrictedHelp') : !!study.objects && t('studyFiles', { count: study.objects });
   const facts = [study.site_name, extent, showsName && formatName(study.patient_name ?? '')];
   // The holder's own link is the ordinary case.
   const linkedBy = study.linked_by?.filter(name => name !== study.site_name).join(', ');
