@@ -51,7 +51,7 @@ fn events_are_found_by_patient_user_and_site() {
     assert_eq!(found(node, &li, &of_user), [by("zhao", Action::HistoryLookup)]);
     assert_eq!(found(node, &wang, &AuditFilter::default()), [by("wang", Action::View)]);
     let chain = ok(node.lookups.log.report(&node.caller(), None)).chain;
-    assert_eq!((chain.records, chain.events), (1, 3));
+    assert_eq!((chain.records, chain.events), (1, 4), "three views and the crosswalk's row");
 }
 
 /// The users of a patient's records with this action, newest first.

@@ -86,7 +86,7 @@ fn the_audit_trail_is_complete_at_every_step_of_its_indexing() {
 }
 
 /// Disclosure `n` is made at time `n`, to user `n % 2`, of patient `n % 50 + 1`.
-fn disclose(world: &World, number: u8) {
+pub(super) fn disclose(world: &World, number: u8) {
     let (node, mut batch, seen) = (&world[A], Batch::new(), world[A].base.ledger.seen().unwrap());
     let (study_uid, record) = (Uid::parse(&format!("1.9.{}", number % 50 + 1)).unwrap(), RecordId::from_bytes([0; 16]));
     let request = RetrievalRequest {

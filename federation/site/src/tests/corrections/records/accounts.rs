@@ -3,22 +3,25 @@
 use futures::FutureExt;
 use serde_bytes::ByteBuf;
 use tessera_consensus::Epoch;
+use tessera_federation::retrieve::wire::v1::Challenge;
 use tessera_policy::{Purpose, Role, SensitiveMark, VisibilityClass};
 use tessera_storage::engine::Batch;
 
 use super::{PERSON, Probe, Sample, Scene};
 use crate::catalogue::{self, LocalPatient};
 use crate::features::accounts::{Credentials, ExportDecision, ExportKind, ExternalUser, Grant, NewToken};
-use crate::features::audit::{Action, Concerning};
+use crate::features::audit::{Action, Concerning, DISCLOSURE_GROUNDS};
 use crate::features::consent::GrantScope;
+use crate::features::disclosure::Grounds;
 use crate::features::sensitivity::{Class, Rule};
 use crate::store::{NodeValue, Prefix, node_tables};
 use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, STUDY, World, identifier, ok, patient, ready, treatment_at_b};
 
 pub(super) fn samples() -> Vec<Sample> {
+    let settle = |scene: &Scene| _ = scene[A].lookups.log.chain_staged().unwrap();
     vec![
         Sample { world: at_level_3, early: node_records, ..Sample::new("accounts and their exports", staff) },
-        Sample { early: classify, ..Sample::new("accounts: consents and disclosures", disclosure) },
+        Sample { early: classify, settle, ..Sample::new("accounts: consents and disclosures", disclosure) },
     ]
 }
 
@@ -88,6 +91,10 @@ fn disclosure(scene: &mut Scene) -> Vec<Probe> {
     let (node, operator, person) = (&scene[A], &scene[A].caller(), identifier(PERSON));
     scene.fetch(&scene[B].physician(), PERSON).unwrap();
     ok(node.users.audit.record_access(operator, Action::View, Concerning::Study(EXAMINED.into()), String::new()));
+    // The harness's transfers store neither the signed request nor the grounds.
+    crate::tests::indexes::disclose(scene, 2);
+    let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
+    DISCLOSURE_GROUNDS.write(&node.base.store, &Challenge::from_bytes([2; 32]), &grounds).unwrap();
     // The harness has no node that joins the core later.
     let sealed = scene[B].base.evaluator.seal_keys_for(&node.id()).unwrap().unwrap();
     node.base.store.write(Prefix::Voter, b"index key", &sealed).unwrap();
