@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use tessera_federation::wire::v2::Topic;
 
+use super::consultation_wiring::consultations;
 use super::{Base, DisclosureServices, IdentityServices, LookupServices, UserServices};
 use crate::Result;
-use crate::features::assessment::{AssessedStudies, Assessor, Mappings, Published, QualityReview, Standards};
+use crate::features::assessment::{Assessor, Mappings, Published, QualityReview, Standards};
 use crate::features::committee::{Committee, QUALITY_REPORT};
+use crate::features::consultation::Consultations;
 use crate::features::consultation::referrals::Referrals;
 use crate::features::consultation::referrals::wire::{REFERRAL, REFERRAL_FIGURES};
-use crate::features::consultation::{Backlog, CaseWriter, Consultations};
 use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_CLOSED;
 use crate::features::indicators::LocalCounts;
-use crate::features::laboratory::Laboratory;
 use crate::features::messages::{Inbox, Messages};
 use crate::features::orders::Orders;
 use crate::features::peer_review::PeerReview;
@@ -24,7 +24,6 @@ use crate::features::reconciliation::Reconciliation;
 use crate::features::registration::Registrations;
 use crate::features::research::Research;
 use crate::features::teaching::Teaching;
-use crate::store::Prefix;
 
 pub struct QualityServices {
     pub standards: Arc<Standards>,
@@ -44,12 +43,6 @@ impl QualityServices {
         let counts = Arc::new(LocalCounts { store: base.store.clone() });
         let mappings = Mappings { config: base.config.clone(), store: base.store.clone(), listing: Default::default() };
         let assessor = Arc::new(Assessor {
-            assessed: Arc::new(AssessedStudies {
-                store: base.store.clone(),
-                clock: base.clock.clone(),
-                next: Default::default(),
-                added: Default::default(),
-            }),
             identities: users.audit.identities.clone(),
             standards: standards.clone(),
             mappings: Arc::new(mappings),
@@ -90,7 +83,6 @@ impl RecognitionServices {
     ) -> Self {
         let book = Arc::new(PromptBook {
             standards: quality.standards.clone(),
-            assessed: quality.assessor.assessed.clone(),
             published: quality.assessor.published.clone(),
             counts: quality.counts.clone(),
             commands: base.commands.clone(),
@@ -168,11 +160,13 @@ impl ExchangeServices {
         let messages = Arc::new(Messages::open(base)?);
         let copies = Copies::new(base, &disclosure.holder, &messages);
         let peer_review = peer_review(base, disclosure, users, &messages);
-        let consultations = consultations(base, disclosure, users, quality, orders, &messages);
+        let consultations =
+            Arc::new_cyclic(|all| consultations(all, base, disclosure, users, quality, orders, &messages));
         let research = Research::new(&copies, &users.accounts);
         let (holder, audit) = (disclosure.holder.clone(), users.audit.clone());
         let recalls = Arc::new(Recalls {
             started_ms: base.clock.wall().0,
+            swept: Default::default(),
             holder,
             messages: messages.clone(),
             audit: audit.clone(),
@@ -180,18 +174,18 @@ impl ExchangeServices {
         let (origins, catalogue) = (disclosure.origins.clone(), base.catalogue.clone());
         let (store, clock) = (base.store.clone(), base.clock.clone());
         let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
-        let reconciliation = Reconciliation::new(base, &consultations, &peer_review, &recalls);
+        let reconciliation = Reconciliation::new(base, &consultations.exchange, &peer_review, &recalls);
         let referrals = Referrals::new(&consultations);
-        let teaching = Teaching::new(&copies, &consultations, orders);
-        let committee = Committee::new(&consultations, &base.assignments);
+        let teaching = Teaching::new(&copies, &consultations.cases, orders);
+        let committee = Committee::new(&consultations.figures, &quality.standards, &base.assignments);
         let inbox = Inbox {
             reconciliation: reconciliation.clone(),
             config: base.config.clone(),
             handlers: vec![
                 (COPY_CLOSED, copies.clone()),
                 (Topic::PEER_REVIEW, peer_review.clone()),
-                (Topic::CONSULTATION, consultations.clone()),
-                (Topic::ATTACHMENT, consultations.clone()),
+                (Topic::CONSULTATION, consultations.exchange.clone()),
+                (Topic::ATTACHMENT, consultations.exchange.clone()),
                 (REFERRAL, referrals.clone()),
                 (REFERRAL_FIGURES, referrals.clone()),
                 (Topic::RECALL, recall_notices.clone()),
@@ -216,56 +210,6 @@ impl ExchangeServices {
             recalls,
             recall_notices,
         })
-    }
-}
-
-fn consultations(
-    base: &Base,
-    disclosure: &DisclosureServices,
-    users: &UserServices,
-    quality: &QualityServices,
-    orders: &Arc<Orders>,
-    messages: &Arc<Messages>,
-) -> Arc<Consultations> {
-    Arc::new(Consultations {
-        book: base.consultations.clone(),
-        writer: case_writer(base, messages),
-        laboratory: Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock),
-        queue: Default::default(),
-        tally_interval_ms: Default::default(),
-        signer: Default::default(),
-        rooms: crate::features::consultation::meetings::Rooms::new(base.ports.peers.clone()),
-        triage: Default::default(),
-        config: base.config.clone(),
-        standards: quality.standards.clone(),
-        messages: messages.clone(),
-        holder: disclosure.holder.clone(),
-        retrieval: disclosure.retrieval.clone(),
-        accounts: users.accounts.clone(),
-        audit: users.audit.clone(),
-        catalogue: base.catalogue.clone(),
-        store: base.store.clone(),
-        ledger: base.ledger.clone(),
-        clock: base.clock.clone(),
-        runtime: base.ports.runtime.clone(),
-    })
-}
-
-fn case_writer(base: &Base, messages: &Arc<Messages>) -> CaseWriter {
-    CaseWriter {
-        ledger: base.ledger.clone(),
-        notices: Backlog::new(base.store.clone(), Prefix::Notices, false),
-        sms: Backlog::new(base.store.clone(), Prefix::SmsNotices, false),
-        filings: Backlog::new(base.store.clone(), Prefix::Filings, true),
-        results: base.results.clone(),
-        book: base.consultations.clone(),
-        config: base.config.clone(),
-        messages: messages.clone(),
-        commands: base.commands.clone(),
-        changes: base.changes.clone(),
-        store: base.store.clone(),
-        clock: base.clock.clone(),
-        runtime: base.ports.runtime.clone(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod access_wiring;
 mod clinical_wiring;
+mod consultation_wiring;
 mod feed_wiring;
 mod film_wiring;
 pub(crate) mod inbox;
@@ -33,10 +34,10 @@ use crate::features::assessment::Assessor;
 use crate::features::audit::Audit;
 use crate::features::committee::Committee;
 use crate::features::consultation::CaseBook;
+use crate::features::consultation::PRIORITIES;
 use crate::features::consultation::meetings::wire::GUEST;
 use crate::features::consultation::priors::Priors;
 use crate::features::consultation::referrals::Referrals;
-use crate::features::consultation::{Consultations, PRIORITIES};
 use crate::features::contracts::Contracts;
 use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_QUESTION;
@@ -210,7 +211,7 @@ impl Site {
             supervisor: Supervisor::new(ports.runtime.clone()),
             launches: Launches::new(&users.tokens, &access.encounters, &recognition.book, catalogue),
             priors: Priors::new(&exchange.consultations, &history, &quality.assessor),
-            retention: Retention::new(&exchange.consultations, &exchange.referrals, &feeds.follow_up.orders),
+            retention: Retention::new(&exchange.consultations.cases, &exchange.referrals, &feeds.follow_up.orders),
             reports: Reports::new(&users.audit, &base.changes, &base.ports.images),
             base,
             identity,
@@ -237,7 +238,9 @@ impl Site {
     pub(crate) fn results(&self) -> Arc<Results> {
         Arc::new(Results {
             queue: self.base.results.clone(),
-            consultations: self.exchange.consultations.clone(),
+            cases: self.exchange.consultations.cases.clone(),
+            standards: self.quality.standards.clone(),
+            clock: self.base.clock.clone(),
             orders: self.orders.clone(),
             alerts: self.recognition.alerts.clone(),
         })
@@ -284,15 +287,15 @@ impl Site {
             let consultations = &self.exchange.consultations;
             consultations.queue.get_or_init(|| Arc::<Queue>::downgrade(&self.transfer_queue));
             supervisor.spawn("reconciliation", &self.exchange.inbox.reconciliation, Reconciliation::run);
-            supervisor.spawn("consultation delivery", consultations, Consultations::run_deliveries);
-            supervisor.spawn("consultation deadline", consultations, Consultations::run_deadlines);
-            supervisor.spawn("consultation routing", consultations, Consultations::run_routing);
-            supervisor.spawn("consultation tally", consultations, Consultations::run_tallies);
-            supervisor.spawn("consultation access", consultations, Consultations::run_access);
+            supervisor.spawn("consultation delivery", &consultations.exchange, |it| it.run_deliveries());
+            supervisor.spawn("consultation deadline", &consultations.routing, |it| it.run_deadlines());
+            supervisor.spawn("consultation routing", &consultations.routing, |it| it.run_routing());
+            supervisor.spawn("consultation tally", &consultations.figures, |it| it.run_tallies());
+            supervisor.spawn("consultation access", &consultations.monitor, |it| it.run_access());
             supervisor.spawn("peer review access", &self.exchange.peer_review, PeerReview::run_access);
-            supervisor.spawn("consultation prefetch", consultations, Consultations::run_prefetch);
+            supervisor.spawn("consultation prefetch", &consultations.images, |it| it.run_prefetch());
             supervisor.spawn("consultation priors", &self.priors, Priors::run);
-            supervisor.spawn("consultation study watch", consultations, Consultations::run_studies);
+            supervisor.spawn("consultation study watch", &consultations.monitor, |it| it.run_studies());
         }
         supervisor.spawn("merge undo", &self.feeds.merges, crate::features::identity::Merges::run);
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
@@ -306,7 +309,7 @@ impl Site {
 
     /// The node runs this service with its own port.
     pub fn algorithms(&self) -> Arc<Algorithms> {
-        Algorithms::new(&self.exchange.consultations, &self.base)
+        Algorithms::new(&self.exchange.consultations.triage, &self.users.audit, &self.base)
     }
 
     /// Answers a request from the node that the transport has authenticated.
@@ -323,12 +326,15 @@ impl Site {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
             }
             SiteRequest::Deliver(it) if it.topic == PRIORITIES => {
-                self.exchange.inbox.answer(from, &it, async { self.exchange.consultations.take_priorities(&it) }).await
+                self.exchange
+                    .inbox
+                    .answer(from, &it, async { self.exchange.consultations.triage.take_priorities(&it) })
+                    .await
             }
             SiteRequest::Deliver(it) if it.topic == GUEST => {
                 self.exchange
                     .inbox
-                    .answer(from, &it, async { self.exchange.consultations.answer_about_guest(&it) })
+                    .answer(from, &it, async { self.exchange.consultations.meetings.answer_about_guest(&it) })
                     .await
             }
             SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,

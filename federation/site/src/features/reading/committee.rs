@@ -16,13 +16,14 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{MESSAGE_BYTES_MAX, Message, Topic};
 use tessera_storage::engine::Batch;
 
+use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Concerning};
-use crate::features::consultation::{ConsultationError, Consultations, Outcomes};
+use crate::features::consultation::{CaseFigures, Cases, ConsultationError, Outcomes};
 use crate::features::messages::MessageHandler;
 use crate::features::peer_review::{Assignment, Assignments};
 use crate::retry::retry_on_error;
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 /// Release 0.2 refuses it as malformed.
 pub const QUALITY_REPORT: Topic = Topic(7);
@@ -142,17 +143,24 @@ impl SiteReport {
 }
 
 pub struct Committee {
-    cases: Arc<Consultations>,
+    cases: Arc<Cases>,
+    figures: Arc<CaseFigures>,
+    standards: Arc<Standards>,
     reviews: Arc<Assignments>,
 }
 
 impl Committee {
-    pub(crate) fn new(cases: &Arc<Consultations>, reviews: &Arc<Assignments>) -> Arc<Self> {
-        Arc::new(Self { cases: cases.clone(), reviews: reviews.clone() })
+    pub(crate) fn new(figures: &Arc<CaseFigures>, standards: &Arc<Standards>, reviews: &Arc<Assignments>) -> Arc<Self> {
+        Arc::new(Self {
+            cases: figures.cases.clone(),
+            figures: figures.clone(),
+            standards: standards.clone(),
+            reviews: reviews.clone(),
+        })
     }
 
     pub fn present_quarter(&self) -> Result<Quarter> {
-        Ok(Quarter::of(self.cases.standards.today()?.month()))
+        Ok(Quarter::of(self.standards.today()?.month()))
     }
 
     /// Where a committee can sit: at a regulator, or at a site of a core node.
@@ -179,20 +187,22 @@ impl Committee {
         }
         let mut batch = Batch::new();
         COMMITTEE_SEATS.put(&cases.store, &mut batch, &caller.site, &seat);
-        let detail =
-            seat.map_or_else(|| "quality reports ended".to_owned(), |it| format!("quality reports go to {it}"));
+        let detail = seat.map_or_else(
+            || crate::text::Message::from("quality reports ended"),
+            |it| message!("quality reports go to {it}"),
+        );
         cases.audit.stage(&mut batch, caller, Action::PeerReview, &Concerning::Nobody, &detail)?;
         cases.audit.durable(cases.store.submit(batch)?).await?;
         let (this, site) = (self.clone(), caller.site.clone());
-        cases.runtime.offload(move || this.send(&site)).await
+        self.figures.runtime.offload(move || this.send(&site)).await
     }
 
     /// One of this node's sites' reports, for each of these quarters.
     fn compile(&self, site: &SiteId, quarters: &[Quarter]) -> Result<Vec<SiteReport>> {
-        let (now, offset) = (self.cases.clock.now(), self.cases.standards.settings()?.value.utc_offset_hours);
+        let (now, offset) = (self.figures.clock.now(), self.standards.settings()?.value.utc_offset_hours);
         let mut reports = BTreeMap::from_iter(quarters.iter().map(|it| (*it, SiteReport::new(site, *it, now))));
         let caller = Caller { is_confined: true, ..Caller::anonymous(site.clone()) };
-        for (key, outcomes) in self.cases.outcomes(&caller)?.into_iter().filter(|it| it.0.group.requester == *site) {
+        for (key, outcomes) in self.figures.outcomes(&caller)?.into_iter().filter(|it| it.0.group.requester == *site) {
             if let (Some(report), Some(provider)) = (reports.get_mut(&Quarter::of(key.group.month)), key.group.provider)
             {
                 report.readings.entry(provider).or_default().combine(&outcomes, u64::saturating_add);
@@ -235,15 +245,15 @@ impl Committee {
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        self.cases.runtime.sleep(START_PAUSE).await;
+        self.figures.runtime.sleep(START_PAUSE).await;
         loop {
-            for site in self.cases.config.site_ids() {
+            for site in self.figures.config.site_ids() {
                 if self.seat_of(&site)?.is_some() {
                     let this = self.clone();
-                    retry_on_error(self.cases.runtime.offload(move || this.send(&site)).await, "a quality report")?;
+                    retry_on_error(self.figures.runtime.offload(move || this.send(&site)).await, "a quality report")?;
                 }
             }
-            self.cases.runtime.sleep(Duration::from_millis(DAY_MS)).await;
+            self.figures.runtime.sleep(Duration::from_millis(DAY_MS)).await;
         }
     }
 }

@@ -50,7 +50,7 @@ fn the_readers_node_sends_the_sms_if_the_requester_is_unreachable() {
     let id = assigned(&alliance);
     alliance.cut_off(&[CLINIC]);
     raise(&alliance, &id);
-    alliance.at(C).check_deliveries().unwrap();
+    alliance.at(C).exchange.check_deliveries().unwrap();
     assert_eq!(numbers(alliance.at(C)), [PHONE]);
     assert_eq!(alliance.at(C).alarm(&ticket(&alliance, "chest")).unwrap(), Some(1));
 }

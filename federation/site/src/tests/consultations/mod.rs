@@ -94,10 +94,10 @@ fn contract(world: &World, at: usize, with: usize) -> ContractId {
 
 fn run_workers(node: &Node) {
     let (service, messages) = (&node.exchange.consultations, &node.exchange.messages);
-    service.look_at_studies().unwrap();
-    service.keep_deadlines().unwrap();
-    ok(service.check_all());
-    ok(service.route_all());
+    service.monitor.look_at_studies().unwrap();
+    service.routing.keep_deadlines().unwrap();
+    ok(service.monitor.check_all());
+    ok(service.routing.route_all());
     ok(node.exchange.peer_review.check_all());
     messages.queued().unwrap().iter().for_each(|queued| _ = ok(messages.deliver(queued)));
 }

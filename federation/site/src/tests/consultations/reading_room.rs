@@ -109,18 +109,9 @@ impl Room {
 
     /// Files a case's report and its PDF, and returns the PDF's UID.
     fn file(&self, id: &str) -> String {
-        let (series, sop) = report_uids(id.parse().unwrap(), 1);
-        let image = self.bookings.iter().map(image_for).find(|it| it.study == self.study(id)).unwrap();
-        let pdf = pdf_uid(&sop);
-        for (class, modality, series, sop_instance) in
-            [("104.1", "DOC", pdf_uid(&series), pdf.clone()), ("88.11", "SR", series, sop)]
-        {
-            let sop_class = format!("1.2.840.10008.5.1.4.1.1.{class}");
-            let filed = Description { sop_class, modality: modality.into(), series, sop_instance, ..image.clone() };
-            self.world[A].store_at("township", filed, self.world.now().0);
-        }
+        self.world[A].file_reports(true);
         self.pass(2);
-        pdf
+        pdf_uid(&report_uids(id.parse().unwrap(), 1).1)
     }
 
     /// Reports, stars and disputes of each row.
@@ -268,7 +259,7 @@ fn signed_records_outlast(event: &str) -> [bool; 4] {
     let mut room = Room::new();
     super::signatures::certify(&room.world, A, format!("chief@{}", room.reader.site));
     let id = room.disputed();
-    assert!(ok(room.service().signing_round(&mut Default::default())));
+    assert!(ok(room.service().signing.signing_round()));
     let pdf = room.file(&id);
     if event == "Undone merge" {
         room.merge();

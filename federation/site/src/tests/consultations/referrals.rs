@@ -7,10 +7,11 @@ use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest};
 
 use super::siblings::happen;
 use super::*;
+use crate::catalogue::feed::Follower;
 use crate::features::consultation::referrals::wire::{Counts, Kind, REFERRAL, Referral};
 use crate::features::consultation::referrals::{NewEnclosure, NewReferral, Side, State, Step as Act};
 use crate::features::retention::{Item, Target};
-use crate::tests::harness::{EXAMINED, REGULATOR, error_code, patient, site_id};
+use crate::tests::harness::{EXAMINED, REGULATOR, error_code, paged, patient, site_id};
 use crate::tests::shared_node::{can_view, county, doctor_at};
 
 const RESULT: &str = "1.2.9";
@@ -322,4 +323,50 @@ fn a_restore_names_the_referral_within_one_node_that_it_lost() {
         let lost = world[A].exchange.referrals.lost(&doctor_at(&world, site)).unwrap();
         assert_eq!(Vec::from_iter(lost.iter().map(|it| it.id)), expected, "{site}");
     }
+}
+
+#[test]
+fn the_feed_takes_an_erased_study_off_its_referral() {
+    let world = Alliance::new();
+    let (id, node) = (world.refer(letter("hospital-b", &[CHEST])).unwrap().parse().unwrap(), &world[CLINIC]);
+    let listed =
+        || node.exchange.consultations.book.referral(&id).unwrap().unwrap().listing(Side::Sender).studies.len();
+    let erasure = crate::features::registration::EraseStudy { study: CHEST.into(), reason: "asked".into() };
+    ok(node.registration.erasure.erase(&node.caller(), erasure));
+    assert_eq!(listed(), 1);
+    node.follow(Follower::Referrals, |it| node.exchange.referrals.check_study(it));
+    assert_eq!(listed(), 0);
+}
+
+#[test]
+fn a_long_history_is_sorted_before_it_is_cut() {
+    let world = Alliance::new();
+    let (referrals, doctor) = (&world[CLINIC].exchange.referrals, world.party(CLINIC));
+    let sent = Vec::from_iter((0..205).map(|number| {
+        world.executor.advance(1);
+        ok(referrals.refer(&doctor, NewReferral { wanted: number.to_string(), ..letter("hospital-b", &[]) })).id()
+    }));
+    let (found, has_more) = ok(referrals.list(&doctor, patient(1).reveal()));
+    assert!(has_more && found.iter().map(Referral::id).eq(sent.into_iter().rev().take(200)));
+
+    let offered = || ok(referrals.prepare(&doctor, &patient(1).reveal_command_form(), None)).1.len();
+    let before = offered();
+    for number in 1..=100 {
+        world[CLINIC].store_quiet(scan(&format!("1.3.{number}"), 1, "胸部CT平扫"));
+    }
+    assert_eq!(offered(), before + 100);
+}
+
+#[test]
+fn pages_have_the_pressing_referrals_first() {
+    let world = Alliance::new();
+    let ids =
+        [Urgency::Routine, Urgency::Emergency, Urgency::Routine, Urgency::Emergency, Urgency::Routine].map(|urgency| {
+            world.executor.advance(1000);
+            let wanted = format!("CT {}", world.now().0);
+            world.refer(NewReferral { urgency, wanted, ..letter("hospital-b", &[]) }).unwrap()
+        });
+    world.referral_step(B, &ids[3], Act::Decline { reason: "设备检修".into() }).unwrap();
+    let listed = paged(|paging| ok(world[B].exchange.referrals.page(&world.party(B), "", paging)));
+    assert_eq!(Vec::from_iter(listed.iter().map(|it| it.id().to_string())), [1, 4, 2, 0, 3].map(|at| ids[at].clone()));
 }

@@ -60,7 +60,7 @@ fn a_finding_for_a_forgotten_case_is_undelivered_until_the_case_is_back() {
 
     alliance.act("chest", &id, critical()).unwrap();
     alliance.sign("chest", &id, "主动脉夹层。");
-    alliance.at(C).check_deliveries().unwrap();
+    alliance.at(C).exchange.check_deliveries().unwrap();
     alliance.act("chest", &id, Step::Seen).unwrap();
     let failures = Vec::from_iter(alliance[C].exchange.messages.undelivered().unwrap().iter().map(|it| it.failure));
     assert_eq!(failures, [Failure::Rejected; 2]);

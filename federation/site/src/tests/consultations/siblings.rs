@@ -253,7 +253,7 @@ fn a_report_signed_before_the_journal_is_back_outlasts_its_replay() {
 
         let service = &world[A].exchange.consultations;
         if has_certificate {
-            assert!(ok(service.signing_round(&mut Default::default())));
+            assert!(ok(service.signing.signing_round()));
         }
         let case = ok(service.read(&doctor, &id));
         let signed = case.state.signed().unwrap();
@@ -282,7 +282,7 @@ fn findings_that_a_restore_has_lost_do_not_mask_later_ones() {
         for it in &service.find(&doctor, &id).unwrap().state.critical {
             ok(service.act(&doctor, &id, Step::Acknowledge { finding: it.id, note: String::new() }));
         }
-        service.send_tally().unwrap();
+        service.figures.send_tally().unwrap();
         assert_eq!(super::linkability::counted(&world), (expected, expected));
         world.restore_from(A, &backup);
         world.journal(A);

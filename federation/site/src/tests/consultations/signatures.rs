@@ -106,7 +106,7 @@ fn reported(alliance: &Alliance) -> String {
 /// Runs the signer's worker once. Returns whether it had a job.
 fn work(alliance: &Alliance, authority: &Authority, mode: Mode) -> bool {
     *lock(&authority.mode) = mode;
-    let had_jobs = ok(alliance.at(C).signing_round(&mut Default::default()));
+    let had_jobs = ok(alliance.at(C).signing.signing_round());
     alliance.settle();
     had_jobs
 }
@@ -179,7 +179,7 @@ fn the_receiver_refuses_a_changed_character_a_foreign_root_and_a_colleagues_cert
     ] {
         let container = authority.run(&["sign", name.as_str()], signed.as_bytes());
         let signature = Signature { container, ..Signature::default() };
-        assert!(alliance.at(C).send_signature((id.parse().unwrap(), 1), &signer, claimed, signature).unwrap());
+        assert!(alliance.at(C).signing.send_signature((id.parse().unwrap(), 1), &signer, claimed, signature).unwrap());
         alliance.settle();
         assert_eq!(seen(&alliance, "doctor", &id), (Refused, fault.to_owned()));
     }

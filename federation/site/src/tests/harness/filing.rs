@@ -44,7 +44,7 @@ impl Node {
     pub fn file_reports(&self, has_font: bool) -> String {
         let (service, catalogue) = (&self.exchange.consultations, self.base.catalogue.clone());
         let filer = Filer { catalogue, now_ms: self.base.clock.wall().0, has_font, stored: Mutex::default() };
-        ok(service.writer.filings.queue.round(|_| true, |it| service.file_report(&filer, it)));
+        ok(service.writer.filings.queue.round(|_| true, |it| service.reports.file_report(&filer, it)));
         lock(&filer.stored).join(", ")
     }
 }

@@ -25,7 +25,7 @@ impl World {
             reconciliation.ask().and_then(|()| reconciliation.answer()).expect("a working disk");
             messages.queued().expect("a working disk").iter().for_each(|it| _ = ok(messages.deliver(it)));
             ok(messages.repeat_rejected());
-            exchange.consultations.check_deliveries().expect("a working disk");
+            exchange.consultations.exchange.check_deliveries().expect("a working disk");
         }
     }
 

@@ -115,7 +115,7 @@ impl Algorithms {
         }
         drop(writing);
         if is_flagged {
-            self.consultations.reorder();
+            self.triage.reorder();
         }
         Ok(())
     }

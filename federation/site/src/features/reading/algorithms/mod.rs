@@ -19,9 +19,10 @@ use crate::catalogue::algorithms::{self as records, Algorithm, Content, Figures,
 use crate::catalogue::{Catalogue, ObjectRecord};
 use crate::delivery::Queue;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::consultation::Consultations;
+use crate::features::consultation::Triage;
 use crate::ports::{ImageError, Images, Runtime};
-use crate::{Base, Caller, Result};
+use crate::text::Message;
+use crate::{Base, Caller, Result, message};
 
 /// A node's algorithms are one record of the catalogue.
 const LIST_BYTES_MAX: usize = 60_000;
@@ -67,7 +68,7 @@ pub trait Port: Send + Sync + 'static {
 
 pub struct Algorithms {
     catalogue: Arc<Catalogue>,
-    consultations: Arc<Consultations>,
+    triage: Arc<Triage>,
     audit: Arc<Audit>,
     images: Arc<dyn Images>,
     runtime: Arc<dyn Runtime>,
@@ -130,19 +131,19 @@ fn collide(one: &Algorithm, other: &Algorithm) -> bool {
 }
 
 impl Algorithms {
-    pub(crate) fn new(consultations: &Arc<Consultations>, base: &Base) -> Arc<Self> {
+    pub(crate) fn new(triage: &Arc<Triage>, audit: &Arc<Audit>, base: &Base) -> Arc<Self> {
         Arc::new(Self {
-            catalogue: consultations.catalogue.clone(),
-            consultations: consultations.clone(),
-            audit: consultations.audit.clone(),
+            catalogue: triage.catalogue.clone(),
+            triage: triage.clone(),
+            audit: audit.clone(),
             images: base.ports.images.clone(),
             unsent: delivery::queue(&base.deliveries),
-            runtime: consultations.runtime.clone(),
+            runtime: triage.runtime.clone(),
         })
     }
 
     pub async fn run(self: Arc<Self>, port: Arc<dyn Port>) -> Result<()> {
-        let priorities = self.consultations.run_priorities();
+        let priorities = self.triage.run_priorities();
         let deliveries = self.unsent.run(|job| self.attempt(&*port, job));
         future::try_join3(self.run_planning(&port), deliveries, priorities).await.map(drop)
     }
@@ -165,9 +166,9 @@ impl Algorithms {
         }
         let (label, device) = (new.label(), &new.device);
         let detail = match new.mode {
-            Mode::Visible => format!("algorithm {label} runs on {device}"),
-            Mode::Shadow => format!("algorithm {label} runs unseen on {device}"),
-            Mode::Stopped => format!("algorithm {label} was stopped"),
+            Mode::Visible => message!("algorithm {label} runs on {device}"),
+            Mode::Shadow => message!("algorithm {label} runs unseen on {device}"),
+            Mode::Stopped => message!("algorithm {label} was stopped"),
         };
         let ticket = self.change_list(&new.id(), |all| {
             all.retain(|it| it.id() != new.id());
@@ -186,7 +187,7 @@ impl Algorithms {
         let ticket = self.change_list(id, |all| {
             let at = all.iter().position(|it| it.id() == id && caller.may_see(it.site.as_str()));
             let old = all.remove(at.ok_or(AlgorithmError::NotFound)?);
-            Ok((caller.acting_for(&old.site), format!("algorithm {} was removed", old.label())))
+            Ok((caller.acting_for(&old.site), message!("algorithm {} was removed", old.label())))
         })?;
         self.audit.durable(ticket).await
     }
@@ -195,7 +196,7 @@ impl Algorithms {
     fn change_list(
         &self,
         id: &str,
-        change: impl FnOnce(&mut Vec<Algorithm>) -> Result<(Caller, String)>,
+        change: impl FnOnce(&mut Vec<Algorithm>) -> Result<(Caller, Message)>,
     ) -> Result<Ticket> {
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         let mut all = records::all(self.catalogue.view())?;

@@ -9,7 +9,8 @@ use crate::catalogue::algorithms::{self as records, Backlog, Job, Output, Task, 
 use crate::catalogue::{self, Description, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::store::{Cursor, Page, Paging};
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::{Caller, Result, message};
 
 /// A job with its study and its results.
 pub struct Run {
@@ -84,7 +85,7 @@ impl Algorithms {
     /// Accepts or rejects a job's results for good. The worker then files the accepted ones.
     pub async fn decide(&self, caller: &Caller, task: Task, decision: Decision) -> Result<()> {
         let ticket = self.put_verdict(caller, task, &decision)?;
-        self.consultations.reorder();
+        self.triage.reorder();
         self.audit.durable(ticket).await
     }
 
@@ -103,10 +104,10 @@ impl Algorithms {
         Backlog::RESULTS.insert(&mut batch, &job.study);
         let (label, about) = (&job.label, Concerning::Study(job.study.clone()));
         let detail = match decision.is_accepted {
-            true if job.is_uncertain() => "added a series of uncertain origin to its study".to_owned(),
-            false if job.is_uncertain() => "kept a series of uncertain origin out of its study".to_owned(),
-            true => format!("accepted the results of {label}"),
-            false => format!("rejected the results of {label}"),
+            true if job.is_uncertain() => Message::from("added a series of uncertain origin to its study"),
+            false if job.is_uncertain() => Message::from("kept a series of uncertain origin out of its study"),
+            true => message!("accepted the results of {label}"),
+            false => message!("rejected the results of {label}"),
         };
         self.audit.stage(&mut batch, &caller.acting_for(&job.site), Action::AlgorithmDecided, &about, &detail)?;
         Ok(self.catalogue.submit(batch)?)

@@ -6,7 +6,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
-use super::{Alert, CaseWriter, Consultations, Notice, NoticeKind};
+use super::{Alert, CaseWriter, Notice, NoticeKind, Worklists};
 use crate::features::accounts::present_caller;
 use crate::{Caller, DAY_MS, Result};
 
@@ -33,10 +33,10 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl Worklists {
     /// `None` once every finding of the case has been told, its emergency has a reader, or the case is deleted.
     pub fn summons(&self, notice: &Notice) -> Result<Option<Summons>> {
-        let Some(case) = self.book.get(&notice.case)? else { return Ok(None) };
+        let Some(case) = self.book.committed(&notice.case)? else { return Ok(None) };
         if notice.kind.seeks_reader() {
             return self.emergency_summons(&case.state, notice);
         }

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tessera_policy::Role;
 
-use super::actions::ENTRIES_MAX;
+use super::cases::ENTRIES_MAX;
 use super::wire::{Annotation, Entry, Event, Person};
-use super::{AssignmentState, Case, Consultations, IssuedReport, checked, invalid, required};
+use super::{AssignmentState, Case, IssuedReport, Steps, checked, invalid, required};
 use crate::{Caller, Result};
 
 pub(super) const STARS_MAX: u8 = 5;
@@ -80,7 +80,7 @@ impl Case {
     }
 }
 
-impl Consultations {
+impl Steps {
     /// A later rating or waiver replaces an earlier one.
     pub async fn appraise(&self, caller: &Caller, id: &str, appraisal: Appraisal, text: &str) -> Result<Arc<Case>> {
         let (step, comment) = match appraisal {
@@ -91,6 +91,6 @@ impl Consultations {
             Appraisal::Dispute => ("dispute", required("reason", text, COMMENT_CHARS_MAX)?),
         };
         let event = Event::Annotated(Annotation::Appraised(appraisal, comment));
-        self.change(caller, id, step, |_, _| Ok(Some(event))).await
+        self.cases.change(caller, id, step, |_, _| Ok(Some(event))).await
     }
 }

@@ -9,10 +9,10 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Attachment, Body, Digest};
 use super::writer::Change;
-use super::{Case, CaseState, ConsultationError, Consultations, invalid, required};
+use super::{Case, CaseState, Cases, ConsultationError, invalid, required};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, Result, SiteError, message};
 
 pub const ATTACHMENT_BYTES_MAX: usize = 5 << 20;
 const CASE_BYTES_MAX: usize = 16 << 20;
@@ -63,7 +63,7 @@ pub(super) fn describe(known: &[Attachment], files: &[File]) -> Result<Vec<Attac
     Ok(all.split_off(known.len()))
 }
 
-impl Consultations {
+impl Cases {
     pub(super) fn put_files(&self, change: &mut Change, files: &[File]) {
         for File { bytes, .. } in files {
             let hash = *blake3::hash(bytes).as_bytes();
@@ -112,8 +112,8 @@ impl Consultations {
         if *blake3::hash(&bytes).as_bytes() != attachment.hash {
             return Err(SiteError::inconsistent("an attachment differs from what the requesting site announced"));
         }
-        let detail = format!("attachment of consultation {}", case.id());
-        self.audit.record_access(caller, Action::Export, case.subject(), detail).await?;
+        let detail = message!("attachment of consultation {}", case.id());
+        self.audit.log_access(caller, Action::Export, case.subject(), detail).await?;
         Ok(File { name: attachment.name.clone(), bytes })
     }
 

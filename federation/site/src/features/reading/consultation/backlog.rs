@@ -88,9 +88,10 @@ impl CaseBook {
     }
 }
 
+#[derive(Clone)]
 pub struct Backlog<T> {
     pub(crate) queue: Arc<Queue<T>>,
-    is_enabled: AtomicBool,
+    is_enabled: Arc<AtomicBool>,
 }
 
 impl Backlog<Notice> {
@@ -106,7 +107,10 @@ impl Backlog<Notice> {
         let (action, backoff_ms) = ("send a notice", (1_000, 30_000));
         let policy = Policy { name, action, backoff_ms, concurrency: 1, lifetime_ms: Some(DAY_MS) };
         let place = |it: &Notice| Place { rank: (it.kind as u8, it.at.0), since: Some(it.at), ..Place::default() };
-        Self { queue: Queue::new(deliveries, policy, InTable(table, Notice::clone), place), is_enabled: false.into() }
+        Self {
+            queue: Queue::new(deliveries, policy, InTable(table, Notice::clone), place),
+            is_enabled: Arc::new(false.into()),
+        }
     }
 
     /// The worker. `send` makes one attempt. The most pressing notices go first, and a refused one holds up no other.
@@ -130,7 +134,10 @@ impl Backlog<Filing> {
             rank: (0, it.version.into()),
             ..Place::default()
         };
-        Self { queue: Queue::new(deliveries, policy, InTable(&FILINGS, Filing::clone), place), is_enabled: true.into() }
+        Self {
+            queue: Queue::new(deliveries, policy, InTable(&FILINGS, Filing::clone), place),
+            is_enabled: Arc::new(true.into()),
+        }
     }
 }
 

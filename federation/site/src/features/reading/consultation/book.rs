@@ -162,7 +162,6 @@ impl Active {
 
 pub struct CaseBook {
     pub(super) store: Arc<Store>,
-    pub(super) viewings: super::sent_images::RecentViewings,
     active: Mutex<Active>,
     updating: Mutex<()>,
     changed: Signal,
@@ -172,8 +171,7 @@ impl CaseBook {
     /// `revision` should differ from run to run, so that a client notices a restart.
     pub(crate) fn open(store: Arc<Store>, revision: u32) -> Result<Self> {
         let active = Mutex::new(Active { revision, ..Active::default() });
-        let (viewings, updating) = Default::default();
-        let this = Self { store, viewings, active, updating, changed: Signal::new() };
+        let this = Self { store, active, updating: Mutex::default(), changed: Signal::new() };
         for id in &ACTIVE_CONSULTATIONS.all(&this.store)? {
             this.get(id)?.inspect(|case| lock(&this.active).replace(case, true));
         }

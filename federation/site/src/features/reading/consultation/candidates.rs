@@ -19,9 +19,13 @@ use tessera_policy::{Purpose, Role};
 
 use super::book::expert_key;
 use super::wire::{Offer, Person, Request, Vacancy};
-use super::{Assignment, AssignmentState, CaseState, Consultations, MINUTE_MS};
-use crate::Result;
-use crate::features::assessment::Versioned;
+use super::{Assignment, AssignmentState, CaseBook, CaseState, MINUTE_MS};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::assessment::{Standards, Versioned};
+use crate::features::messages::Messages;
+use crate::ledger::Ledger;
+use crate::{Result, SiteConfig};
 
 const WEEK_MINUTES: i64 = 7 * 24 * 60;
 /// The longest pause before an expert whose node declined is asked again. It doubles from one minute.
@@ -39,7 +43,7 @@ pub(super) struct Seat<'a> {
     pub refused: &'a BTreeSet<SiteId>,
 }
 
-type Rosters = Vec<(SiteId, Arc<Versioned<Roster>>)>;
+pub(super) type Rosters = Vec<(SiteId, Arc<Versioned<Roster>>)>;
 
 fn level_above(level: HospitalLevel) -> HospitalLevel {
     HospitalLevel::VARIANTS.get(level as usize + 1).copied().unwrap_or(level)
@@ -101,7 +105,18 @@ impl Seat<'_> {
     }
 }
 
-impl Consultations {
+/// Knows the rosters and contracts, and chooses who reads.
+pub(crate) struct Experts {
+    pub book: Arc<CaseBook>,
+    pub config: Arc<SiteConfig>,
+    pub standards: Arc<Standards>,
+    pub messages: Arc<Messages>,
+    pub accounts: Arc<Accounts>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+}
+
+impl Experts {
     /// The sites with which a contract for consultations is in force, and the other sites of the same node.
     pub fn partners(&self, site: &SiteId) -> Result<BTreeSet<SiteId>> {
         let (now, mut contracts) = (self.clock.now(), contracts_of(self.ledger.state(), site)?);
@@ -294,5 +309,21 @@ impl Consultations {
             merits: route.chosen.ok_or_else(|| crate::SiteError::inconsistent("an offer has no expert"))?.1,
             excluded: route.excluded.into_iter().collect(),
         })
+    }
+
+    /// The offer to the expert whose turn it is, however busy. `None` if there is none, or they are not available.
+    fn offer_in_turn(&self, seat: &Seat<'_>) -> Result<Option<Offer>> {
+        let Some(earlier) = seat.state.turn().filter(|it| it.offer.duty == seat.duty) else { return Ok(None) };
+        let (request, Person { site, user, .. }) = (&seat.state.request, &earlier.offer.expert);
+        let works = self.standards.roster(site)?.value.expert(user).is_some_and(|it| it.capacity > 0);
+        let obstacle = self.obstacle_of_named(seat, (site, user.as_str()))?;
+        if !works || obstacle.is_some_and(|it| it != Obstacle::AtCapacity) {
+            return Ok(None);
+        }
+        let (settings, now) = (self.standards.consultation_settings()?, self.clock.now());
+        let due = seat.state.due.max(now.plus_ms(self.time_allowed_ms(request)? / 2));
+        let answer_by = due.min(now.plus_ms(u64::from(settings.value.answer_minutes(request.urgency)) * MINUTE_MS));
+        let fee_fen = if seat.duty == Duty::Write { 0 } else { earlier.offer.fee_fen };
+        Ok(Some(Offer { answer_by, due, fee_fen, ..earlier.offer.clone() }))
     }
 }

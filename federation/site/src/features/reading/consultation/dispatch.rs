@@ -4,19 +4,24 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tessera_clinical::consultation::{Duty, Title};
+use tessera_clinical::consultation::Duty;
 use tessera_consensus::UnixMillis;
-use tessera_federation::{ConsultationId, policy_site};
-use tessera_policy::{Role, UserAssertion, UserId};
-use tessera_storage::engine::{Batch, Ticket};
+use tessera_federation::ConsultationId;
+use tessera_policy::Role;
 
 use super::candidates::Seat;
-use super::wire::{Ending, Event, Offer, Person, Vacancy};
+use super::grounds::assertion;
+use super::wire::{Ending, Event, Offer, Vacancy};
 use super::writer::Change;
-use super::{Assignment, AssignmentState, Case, Consultations, Identity, MINUTE_MS, Notice, NoticeKind};
-use crate::features::disclosure::CaseEvidence;
+use super::{
+    Assignment, AssignmentState, Case, CaseBook, CaseWriter, Cases, Experts, Identity, MINUTE_MS, Notice, NoticeKind,
+};
+use crate::clock::Clock;
+use crate::features::disclosure::{CaseEvidence, Holder};
+use crate::features::messages::Messages;
+use crate::ports::Runtime;
 use crate::retry::{ROUND_PAUSE, retry_on_error};
-use crate::{DAY_MS, Result};
+use crate::{DAY_MS, Result, SiteConfig};
 
 /// How often waiting cases are routed again, since duty hours, rosters and links change without notice.
 const TICK_MS: u64 = 30_000;
@@ -29,12 +34,6 @@ const ENTRIES_MAX: usize = 1_000;
 const LOST: &str = "a study of this case was lost in a restore; send its images to this node again";
 pub(super) const IN_DOUBT: &str =
     "the patient's identity is under review; resolve that, or have a clinician confirm the patient";
-
-pub(super) fn assertion(person: &Person, role: Role) -> Result<UserAssertion> {
-    let title = person.title.and_then(|title: Title| <&str>::from(title).parse().ok());
-    let user = if person.is_pool() { "pool" } else { person.user.as_str() };
-    Ok(UserAssertion::new(policy_site(&person.site), UserId::parse(user)?, role, title))
-}
 
 /// The deadline that an assignment has next. Waiting for the requester's material stops the expert's clock.
 fn next_deadline(it: &Assignment) -> Option<(UnixMillis, Ending)> {
@@ -59,7 +58,20 @@ fn deadlines(case: &Case) -> impl Iterator<Item = (UnixMillis, Event)> {
         .filter(|_| case.is_own())
 }
 
-impl Consultations {
+/// Assigns this node's cases, and escalates those that are late.
+pub(crate) struct Routing {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub config: Arc<SiteConfig>,
+    pub messages: Arc<Messages>,
+    pub holder: Arc<Holder>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+}
+
+impl Routing {
     pub(crate) async fn run_deadlines(self: Arc<Self>) -> Result<()> {
         loop {
             let changed = self.book.on_change();
@@ -160,7 +172,7 @@ impl Consultations {
         let mut evidence = None;
         if let Some(pool) = case.state.claimable_pool().filter(|it| it.pooling.claimant.is_some()) {
             let allowed = self.allowed_offer(&case, (0, pool.offer.duty), &mut evidence).await?;
-            return self.append_if_unchanged(&case, super::pool::answer(&case.state, pool.id, allowed)).map(drop);
+            return self.cases.append_if_unchanged(&case, super::pool::answer(&case.state, pool.id, allowed)).map(drop);
         }
         for (number, duty) in case.state.seats() {
             let present = case.state.in_seat(number).map(|it| (it.id, self.replacement_cause(it)));
@@ -183,41 +195,10 @@ impl Consultations {
                 }
             };
             // A change in the meantime has woken the worker, which routes the case again.
-            let Some(changed) = self.append_if_unchanged(&case, events)? else { return Ok(()) };
+            let Some(changed) = self.cases.append_if_unchanged(&case, events)? else { return Ok(()) };
             case = changed;
         }
         Ok(())
-    }
-
-    pub(super) fn append_if_unchanged(&self, seen: &Case, events: Vec<Event>) -> Result<Option<Arc<Case>>> {
-        Ok(self.append_with(Batch::new(), seen, events)?.map(|(case, _)| case))
-    }
-
-    /// The same, in one write with `batch`.
-    pub(super) fn append_with(
-        &self,
-        batch: Batch,
-        seen: &Case,
-        events: Vec<Event>,
-    ) -> Result<Option<(Arc<Case>, Ticket)>> {
-        // An expert who joins or leaves must get a log that is true now.
-        if events.iter().any(|it| matches!(it, Event::Assigned(_) | Event::Ended(..))) {
-            self.revalidate(&seen.id())?;
-        }
-        let _updating = self.book.lock();
-        let Some(case) = self.book.get(&seen.id())?.filter(|it| it.record.log.len() == seen.record.log.len()) else {
-            return Ok(None);
-        };
-        let mut change = Change::of(&case);
-        change.batch = batch;
-        events.into_iter().try_for_each(|event| self.writer.append(&mut change, None, event))?;
-        self.writer.commit(change).map(Some)
-    }
-
-    pub(super) async fn evidence(&self, case: &Case, may_ask_core: bool) -> Result<CaseEvidence> {
-        let own =
-            Vec::from_iter(case.state.chosen_studies().filter(|it| it.reference().is_some()).map(|it| it.uid.clone()));
-        self.holder.authoriser.case_evidence(&own, case.claim(), may_ask_core).await
     }
 
     /// The best offer that the access rules allow. `evidence` is read at most once.
@@ -229,12 +210,17 @@ impl Consultations {
     ) -> Result<Result<Offer, Vacancy>> {
         let (mut refused, mut refusal) = (BTreeSet::new(), String::new());
         loop {
-            let offer =
-                match self.choose(&Seat { case: case.id(), state: &case.state, number, duty, refused: &refused })? {
-                    Ok(offer) if offer.expert.site != *case.state.owner() => offer,
-                    chosen => return Ok(chosen.map_err(|vacancy| Vacancy { refusal, ..vacancy })),
-                };
-            if case.state.chosen_studies().any(|it| self.awaits_images(it).unwrap_or(false)) {
+            let offer = match self.experts.choose(&Seat {
+                case: case.id(),
+                state: &case.state,
+                number,
+                duty,
+                refused: &refused,
+            })? {
+                Ok(offer) if offer.expert.site != *case.state.owner() => offer,
+                chosen => return Ok(chosen.map_err(|vacancy| Vacancy { refusal, ..vacancy })),
+            };
+            if case.state.chosen_studies().any(|it| self.cases.awaits_images(it).unwrap_or(false)) {
                 refusal = LOST.into();
                 refused.insert(offer.expert.site);
                 continue;
@@ -246,7 +232,7 @@ impl Consultations {
             }
             let read = match evidence {
                 Some(read) => read,
-                None => evidence.insert(self.evidence(case, true).await),
+                None => evidence.insert(self.cases.evidence(case, true).await),
             };
             let user = assertion(&offer.expert, Role::Radiologist)?;
             let refusal_of = |evidence| {

@@ -12,11 +12,11 @@ use super::appraisals::COMMENT_CHARS_MAX;
 use super::book::Record;
 use super::party_view::PartyView;
 use super::wire::{Entry, Person};
-use super::{AssignmentState, Case, CaseState, CaseWriter, ConsultationError, Consultations, File, invalid};
+use super::{AssignmentState, Case, CaseReports, CaseState, CaseWriter, ConsultationError, File, invalid};
 use crate::catalogue::{self, ObjectRecord};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 tables! {
     /// Hold ID: a dispute whose legal hold is not placed yet.
@@ -87,7 +87,7 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl CaseReports {
     /// All that the caller's site has of a disputed case. Without a clinician's dispute, an officer gets no images.
     pub async fn dispute_evidence(&self, caller: &Caller, id: &str) -> Result<Evidence> {
         let found = id.trim().parse().ok().map(|id| self.book.get(&id)).transpose()?.flatten();
@@ -99,16 +99,16 @@ impl Consultations {
         })?;
         let (main, mut attachments) = (case.state.study().uid.to_string(), Vec::new());
         for it in &case.state.attachments {
-            let Some(parts) = self.whole(case.id(), it)? else { continue };
+            let Some(parts) = self.cases.whole(case.id(), it)? else { continue };
             attachments.push(File { name: it.name.clone(), bytes: parts.into_iter().flatten().collect() });
         }
         let copies = self.evidence_objects(&whole, Some(&caller.site))?;
         let mut study = catalogue::objects_of(self.catalogue.view(), &main, None)?;
-        if !is_requester || self.study_of(&whole)?.is_none() {
+        if !is_requester || self.cases.study_of(&whole)?.is_none() {
             study.clear();
         }
-        let detail = format!("evidence copies of consultation {}", case.id());
-        self.audit.record_access(caller, Action::Export, case.subject(), detail).await?;
+        let detail = message!("evidence copies of consultation {}", case.id());
+        self.audit.log_access(caller, Action::Export, case.subject(), detail).await?;
         Ok(Evidence { case, attachments, study, copies })
     }
 }

@@ -6,7 +6,7 @@ use tessera_storage::engine::Batch;
 use super::book::Reader;
 use super::reports::FINDINGS_CHARS_MAX;
 use super::wire::Text;
-use super::{Case, ConsultationError, Consultations, invalid};
+use super::{Case, CaseReports, ConsultationError, invalid};
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -29,7 +29,7 @@ pub struct Draft {
     pub revision: u32,
 }
 
-impl Consultations {
+impl CaseReports {
     /// A draft never leaves its author's node, and only the author sees it.
     pub fn draft(&self, caller: &Caller, case: &Case) -> Result<Option<Draft>> {
         let name = case.reader(caller);
@@ -67,8 +67,8 @@ impl Consultations {
             return Err(invalid(field, "a draft's section has at most 12000 characters"));
         }
         let (draft, ticket) = {
-            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
-            self.require(caller, &case, self.writing_step(caller, &case))?;
+            let (_updating, case) = (self.book.lock(), self.cases.find(caller, id)?);
+            self.cases.require(caller, &case, self.writing_step(caller, &case))?;
             self.require_newest_draft(caller, &case, &edited)?;
             let (name, mut batch) = (case.reader(caller), Batch::new());
             let draft = match self.draft(caller, &case)? {

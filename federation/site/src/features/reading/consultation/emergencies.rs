@@ -3,7 +3,7 @@
 use tessera_clinical::consultation::Urgency;
 use tessera_storage::engine::Batch;
 
-use super::{AssignmentState, CaseState, CaseWriter, Consultations, Notice, NoticeKind, Summons};
+use super::{AssignmentState, CaseState, CaseWriter, Notice, NoticeKind, Summons, Worklists};
 use crate::{Caller, Result};
 
 /// The emergencies that nobody has accepted.
@@ -45,7 +45,7 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl Worklists {
     /// What rings for the holder of an alarm ticket. Nothing does if the ticket is not valid.
     pub fn emergencies(&self, ticket: &str) -> Result<Emergencies> {
         let Some(caller) = self.present_holder(ticket)? else { return Ok(Emergencies::default()) };

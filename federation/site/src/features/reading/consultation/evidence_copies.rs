@@ -6,12 +6,12 @@ use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;
 
 use super::writer::Change;
-use super::{Case, Consultations};
+use super::{Case, CaseReports};
 use crate::catalogue::copies::{CopyId, CopyRecord};
 use crate::catalogue::{ObjectRecord, evidence};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// The sites that had each copy when they reported. Release 0.2 recorded none.
 type Readers = BTreeMap<CopyId, BTreeSet<SiteId>>;
@@ -24,7 +24,7 @@ tables! {
     }
 }
 
-impl Consultations {
+impl CaseReports {
     fn evidence_readers(&self, case: &Case) -> Result<Readers> {
         Ok(EVIDENCE_READERS.get(&self.store, &case.id())?.unwrap_or_default())
     }
@@ -77,9 +77,9 @@ impl Consultations {
     /// The objects that this site's reports on a case rested on, for each version of a study that was read. The node's
     /// operator gets those of all its sites.
     pub async fn evidence_copies(&self, caller: &Caller, id: &str) -> Result<Vec<Vec<ObjectRecord>>> {
-        let case = self.find(caller, id)?;
-        let detail = format!("evidence copies of consultation {}", case.id());
-        self.audit.record_access(caller, Action::Export, case.subject(), detail).await?;
+        let case = self.cases.find(caller, id)?;
+        let detail = message!("evidence copies of consultation {}", case.id());
+        self.audit.log_access(caller, Action::Export, case.subject(), detail).await?;
         self.evidence_objects(&case, caller.is_confined.then_some(&caller.site))
     }
 }

@@ -13,13 +13,19 @@ use tessera_storage::engine::Batch;
 use super::book::expert_key;
 use super::meetings::wire::MeetingEvent;
 use super::priors::PriorEvent;
-use super::wire::{Annotation, Body, CaseMessage, Entry, Event, Offer};
+use super::wire::{Annotation, Body, CaseMessage, Entry, Event, Offer, Person};
 use super::writer::{Change, ENTRY_BYTES_MAX};
-use super::{Case, CaseState, Consultations, MINUTE_MS};
-use crate::Result;
-use crate::features::messages::MessageHandler;
+use super::{Case, CaseBook, CaseState, CaseWriter, Cases, Experts, MINUTE_MS, Signing};
+use crate::catalogue::Catalogue;
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::messages::{MessageHandler, Messages};
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::{Result, SiteConfig};
 
-/// Far above what honest sites write, whose users are stopped at [`super::actions::ENTRIES_MAX`].
+/// Far above what honest sites write, whose users are stopped at [`super::cases::ENTRIES_MAX`].
 const LOG_BYTES_MAX: usize = 24 << 20;
 const LOG_ENTRIES_MAX: usize = 5_000;
 
@@ -27,7 +33,24 @@ pub(super) fn is_within_limits(log: &[Entry]) -> bool {
     log.len() <= LOG_ENTRIES_MAX && encode(&log).len() <= LOG_BYTES_MAX
 }
 
-impl MessageHandler for Consultations {
+/// Keeps a case's log the same at all nodes that take part.
+pub(crate) struct CaseExchange {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub signing: Arc<Signing>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub config: Arc<SiteConfig>,
+    pub standards: Arc<Standards>,
+    pub messages: Arc<Messages>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+}
+
+impl MessageHandler for CaseExchange {
     fn receive(&self, message: &Message, batch: Batch) -> Result<bool> {
         let Ok(CaseMessage { case: id, body }) = CaseMessage::from_bytes(&message.body) else { return Ok(false) };
         let (_updating, (from, to)) = (self.book.lock(), (&message.from, &message.to));
@@ -45,7 +68,7 @@ impl MessageHandler for Consultations {
         let mut change = match (&known, &body) {
             (Some(case), _) if !has_parties(case) => return Ok(false),
             (Some(case), Body::AttachmentPart { hash, part, bytes }) => {
-                return self.take_part(batch, case, (*hash, *part), bytes);
+                return self.cases.take_part(batch, case, (*hash, *part), bytes);
             }
             (Some(case), _) => Change::of(case),
             (None, Body::Entries { .. }) => Change::new(id, false),
@@ -67,7 +90,7 @@ impl MessageHandler for Consultations {
                 true
             }
             (Body::WantAttachment(hash), Some(case)) => {
-                self.send_attachment(&mut change, &case.state, (to, from), hash).map(|()| true)?
+                self.cases.send_attachment(&mut change, &case.state, (to, from), hash).map(|()| true)?
             }
             _ => false,
         };
@@ -75,11 +98,11 @@ impl MessageHandler for Consultations {
             return Ok(false);
         }
         let had = known.as_ref().map_or(0, |it| it.record.log.len());
-        self.verify_arrived(&self.writer.commit(change)?.0, had).map(|()| true)
+        self.signing.verify_arrived(&self.writer.commit(change)?.0, had).map(|()| true)
     }
 }
 
-impl Consultations {
+impl CaseExchange {
     fn take_entries(&self, change: &mut Change, message: &Message, position: u32, entries: Vec<Entry>) -> Result<bool> {
         let (mut offers, mut lost) = (Vec::new(), Vec::new());
         change.counted.extend(self.branches(&change.record.id)?.iter().flatten().map(|it| it.id));
@@ -121,13 +144,13 @@ impl Consultations {
                 self.writer.append(change, Some(it.offer.expert.clone()), declined)?;
             }
         }
-        self.want_attachments(change, &change.state().unwrap_or(state), &message.to).map(|()| true)
+        self.cases.want_attachments(change, &change.state().unwrap_or(state), &message.to).map(|()| true)
     }
 
     /// Why the expert's own site turns an offer down. Only it knows the expert's account and whole load.
     fn local_obstacle(&self, case: ConsultationId, state: &CaseState, offer: &Offer) -> Result<Option<Obstacle>> {
         let (site, user) = (&offer.expert.site, &offer.expert.user);
-        if !self.partners(site)?.contains(state.owner()) {
+        if !self.experts.partners(site)?.contains(state.owner()) {
             return Ok(Some(Obstacle::NoContract));
         }
         if offer.is_invitation() {
@@ -136,7 +159,7 @@ impl Consultations {
         if offer.expert.is_pool() {
             return Ok(None);
         }
-        if let obstacle @ Some(_) = self.disqualification(state, offer)? {
+        if let obstacle @ Some(_) = self.experts.disqualification(state, offer)? {
             return Ok(obstacle);
         }
         if state.has_handled(&offer.expert, offer.duty) {
@@ -161,7 +184,7 @@ impl Consultations {
         let Some(entry) = self.checked_step(state, from, entry, self.clock.now())? else { return Ok(false) };
         // A report from before the restore may be the lost one itself.
         if matches!(entry.event, Event::Reported(_)) && self.store.restored().is_some_and(|it| it.at < entry.at) {
-            self.skip_lost_versions(state, change)?;
+            self.cases.skip_lost_versions(state, change)?;
         }
         change.record.log.push(entry);
         Ok(true)
@@ -208,9 +231,14 @@ impl Consultations {
             Event::Critical { due, .. } => {
                 *due = entry.at.plus_ms(u64::from(settings.value.critical_minutes) * MINUTE_MS)
             }
-            Event::Reopened { due, .. } => *due = now.plus_ms(self.time_allowed_ms(&state.request)?),
+            Event::Reopened { due, .. } => *due = now.plus_ms(self.experts.time_allowed_ms(&state.request)?),
             _ => {}
         }
         Ok(Some(entry))
+    }
+
+    /// Why one of this node's users cannot be invited.
+    fn guest_obstacle(&self, guest: &Person) -> Result<Option<Obstacle>> {
+        Ok(self.experts.reading_role(&guest.site, &guest.user)?.is_none().then_some(Obstacle::NoAccount))
     }
 }

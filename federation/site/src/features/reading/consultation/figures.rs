@@ -2,6 +2,7 @@
 //! tallies.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
@@ -10,9 +11,13 @@ use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::{CaseStep, CaseStepPublic};
 use tessera_storage::engine::Batch;
 
-use super::Consultations;
+use super::{CaseBook, CaseWriter, Cases, Setting};
+use crate::clock::Clock;
+use crate::features::laboratory::Laboratory;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
 use crate::store::{Store, tables};
-use crate::{Caller, Result};
+use crate::{Caller, Result, SiteConfig};
 
 tables! {
     /// Month, sites, service and reader: the counts and fees of their cases.
@@ -107,7 +112,21 @@ pub(super) fn add(store: &Store, batch: &mut Batch, steps: Vec<(Group, CaseStep)
     Ok(())
 }
 
-impl Consultations {
+/// Reports the counts, the quality and the fees of readings.
+pub(crate) struct CaseFigures {
+    pub cases: Arc<Cases>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub laboratory: Arc<Laboratory>,
+    pub config: Arc<SiteConfig>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+    pub tally_interval_ms: Setting<u64>,
+}
+
+impl CaseFigures {
     /// The totals of what the caller's site requested or read. It may block.
     pub fn figures(&self, caller: &Caller) -> Result<Figures> {
         let is_callers = |it: &Group| it.provider.iter().chain([&it.requester]).any(|it| caller.may_see(it.as_str()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 
-use super::{Case, Consultations, Filing, report_uids};
+use super::{Case, CaseReports, Filing, report_uids};
 use crate::Result;
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::{self, StudyRecord, retired};
@@ -32,7 +32,7 @@ pub struct SignedReport {
     pub study: StudyRecord,
 }
 
-impl Consultations {
+impl CaseReports {
     /// The worker.
     pub async fn file_reports(self: Arc<Self>, filer: Arc<dyn ReportFiler>) -> Result<()> {
         self.writer.filings.queue.run(|it| self.file_report(&*filer, it)).await
@@ -42,14 +42,14 @@ impl Consultations {
     pub(crate) async fn file_report(&self, filer: &dyn ReportFiler, filing: Arc<Filing>) -> Result<Outcome> {
         let Filing { case: id, version } = *filing;
         let stands = |case: &Arc<Case>| case.state.version(version).is_some_and(|it| !it.is_withdrawn);
-        let Some(case) = self.revalidate(&id)?.filter(stands) else { return Ok(Outcome::Done) };
-        if self.awaits_signature(&case, version) {
+        let Some(case) = self.cases.revalidate(&id)?.filter(stands) else { return Ok(Outcome::Done) };
+        if self.signing.awaits_signature(&case, version) {
             return Ok(Outcome::postponed(Blocks::Nothing, SIGNATURE_POLL));
         }
         let [lacks_text, lacks_pdf] = self.unfiled(&case, version)?;
         let pdf = if lacks_pdf { Some(filer.render(&case, version).await) } else { None };
         // The study may have been moved to another patient a moment ago.
-        let Some(study) = self.study_of(&case)? else { return Ok(Outcome::Done) };
+        let Some(study) = self.cases.study_of(&case)? else { return Ok(Outcome::Done) };
         let signed = case.state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
         let report = SignedReport { predecessor: signed.filter(|it| *it < version).max(), case, version, study };
         let mut stored = match pdf {

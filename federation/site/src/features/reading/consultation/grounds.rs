@@ -2,27 +2,22 @@
 
 use std::sync::Arc;
 
-use tessera_clinical::consultation::routing::Obstacle;
-use tessera_federation::ConsultationId;
-use tessera_policy::{Identifier, Role, Uid};
+use tessera_clinical::consultation::Title;
+use tessera_federation::wire::v2::CaseStep;
+use tessera_federation::{ConsultationId, policy_site};
+use tessera_policy::{Identifier, Role, Uid, UserAssertion, UserId};
 
-use super::dispatch::assertion;
 use super::priors::PriorEvent;
-use super::wire::{Ending, EntryId, Event, Source, Study, StudyChange};
+use super::wire::{Ending, EntryId, Event, Person, Source, Study, StudyChange};
 use super::writer::Change;
-use super::{Assignment, Case, CaseBook, CaseState, Consultations, Identity, Remark, report_uids};
+use super::{Assignment, Case, CaseBook, CaseState, Cases, Identity, Remark, authenticity, report_uids};
+use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::retired::{self, Retirement};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::features::disclosure::CaseEvidence;
-use crate::features::history::Occasion;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
-use crate::retry::{retry_on_error, run_checks};
 use crate::store::{OwnStudy, tables};
-use crate::{Caller, Result};
-
-/// How long one case's lookups may hold up the checks of the others.
-const LOOKUP_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// The grounds of the priors at third sites, which only the lookup that found them knows.
 pub(super) type OutsideGrounds = Vec<(Uid, Vec<Ground>)>;
@@ -35,7 +30,7 @@ tables! {
         deletion: With(|study: &OwnStudy| [&*study.0]),
     }
     /// Case and study UID: the facts that make the study that of the case's patient.
-    CASE_GROUNDS: Table<(ConsultationId, Uid), Vec<Ground>> {
+    pub(super) CASE_GROUNDS: Table<(ConsultationId, Uid), Vec<Ground>> {
         number: Prefix::Grounds, scope: Node,
         key: By(|(case, study)| Derived::Case.name_of(&[case.as_bytes(), study.as_str().as_bytes()].concat())),
         format: Frozen, indexes: [], owner: Case, restore: Backup, correction: Checked,
@@ -59,12 +54,12 @@ fn own_grounds(validity: &Validity, main: &Uid, uid: &Uid, patient: LocalPatient
     Ok(grounds)
 }
 
-fn withdrawal(state: &CaseState, study: &Study) -> Event {
+pub(super) fn withdrawal(state: &CaseState, study: &Study) -> Event {
     let study = Box::new(Study { source: Source::Withdrawn, ..study.clone() });
     Event::StudyChanged { change: StudyChange::Withdrawn, study, patient: state.patient.clone() }
 }
 
-fn readers_elsewhere(state: &CaseState) -> impl Iterator<Item = &Assignment> {
+pub(super) fn readers_elsewhere(state: &CaseState) -> impl Iterator<Item = &Assignment> {
     state.assignments.iter().filter(|it| it.has_access && it.offer.expert.site != *state.owner())
 }
 
@@ -116,12 +111,12 @@ impl CaseBook {
     }
 }
 
-impl Consultations {
+impl Cases {
     pub(super) fn is_in_doubt(&self, uid: &str) -> Result<bool> {
         Ok(self.holder.validity.check(Viewer::Node, &[Ground::Undoubted(uid.into())])?.is_some())
     }
 
-    fn why_void(&self, case: &Case, study: &Study) -> Result<Option<Closed>> {
+    pub(super) fn why_void(&self, case: &Case, study: &Study) -> Result<Option<Closed>> {
         if self.awaits_images(study)? {
             return Ok(None);
         }
@@ -282,99 +277,7 @@ impl Consultations {
         Ok(events)
     }
 
-    pub(crate) async fn run_access(self: Arc<Self>) -> Result<()> {
-        let wake = |is_idle: bool| {
-            [self.writer.changes.on_change()].into_iter().chain(is_idle.then(|| self.book.on_change())).collect()
-        };
-        run_checks(&*self.runtime, wake, || self.check_all()).await
-    }
-
-    /// Checks the open cases and the held studies, and returns whether there are any.
-    pub(crate) async fn check_all(&self) -> Result<bool> {
-        let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.state.is_open));
-        for case in &open {
-            retry_on_error(self.decline_without_account(&case.id()), "a consultation's account check")?;
-            let following = self.runtime.timeout(LOOKUP_WAIT, self.follow_outside_priors(case)).await;
-            retry_on_error(following.unwrap_or(Ok(())), "a consultation's priors")?;
-            retry_on_error(self.check_access(&case.id()).await, "a consultation's access check")?;
-            retry_on_error(self.pass_results(&case.id()).await, "a consultation's results")?;
-        }
-        Ok(self.release_held()? || !open.is_empty())
-    }
-
-    /// Looks up the priors that a third site has revised, because only the new record shows a doubt or a withdrawal.
-    async fn follow_outside_priors(&self, case: &Case) -> Result<()> {
-        let state = &case.state;
-        for prior in state.studies.iter().filter(|_| case.is_own()) {
-            let Source::Elsewhere { patient } = &prior.source else { continue };
-            let name = (case.id(), prior.uid.clone());
-            match self.why_void(case, prior)? {
-                Some(Closed::Revised) => {}
-                None if !CASE_GROUNDS.contains(&self.store, &name)? => {}
-                _ => continue,
-            }
-            let (caller, patient) = (Caller::anonymous(state.owner().clone()), Identifier::parse(patient)?);
-            let person = self.retrieval.persons.look_up(&caller, &patient, Occasion::History).await?;
-            let mut held = person.found.current().into_iter().filter(|it| it.details.site == prior.holder);
-            match held.find(|it| it.details.shown.as_ref().is_some_and(|it| it.study_uid == prior.uid)) {
-                Some(found) if !found.details.is_in_doubt() => {
-                    let identity =
-                        Ground::Identity { study: state.study().uid.to_string(), identifiers: vec![patient] };
-                    let path = person.path_to(&prior.holder, found.details.record);
-                    let grounds = [path, &[identity, Ground::Record(found.place.tag)]].concat();
-                    CASE_GROUNDS.write(&self.store, &name, &grounds)?;
-                }
-                None if person.is_partial() => {}
-                _ => {
-                    let Some(present) = self.book.get(&case.id())?.filter(|it| it.state.studies.contains(prior)) else {
-                        continue;
-                    };
-                    self.append_if_unchanged(&present, vec![withdrawal(&present.state, prior)])?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Hands back the assignments of this node's experts whose accounts have ended, so that others get them.
-    fn decline_without_account(&self, id: &ConsultationId) -> Result<()> {
-        let _updating = self.book.lock();
-        let Some(mut case) = self.book.get(id)? else { return Ok(()) };
-        for it in case.clone().state.assignments.iter().filter(|it| it.is_awaited() && !it.is_pool()) {
-            let expert = &it.offer.expert;
-            if self.config.is_own(&expert.site) && self.reading_role(&expert.site, &expert.user)?.is_none() {
-                let (mut change, obstacle) = (Change::of(&case), Some(Obstacle::NoAccount));
-                let declined = Event::Declined { assignment: it.id, obstacle, reason: String::new() };
-                self.writer.append(&mut change, Some(expert.clone()), declined)?;
-                case = self.writer.commit(change)?.0;
-            }
-        }
-        Ok(())
-    }
-
-    /// Ends the assignments that the rules no longer allow, as after an opt-out or the end of a contract. Old knowledge
-    /// alone ends none: it stops new fetches, and the expert finishes with what has arrived.
-    async fn check_access(&self, id: &ConsultationId) -> Result<()> {
-        let case = self.revalidate(id)?.filter(|it| it.is_own() && readers_elsewhere(&it.state).next().is_some());
-        let Some(case) = case else { return Ok(()) };
-        let (was_paused, evidence) = (self.is_paused(&case)?, self.evidence(&case, false).await?);
-        let refused = self.refused_readers(&case, &evidence)?;
-        let mut ended = Vec::from_iter(refused.iter().map(|id| Event::Ended(*id, Ending::AccessEnded)));
-        // An automatic prior never costs a case its reader: it leaves the case instead.
-        for prior in
-            case.state.studies.iter().filter(|it| refused.is_empty() && case.state.priors.is_automatic(&it.uid))
-        {
-            if self.is_refused_to_readers(&case, prior).await? {
-                ended.push(withdrawal(&case.state, prior));
-            }
-        }
-        if ended.is_empty() || was_paused || self.is_paused(&case)? {
-            return Ok(());
-        }
-        self.append_if_unchanged(&case, ended).map(drop)
-    }
-
-    fn refused_readers(&self, case: &Case, evidence: &CaseEvidence) -> Result<Vec<EntryId>> {
+    pub(super) fn refused_readers(&self, case: &Case, evidence: &CaseEvidence) -> Result<Vec<EntryId>> {
         let mut refused = Vec::new();
         for it in readers_elsewhere(&case.state) {
             let role = if it.is_invited() { Role::Physician } else { Role::Radiologist };
@@ -394,9 +297,33 @@ impl Consultations {
         Ok(!self.refused_readers(case, &evidence)?.is_empty())
     }
 
-    /// A correction pauses disclosure only until the study is registered again.
-    fn is_paused(&self, case: &Case) -> Result<bool> {
-        let mut own = case.state.studies.iter().filter(|it| it.reference().is_some());
-        own.try_fold(false, |any, it| Ok(any || self.holder.registrations.is_being_replaced(it.uid.as_str())?))
+    pub(super) async fn evidence(&self, case: &Case, may_ask_core: bool) -> Result<CaseEvidence> {
+        let own =
+            Vec::from_iter(case.state.chosen_studies().filter(|it| it.reference().is_some()).map(|it| it.uid.clone()));
+        self.holder.authoriser.case_evidence(&own, case.claim(), may_ask_core).await
     }
+
+    /// Whether a study of an own case was lost in a restore, and has yet to be sent again. It is not withdrawn for that.
+    pub(super) fn awaits_images(&self, study: &Study) -> Result<bool> {
+        Ok(self.store.restored().is_some()
+            && matches!(study.source, Source::Owner { .. })
+            && catalogue::study(self.catalogue.view(), study.uid.as_str())?.is_none()
+            && !self.holder.registrations.is_retracted(study.uid.as_str())?)
+    }
+
+    /// Whether the ledger has a cancellation of an open case that no party has returned.
+    pub(super) fn has_lost_cancellation(&self, case: &Case) -> Result<bool> {
+        Ok(case.state.is_open
+            && case.state.round == 0
+            && !self.messages.may_return(case.state.requested)
+            && authenticity::lost_steps(&self.store, &self.ledger, case)?
+                .iter()
+                .any(|it| it.step == CaseStep::Cancelled))
+    }
+}
+
+pub(super) fn assertion(person: &Person, role: Role) -> Result<UserAssertion> {
+    let title = person.title.and_then(|title: Title| <&str>::from(title).parse().ok());
+    let user = if person.is_pool() { "pool" } else { person.user.as_str() };
+    Ok(UserAssertion::new(policy_site(&person.site), UserId::parse(user)?, role, title))
 }

@@ -13,7 +13,7 @@ use tessera_storage::engine::Batch;
 use super::referrals::Side;
 use super::referrals::wire::Referral;
 use super::wire::{Study, StudyChange};
-use super::{CaseBook, Consultations};
+use super::{CaseBook, Cases};
 use crate::Result;
 use crate::catalogue::copies::{self, Closed, CopyId};
 use crate::features::validity::{Ground, Validity, Viewer};
@@ -93,7 +93,7 @@ fn listed_by<'a>(referral: &'a Referral, holder: &SiteId) -> &'a [Study] {
     referral.side_of(holder).map(|side| referral.listing(side).studies.as_slice()).unwrap_or_default()
 }
 
-impl Consultations {
+impl Cases {
     /// At the holder: whether a side's new listing has a study that changed other than by additions.
     pub(super) fn corrects_referred(&self, referral: &Referral, side: Side, listed: &[Study]) -> Result<bool> {
         let earlier = self.book.referred_versions(&referral.id())?;

@@ -7,7 +7,7 @@ use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
 use super::wire::Person;
-use super::{Consultations, NewCase, Notice, NoticeKind};
+use super::{NewCase, Notice, NoticeKind, Requests};
 use crate::catalogue::{self, StudyRecord, cache, declared};
 use crate::features::policy::PolicyDocument;
 use crate::features::reports;
@@ -26,7 +26,7 @@ tables! {
     }
 }
 
-impl Consultations {
+impl Requests {
     /// The caller's studies that are not sent for hosted reading because of a doubt, oldest first.
     pub fn held(&self, caller: &Caller) -> Result<Vec<StudyRecord>> {
         let mut held = Vec::new();
@@ -51,7 +51,7 @@ impl Consultations {
         self.writer
             .notices
             .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
-        self.store.submit(batch).map(|_| self.book.announce())
+        self.messages.submit(batch).map(|_| self.book.announce())
     }
 
     pub(super) fn forget_held(&self, uid: &str) -> Result<()> {
@@ -66,7 +66,7 @@ impl Consultations {
     pub(super) fn release_held(&self) -> Result<bool> {
         let held = self.held(&Caller::anonymous(self.config.default_site().id.clone()))?;
         for study in &held {
-            if !self.is_in_doubt(&study.description.study)? || self.hosting_for(study)?.is_none() {
+            if !self.cases.is_in_doubt(&study.description.study)? || self.hosting_for(study)?.is_none() {
                 let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
                 catalogue::mark_changed(&mut batch, &study.description.study);
                 self.store.submit(batch)?;
@@ -147,7 +147,7 @@ impl Consultations {
         let name = self.accounts.display_name(&entry.responsible)?.filter(|it| !it.is_empty());
         let (site, user) = (study.site.parse()?, entry.responsible);
         let requester = Person { site, name: name.unwrap_or_else(|| user.clone()), user, title: None };
-        if self.is_in_doubt(&study.description.study)? {
+        if self.cases.is_in_doubt(&study.description.study)? {
             return self.hold(&study.description.study, requester);
         }
         let mut request = self.request_for(study, requester, &NewCase::default())?;
@@ -158,6 +158,6 @@ impl Consultations {
             request.material.text.pop();
             request.material.text.push('…');
         }
-        self.open(None, request, &[], Vec::new(), self.hosted_results(study)?).map(drop)
+        self.open(None, request, &[], Vec::new(), self.cases.hosted_results(study)?).map(drop)
     }
 }

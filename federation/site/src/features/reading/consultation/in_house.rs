@@ -9,7 +9,7 @@ use tessera_clinical::consultation::{Duty, Service};
 
 use super::request::HISTORY_CHARS_MAX;
 use super::wire::{Event, Offer, Person, Request};
-use super::{Case, CaseState, ConsultationError, Consultations, NewCase, Phase, Remark, Step, invalid};
+use super::{Case, CaseState, ConsultationError, NewCase, Phase, Remark, Requests, Step, invalid};
 use crate::{Caller, Result, SiteError, catalogue};
 
 const QUESTION: &str = "本院阅片";
@@ -20,7 +20,7 @@ impl Request {
     }
 }
 
-impl Consultations {
+impl Requests {
     /// Opens a reading of one of the site's studies, with the caller as its writer. If there is one already, here or at
     /// a provider, it returns that, and takes it if it waits in the caller's pool.
     pub async fn read_own(&self, caller: &Caller, uid: &str) -> Result<Arc<Case>> {
@@ -32,28 +32,30 @@ impl Consultations {
             it.request.service == Service::Hosted && it.study().uid.as_str() == uid && it.phase() != Phase::Cancelled
         };
         for (id, patient) in self.book.watchers(uid)? {
-            if let Some(case) = self.revalidate(&id)?.filter(|it| patient == study.patient && is_reading(&it.state)) {
-                if case.state.pool().is_some() && !self.takeable(caller, vec![case])?.is_empty() {
-                    self.take(caller, &id.to_string()).await?;
+            if let Some(case) =
+                self.cases.revalidate(&id)?.filter(|it| patient == study.patient && is_reading(&it.state))
+            {
+                if case.state.pool().is_some() && !self.worklists.takeable(caller, vec![case])?.is_empty() {
+                    self.worklists.take(caller, &id.to_string()).await?;
                 }
-                return self.read(caller, &id.to_string()).await;
+                return self.cases.read(caller, &id.to_string()).await;
             }
         }
         let new = NewCase { question: QUESTION.into(), ..NewCase::default() };
-        let mut request = self.request_for(&study, self.person(caller, &caller.site)?, &new)?;
+        let mut request = self.request_for(&study, self.cases.person(caller, &caller.site)?, &new)?;
         request.hosting = Some((caller.site.clone(), Mode::Whole));
         let mut events = vec![Remark::Doubt.event()];
-        if !self.is_in_doubt(uid)? {
+        if !self.cases.is_in_doubt(uid)? {
             let history = self.laboratory.orders.reasons_for(&study)?;
             request.material.text = history.chars().take(HISTORY_CHARS_MAX - 1).collect();
             if request.material.text != history {
                 request.material.text.push('…');
             }
-            events = self.hosted_results(&study)?;
+            events = self.cases.hosted_results(&study)?;
         }
         events.push(Event::Assigned(Box::new(self.offer_to_requester(&request)?)));
         let id = self.open(None, request, &[], Vec::new(), events)?.0.id().to_string();
-        self.act(caller, &id, Step::Accept).await
+        self.steps.act(caller, &id, Step::Accept).await
     }
 
     /// Duty hours and capacity do not hold back somebody who is at the desk.
@@ -86,6 +88,6 @@ impl Consultations {
         let log = [self.writer.entry(None, Event::Requested(Box::new(request.clone())))];
         let state = CaseState::of(log.iter(), |_, _, _| {});
         let state = state.ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
-        self.disqualification(&state, &offer)?.map_or(Ok(offer), |obstacle| Err(refusal(obstacle)))
+        self.experts.disqualification(&state, &offer)?.map_or(Ok(offer), |obstacle| Err(refusal(obstacle)))
     }
 }

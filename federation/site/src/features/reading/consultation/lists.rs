@@ -14,8 +14,16 @@ use tessera_storage::engine::Batch;
 use super::book::{ExpertKey, Record, expert_key};
 use super::party_view::PartyView;
 use super::wire::Person;
-use super::{Assignment, AssignmentState, Case, CaseFilter, CaseState, ConsultationError, Consultations};
-use crate::features::audit::{Action, Concerning};
+use super::{
+    Assignment, AssignmentState, Case, CaseBook, CaseFilter, CaseState, CaseWriter, Cases, Experts, Routing, Signing,
+    Steps, Triage,
+};
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::audit::{Audit, Concerning};
+use crate::features::laboratory::Laboratory;
+use crate::features::messages::Messages;
+use crate::ports::Runtime;
 use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig};
 
@@ -136,28 +144,26 @@ impl CaseState {
     }
 }
 
-impl Consultations {
-    /// A case that the caller may see: its own site's, or one that was assigned to it.
-    pub fn find(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let found = id.trim().parse().ok().map(|id| self.book.get(&id)).transpose()?.flatten();
-        let may_see =
-            |it: &Arc<Case>| !caller.is_confined || it.is_requested_by(caller) || it.assignment_to(caller).is_some();
-        if let Some(case) = found.as_ref().filter(|it| !may_see(it)) {
-            self.audit.record_refusal(caller, &case.subject(), &format!("not a party to consultation {}", case.id()));
-        }
-        Ok(found.filter(may_see).ok_or(ConsultationError::NotFound)?)
-    }
+/// Shows people the cases that need them, and lets readers take one.
+pub(crate) struct Worklists {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub routing: Arc<Routing>,
+    pub signing: Arc<Signing>,
+    pub steps: Arc<Steps>,
+    pub triage: Arc<Triage>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub laboratory: Arc<Laboratory>,
+    pub standards: Arc<Standards>,
+    pub messages: Arc<Messages>,
+    pub audit: Arc<Audit>,
+    pub store: Arc<Store>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+}
 
-    /// Like [`Self::find`], for showing the case to the caller.
-    pub async fn read(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
-        let detail = format!("consultation {}", case.id());
-        self.audit
-            .record_access(caller, Action::ConsultationRead, case.subject(), detail)
-            .await
-            .map(|()| case.shown_to(caller))
-    }
-
+impl Worklists {
     pub fn alerts(&self, caller: &Caller, case: &Case) -> BTreeSet<Alert> {
         let (state, now, own) = (&case.state, self.clock.now(), case.assignment_to(caller));
         let is_requester = case.is_requested_by(caller);
@@ -193,10 +199,10 @@ impl Consultations {
         {
             alerts.insert(Alert::Critical);
         }
-        if caller.may_see(state.study().holder.as_str()) && self.is_suspected(case) {
+        if caller.may_see(state.study().holder.as_str()) && self.triage.is_suspected(case) {
             alerts.insert(Alert::Suspected);
         }
-        alerts.extend(self.lacks_signature_of(caller, case).then_some(Alert::SignatureMissing));
+        alerts.extend(self.signing.lacks_signature_of(caller, case).then_some(Alert::SignatureMissing));
         alerts
     }
 
@@ -205,7 +211,7 @@ impl Consultations {
         let first = |case: Arc<Case>| Some((*self.alerts(caller, &case).first()?, case));
         let mut cases = Vec::from_iter(self.book.active().into_iter().filter_map(first));
         cases.sort_by_key(|(alert, _)| *alert);
-        cases.into_iter().map(|(_, case)| case).take(PAGE).collect()
+        cases.into_iter().map(|(_, case)| case).collect()
     }
 
     /// The cases of a list that are open or need attention: critical findings, and then the earliest deadline first.
@@ -219,13 +225,13 @@ impl Consultations {
             }),
         });
         if list == List::Worklist {
-            let unsigned = self.unsigned_cases(caller);
+            let unsigned = self.signing.unsigned_cases(caller);
             cases.retain(|it| !unsigned.contains_key(&it.id()));
             cases.extend(unsigned.into_values());
         }
         cases.sort_by_cached_key(|it| {
             let is_critical = self.alerts(caller, it).first().is_some_and(|alert| *alert <= Alert::Critical);
-            (!is_critical, !it.state.is_open, self.priority(it), it.state.request.service, it.state.due)
+            (!is_critical, !it.state.is_open, self.triage.priority(it), it.state.request.service, it.state.due)
         });
         cases
     }

@@ -10,7 +10,7 @@ use super::book::{ExpertKey, expert_key};
 use super::key_images::{KEY_IMAGES_MAX, SeenImage};
 use super::wire::{Person, Source};
 use super::writer::Change;
-use super::{Assignment, Case, ConsultationError, Consultations, checked, invalid, required};
+use super::{Assignment, Case, CaseReports, ConsultationError, checked, invalid, required};
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -79,7 +79,7 @@ pub(super) fn checked_mark(case: &Case, mut mark: Mark) -> Result<Mark> {
     Ok(mark)
 }
 
-impl Consultations {
+impl CaseReports {
     /// The caller's marks. An audit, a correction and a new reading start from those of the newest version.
     pub fn marks(&self, caller: &Caller, case: &Case) -> Result<Vec<Mark>> {
         let Some(own) = case.assignment_to(caller) else { return Ok(Vec::new()) };
@@ -94,7 +94,7 @@ impl Consultations {
     }
 
     fn may_mark(&self, caller: &Caller, case: &Case) -> bool {
-        self.steps_open_to(caller, case).iter().any(|it| matches!(*it, "report" | "correct"))
+        self.cases.steps_open_to(caller, case).iter().any(|it| matches!(*it, "report" | "correct"))
     }
 
     /// Drawings stay at the node where they were made. Elsewhere, a key image has only their text and lines.
@@ -115,7 +115,7 @@ impl Consultations {
         removed: Option<&str>,
     ) -> Result<Vec<Mark>> {
         let (marks, ticket) = {
-            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
+            let (_updating, case) = (self.book.lock(), self.cases.find(caller, id)?);
             let own = case.assignment_to(caller).filter(|_| self.may_mark(caller, &case));
             let own = own.ok_or(ConsultationError::NotAllowed("report"))?;
             let mut marks = self.marks(caller, &case)?;

@@ -5,6 +5,8 @@
 //! which appends it; until then it counts at the expert's site as pending. Nothing waits for the ledger, which only
 //! records the steps afterwards.
 //!
+//! [`Consultations`] lists the services in the order of their dependencies.
+//!
 //! Invariants:
 //! 1. A seat of a case has at most one open assignment.
 //! 2. A change of a case, its messages, its ledger commands and its figures are one write.
@@ -20,22 +22,28 @@ mod authenticity;
 mod backlog;
 mod book;
 mod candidates;
+mod cases;
+mod descriptions;
 mod dispatch;
 mod disputes;
 mod drafts;
 mod emergencies;
 mod evidence_copies;
 mod exchange;
+mod facade;
 mod figures;
+mod filing;
 mod filter;
 mod grounds;
 mod growth;
 mod hosted;
+mod image_access;
 mod in_house;
 mod key_images;
 mod lists;
 mod marks;
 pub mod meetings;
+mod monitor;
 mod notes;
 mod outcomes;
 mod party_view;
@@ -65,55 +73,57 @@ mod undelivered;
 pub mod wire;
 mod writer;
 
-use std::sync::{Arc, OnceLock, Weak};
-
 use strum::{IntoStaticStr, VariantNames};
 use tessera_clinical::consultation::routing::Obstacle;
 use tessera_clinical::layout;
 use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;
 
+use crate::{SiteError, message};
+
 pub use actions::Step;
+pub(crate) use actions::Steps;
 pub use alarm::Summons;
 pub use appraisals::Appraisal;
 pub use attachments::{ATTACHMENT_BYTES_MAX, File};
 pub use backlog::{Backlog, Filing, Notice, NoticeKind};
 pub use book::{Case, CaseBook};
+pub(crate) use candidates::Experts;
+pub(crate) use cases::Cases;
+pub(crate) use dispatch::Routing;
 pub use disputes::Evidence;
 pub(crate) use disputes::{DISPUTES, Dispute};
 pub use drafts::Draft;
 pub use emergencies::Emergencies;
+pub(crate) use exchange::CaseExchange;
+pub use facade::Consultations;
+pub(crate) use figures::CaseFigures;
 pub(crate) use figures::count_step;
 pub use figures::{Counts, Figures, Group};
+pub use filing::{ReportFiler, SignedReport};
 pub use filter::CaseFilter;
 pub use key_images::SeenImage;
+pub(crate) use lists::Worklists;
 pub use lists::{Alert, CasePage, List};
 pub use marks::Mark;
+pub(crate) use meetings::Meetings;
+pub(crate) use monitor::Monitor;
 pub use outcomes::{Charge, OutcomeGroup, OutcomeTable, Outcomes};
 pub use pool::Pooling;
+pub(crate) use prefetch::CaseImages;
 pub use remarks::{Identity, Remark};
+pub(crate) use reports::CaseReports;
 pub use reports::{Submission, Warning, derived_uid, report_uids};
+pub(crate) use request::Requests;
 pub use request::{NewCase, NewMaterial};
+pub(crate) use signatures::Signing;
 pub use state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};
 pub(crate) use tally::{Findings, Series, Tally, open_tally};
 pub use templates::Template;
 pub(crate) use triage::PRIORITIES;
+pub(crate) use triage::Triage;
 pub use writer::CaseWriter;
 pub(crate) use writer::message_parts;
-
-use crate::catalogue::Catalogue;
-use crate::clock::Clock;
-use crate::features::accounts::Accounts;
-use crate::features::assessment::Standards;
-use crate::features::audit::Audit;
-use crate::features::disclosure::{Holder, Retrieval};
-use crate::features::laboratory::Laboratory;
-use crate::features::messages::Messages;
-use crate::features::prefetch::PrefetchQueue;
-use crate::ledger::Ledger;
-use crate::ports::Runtime;
-use crate::store::Store;
-use crate::{SiteConfig, SiteError};
 
 const MINUTE_MS: u64 = 60_000;
 
@@ -122,15 +132,15 @@ const MINUTE_MS: u64 = 60_000;
 pub enum ConsultationError {
     #[error("the federation has not activated protocol 2, which consultations need")]
     NotActive,
-    #[error("required fields are missing: {}", .0.join(", "))]
+    #[error("{}", message!("required fields are missing: {}", .0.join(", ")))]
     Incomplete(Vec<&'static str>),
-    #[error("{field}: {why}")]
+    #[error("{}", message!("{field}: {why}"))]
     Invalid { field: &'static str, why: String },
     #[error("no such consultation, or no such part of it")]
     NotFound,
     #[error("you cannot {0} in this consultation now; it may have been closed or reassigned")]
     NotAllowed(&'static str),
-    #[error("consultation {0} is already open for this study and service")]
+    #[error("{}", message!("consultation {_0} is already open for this study and service"))]
     AlreadyOpen(ConsultationId),
     #[error("this case is not in your pool; a colleague may have taken it")]
     Taken,
@@ -138,7 +148,7 @@ pub enum ConsultationError {
     Unconfirmed,
     #[error("your worklist is full; finish a case before you take another")]
     WorklistFull,
-    #[error("{expert} is not eligible: {}", .obstacle.explanation())]
+    #[error("{}", message!("{expert} is not eligible: {}", .obstacle.explanation()))]
     NotEligible { expert: String, obstacle: Obstacle },
     #[error("a study of this case is sensitive, so the patient must agree on a signed form")]
     NeedsSignedForm,
@@ -152,7 +162,7 @@ pub enum ConsultationError {
     DraftChanged,
     #[error("the case has reached its limit of entries; request a new consultation")]
     CaseFull,
-    #[error("no contract for consultation with {0} is in force")]
+    #[error("{}", message!("no contract for consultation with {_0} is in force"))]
     NoContract(SiteId),
     #[error("the patient's identity in the study or in a prior is under review; resolve that, or leave the priors out")]
     PriorInDoubt,
@@ -185,28 +195,5 @@ fn required(field: &'static str, text: &str, chars_max: usize) -> crate::Result<
     if text.is_empty() { Err(ConsultationError::Incomplete(vec![field]).into()) } else { Ok(text) }
 }
 
-pub struct Consultations {
-    pub book: Arc<CaseBook>,
-    pub writer: CaseWriter,
-    pub laboratory: Arc<Laboratory>,
-    /// Takes the prefetches. [`Site::start`](crate::Site::start) sets the site's own queue, unless another was set.
-    pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
-    /// The time between tallies of critical findings; a day unless it is set before the site starts.
-    pub tally_interval_ms: OnceLock<u64>,
-    /// Unless it is set, this node's doctors sign with their accounts only.
-    pub signer: OnceLock<Arc<dyn signatures::Signer>>,
-    pub(crate) rooms: meetings::Rooms,
-    pub(crate) triage: triage::Triage,
-    pub(crate) config: Arc<SiteConfig>,
-    pub(crate) standards: Arc<Standards>,
-    pub(crate) messages: Arc<Messages>,
-    pub(crate) holder: Arc<Holder>,
-    pub(crate) retrieval: Arc<Retrieval>,
-    pub(crate) accounts: Arc<Accounts>,
-    pub(crate) audit: Arc<Audit>,
-    pub(crate) catalogue: Arc<Catalogue>,
-    pub(crate) store: Arc<Store>,
-    pub(crate) ledger: Arc<Ledger>,
-    pub(crate) clock: Arc<Clock>,
-    pub(crate) runtime: Arc<dyn Runtime>,
-}
+/// Reads one of the fields of [`Consultations`] that the node sets once the site is open.
+type Setting<T> = Box<dyn Fn() -> Option<T> + Send + Sync>;

@@ -14,7 +14,7 @@ use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
 use super::wire::Person;
-use super::{Case, CaseState, CaseWriter, Consultations, Counts, Group, ReportStatus, count_step};
+use super::{Case, CaseFigures, CaseState, CaseWriter, Counts, Group, ReportStatus, count_step};
 use crate::features::laboratory::Verdict;
 use crate::store::{Ordered, tables};
 use crate::{Caller, Result};
@@ -203,7 +203,7 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl CaseFigures {
     /// Counts the cases that an earlier release left, once.
     fn count_earlier_cases(&self) -> Result<()> {
         if EARLIER_CASES_COUNTED.contains(&self.store, &())? {
@@ -244,7 +244,7 @@ impl Consultations {
             let mut reviewed = Vec::<(UnixMillis, OutcomeGroup)>::new();
             for case in self.book.with_study(&uid)? {
                 let state = &case.state;
-                if state.study().uid.as_str() == uid && self.study_of(&case)?.is_some() {
+                if state.study().uid.as_str() == uid && self.cases.study_of(&case)?.is_some() {
                     let earlier = state.reports.iter().filter(|it| it.at <= review.at);
                     reviewed
                         .extend(earlier.filter_map(|it| Some((it.at, OutcomeGroup::of(state, it.signer.as_ref()?)))));

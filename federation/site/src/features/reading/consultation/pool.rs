@@ -17,7 +17,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 
 use super::candidates::Seat;
 use super::wire::{Ending, Entry, EntryId, Event, Offer, Person, Vacancy};
-use super::{Assignment, AssignmentState, CaseState, Consultations, MINUTE_MS};
+use super::{Assignment, AssignmentState, CaseState, Experts, MINUTE_MS};
 use crate::Result;
 
 /// No account can have this name. It is part of the wire format.
@@ -172,7 +172,7 @@ pub(super) fn replacement(state: &CaseState, replaced: EntryId, cause: Ending, o
     [Event::Ended(replaced, cause)].into_iter().chain(mark).chain([Event::Assigned(offer.into())]).collect()
 }
 
-impl Consultations {
+impl Experts {
     /// The offer to a claimant or to a pool. `None` if the seat is routed to an expert instead.
     pub(super) fn pool_offer(&self, seat: &Seat<'_>) -> Result<Option<Result<Offer, Vacancy>>> {
         let (state, now) = (seat.state, self.clock.now());

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -12,15 +12,21 @@ use tessera_clinical::consultation::Urgency;
 use tessera_federation::ConsultationId;
 use tessera_policy::Purpose;
 
+use super::referrals::side_for;
+use super::referrals::wire::Referral;
+use super::sent_images::RecentViewings;
 use super::wire::{EntryId, Source, Study};
-use super::{Case, ConsultationError, Consultations};
-use crate::catalogue::StudyGuard;
+use super::{Case, CaseBook, Cases, ConsultationError, Experts, Setting};
 use crate::catalogue::copies::{self, CopyId, CopyRecord};
-use crate::features::disclosure::{FetchStudy, PriorOf};
-use crate::features::prefetch::Prefetch;
-use crate::ports::{OnProgress, Priority};
+use crate::catalogue::{Catalogue, StudyGuard};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::disclosure::{FetchStudy, PriorOf, Retrieval};
+use crate::features::prefetch::{Prefetch, PrefetchQueue};
+use crate::ports::{OnProgress, Priority, Runtime};
 use crate::retry::ROUND_PAUSE;
-use crate::{Caller, Result};
+use crate::store::Store;
+use crate::{Caller, Result, SiteConfig};
 
 /// Transfers at a time. An emergency's study does not wait for a place.
 const RUNNING_MAX: usize = 2;
@@ -43,7 +49,23 @@ pub(super) fn is_version(study: &Study, copy: &CopyId) -> bool {
     }
 }
 
-impl Consultations {
+/// Gets the images of a case or a referral to its readers.
+pub(crate) struct CaseImages {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub book: Arc<CaseBook>,
+    pub config: Arc<SiteConfig>,
+    pub retrieval: Arc<Retrieval>,
+    pub accounts: Arc<Accounts>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+    pub queue: Setting<Arc<dyn PrefetchQueue>>,
+    pub viewings: RecentViewings,
+}
+
+impl CaseImages {
     /// The complete working copy of a case's study that the caller may see.
     pub(super) fn open_copy(&self, caller: &Caller, study: &Study) -> Result<Option<CopyRecord>> {
         let is_open = |it: &CopyRecord| matches!(self.retrieval.copies.why_closed_to(caller, it, None), Ok(None));
@@ -69,7 +91,7 @@ impl Consultations {
         if let Some((_, study)) = self.referred_study(caller, id, uid)? {
             return Ok(study);
         }
-        listed(&self.find(caller, id)?.shown_to(caller), uid)
+        listed(&self.cases.find(caller, id)?.shown_to(caller), uid)
     }
 
     /// Makes one of a case's studies viewable to its assignee.
@@ -93,7 +115,7 @@ impl Consultations {
             return self.retrieval.fetch_for_case(caller, id, reference, priority, progress, lock).await.map(drop);
         }
         // The case may have changed while another fetch held the lock.
-        let case = self.find(caller, id)?;
+        let case = self.cases.find(caller, id)?;
         let study = listed(&case, lock.uid())?;
         if self.is_current(caller, &study)? {
             return Ok(());
@@ -138,14 +160,15 @@ impl Consultations {
     async fn prefetch(&self, (id, assignment, uid, _): &Job, is_urgent: bool) -> Result<()> {
         let case = self.book.get(id)?.ok_or(ConsultationError::NotFound)?;
         let expert = &case.state.assignment(*assignment).ok_or(ConsultationError::NotFound)?.offer.expert;
-        let (account, role) = (self.accounts.enabled(&expert.user)?, self.reading_role(&expert.site, &expert.user)?);
+        let (account, role) =
+            (self.accounts.enabled(&expert.user)?, self.experts.reading_role(&expert.site, &expert.user)?);
         let (account, role) = account.zip(role).ok_or(ConsultationError::NotAllowed("fetch this study"))?;
         let (caller, study) = (account.acting_as(role), listed(&case, uid)?);
         if self.is_current(&caller, &study)? {
             return Ok(());
         }
         let refused = || ConsultationError::NotAllowed("queue this study");
-        let queue = self.queue.get().and_then(Weak::upgrade).ok_or_else(refused)?;
+        let queue = (self.queue)().ok_or_else(refused)?;
         let is_queued =
             queue.prefetch(&caller, Prefetch::Case { case: *id, study: Box::new(study), is_urgent }).await?;
         if is_queued { Ok(()) } else { Err(refused().into()) }
@@ -185,5 +208,24 @@ impl Consultations {
                 crate::retry::retry_on_error(result, "a prefetch")?;
             }
         }
+    }
+
+    /// The referral with this ID, if the caller may see it.
+    pub(crate) fn referral_for(&self, caller: &Caller, id: &str) -> Result<Option<Referral>> {
+        let Ok(id) = id.trim().parse::<ConsultationId>() else { return Ok(None) };
+        Ok(self.book.referral(&id)?.filter(|it| side_for(caller, it).is_some()))
+    }
+
+    /// A study that a referral shares with the caller. `None` if the ID names no referral of the caller's site.
+    pub(crate) fn referred_study(
+        &self,
+        caller: &Caller,
+        id: &str,
+        uid: &str,
+    ) -> Result<Option<(ConsultationId, Study)>> {
+        let Some(referral) = self.referral_for(caller, id)? else { return Ok(None) };
+        let found =
+            referral.shared_with(&caller.site, self.clock.now()).iter().find(|it| it.uid.as_str() == uid.trim());
+        Ok(Some((referral.id(), found.cloned().ok_or(ConsultationError::ReferralChanged)?)))
     }
 }

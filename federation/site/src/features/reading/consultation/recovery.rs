@@ -9,15 +9,14 @@ use std::collections::BTreeSet;
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
-use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
 use super::book::CONSULTATIONS;
 use super::exchange::is_within_limits;
 use super::grounds::STUDY_CONSULTATIONS;
-use super::wire::{Annotation, Ending, Entry, Event, Source, Study};
+use super::wire::{Annotation, Ending, Entry, Event};
 use super::writer::Change;
-use super::{Case, CaseState, Consultations, Filing, ReportStatus, authenticity, report_uids};
+use super::{CaseExchange, CaseState, ReportStatus, authenticity};
 use crate::Result;
 use crate::catalogue::{self, LocalPatient};
 use crate::features::disclosure::DisclosureError;
@@ -59,7 +58,7 @@ fn surplus(state: &CaseState) -> Vec<Event> {
     open().filter(|it| kept(it.offer.seat) != Some(it.id)).map(|it| Event::Ended(it.id, Ending::Unreachable)).collect()
 }
 
-impl Consultations {
+impl CaseExchange {
     /// The cases that two sites share, each with the time of its last entry. Active ones count as the newest.
     pub(crate) fn shared(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
         let (active, mut shared) = (BTreeSet::from_iter(self.book.active().iter().map(|it| it.id())), Vec::new());
@@ -160,8 +159,8 @@ impl Consultations {
             change.record.withheld.clear();
             self.watch_again(&mut change, &state)?;
         }
-        self.want_lost_attachments(&mut change, &state, other)?;
-        self.verify_arrived(&self.writer.commit(change)?.0, 0).map(|()| true)
+        self.cases.want_lost_attachments(&mut change, &state, other)?;
+        self.signing.verify_arrived(&self.writer.commit(change)?.0, 0).map(|()| true)
     }
 
     /// Inserts the entries that are verified, and the steps that the party could take anyway.
@@ -217,40 +216,6 @@ impl Consultations {
                 STUDY_CONSULTATIONS.put(&self.store, &mut change.batch, uid, &watchers);
             }
             catalogue::mark_changed(&mut change.batch, uid);
-        }
-        Ok(())
-    }
-
-    /// Whether a study of an own case was lost in a restore, and has yet to be sent again. It is not withdrawn for that.
-    pub(super) fn awaits_images(&self, study: &Study) -> Result<bool> {
-        Ok(self.store.restored().is_some()
-            && matches!(study.source, Source::Owner { .. })
-            && catalogue::study(self.catalogue.view(), study.uid.as_str())?.is_none()
-            && !self.holder.registrations.is_retracted(study.uid.as_str())?)
-    }
-
-    /// Whether the ledger has a cancellation of an open case that no party has returned.
-    pub(super) fn has_lost_cancellation(&self, case: &Case) -> Result<bool> {
-        Ok(case.state.is_open
-            && case.state.round == 0
-            && !self.messages.may_return(case.state.requested)
-            && authenticity::lost_steps(&self.store, &self.ledger, case)?
-                .iter()
-                .any(|it| it.step == CaseStep::Cancelled))
-    }
-
-    /// Has the signed reports filed that came back before their study did.
-    pub(super) fn file_again(&self, id: &ConsultationId) -> Result<()> {
-        let Some(case) = self.book.get(id)?.filter(|_| self.store.restored().is_some()) else { return Ok(()) };
-        for version in
-            case.state.reports.iter().filter(|it| it.signer.is_some() && !it.is_withdrawn).filter_map(|it| it.version)
-        {
-            if catalogue::object(self.catalogue.view(), &report_uids(*id, version).1)?.is_none() {
-                let mut batch = Batch::new();
-                self.writer.filings.put(&mut batch, &Filing { case: *id, version });
-                self.store.submit(batch)?;
-                self.book.announce();
-            }
         }
         Ok(())
     }

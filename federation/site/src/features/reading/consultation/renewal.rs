@@ -5,10 +5,10 @@
 
 use tessera_consensus::UnixMillis;
 
-use super::actions::ENTRIES_MAX;
+use super::cases::ENTRIES_MAX;
 use super::wire::Event;
 use super::writer::Change;
-use super::{Assignment, AssignmentState, Case, Consultations, MINUTE_MS};
+use super::{Assignment, AssignmentState, Case, CaseReports, MINUTE_MS};
 use crate::{Caller, Result};
 
 /// The least time between two renewals.
@@ -22,7 +22,7 @@ impl Assignment {
     }
 }
 
-impl Consultations {
+impl CaseReports {
     /// Notes that the caller's draft has changed. Hold the book's lock.
     pub(super) fn renew(&self, caller: &Caller, case: &std::sync::Arc<Case>) -> Result<()> {
         let (Some(own), now) = (case.assignment_to(caller), self.clock.now()) else { return Ok(()) };

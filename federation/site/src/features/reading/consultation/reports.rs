@@ -1,15 +1,25 @@
 //! The submission of reports and opinions. Every submitted text stays in the case's log.
 
+use std::sync::Arc;
+
 use tessera_clinical::consultation::Duty;
 use tessera_clinical::consultation::report::{self, Subject};
 use tessera_federation::ConsultationId;
 
 use super::prefetch::is_version;
 use super::wire::{Entry, Event, Report, StudyChange, Text};
-use super::{Case, ConsultationError, Consultations, Draft, checked, required};
-use crate::catalogue::copies;
+use super::{
+    Case, CaseBook, CaseImages, CaseWriter, Cases, ConsultationError, Draft, Experts, Signing, checked, required,
+};
+use crate::catalogue::{Catalogue, copies};
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::audit::Audit;
+use crate::features::disclosure::Retrieval;
+use crate::store::Store;
+use crate::{Caller, Result, SiteConfig};
+
 pub use crate::catalogue::renditions::derived_uid;
-use crate::{Caller, Result};
 
 pub(super) const FINDINGS_CHARS_MAX: usize = 6_000;
 const SECTION_CHARS_MAX: usize = 2_000;
@@ -44,10 +54,27 @@ pub(super) fn checked_text(text: &Text) -> Result<Text> {
     })
 }
 
-impl Consultations {
+/// Takes a report from its draft to its filing, and keeps the evidence that it rests on.
+pub(crate) struct CaseReports {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub images: Arc<CaseImages>,
+    pub signing: Arc<Signing>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub config: Arc<SiteConfig>,
+    pub standards: Arc<Standards>,
+    pub retrieval: Arc<Retrieval>,
+    pub audit: Arc<Audit>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub clock: Arc<Clock>,
+}
+
+impl CaseReports {
     /// `report` or `correct`.
     pub(super) fn writing_step(&self, caller: &Caller, case: &Case) -> &'static str {
-        if self.steps_open_to(caller, case).contains(&"correct") { "correct" } else { "report" }
+        if self.cases.steps_open_to(caller, case).contains(&"correct") { "correct" } else { "report" }
     }
 
     fn warnings(&self, caller: &Caller, case: &Case, text: &Text) -> Result<Vec<Warning>> {
@@ -108,9 +135,9 @@ impl Consultations {
         submission: Submission,
         revision: Option<u32>,
     ) -> Result<(bool, Vec<Warning>)> {
-        let (seen, text) = (self.find(caller, id)?, checked_text(&submission.text)?);
+        let (seen, text) = (self.cases.find(caller, id)?, checked_text(&submission.text)?);
         let step = self.writing_step(caller, &seen);
-        self.require(caller, &seen, step)?;
+        self.cases.require(caller, &seen, step)?;
         let edited = revision.map(|revision| Draft { text: submission.text.clone(), revision });
         let require_newest = |case: &Case| edited.iter().try_for_each(|it| self.require_newest_draft(caller, case, it));
         require_newest(&seen)?;
@@ -126,13 +153,13 @@ impl Consultations {
         if !submission.is_confirmed {
             let needs_confirmation = !warnings.is_empty();
             // It stops no report, since a program's user may have read the study at a workstation.
-            warnings.extend(self.unsent_warning(caller, &seen)?);
+            warnings.extend(self.images.unsent_warning(caller, &seen)?);
             if needs_confirmation {
                 return Ok((false, warnings));
             }
         }
         let study = seen.state.study();
-        if !self.is_here(caller, study)? {
+        if !self.images.is_here(caller, study)? {
             self.retrieval.require_complete(caller, study.uid.as_str(), |copy| is_version(study, copy)).await?;
         }
         // An eviction must not delete the objects that become evidence. A prior that is still arriving was not read.
@@ -143,10 +170,10 @@ impl Consultations {
             let corrected = case.state.signed().filter(|_| step == "correct");
             let own = corrected.map_or(case.assignment_to(caller), |it| case.state.assignment(it.report.assignment));
             let own = own.ok_or(ConsultationError::NotAllowed(step))?;
-            if let Some(obstacle) = self.disqualification(&case.state, &own.offer)? {
+            if let Some(obstacle) = self.experts.disqualification(&case.state, &own.offer)? {
                 return Err(ConsultationError::NotEligible { expert: own.offer.expert.name.clone(), obstacle }.into());
             }
-            if own.is_open() && !self.is_here(caller, case.state.study())? {
+            if own.is_open() && !self.images.is_here(caller, case.state.study())? {
                 return Err(ConsultationError::NotViewed.into());
             }
             let mut kept = Vec::new();
@@ -155,33 +182,33 @@ impl Consultations {
                     Some(id) => {
                         copies::copy(self.catalogue.view(), &id)?.filter(|it| it.state == copies::CopyState::Complete)
                     }
-                    None => self.open_copy(caller, study)?,
+                    None => self.images.open_copy(caller, study)?,
                 };
                 kept.extend(copy.map(|it| (study.uid.to_string(), it)));
             }
             self.keep_evidence(&caller.site, case, change, kept)?;
-            self.skip_lost_versions(&case.state, change)?;
+            self.cases.skip_lost_versions(&case.state, change)?;
             self.submit_marks(caller, case, change)?;
             // A correction without a new reading rests on the same images as the report.
             let read = corrected.map_or_else(|| case.state.study().content(), |it| it.report.read);
             self.delete_draft(&mut change.batch, caller, case);
             let event = Event::Reported(Box::new(Report { assignment: own.id, text, reason, read }));
-            self.begin_signing(case, change, &own.offer.expert, &event)?;
+            self.signing.begin_signing(case, change, &own.offer.expert, &event)?;
             Ok(Some(event))
         };
-        self.change(caller, id, step, make).await.map(|_| (true, warnings))
+        self.cases.change(caller, id, step, make).await.map(|_| (true, warnings))
     }
 
     /// The warnings that a text would draw, and one more if an open reading has shown or sent its author no image.
     pub fn check_report(&self, caller: &Caller, id: &str, text: &Text, is_viewed: bool) -> Result<Vec<Warning>> {
-        let case = self.find(caller, id)?;
-        self.require(caller, &case, self.writing_step(caller, &case))?;
+        let case = self.cases.find(caller, id)?;
+        self.cases.require(caller, &case, self.writing_step(caller, &case))?;
         let unseen = (!is_viewed && case.assignment_to(caller).is_some_and(|it| it.is_open())).then(|| Warning {
             kind: "unseen",
             message: "you have not viewed an image of this study here; open the images first".into(),
             message_zh: "您尚未在本机查看该检查的图像，请先阅片".into(),
         });
-        let unseen = unseen.or(self.unsent_warning(caller, &case)?);
+        let unseen = unseen.or(self.images.unsent_warning(caller, &case)?);
         Ok(unseen.into_iter().chain(self.warnings(caller, &case, &checked_text(text)?)?).collect())
     }
 }

@@ -10,21 +10,33 @@ use tessera_federation::ConsultationId;
 use tessera_policy::{Uid, VisibilityClass};
 use tessera_storage::engine::Ticket;
 
-use super::actions::may_confirm;
 use super::candidates::Seat;
+use super::cases::may_confirm;
+use super::descriptions::patient_of;
 use super::grounds::OutsideGrounds;
 use super::hosted::{HELD_READINGS, HOSTED_QUESTION};
 use super::priors::describe_outside;
-use super::studies::patient_of;
 use super::wire::{Agreement, Event, Material, Person, Request, Source, Study, StudyChange};
 use super::writer::Change;
-use super::{Case, CaseState, ConsultationError, Consultations, File, Identity, Remark, attachments, checked, invalid};
-use crate::catalogue::{self, StudyRecord};
-use crate::features::audit::{Action, Concerning};
+use super::{
+    Case, CaseBook, CaseState, CaseWriter, Cases, ConsultationError, Experts, File, Identity, Remark, Routing, Steps,
+    Worklists, attachments, checked, invalid,
+};
+use crate::catalogue::{self, Catalogue, StudyRecord};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::assessment::Standards;
+use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::disclosure::{Holder, Retrieval};
 use crate::features::history::Occasion;
+use crate::features::laboratory::Laboratory;
+use crate::features::messages::Messages;
 use crate::features::orders::Referral;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
 use crate::retry::retry_on_error;
-use crate::{Caller, InputError, Result, SiteError};
+use crate::store::Store;
+use crate::{Caller, InputError, Result, SiteConfig, SiteError, message};
 
 const QUESTION_CHARS_MAX: usize = 2_000;
 pub(super) const HISTORY_CHARS_MAX: usize = 4_000;
@@ -85,14 +97,31 @@ impl NewCase {
     }
 }
 
-impl Consultations {
-    /// The caller as a case's log names them.
-    pub(crate) fn person(&self, caller: &Caller, site: &SiteId) -> Result<Person> {
-        let user = caller.assertion()?.user().to_string();
-        let name = self.accounts.display_name(&user)?.filter(|it| !it.is_empty()).unwrap_or_else(|| user.clone());
-        Ok(Person { site: site.clone(), user, name, title: caller.title.and_then(|it| it.to_string().parse().ok()) })
-    }
+/// Opens cases: on request, under a hosting contract, or for a hospital's own reading.
+pub(crate) struct Requests {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub routing: Arc<Routing>,
+    pub steps: Arc<Steps>,
+    pub worklists: Arc<Worklists>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub laboratory: Arc<Laboratory>,
+    pub config: Arc<SiteConfig>,
+    pub standards: Arc<Standards>,
+    pub messages: Arc<Messages>,
+    pub holder: Arc<Holder>,
+    pub retrieval: Arc<Retrieval>,
+    pub accounts: Arc<Accounts>,
+    pub audit: Arc<Audit>,
+    pub catalogue: Arc<Catalogue>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+}
 
+impl Requests {
     fn own_study(&self, caller: &Caller, uid: &str) -> Result<Option<StudyRecord>> {
         let study = catalogue::study(self.catalogue.view(), uid.trim())?;
         Ok(study.filter(|it| it.fetched_from.is_none() && caller.may_see(&it.site)))
@@ -120,7 +149,7 @@ impl Consultations {
         }
         let study = study.ok_or_else(|| invalid("study", "this hospital has no study with this UID"))?;
         self.ledger.require_own_site(&study.site.parse()?)?;
-        let (requester, mut grounds) = (self.person(caller, &study.site.parse()?)?, Vec::new());
+        let (requester, mut grounds) = (self.cases.person(caller, &study.site.parse()?)?, Vec::new());
         let mut request = self.request_for(&study, requester.clone(), &new)?;
         request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;
         request.material = self.material(caller, &study, (&request, None), &new.material, &mut grounds).await?;
@@ -130,10 +159,11 @@ impl Consultations {
         }
         self.check_sensitivity(&study, request.agreement)?;
         let remark = if new.confirms_patient { Remark::Confirmed(&requester.name) } else { Remark::Doubt };
-        let remark = self.is_in_doubt(&study.description.study)?.then_some(remark);
-        let notes = remark.map(Remark::event).into_iter().chain(self.chosen_results(&study, &new.results)?).collect();
+        let remark = self.cases.is_in_doubt(&study.description.study)?.then_some(remark);
+        let notes =
+            remark.map(Remark::event).into_iter().chain(self.cases.chosen_results(&study, &new.results)?).collect();
         let (case, ticket) = self.open(Some(caller), request, &new.material.files, grounds, notes)?;
-        retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
+        retry_on_error(self.routing.route(case.id()).await, "a consultation's routing")?;
         self.audit.durable(ticket).await?;
         Ok(self.book.get(&case.id())?.unwrap_or(case))
     }
@@ -143,7 +173,7 @@ impl Consultations {
         if !self.ledger.has_protocol_2()? {
             return Err(ConsultationError::NotActive.into());
         }
-        let (service, described) = (new.service.unwrap_or(Service::Hosted), self.describe(study)?);
+        let (service, described) = (new.service.unwrap_or(Service::Hosted), self.cases.describe(study)?);
         let referral = self.laboratory.orders.referral(study)?;
         let usual = if service == Service::Hosted { referral.urgency } else { Urgency::Routine };
         let urgency = if service == Service::Emergency { Urgency::Emergency } else { new.urgency.unwrap_or(usual) };
@@ -186,7 +216,7 @@ impl Consultations {
             hosting: None::<(SiteId, Mode)>,
             due: self.clock.now(),
         };
-        request.due = request.due.plus_ms(self.time_allowed_ms(&request)?);
+        request.due = request.due.plus_ms(self.experts.time_allowed_ms(&request)?);
         Ok(request)
     }
 
@@ -202,7 +232,7 @@ impl Consultations {
         let (_updating, id) = (self.book.lock(), ConsultationId::from_bytes(self.runtime.random()));
         let is_same =
             |it: &CaseState| it.is_open && it.study().uid == request.study.uid && it.request.service == request.service;
-        if let Some(open) = self.cases_of(request.study.uid.as_str())?.iter().find(|it| is_same(&it.state)) {
+        if let Some(open) = self.book.with_study(request.study.uid.as_str())?.iter().find(|it| is_same(&it.state)) {
             return Err(ConsultationError::AlreadyOpen(open.id()).into());
         }
         let (mut change, by) = (Change::new(id, true), Some(request.requester.clone()));
@@ -213,25 +243,34 @@ impl Consultations {
             self.ledger.require_site(site)?;
             let duty = if number == 0 { Duty::Write } else { Duty::Advise };
             let seat = Seat { case: id, state: &state, number, duty, refused: &BTreeSet::new() };
-            let obstacle = self.obstacle_of_named(&seat, (site, user))?;
+            let obstacle = self.experts.obstacle_of_named(&seat, (site, user))?;
             if let Some(obstacle) =
                 obstacle.filter(|it| !it.is_temporary() || state.request.urgency == Urgency::Emergency)
             {
                 return Err(ConsultationError::NotEligible { expert: format!("{user}@{site}"), obstacle }.into());
             }
         }
-        self.watch(&mut change, &state.study().uid, &state.studies, grounds)?;
+        self.cases.watch(&mut change, &state.study().uid, &state.studies, grounds)?;
         HELD_READINGS.delete(&self.store, &mut change.batch, state.study().uid.as_str());
         if let Some(caller) = caller {
             let confirmation = if state.identity == Identity::Confirmed { ", confirming the patient" } else { "" };
-            self.audit_step(&mut change.batch, caller, &state, &format!("requested {id}{confirmation}"))?;
+            self.cases.audit_step(
+                &mut change.batch,
+                caller,
+                &state,
+                message!("{}{confirmation}", message!("requested {id}")),
+            )?;
         }
-        self.put_files(&mut change, files);
+        self.cases.put_files(&mut change, files);
         self.writer.commit(change)
     }
 
     fn require_undoubted(&self, study: &StudyRecord) -> Result<()> {
-        if self.is_in_doubt(&study.description.study)? { Err(ConsultationError::PriorInDoubt.into()) } else { Ok(()) }
+        if self.cases.is_in_doubt(&study.description.study)? {
+            Err(ConsultationError::PriorInDoubt.into())
+        } else {
+            Ok(())
+        }
     }
 
     fn check_sensitivity(&self, study: &StudyRecord, agreement: Agreement) -> Result<()> {
@@ -275,7 +314,7 @@ impl Consultations {
                 Some(own) if own.patient == study.patient || identities.belongs_to(&own, &identifiers) => {
                     self.require_undoubted(&own)?;
                     self.check_sensitivity(&own, request.agreement)?;
-                    Some(self.describe(&own)?).filter(|it| it.source != Source::Withdrawn)
+                    Some(self.cases.describe(&own)?).filter(|it| it.source != Source::Withdrawn)
                 }
                 _ => self.outside_prior(caller, (study, &identifiers[0]), &uid, grounds).await?,
             };
@@ -305,8 +344,8 @@ impl Consultations {
 
     /// Adds to an open case of the caller's site. The readings that waited for material go on.
     pub async fn supplement(&self, caller: &Caller, id: &str, new: NewMaterial) -> Result<Arc<Case>> {
-        let seen = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
-        self.require(caller, &seen, "supplement")?;
+        let seen = self.cases.revalidate(&self.cases.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
+        self.cases.require(caller, &seen, "supplement")?;
         let study = self
             .own_study(caller, seen.state.study().uid.as_str())?
             .ok_or(InputError::ForeignCaller(caller.site.clone()))?;
@@ -324,31 +363,33 @@ impl Consultations {
         for it in
             seen.state.assignments.iter().filter(|it| it.has_access && it.offer.expert.site != *seen.state.owner())
         {
-            let user = super::dispatch::assertion(&it.offer.expert, tessera_policy::Role::Radiologist)?;
+            let user = super::grounds::assertion(&it.offer.expert, tessera_policy::Role::Radiologist)?;
             if let Some(refusal) = self.holder.authoriser.case_refusal(&evidence, &user)? {
                 return Err(invalid("priors", refusal.text));
             }
         }
-        self.change(caller, id, "supplement", |case, change| {
-            if (case.state.chosen_studies().count(), &case.state.attachments)
-                != (seen.state.chosen_studies().count(), &seen.state.attachments)
-            {
-                return Err(ConsultationError::NotAllowed("supplement").into());
-            }
-            self.watch(change, &case.state.study().uid, &material.priors, grounds)?;
-            // A prior that was withdrawn from the case returns to its place.
-            for study in material.priors.extract_if(.., |it| case.state.studies.iter().any(|had| had.uid == it.uid)) {
-                let (study, patient) = (Box::new(study), case.state.patient.clone());
-                self.writer.append(
-                    change,
-                    None,
-                    Event::StudyChanged { change: StudyChange::Corrected, study, patient },
-                )?;
-            }
-            self.put_files(change, &new.files);
-            let due = self.clock.now().plus_ms(self.time_allowed_ms(&case.state.request)? / 2);
-            Ok(Some(Event::Supplemented(material, due)))
-        })
-        .await
+        self.cases
+            .change(caller, id, "supplement", |case, change| {
+                if (case.state.chosen_studies().count(), &case.state.attachments)
+                    != (seen.state.chosen_studies().count(), &seen.state.attachments)
+                {
+                    return Err(ConsultationError::NotAllowed("supplement").into());
+                }
+                self.cases.watch(change, &case.state.study().uid, &material.priors, grounds)?;
+                // A prior that was withdrawn from the case returns to its place.
+                for study in material.priors.extract_if(.., |it| case.state.studies.iter().any(|had| had.uid == it.uid))
+                {
+                    let (study, patient) = (Box::new(study), case.state.patient.clone());
+                    self.writer.append(
+                        change,
+                        None,
+                        Event::StudyChanged { change: StudyChange::Corrected, study, patient },
+                    )?;
+                }
+                self.cases.put_files(change, &new.files);
+                let due = self.clock.now().plus_ms(self.experts.time_allowed_ms(&case.state.request)? / 2);
+                Ok(Some(Event::Supplemented(material, due)))
+            })
+            .await
     }
 }

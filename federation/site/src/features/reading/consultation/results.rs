@@ -6,11 +6,11 @@ use std::sync::Arc;
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
-use super::actions::ENTRIES_MAX;
-use super::dispatch::assertion;
+use super::cases::ENTRIES_MAX;
+use super::grounds::assertion;
 use super::wire::{Annotation, Entry, Event, Source};
 use super::writer::Change;
-use super::{Case, Consultations, invalid};
+use super::{Case, Cases, invalid};
 use crate::catalogue::StudyRecord;
 use crate::features::identity::PatientRecord;
 use crate::features::laboratory::{LabResult, Reported, Status, keep_newest};
@@ -44,7 +44,7 @@ impl Case {
     }
 }
 
-impl Consultations {
+impl Cases {
     /// Stores a laboratory's results durably, and passes them on to the patient's cases. Returns warnings for the sender.
     pub async fn take_results(
         &self,
@@ -55,7 +55,7 @@ impl Consultations {
         let (studies, warnings) = self.laboratory.put(program, patient, reported)?;
         for study in &studies {
             self.laboratory.review_of(study)?;
-            for case in self.cases_of(&study.description.study)? {
+            for case in self.book.with_study(&study.description.study)? {
                 self.pass_results(&case.id()).await?;
             }
         }

@@ -1,15 +1,11 @@
 //! An auditor returns a preliminary report to its author, and gets the revised one.
 
 use tessera_clinical::consultation::Duty;
-use tessera_clinical::consultation::routing::Obstacle;
 
-use super::candidates::Seat;
 use super::reports::checked_text;
-use super::wire::{Annotation, Event, Offer, Person, Return};
+use super::wire::{Annotation, Event, Person, Return};
 use super::writer::Change;
-use super::{
-    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, MINUTE_MS, notes, required,
-};
+use super::{Assignment, AssignmentState, Case, CaseReports, CaseState, ConsultationError, notes, required};
 use crate::{Caller, Result};
 
 const COMMENT_CHARS_MAX: usize = 2_000;
@@ -64,7 +60,7 @@ impl CaseState {
     }
 }
 
-impl Consultations {
+impl CaseReports {
     /// The auditor's edits and measurements move into the return, so that they do not hide the revised report.
     pub(super) fn return_event(
         &self,
@@ -86,21 +82,5 @@ impl Consultations {
         let measurements = self.return_marks(caller, case, change)?;
         let returned = Return { assignment: own.id, comment, edits, measurements };
         Ok(Event::Annotated(Annotation::Returned(Box::new(returned))))
-    }
-
-    /// The offer to the expert whose turn it is, however busy. `None` if there is none, or they are not available.
-    pub(super) fn offer_in_turn(&self, seat: &Seat<'_>) -> Result<Option<Offer>> {
-        let Some(earlier) = seat.state.turn().filter(|it| it.offer.duty == seat.duty) else { return Ok(None) };
-        let (request, Person { site, user, .. }) = (&seat.state.request, &earlier.offer.expert);
-        let works = self.standards.roster(site)?.value.expert(user).is_some_and(|it| it.capacity > 0);
-        let obstacle = self.obstacle_of_named(seat, (site, user.as_str()))?;
-        if !works || obstacle.is_some_and(|it| it != Obstacle::AtCapacity) {
-            return Ok(None);
-        }
-        let (settings, now) = (self.standards.consultation_settings()?, self.clock.now());
-        let due = seat.state.due.max(now.plus_ms(self.time_allowed_ms(request)? / 2));
-        let answer_by = due.min(now.plus_ms(u64::from(settings.value.answer_minutes(request.urgency)) * MINUTE_MS));
-        let fee_fen = if seat.duty == Duty::Write { 0 } else { earlier.offer.fee_fen };
-        Ok(Some(Offer { answer_by, due, fee_fen, ..earlier.offer.clone() }))
     }
 }

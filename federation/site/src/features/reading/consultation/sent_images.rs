@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use tessera_consensus::SiteId;
 
 use super::book::{ExpertKey, Reader, expert_key};
-use super::{Case, Consultations, Warning};
+use super::{Case, CaseImages, Warning};
 use crate::store::tables;
 use crate::{Caller, Result, lock};
 
@@ -19,7 +19,7 @@ const RECENT_MAX: usize = 10_000;
 type Viewing = (String, Option<SiteId>, ExpertKey);
 
 /// Newest first.
-pub(super) type RecentViewings = Mutex<VecDeque<Viewing>>;
+pub(crate) type RecentViewings = Mutex<VecDeque<Viewing>>;
 
 tables! {
     /// Case and reader: that the reader was sent an image of the study.
@@ -29,7 +29,7 @@ tables! {
     }
 }
 
-impl Consultations {
+impl CaseImages {
     fn viewing(&self, caller: &Caller, study: &str, holder: Option<&SiteId>) -> Viewing {
         (study.into(), holder.filter(|it| !self.config.is_own(it)).cloned(), expert_key(&caller.site, &caller.user))
     }
@@ -53,7 +53,7 @@ impl Consultations {
                 IMAGES_SENT.write(&self.store, &case.reader(caller), &())?;
             }
         }
-        let mut recent = lock(&self.book.viewings);
+        let mut recent = lock(&self.viewings);
         if !recent.contains(&viewing) {
             recent.push_front(viewing);
             recent.truncate(RECENT_MAX);
@@ -65,7 +65,7 @@ impl Consultations {
     pub(super) fn unsent_warning(&self, caller: &Caller, case: &Case) -> Result<Option<Warning>> {
         let is_unsent = case.assignment_to(caller).is_some_and(|it| it.is_open())
             && !self.is_noted(caller, case)?
-            && !lock(&self.book.viewings).contains(&self.viewing_of(caller, case));
+            && !lock(&self.viewings).contains(&self.viewing_of(caller, case));
         Ok(is_unsent.then(|| Warning {
             kind: "unseen",
             message: "this node has no record of sending you an image of this study; open the images first".into(),

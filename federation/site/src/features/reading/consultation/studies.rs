@@ -1,18 +1,16 @@
 //! Watches this node's studies: a change is recalled from the cases that have the study, and under a hosting contract a
 //! new study becomes a request.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tessera_clinical::facts::is_report;
 use tessera_federation::ConsultationId;
-use tessera_policy::Uid;
 use tessera_storage::engine::Batch;
 
-use super::wire::{EntryId, Event, Patient, Source, Study, StudyChange};
+use super::descriptions::patient_of;
+use super::wire::{Event, StudyChange};
 use super::writer::Change;
-use super::{Case, Consultations};
+use super::{Filing, Monitor, report_uids};
 use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::{self, Phase, StudyRecord, declared};
@@ -22,78 +20,8 @@ use crate::retry::{ROUND_PAUSE, Round, retry_on_error};
 const SETTLE_MS: u64 = 2_000;
 const RETRY_MS: u64 = 30_000;
 const PAGE: usize = 256;
-const TEXT_CHARS_MAX: usize = 200;
-/// Objects of these modalities are not read as images.
-pub(super) const NOT_IMAGES: [&str; 4] = ["SR", "DOC", "KO", "PR"];
 
-fn short(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).collect()
-}
-
-pub(super) fn patient_of(study: &StudyRecord) -> Patient {
-    let (it, id, issuer) = (&study.description, short(&study.patient.patient_id), short(&study.patient.issuer));
-    Patient { name: short(&it.patient_name), sex: short(&it.sex), birth_date: short(&it.birth_date), id, issuer }
-}
-
-impl Study {
-    /// Whether its holder's PACS has not sent all of it.
-    pub(crate) fn is_incomplete(&self) -> bool {
-        self.description.starts_with(declared::INCOMPLETE_MARK)
-    }
-}
-
-impl Case {
-    /// Whether the study was incomplete as the author of a report or a finding read it.
-    pub(crate) fn was_incomplete(&self, entry: EntryId) -> bool {
-        let read = self.state.reports.iter().find(|it| it.id == entry).and_then(|it| it.report.read);
-        let mut seen = &self.state.request.study;
-        for it in self.entries().take_while(|it| it.id != entry) {
-            if let Event::StudyChanged { study, .. } = &it.event
-                && study.uid == seen.uid
-                && (read.is_none() || study.content() == read)
-            {
-                seen = study.as_ref();
-            }
-        }
-        seen.is_incomplete()
-    }
-}
-
-impl Consultations {
-    /// One of this node's studies, as a case lists it.
-    pub(super) fn describe(&self, study: &StudyRecord) -> Result<Study> {
-        let (it, registrations) = (&study.description, &self.holder.registrations);
-        let objects = catalogue::objects_of(self.catalogue.view(), &it.study, None)?.into_iter();
-        let images = objects.filter(|it| {
-            !is_report(&it.description.sop_class) && !NOT_IMAGES.contains(&it.description.modality.as_str())
-        });
-        let hashes = BTreeSet::from_iter(images.map(|it| it.hash));
-        let content = *blake3::hash(Vec::from_iter(hashes.iter().copied()).as_flattened()).as_bytes();
-        let mark = declared::incomplete_mark(self.catalogue.view(), &it.study)?;
-        Ok(Study {
-            uid: Uid::parse(&it.study)?,
-            holder: study.site.parse()?,
-            date: short(&it.study_date),
-            description: short(&format!("{mark}{}", it.study_description)),
-            accession: short(&it.accession),
-            modalities: study
-                .modalities
-                .iter()
-                .filter(|it| !NOT_IMAGES.contains(&it.as_str()))
-                .map(|it| it.chars().take(16).collect())
-                .collect(),
-            objects: hashes.len() as u32,
-            source: match registrations.is_retracted(&it.study)? {
-                true => Source::Withdrawn,
-                false => Source::Owner { reference: registrations.reference_to(study)?, content },
-            },
-        })
-    }
-
-    pub(super) fn cases_of(&self, uid: &str) -> Result<Vec<Arc<Case>>> {
-        self.book.with_study(uid)
-    }
-
+impl Monitor {
     pub(crate) async fn run_studies(self: Arc<Self>) -> Result<()> {
         loop {
             let (changed, this) = (self.catalogue.on_study_changed(), self.clone());
@@ -132,7 +60,7 @@ impl Consultations {
             return Ok(remaining(SETTLE_MS));
         }
         for (id, patient) in &watchers {
-            if let Some((case, study)) = self.revalidate(id)?.zip(study.as_ref()) {
+            if let Some((case, study)) = self.cases.revalidate(id)?.zip(study.as_ref()) {
                 let is_deleted = declared::is_deleted(self.catalogue.view(), uid)?;
                 self.writer.results.follow_move(&case, patient, study, is_deleted, self.clock.now())?;
             }
@@ -149,11 +77,12 @@ impl Consultations {
             unrequested = unrequested.filter(|it| !is_main || it.patient != *patient);
         }
         if let Some(study) = unrequested
-            && self.awaits_hosting(study)?
+            && self.requests.awaits_hosting(study)?
         {
             return Ok(Some(RETRY_MS));
         }
-        if let Some((study, entry)) = unrequested.zip(unrequested.map(|it| self.hosting_for(it)).transpose()?.flatten())
+        if let Some((study, entry)) =
+            unrequested.zip(unrequested.map(|it| self.requests.hosting_for(it)).transpose()?.flatten())
         {
             // A study that cannot be registered, as in a partition, stays open. So its own quiet period counts.
             if let remaining @ Some(_) = remaining(self.config.quiet_period_ms) {
@@ -162,9 +91,9 @@ impl Consultations {
             if self.messages.may_return(tessera_consensus::UnixMillis(0)) {
                 return Ok(Some(SETTLE_MS));
             }
-            self.request_hosted(study, entry)?;
+            self.requests.request_hosted(study, entry)?;
         } else {
-            self.forget_held(uid)?;
+            self.requests.forget_held(uid)?;
         }
         let (_updating, _writing, mut batch) = (self.book.lock(), self.catalogue.lock(), Batch::new());
         let is_unchanged = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.fetched_from.is_none())
@@ -180,7 +109,7 @@ impl Consultations {
 
     /// Tells a case of a new version of one of its studies.
     fn pass_on(&self, id: &ConsultationId, study: &StudyRecord) -> Result<()> {
-        let (now, _updating) = (self.describe(study)?, self.book.lock());
+        let (now, _updating) = (self.cases.describe(study)?, self.book.lock());
         let Some(case) = self.book.get(id)? else { return Ok(()) };
         let Some(at) = case.state.studies.iter().position(|it| it.uid == now.uid) else { return Ok(()) };
         let then = &case.state.studies[at];
@@ -203,5 +132,20 @@ impl Consultations {
         let mut edit = Change::of(&case);
         self.writer.append(&mut edit, None, Event::StudyChanged { change, study: Box::new(now), patient })?;
         self.writer.commit(edit).map(drop)
+    }
+
+    /// Has the signed reports filed that came back before their study did.
+    fn file_again(&self, id: &ConsultationId) -> Result<()> {
+        let Some(case) = self.book.get(id)?.filter(|_| self.store.restored().is_some()) else { return Ok(()) };
+        for version in
+            case.state.reports.iter().filter(|it| it.signer.is_some() && !it.is_withdrawn).filter_map(|it| it.version)
+        {
+            if catalogue::object(self.catalogue.view(), &report_uids(*id, version).1)?.is_none() {
+                let mut batch = Batch::new();
+                self.writer.filings.put(&mut batch, &Filing { case: *id, version });
+                self.messages.submit(batch)?;
+            }
+        }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
 
 use super::writer::Change;
-use super::{Case, CaseState, CaseWriter, Consultations, Remark, report_uids};
+use super::{Case, CaseState, CaseWriter, Cases, Remark, report_uids};
 use crate::Result;
 use crate::catalogue::renditions::pdf_uid;
 use crate::catalogue::replaced::Replacement;
@@ -34,7 +34,7 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl Cases {
     /// A bound on the versions that an incomplete journal may yet bar, where no other node returns them. It grows with
     /// time, so that a second restore of the same backup also skips what was signed after the first.
     fn versions_possibly_lost(&self, state: &CaseState, restored: UnixMillis) -> u32 {

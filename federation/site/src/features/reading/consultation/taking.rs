@@ -9,14 +9,14 @@ use tessera_clinical::consultation::{Duty, Urgency};
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
-use super::actions::ENTRIES_MAX;
 use super::book::expert_key;
 use super::candidates::Seat;
+use super::cases::ENTRIES_MAX;
 use super::pool::POOL;
 use super::wire::Event;
 use super::writer::Change;
-use super::{Assignment, AssignmentState, Case, CaseFilter, ConsultationError, Consultations, MINUTE_MS, Phase, Step};
-use crate::{Caller, Result, SiteError};
+use super::{Assignment, AssignmentState, Case, CaseFilter, ConsultationError, MINUTE_MS, Phase, Step, Worklists};
+use crate::{Caller, Result, SiteError, message};
 
 /// How long a reader waits for the owner's answer. The claim stands afterwards.
 const ANSWER_WAIT: Duration = Duration::from_secs(8);
@@ -47,7 +47,7 @@ impl Case {
     }
 }
 
-impl Consultations {
+impl Worklists {
     /// What the caller may take: by urgency, then audits before reports, then by deadline. If the pool has nothing
     /// for the caller, it is what colleagues have reserved and not opened.
     pub fn pooled(&self, caller: &Caller) -> Result<Vec<Arc<Case>>> {
@@ -55,7 +55,7 @@ impl Consultations {
         if cases.is_empty() {
             cases = self.reserved_by_colleagues(caller, self.book.active())?;
         }
-        cases.sort_by_cached_key(|it| (self.priority(it), !it.awaits_audit(), it.state.due));
+        cases.sort_by_cached_key(|it| (self.triage.priority(it), !it.awaits_audit(), it.state.due));
         Ok(cases)
     }
 
@@ -89,7 +89,7 @@ impl Consultations {
             return Ok(Vec::new());
         };
         // Pooled readings differ only in their duty, urgency and modalities, so the settings are read once.
-        let common = self.need(&first.state, Duty::Write)?;
+        let common = self.experts.need(&first.state, Duty::Write)?;
         let may_take = |case: &Arc<Case>| {
             let (state, Some(duty)) = (&case.state, free_duty(case)) else { return false };
             let seat = Seat { case: case.id(), state, number: 0, duty, refused: &refused };
@@ -130,12 +130,16 @@ impl Consultations {
                 return Err(ConsultationError::CaseFull.into());
             }
             let mut change = Change::of(&case);
-            self.writer.append(&mut change, Some(self.person(caller, &caller.site)?), Event::Accepted(pool.id))?;
-            self.audit_step(&mut change.batch, caller, &case.state, &format!("take in {}", case.id()))?;
+            self.writer.append(
+                &mut change,
+                Some(self.cases.person(caller, &caller.site)?),
+                Event::Accepted(pool.id),
+            )?;
+            self.cases.audit_step(&mut change.batch, caller, &case.state, message!("{} in {}", "take", case.id()))?;
             self.writer.commit(change)?
         };
         if case.is_own() && !self.messages.may_return(case.state.requested) {
-            self.route(*id).await?;
+            self.routing.route(*id).await?;
         }
         self.audit.durable(ticket).await
     }
@@ -157,7 +161,7 @@ impl Consultations {
             self.writer.commit(change)?.0
         };
         if case.is_own() && !self.messages.may_return(case.state.requested) {
-            self.route(*id).await?;
+            self.routing.route(*id).await?;
         }
         self.await_owner(id, |it| it.state.phase() == Phase::Unassigned).await.map(drop)
     }
@@ -196,7 +200,7 @@ impl Consultations {
         self.release(caller, &parsed).await?;
         let case = self.reserve(caller, &parsed).await?;
         let is_reserved = case.held_by(caller).is_some_and(Assignment::is_reservation);
-        if is_reserved { self.act(caller, id, Step::Accept).await } else { Ok(case) }
+        if is_reserved { self.steps.act(caller, id, Step::Accept).await } else { Ok(case) }
     }
 
     /// The caller's own cases and the pool's, in the order in which to read them after the case `after`.
@@ -208,7 +212,7 @@ impl Consultations {
         cases.extend(self.pooled(caller)?.into_iter().filter(|it| filter.matches(it) && answers(it)));
         cases.retain(|it| Some(it.id()) != after);
         cases.sort_by_cached_key(|it| {
-            (self.priority(it), it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
+            (self.triage.priority(it), it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
         });
         Ok(cases)
     }
@@ -225,14 +229,14 @@ impl Consultations {
         is_ahead: bool,
     ) -> Result<Option<Arc<Case>>> {
         use ConsultationError::{CaseFull, NotEligible, Taken, WorklistFull};
-        let last = after.map(|id| self.find(caller, id)).transpose()?;
+        let last = after.map(|id| self.cases.find(caller, id)).transpose()?;
         let own = last.as_ref().and_then(|it| it.assignment_to(caller));
         let (audits, reads_pool) = own.map_or((false, true), |it| (it.offer.duty == Duty::Audit, it.pooling.is_taken));
         let mut cases = self.upcoming(caller, last.as_ref().map(|it| it.id()), filter)?;
         cases.retain(|it| !audits || it.awaits_audit() || it.held_by(caller).is_some());
         cases.truncate(ATTEMPTS_MAX);
         for case in cases {
-            let (id, may_wait) = (case.id(), self.priority(&case).0 == Urgency::Routine);
+            let (id, may_wait) = (case.id(), self.triage.priority(&case).0 == Urgency::Routine);
             let outcome = match is_ahead {
                 true if reads_pool && may_wait => self.reserve(caller, &id).await,
                 true => return Ok(Some(case)),

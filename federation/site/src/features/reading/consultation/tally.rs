@@ -25,7 +25,7 @@ use tessera_storage::engine::Batch;
 
 use super::figures::CONSULTATION_COUNTS;
 use super::wire::{Entry, Event};
-use super::{CaseState, CaseWriter, Consultations, Counts, Group, count_step};
+use super::{CaseFigures, CaseState, CaseWriter, Counts, Group, count_step};
 use crate::retry::{Round, retry_on_error};
 use crate::store::tables;
 use crate::submission::CommandContext;
@@ -154,11 +154,11 @@ impl CaseWriter {
     }
 }
 
-impl Consultations {
+impl CaseFigures {
     /// Looks at the time with each certificate. No change of a case may cause a tally.
     pub(crate) async fn run_tallies(self: Arc<Self>) -> Result<()> {
         self.ledger.caught_up().await;
-        let interval_ms = self.tally_interval_ms.get().copied().unwrap_or(DAY_MS).max(INTERVAL_MS_MIN);
+        let interval_ms = (self.tally_interval_ms)().unwrap_or(DAY_MS).max(INTERVAL_MS_MIN);
         let mut sent_in = None;
         loop {
             let (advanced, period) = (self.ledger.on_advance(), Some(self.clock.now().0 / interval_ms));

@@ -8,10 +8,10 @@ use tessera_storage::engine::Batch;
 use super::book::expert_key;
 use super::reports::checked_text;
 use super::wire::Text;
-use super::{ConsultationError, Consultations, checked, invalid, required};
+use super::{CaseReports, ConsultationError, checked, invalid, required};
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// Of one reader, or of one hospital.
 const TEMPLATES_MAX: usize = 200;
@@ -51,7 +51,7 @@ fn list_name(caller: &Caller, is_shared: bool) -> (SiteId, Option<String>) {
     (site, (!is_shared).then_some(user))
 }
 
-impl Consultations {
+impl CaseReports {
     /// The templates of the caller's hospital, or the caller's own, by name.
     pub fn templates(&self, caller: &Caller, is_shared: bool) -> Result<Vec<Template>> {
         Ok(REPORT_TEMPLATES.get(&self.store, &list_name(caller, is_shared))?.unwrap_or_default())
@@ -92,7 +92,7 @@ impl Consultations {
             let mut batch = Batch::new();
             REPORT_TEMPLATES.put(&self.store, &mut batch, &list_name(caller, is_shared), &all);
             if is_shared {
-                let detail = format!("changed the hospital template {name}");
+                let detail = message!("changed the hospital template {name}");
                 self.audit.stage(&mut batch, caller, Action::Consultation, &Concerning::Nobody, &detail)?;
             }
             self.store.submit(batch)?

@@ -4,7 +4,7 @@
 //! repeats it, so nothing is stored or queued for a node of an older release.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future;
@@ -16,11 +16,12 @@ use tessera_federation::ConsultationId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, Topic};
 
-use super::{Case, Consultations, MINUTE_MS};
-use crate::catalogue::algorithms;
-use crate::features::messages::{Parties, Unanswered};
+use super::{Case, CaseBook, MINUTE_MS};
+use crate::catalogue::{Catalogue, algorithms};
+use crate::features::messages::{Messages, Parties, Unanswered};
+use crate::ports::Runtime;
 use crate::retry::run_checks;
-use crate::{Result, lock};
+use crate::{Result, SiteConfig, lock};
 
 pub(crate) const PRIORITIES: Topic = Topic(14);
 const CASES_MAX: usize = 1_000;
@@ -45,13 +46,18 @@ impl Format for Priorities {
 /// By owner and provider: the newest list, with its monotonic time.
 type Lists = Mutex<BTreeMap<Parties, (Priorities, UnixMillis)>>;
 
-#[derive(Default)]
+/// Knows which cases come first.
 pub(crate) struct Triage {
-    sent: Lists,
-    received: Lists,
+    pub book: Arc<CaseBook>,
+    pub config: Arc<SiteConfig>,
+    pub messages: Arc<Messages>,
+    pub catalogue: Arc<Catalogue>,
+    pub runtime: Arc<dyn Runtime>,
+    pub sent: Lists,
+    pub received: Lists,
 }
 
-impl Consultations {
+impl Triage {
     pub(super) fn is_suspected(&self, case: &Case) -> bool {
         let study = case.state.study();
         case.is_own()
@@ -75,7 +81,7 @@ impl Consultations {
     /// Whether the case's owner at another node has put it first.
     fn is_prioritised(&self, case: &Case) -> bool {
         case.state.is_open
-            && lock(&self.triage.received).iter().any(|((owner, _), (list, at))| {
+            && lock(&self.received).iter().any(|((owner, _), (list, at))| {
                 owner == case.state.owner()
                     && list.0.contains(&case.id())
                     && self.runtime.monotonic().since(*at) < KEPT_MS
@@ -84,7 +90,7 @@ impl Consultations {
 
     pub(crate) fn take_priorities(&self, message: &Message) -> Result<Priorities> {
         let (list, parties) = (Priorities::from_bytes(&message.body)?, (message.from.clone(), message.to.clone()));
-        let before = lock(&self.triage.received).insert(parties, (list.clone(), self.runtime.monotonic()));
+        let before = lock(&self.received).insert(parties, (list.clone(), self.runtime.monotonic()));
         if before.is_none_or(|it| it.0 != list) {
             self.reorder();
         }
@@ -97,7 +103,7 @@ impl Consultations {
 
     /// The lists that have changed or are to be repeated.
     fn due_priorities(&self) -> BTreeMap<Parties, Priorities> {
-        let (sent, now) = (lock(&self.triage.sent), self.runtime.monotonic());
+        let (sent, now) = (lock(&self.sent), self.runtime.monotonic());
         let mut due = BTreeMap::from_iter(sent.keys().map(|it| (it.clone(), Priorities::default())));
         for case in self.book.active().into_iter().filter(|it| self.is_suspected(it)).take(CASES_MAX) {
             let readers = case.state.assignments.iter().filter(|it| it.is_open() && !it.offer.is_invitation());
@@ -113,13 +119,13 @@ impl Consultations {
     async fn send_priorities(&self) -> Result<bool> {
         let sending = Vec::from_iter(self.due_priorities().into_iter().map(|it| self.send_priority_list(it.0, it.1)));
         future::join_all(sending).await;
-        Ok(!lock(&self.triage.sent).is_empty())
+        Ok(!lock(&self.sent).is_empty())
     }
 
     async fn send_priority_list(&self, parties: Parties, list: Priorities) {
         let lane = (parties.0.clone(), parties.1.clone(), PRIORITIES);
         let answer = self.runtime.timeout(ANSWER_WAIT, self.messages.ask::<Priorities>(lane, list.to_bytes())).await;
-        let mut sent = lock(&self.triage.sent);
+        let mut sent = lock(&self.sent);
         if list.0.is_empty() && matches!(answer, Some(Ok(_) | Err(Unanswered::OldRelease))) {
             sent.remove(&parties);
         } else {

@@ -7,7 +7,7 @@ use tessera_federation::ConsultationId;
 
 use super::wire::{Entry, Event};
 use super::writer::Change;
-use super::{Alert, Case, Consultations, Notice, NoticeKind};
+use super::{Alert, Case, CaseExchange, Notice, NoticeKind};
 use crate::Result;
 use crate::retry::{ROUND_PAUSE, run_checks};
 
@@ -32,7 +32,7 @@ impl Case {
     }
 }
 
-impl Consultations {
+impl CaseExchange {
     /// Whether a message about the case was rejected, or waits for a site that cannot be reached.
     pub fn is_undelivered(&self, case: &Case) -> Result<bool> {
         Ok(self.messages.undelivered()?.iter().any(|it| it.message.about == *case.id().as_bytes()))

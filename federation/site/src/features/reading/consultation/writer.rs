@@ -36,6 +36,8 @@ const ENTRIES_BYTES_MAX: usize = 192 * 1024;
 /// An older entry of a closed case is no news when it returns after a restore.
 const RETURNED_NEWS_MS: u64 = 30 * crate::DAY_MS;
 
+/// A clone shares its queues.
+#[derive(Clone)]
 pub struct CaseWriter {
     pub notices: Backlog<Notice>,
     pub sms: Backlog<Notice>,
@@ -166,9 +168,10 @@ impl CaseWriter {
         let state = state.ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
         record.counted = record.counted.max(record.log.len() as u32);
         let drafts = self.count(&mut batch, &record, &state, &new)?;
-        let mut has_result = false;
         for (entry, effect) in &new {
-            has_result |= record.is_own && self.results.put_entry(&mut batch, record.id, &state, entry);
+            if record.is_own {
+                self.results.put_entry(&mut batch, record.id, &state, entry);
+            }
             self.announce(&mut batch, &mut record, &state, entry, effect.as_ref().map(|(step, _)| *step));
         }
         if record.is_own {
@@ -185,11 +188,8 @@ impl CaseWriter {
         self.book.put(&mut batch, &case, is_active);
         let ticket =
             if drafts.is_empty() { self.store.submit(batch)? } else { self.commands.enqueue(drafts, batch)? };
-        self.messages.wake();
         self.book.publish(&case, is_active);
-        if has_result {
-            self.results.wake();
-        }
+        self.messages.wake();
         let access = |it: &Case| {
             Vec::from_iter(it.state.assignments.iter().filter(|it| it.has_access && !it.is_pool()).map(|it| it.id))
         };

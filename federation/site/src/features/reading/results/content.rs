@@ -95,7 +95,7 @@ impl Results {
             version: None,
             by: String::new(),
             study_date: String::new(),
-            utc_offset_hours: self.consultations.standards.settings()?.value.utc_offset_hours,
+            utc_offset_hours: self.standards.settings()?.value.utc_offset_hours,
             sections: Vec::new(),
         };
         match &result.subject {
@@ -110,7 +110,7 @@ impl Results {
     }
 
     fn holds(&self, grounds: &[Ground]) -> Result<bool> {
-        Ok(self.consultations.holder.validity.check(Viewer::Node, grounds)?.is_none())
+        Ok(self.cases.holder.validity.check(Viewer::Node, grounds)?.is_none())
     }
 
     /// Whether an identifier is in the destination's numbering. In another, the same digits are somebody else's.
@@ -168,13 +168,13 @@ impl Results {
             return Ok(false);
         }
         let report = case.state.signed().and_then(|it| it.version).map(|it| report_uids(case.id(), it).1);
-        let left = report.map(|it| retired::get(self.consultations.catalogue.view(), &study.description.study, &it));
+        let left = report.map(|it| retired::get(self.cases.catalogue.view(), &study.description.study, &it));
         Ok(left.transpose()?.flatten().is_some() || !then.demographics().is_unidentified())
     }
 
     fn of_case(&self, to: &Destination, id: &ConsultationId, entry: EntryId, mut out: Outgoing) -> Result<Prepared> {
-        let Some(case) = self.consultations.revalidate(id)? else { return Ok(Prepared::Obsolete) };
-        let study = catalogue::study(self.consultations.catalogue.view(), &out.result.study)?;
+        let Some(case) = self.cases.revalidate(id)? else { return Ok(Prepared::Obsolete) };
+        let study = catalogue::study(self.cases.catalogue.view(), &out.result.study)?;
         let has_moved = study.as_ref().map_or(Ok(false), |it| self.has_moved(&case, it))?;
         let before = self.queue.addressees(id.as_bytes())?.remove(&to.name);
         out.study_date.clone_from(&case.state.study().date);
@@ -188,16 +188,13 @@ impl Results {
             // Somebody has this finding, so it stays listed.
             return Ok(if is_finding { Prepared::Held(Cause::Moved) } else { Prepared::Obsolete });
         } else if let Some(study) = study.as_ref().filter(|_| has_moved && is_finding) {
-            return self
-                .queue
-                .redirect(&case, study, entry, self.consultations.clock.now())
-                .map(|()| Prepared::Obsolete);
+            return self.queue.redirect(&case, study, entry, self.clock.now()).map(|()| Prepared::Obsolete);
         } else if has_moved {
             return Ok(Prepared::Held(Cause::Moved));
         } else {
             // A move that a restore has lost outweighs the clinician's earlier confirmation.
             let may_have_moved = self.queue.store.restored().is_some()
-                && catalogue::holds::is_disputed(self.consultations.catalogue.view(), &out.result.study)?;
+                && catalogue::holds::is_disputed(self.cases.catalogue.view(), &out.result.study)?;
             let is_confirmed = case.state.identity == Identity::Confirmed && !may_have_moved;
             let is_certain = is_confirmed || self.holds(&[Ground::Undoubted(out.result.study.clone())])?;
             let Some(study) = study.filter(|_| is_certain) else { return Ok(Prepared::Held(Cause::InDoubt)) };
@@ -224,8 +221,8 @@ impl Results {
         finding: Option<EntryId>,
         mut out: Outgoing,
     ) -> Result<Prepared> {
-        let Some(case) = self.consultations.revalidate(id)? else { return Ok(Prepared::Obsolete) };
-        let view = self.consultations.catalogue.view();
+        let Some(case) = self.cases.revalidate(id)? else { return Ok(Prepared::Obsolete) };
+        let view = self.cases.catalogue.view();
         let study = catalogue::study(view, &out.result.study)?;
         let has_moved = study.as_ref().map_or(Ok(true), |it| self.has_moved(&case, it))?;
         let before = self.queue.addressees(id.as_bytes())?.remove(&to.name);
@@ -276,7 +273,7 @@ impl Results {
 
     fn attribute(&self, out: &mut Outgoing, by: &Person) {
         out.by.clone_from(&by.name);
-        out.add("hospital", "诊断机构", &self.consultations.ledger.site_name(&by.site));
+        out.add("hospital", "诊断机构", &self.cases.ledger.site_name(&by.site));
     }
 
     /// Adds what an entry says, and returns whether that still needs telling.
@@ -328,11 +325,11 @@ impl Results {
         out.add("item_code", "项目编码", &prompt.item.code);
         out.add("item", "项目名称", &prompt.item.name);
         if let Some(code) = &decision.reason {
-            let settings = self.consultations.standards.settings()?;
+            let settings = self.standards.settings()?;
             out.add("reason_code", "不互认原因编码", code);
             out.add("reason", "不互认原因", settings.value.reason(code).map_or("", |it| it.name.as_str()));
         } else {
-            out.add("hospital", "检查机构", &self.consultations.ledger.site_name(&study.site));
+            out.add("hospital", "检查机构", &self.cases.ledger.site_name(&study.site));
             out.add("study_date", "检查日期", &study.date.map(|it| it.compact()).unwrap_or_default());
             out.add("study_uid", "检查实例号", study.uid.as_str());
         }

@@ -12,7 +12,7 @@ use super::{Cause, Destination, Failure, Outgoing, Queued, ResultKind, Results};
 use crate::catalogue::LocalPatient;
 use crate::delivery::{Blocks, Outcome};
 use crate::features::audit::{Action, Concerning};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 /// The time between two attempts with a result that was refused or not answered.
 const UNACKNOWLEDGED_PAUSE: Duration = Duration::from_secs(30);
@@ -71,8 +71,8 @@ impl Results {
             Some(id) if result.study.is_empty() => Concerning::Local(site, id),
             _ => Concerning::Filed { site, study: result.study.clone(), patient },
         };
-        let detail = format!("result {} of {} for {}", result.id, result.about(), result.destination);
-        self.consultations.audit.record_access(&caller, Action::Export, about, detail).await
+        let detail = message!("result {} of {} for {}", result.id, result.about(), result.destination);
+        self.cases.audit.log_access(&caller, Action::Export, about, detail).await
     }
 
     /// `None` if the result was acknowledged, or is obsolete.

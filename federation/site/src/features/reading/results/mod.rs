@@ -18,7 +18,9 @@ use tessera_consensus::SiteId;
 pub use content::{Addressee, Outgoing, Section};
 pub use queue::{Queued, ResultQueue};
 
-use crate::features::consultation::Consultations;
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::consultation::Cases;
 use crate::features::orders::Orders;
 use crate::features::recognition::Alerts;
 
@@ -80,7 +82,9 @@ pub struct Destination {
 
 pub struct Results {
     pub(crate) queue: Arc<ResultQueue>,
-    pub(crate) consultations: Arc<Consultations>,
+    pub(crate) cases: Arc<Cases>,
+    pub(crate) standards: Arc<Standards>,
+    pub(crate) clock: Arc<Clock>,
     pub(crate) orders: Arc<Orders>,
     pub(crate) alerts: Arc<Alerts>,
 }

@@ -24,7 +24,7 @@ pub use courses::CourseView;
 pub use learning::{Attempt, Lesson};
 
 use self::wire::{Answer, Key, Person, Question, TEACHING, Wanted};
-use crate::features::consultation::Consultations;
+use crate::features::consultation::Cases;
 use crate::features::deidentified::{Copies, Usage};
 use crate::features::orders::Orders;
 use crate::retry::run_checks;
@@ -67,7 +67,7 @@ pub struct Gathered<T> {
 
 pub struct Teaching {
     copies: Arc<Copies>,
-    consultations: Arc<Consultations>,
+    consultations: Arc<Cases>,
     orders: Arc<Orders>,
     store: Arc<Store>,
     /// Held from reading a record until its change is submitted.
@@ -87,7 +87,7 @@ fn is_filled(text: &str, chars_max: usize) -> bool {
 }
 
 impl Teaching {
-    pub(crate) fn new(copies: &Arc<Copies>, consultations: &Arc<Consultations>, orders: &Arc<Orders>) -> Arc<Self> {
+    pub(crate) fn new(copies: &Arc<Copies>, consultations: &Arc<Cases>, orders: &Arc<Orders>) -> Arc<Self> {
         let teaching = Arc::new(Self {
             copies: copies.clone(),
             consultations: consultations.clone(),

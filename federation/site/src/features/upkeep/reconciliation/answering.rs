@@ -53,8 +53,9 @@ impl Reconciliation {
         let reviews = self.reviews.assignments.all()?.into_iter().filter(|it| it.parties() == (&parties.0, &parties.1));
         let mut items = Vec::from_iter(cases.chain(reviews.map(|it| (it.terms.assigned, Item::Review(it.terms.id)))));
         items.extend(self.recalls.shared(parties)?.into_iter().map(|(at, id)| (at, Item::Disclosure(id))));
-        items
-            .extend(self.consultations.shared_referrals(parties)?.into_iter().map(|(at, id)| (at, Item::Referral(id))));
+        items.extend(
+            self.consultations.writer.shared_referrals(parties)?.into_iter().map(|(at, id)| (at, Item::Referral(id))),
+        );
         items.sort_by_key(|(at, _)| *at);
         Ok(items.into_iter().map(|(_, item)| item).collect())
     }
@@ -75,7 +76,7 @@ impl Reconciliation {
             }
             Item::Referral(id) => {
                 if let Some(referral) = self.consultations.book.referral(id)? {
-                    self.consultations.send_referral(&mut batch, &referral)?;
+                    self.consultations.writer.send_referral(&mut batch, &referral)?;
                 }
             }
             Item::Review(id) => bodies.extend(self.reviews.assignments.get(id)?.map(|it| Body::Review(it.into()))),

@@ -22,7 +22,7 @@ use tessera_storage::engine::Batch;
 
 use self::wire::Body;
 use crate::clock::Clock;
-use crate::features::consultation::Consultations;
+use crate::features::consultation::CaseExchange;
 use crate::features::messages::{AWAITED_SITES, Awaited, MessageHandler, Messages, Parties};
 use crate::features::peer_review::PeerReview;
 use crate::features::recalls::{Recalls, WATCHED_MS};
@@ -41,7 +41,7 @@ tables! {
 }
 
 pub struct Reconciliation {
-    consultations: Arc<Consultations>,
+    consultations: Arc<CaseExchange>,
     reviews: Arc<PeerReview>,
     recalls: Arc<Recalls>,
     messages: Arc<Messages>,
@@ -59,7 +59,7 @@ pub struct Reconciliation {
 impl Reconciliation {
     pub(crate) fn new(
         base: &Base,
-        consultations: &Arc<Consultations>,
+        consultations: &Arc<CaseExchange>,
         reviews: &Arc<PeerReview>,
         recalls: &Arc<Recalls>,
     ) -> Arc<Self> {

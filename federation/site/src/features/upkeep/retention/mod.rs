@@ -21,10 +21,11 @@ use crate::clock::Clock;
 use crate::features::accounts::Accounts;
 use crate::features::audit::Audit;
 use crate::features::consultation::referrals::Referrals;
-use crate::features::consultation::{CaseBook, Consultations};
+use crate::features::consultation::{CaseBook, Cases};
 use crate::features::identity::{Identities, PatientInput};
 use crate::features::orders::Orders;
 use crate::ledger::Ledger;
+use crate::message;
 use crate::ports::Runtime;
 use crate::retry::Trigger;
 use crate::store::Store;
@@ -47,7 +48,7 @@ pub enum RetentionError {
     SamePerson,
     #[error("the plan is approved, cancelled or more than 7 days old; make a new preview")]
     PlanClosed,
-    #[error("legal hold {0} covers this, so it cannot be deleted")]
+    #[error("{}", message!("legal hold {_0} covers this, so it cannot be deleted"))]
     Held(String),
     #[error("this node was restored and may lack legal holds; nothing is deleted until the restore is confirmed")]
     Restored,
@@ -74,8 +75,9 @@ pub struct Retention {
 }
 
 impl Retention {
-    pub(crate) fn new(consultations: &Consultations, referrals: &Arc<Referrals>, orders: &Arc<Orders>) -> Arc<Self> {
-        let Consultations { accounts, audit, book, catalogue, store, ledger, clock, runtime, .. } = consultations;
+    pub(crate) fn new(cases: &Cases, referrals: &Arc<Referrals>, orders: &Arc<Orders>) -> Arc<Self> {
+        let Cases { accounts, audit, book, catalogue, store, ledger, .. } = cases;
+        let (clock, runtime) = (&cases.writer.clock, &cases.writer.runtime);
         Arc::new(Self {
             accounts: accounts.clone(),
             audit: audit.clone(),

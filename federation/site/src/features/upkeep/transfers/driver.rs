@@ -16,6 +16,7 @@ use super::{Attempted, Counts, Entry, Phase, Queue, Record, Source, TransferErro
 use crate::catalogue::{StudyGuard, copies};
 use crate::features::disclosure::{DisclosureError, Fetched};
 use crate::ports::{OnProgress, Priority, Progress, Stage};
+use crate::text::Message;
 use crate::{Caller, SiteError, lock};
 
 /// A node that has just started needs a moment to find its peers.
@@ -162,7 +163,7 @@ impl Driver {
     }
 
     async fn attempt(&self, record: &Record, progress: OnProgress, guard: &StudyGuard) -> Outcome {
-        let Queue { tokens, retrieval, orders, break_glass, peer_review, consultations, .. } = &*self.queue;
+        let Queue { tokens, retrieval, orders, break_glass, peer_review, case_images, .. } = &*self.queue;
         let caller: &Caller = &tokens.renew(&record.caller())?.ok_or(TransferError::UserChanged)?;
         let priority = if record.is_background { Priority::Background } else { Priority::Reader };
         let request = &record.fetch_request();
@@ -173,7 +174,7 @@ impl Driver {
             Source::Emergency { case, .. } => break_glass.fetch(caller, case, progress, guard).await?,
             Source::Review { assignment } => peer_review.fetch(caller, assignment, progress, guard).await?,
             Source::Consultation { case, .. } => {
-                consultations.fetch_locked(caller, case, priority, progress, guard).await?;
+                case_images.fetch_locked(caller, case, priority, progress, guard).await?;
                 return Ok(None);
             }
         }))
@@ -186,13 +187,13 @@ impl Driver {
             tracing::info!(code = error.code(), transfer = self.id, "a transfer attempt failed");
             if let Source::Consultation { case, .. } = &record.source {
                 if error.code() == "disclosure.refused"
-                    && let Ok(case) = self.queue.consultations.find(&record.caller(), case)
+                    && let Ok(case) = self.queue.case_images.cases.find(&record.caller(), case)
                 {
-                    self.queue.audit.record_refusal(&record.caller(), &case.subject(), &error.to_string());
+                    self.queue.audit.log_refusal(&record.caller(), &case.subject(), Message::of(&error));
                 } else if error.code() == "disclosure.refused"
-                    && let Ok(Some(referral)) = self.queue.consultations.referral_for(&record.caller(), case)
+                    && let Ok(Some(referral)) = self.queue.case_images.referral_for(&record.caller(), case)
                 {
-                    self.queue.audit.record_refusal(&record.caller(), &referral.subject(), &error.to_string());
+                    self.queue.audit.log_refusal(&record.caller(), &referral.subject(), Message::of(&error));
                 }
             } else {
                 self.queue.audit_failure(&record.caller(), record.fetch_request(), error.code()).await;

@@ -23,7 +23,7 @@ use crate::catalogue::{Catalogue, StudyGuard};
 use crate::features::accounts::Tokens;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::break_glass::BreakGlass;
-use crate::features::consultation::Consultations;
+use crate::features::consultation::CaseImages;
 use crate::features::disclosure::{FetchStudy, Fetched, Retrieval};
 use crate::features::history::Persons;
 use crate::features::orders::OrderFollowUp;
@@ -32,6 +32,7 @@ use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{Peers, Runtime, Transfers};
 use crate::retry::Trigger;
 use crate::store::{Store, tables};
+use crate::text::Message;
 use crate::{
     AccessServices, Base, Caller, ExchangeServices, FeedServices, LookupServices, SiteError, UserServices, lock,
     message,
@@ -184,7 +185,7 @@ pub struct Queue {
     orders: Arc<OrderFollowUp>,
     break_glass: BreakGlass,
     peer_review: Arc<PeerReview>,
-    consultations: Arc<Consultations>,
+    case_images: Arc<CaseImages>,
     persons: Arc<Persons>,
     tokens: Tokens,
     audit: Arc<Audit>,
@@ -197,8 +198,8 @@ pub struct Queue {
     runtime: Arc<dyn Runtime>,
 }
 
-fn failure_detail(request: &FetchStudy, code: &str) -> String {
-    format!("{} for {}: {code}", request.study, request.purpose)
+fn failure_detail(request: &FetchStudy, code: &str) -> Message {
+    message!("{} for {}: {code}", request.study, request.purpose)
 }
 
 fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
@@ -228,7 +229,7 @@ impl Queue {
             orders: feeds.follow_up.clone(),
             break_glass: access.break_glass.clone(),
             peer_review: exchange.peer_review.clone(),
-            consultations: exchange.consultations.clone(),
+            case_images: exchange.consultations.images.clone(),
             persons: lookups.persons.clone(),
             tokens: users.tokens.clone(),
             audit: users.audit.clone(),
@@ -294,7 +295,7 @@ impl Queue {
     /// Adds a failed fetch to the audit trail.
     pub async fn audit_failure(&self, caller: &Caller, request: FetchStudy, code: &str) {
         let detail = failure_detail(&request, code);
-        self.audit.record_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
+        self.audit.log_change(caller, Action::FetchFailed, Concerning::Patient(request.patient), detail).await;
     }
 
     /// An incomplete transfer that the caller may change.

@@ -40,13 +40,14 @@ fn disputed_report(scene: &mut Scene) -> Vec<Probe> {
     scene.settle_cases();
     signatures::certify(scene, B, "auditor@hospital-b".into());
     sign(scene, &expert, &id);
-    ok(scene[B].exchange.consultations.signing_round(&mut Default::default()));
+    ok(scene[B].exchange.consultations.signing.signing_round());
     scene.settle_cases();
     let case = ok(service.appraise(&doctor, &id, Appraisal::Dispute, "漏诊"));
+    scene.settle_cases();
     service.outcomes(&doctor).unwrap();
-    service.send_tally().unwrap();
+    service.figures.send_tally().unwrap();
     let (parties, log) = ((doctor.site, expert.site), case.entries().cloned().collect());
-    assert!(service.take_returned(Batch::new(), &parties, (case.id(), 0), log, false).unwrap());
+    assert!(service.exchange.take_returned(Batch::new(), &parties, (case.id(), 0), log, false).unwrap());
     vec![(&["CASE_GROUNDS"], Box::new(move |scene| scene[A].exchange.consultations.study_of(&case).unwrap().is_some()))]
 }
 
@@ -122,7 +123,7 @@ fn referral(scene: &mut Scene) -> Vec<Probe> {
     let id = ok(scene[A].exchange.referrals.refer(&doctor, letter)).id().to_string();
     scene.settle_cases();
     ok(scene[B].exchange.consultations.fetch(&expert, &id, EXAMINED, Arc::new(drop)));
-    scene[A].store_quiet(Description { sop_instance: "1.2.4.1.9".into(), ..scan(EXAMINED, "Y") });
+    scene[A].store_quiet(Description { sop_instance: "1.2.4.1.9".into(), ..scan(EXAMINED, "X") });
     scene.publish(A);
     ok(scene[A].exchange.committee.report_to(&scene[A].caller(), Some(scene[REGULATOR].site_id())));
     report_figures(scene);

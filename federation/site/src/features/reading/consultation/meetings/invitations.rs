@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tessera_clinical::consultation::routing::{Merits, Obstacle};
+use tessera_clinical::consultation::routing::Merits;
 use tessera_clinical::consultation::{Duty, HospitalLevel};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::Message;
@@ -12,13 +12,14 @@ use tessera_storage::engine::Batch;
 
 use super::record::NAME_CHARS_MAX;
 use super::wire::{DoctorName, GUEST, MeetingEvent};
-use crate::features::consultation::dispatch::{IN_DOUBT, assertion};
+use crate::features::consultation::dispatch::IN_DOUBT;
+use crate::features::consultation::grounds::assertion;
 use crate::features::consultation::wire::{Entry, Event, Offer, Person};
 use crate::features::consultation::{
-    Assignment, AssignmentState, Case, CaseState, ConsultationError, Consultations, Identity, invalid,
+    Assignment, AssignmentState, Case, CaseState, ConsultationError, Identity, Meetings, invalid,
 };
 use crate::store::Store;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// No panel has this seat. It is part of the wire format.
 const GUEST_SEAT: u8 = u8::MAX;
@@ -141,7 +142,7 @@ impl Case {
     }
 }
 
-impl Consultations {
+impl Meetings {
     /// Whether the caller may add minutes and marks. A guest still may for a while after the meeting, without access.
     pub fn may_contribute(&self, caller: &Caller, case: &Case) -> bool {
         case.may_minute(caller)
@@ -155,7 +156,7 @@ impl Consultations {
         }
         let mut sites = vec![case.state.owner().clone()];
         if !case.state.request.is_in_house() {
-            sites.extend(self.partners(case.state.owner())?);
+            sites.extend(self.experts.partners(case.state.owner())?);
         }
         Ok(sites)
     }
@@ -168,7 +169,7 @@ impl Consultations {
     }
 
     fn case_to_invite_to(&self, caller: &Caller, id: &str, guest: &Person) -> Result<Arc<Case>> {
-        let case = self.revalidate(&self.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
+        let case = self.cases.revalidate(&self.cases.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
         if !case.is_hosted_by(caller) || !case.state.meeting.is_open || guest.is_pool() {
             return Err(ConsultationError::NotAllowed("invite").into());
         }
@@ -184,9 +185,10 @@ impl Consultations {
                 return Ok(case);
             }
             let named = self.confirm_guest(&case, &guest).await?;
-            let (mut batch, detail) = (Batch::new(), format!("invite {}@{site} in {}", guest.user, case.id()));
-            self.audit_step(&mut batch, caller, &case.state, &detail)?;
-            if let Some((case, ticket)) = self.append_with(batch, &case, vec![invitation(&case.state, named)])? {
+            let (mut batch, detail) =
+                (Batch::new(), message!("invite {} in {}", format_args!("{}@{site}", guest.user), case.id()));
+            self.cases.audit_step(&mut batch, caller, &case.state, &detail)?;
+            if let Some((case, ticket)) = self.cases.append_with(batch, &case, vec![invitation(&case.state, named)])? {
                 return self.audit.durable(ticket).await.map(|()| case);
             }
         }
@@ -205,14 +207,14 @@ impl Consultations {
         if state.request.is_in_house() {
             return Err(invalid("site", "request a consultation before you invite another hospital"));
         }
-        if !self.partners(state.owner())?.contains(site) {
+        if !self.experts.partners(state.owner())?.contains(site) {
             return Err(ConsultationError::NoContract(site.clone()).into());
         }
         if state.identity == Identity::InDoubt {
             return Err(invalid("site", IN_DOUBT));
         }
         self.messages.require_room(site)?;
-        let evidence = self.evidence(case, true).await?;
+        let evidence = self.cases.evidence(case, true).await?;
         let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(guest, Role::Physician)?)?;
         refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))
     }
@@ -230,7 +232,7 @@ impl Consultations {
 
     fn doctor_name(&self, site: &SiteId, user: &str) -> Result<Option<String>> {
         let name = self.accounts.display_name(user)?.filter(|it| !it.is_empty()).unwrap_or_else(|| user.to_owned());
-        Ok(self.reading_role(site, user)?.map(|_| name))
+        Ok(self.experts.reading_role(site, user)?.map(|_| name))
     }
 
     async fn ask_doctor_name(&self, owner: &SiteId, guest: &Person) -> Result<Option<String>> {
@@ -246,14 +248,9 @@ impl Consultations {
 
     /// Only a partner learns a doctor's name.
     pub(crate) fn answer_about_guest(&self, question: &Message) -> Result<DoctorName> {
-        if !self.partners(&question.to)?.contains(&question.from) {
+        if !self.experts.partners(&question.to)?.contains(&question.from) {
             return Err(ConsultationError::NoContract(question.from.clone()).into());
         }
         Ok(DoctorName(self.doctor_name(&question.to, &String::from_utf8_lossy(&question.body))?))
-    }
-
-    /// Why one of this node's users cannot be invited.
-    pub(crate) fn guest_obstacle(&self, guest: &Person) -> Result<Option<Obstacle>> {
-        Ok(self.reading_role(&guest.site, &guest.user)?.is_none().then_some(Obstacle::NoAccount))
     }
 }

@@ -14,3 +14,5 @@ pub(super) use invitations::{prevailing, was_restored};
 pub use record::{Contribution, Meeting};
 pub use relay::{Live, Rooms};
 pub use steps::MeetingStep;
+
+pub(crate) use steps::Meetings;

@@ -18,7 +18,7 @@ use super::was_restored;
 use super::wire::{Command, Presence, Scene, Signal, View, Who};
 use crate::features::consultation::book::expert_key;
 use crate::features::consultation::wire::Source;
-use crate::features::consultation::{Case, ConsultationError, Consultations, invalid};
+use crate::features::consultation::{Case, ConsultationError, Meetings, invalid};
 use crate::ports::Peers;
 use crate::{Caller, Result, lock};
 
@@ -122,10 +122,10 @@ fn is_of(case: &Case, view: &View) -> bool {
     view.studies.iter().all(is_listed) && encode(view).len() <= VIEW_BYTES_MAX
 }
 
-impl Consultations {
+impl Meetings {
     /// The case, if the caller has joined its meeting, which the attendance and the audit trail then show.
     fn joined(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let case = self.find(caller, id)?;
+        let case = self.cases.find(caller, id)?;
         let meeting = &case.state.meeting;
         let has_joined = meeting.is_open && case.seat_of(caller).is_some_and(|it| meeting.has_joined(&it.offer.expert));
         if has_joined { Ok(case) } else { Err(ConsultationError::NotAllowed("join").into()) }
@@ -144,7 +144,7 @@ impl Consultations {
             self.steer_meeting(
                 caller,
                 id,
-                Command::Heartbeat { has_images: self.is_here(caller, case.state.study())? },
+                Command::Heartbeat { has_images: self.images.is_here(caller, case.state.study())? },
             )?;
         }
         let changed = self.rooms.with(case.id(), now, |it| (after == Some(it.revision)).then(|| it.changed.listen()));

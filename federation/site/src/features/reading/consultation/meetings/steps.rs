@@ -5,14 +5,25 @@ use std::sync::Arc;
 use strum::IntoStaticStr;
 use tessera_consensus::wire::encode;
 
+use super::Rooms;
 use super::invitations::invitation;
 use super::wire::{MeetingEvent, Plan, Who};
+use crate::clock::Clock;
+use crate::features::accounts::Accounts;
+use crate::features::audit::Audit;
 use crate::features::consultation::key_images::KEY_IMAGES_MAX;
 use crate::features::consultation::marks::{MARKS_MAX, checked_mark};
 use crate::features::consultation::wire::{Ending, EntryId, Event, Person};
 use crate::features::consultation::writer::Change;
-use crate::features::consultation::{Case, ConsultationError, Consultations, Mark, checked, invalid, required};
-use crate::{Caller, Result};
+use crate::features::consultation::{
+    Case, CaseBook, CaseImages, CaseWriter, Cases, ConsultationError, Experts, Mark, checked, invalid, required,
+};
+use crate::features::disclosure::Holder;
+use crate::features::messages::Messages;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::Store;
+use crate::{Caller, Result, SiteConfig, message};
 
 const TEXT_CHARS_MAX: usize = 2_000;
 const LINK_CHARS_MAX: usize = 500;
@@ -82,20 +93,45 @@ fn marking(case: &Case, mark: Mark) -> Result<Option<MeetingEvent>> {
     Ok(Some(MeetingEvent::Marked(Box::new(mark))))
 }
 
-impl Consultations {
+/// Holds the meetings on cases.
+pub(crate) struct Meetings {
+    pub cases: Arc<Cases>,
+    pub experts: Arc<Experts>,
+    pub images: Arc<CaseImages>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub config: Arc<SiteConfig>,
+    pub messages: Arc<Messages>,
+    pub holder: Arc<Holder>,
+    pub accounts: Arc<Accounts>,
+    pub audit: Arc<Audit>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+    pub rooms: Rooms,
+}
+
+impl Meetings {
     pub async fn meet(&self, caller: &Caller, id: &str, step: MeetingStep) -> Result<Arc<Case>> {
         let name: &'static str = (&step).into();
         let (case, ticket) = {
-            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
+            let (_updating, case) = (self.book.lock(), self.cases.find(caller, id)?);
             if !case.allows(caller, &step, self.may_contribute(caller, &case)) {
                 return Err(ConsultationError::NotAllowed(name).into());
             }
             let reader = case.seat_of(caller).filter(|it| !it.is_invited()).map(|it| Ok(it.offer.expert.clone()));
-            let (by, mut change) = (reader.unwrap_or_else(|| self.person(caller, &caller.site))?, Change::of(&case));
+            let (by, mut change) =
+                (reader.unwrap_or_else(|| self.cases.person(caller, &caller.site))?, Change::of(&case));
             for event in self.meeting_events(&case, &by, step)? {
                 self.writer.append(&mut change, Some(by.clone()), event)?;
             }
-            self.audit_step(&mut change.batch, caller, &case.state, &format!("meeting-{name} in {}", case.id()))?;
+            self.cases.audit_step(
+                &mut change.batch,
+                caller,
+                &case.state,
+                message!("{} in {}", format_args!("meeting-{name}"), case.id()),
+            )?;
             self.writer.commit(change)?
         };
         self.audit.durable(ticket).await.map(|()| case.shown_to(caller))

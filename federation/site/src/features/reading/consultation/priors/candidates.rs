@@ -11,7 +11,7 @@ use tessera_policy::{BodyRegion, Identifier, StudyDate};
 use super::Priors;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
-use crate::features::consultation::studies::NOT_IMAGES;
+use crate::features::consultation::descriptions::NOT_IMAGES;
 use crate::features::consultation::wire::{Source, Study};
 use crate::features::history::Person;
 use crate::features::sensitivity::Class;
@@ -92,7 +92,7 @@ impl Priors {
         identifiers: &[Identifier],
         person: &Person,
     ) -> Result<Vec<Candidate>> {
-        let (standard, today) = (self.cases.standards.catalogue()?, self.cases.standards.today()?);
+        let (standard, today) = (self.standards.catalogue()?, self.standards.today()?);
         let (coverage, date) = (self.coverage(&standard.value, record)?, date_of(record).unwrap_or(today.compact()));
         let (main, mut all) = (Main { record, coverage, date, catalogue: &standard.value }, Vec::new());
         let mut own = self.cases.holder.authoriser.identities.studies_under(identifiers)?;
@@ -138,7 +138,7 @@ impl Priors {
         let Some(shown) = details.shown.as_ref().filter(|_| !details.is_in_doubt()) else { return Ok(None) };
         let sibling = catalogue::study(cases.catalogue.view(), shown.study_uid.as_str())?;
         let sibling = sibling.filter(|it| it.site == details.site.as_str());
-        if !cases.retrieval.is_linked_by_parties(person, &details.site, details.record)?
+        if !self.retrieval.is_linked_by_parties(person, &details.site, details.record)?
             || !sibling.as_ref().map_or(Ok(true), |it| self.is_ordinary(it))?
         {
             return Ok(None);

@@ -15,16 +15,18 @@ use tessera_clinical::priors::{Coverage, share_modality};
 use tessera_federation::ConsultationId;
 use tessera_policy::{Demographics, Identifier, Uid};
 
+use super::descriptions::patient_of;
+use super::wire::{Event, Source, Study};
+use super::{Case, CaseImages, Cases, ConsultationError, Consultations, Experts, Identity, invalid};
+use crate::catalogue::{self, StudyRecord};
+use crate::features::assessment::{Assessor, Standards};
+use crate::features::disclosure::Retrieval;
+use crate::features::history::{Gap, History, PatientHistory};
+use crate::ports::Runtime;
+use crate::{Caller, Result};
+
 pub(super) use candidates::describe_outside;
 pub use state::{PriorEvent, PriorState};
-
-use super::studies::patient_of;
-use super::wire::{Event, Source, Study};
-use super::{Case, ConsultationError, Consultations, Identity, invalid};
-use crate::catalogue::{self, StudyRecord};
-use crate::features::assessment::Assessor;
-use crate::features::history::{Gap, History, PatientHistory};
-use crate::{Caller, Result};
 
 /// The priors that are fetched for a reader unasked.
 const RELEVANT_MAX: usize = 3;
@@ -40,22 +42,32 @@ pub enum CaseHistory {
 }
 
 pub struct Priors {
-    cases: Arc<Consultations>,
+    cases: Arc<Cases>,
+    experts: Arc<Experts>,
+    images: Arc<CaseImages>,
+    standards: Arc<Standards>,
+    retrieval: Arc<Retrieval>,
+    runtime: Arc<dyn Runtime>,
     history: Arc<History>,
     assessor: Arc<Assessor>,
     searches: Mutex<BTreeMap<ConsultationId, worker::Search>>,
 }
 
 /// The person-wide ones first. Strangers share a placeholder, so that is left out.
-fn identifiers_of(cases: &Consultations, study: &StudyRecord) -> Result<Vec<Identifier>> {
+fn identifiers_of(cases: &Cases, study: &StudyRecord) -> Result<Vec<Identifier>> {
     let patient = cases.holder.authoriser.identities.resolve(study)?;
     Ok(patient.linked.into_iter().chain(Some(patient.local).filter(|it| it.defect().is_none())).collect())
 }
 
 impl Priors {
-    pub(crate) fn new(cases: &Arc<Consultations>, history: &Arc<History>, assessor: &Arc<Assessor>) -> Arc<Self> {
+    pub(crate) fn new(services: &Consultations, history: &Arc<History>, assessor: &Arc<Assessor>) -> Arc<Self> {
         Arc::new(Self {
-            cases: cases.clone(),
+            cases: services.cases.clone(),
+            experts: services.experts.clone(),
+            images: services.images.clone(),
+            standards: services.experts.standards.clone(),
+            retrieval: services.images.retrieval.clone(),
+            runtime: services.routing.runtime.clone(),
             history: history.clone(),
             assessor: assessor.clone(),
             searches: Mutex::default(),
@@ -109,7 +121,7 @@ impl Priors {
 
     /// The priors that a reader is shown without asking, the most relevant first.
     pub fn relevant<'a>(&self, case: &'a Case) -> Result<Vec<&'a Study>> {
-        let (state, standard, mut relevant) = (&case.state, self.cases.standards.catalogue().ok(), Vec::new());
+        let (state, standard, mut relevant) = (&case.state, self.standards.catalogue().ok(), Vec::new());
         let coverage = |it: &Study| {
             standard.as_ref().map(|all| Coverage::of(&all.value, &[], &it.description, "")).unwrap_or_default()
         };
@@ -135,7 +147,7 @@ impl Priors {
         }
         let own =
             catalogue::study(self.cases.catalogue.view(), prior.uid.as_str())?.filter(|it| caller.may_see(&it.site));
-        let Some(study) = self.cases.open_copy(caller, prior)?.map(|it| it.study).or(own) else { return Ok(false) };
+        let Some(study) = self.images.open_copy(caller, prior)?.map(|it| it.study).or(own) else { return Ok(false) };
         let [ours, theirs] =
             [&case.state.patient, &patient_of(&study)].map(|it| Demographics::read(&it.name, &it.sex, &it.birth_date));
         Ok(!ours.disagreements(&theirs).is_empty())
@@ -150,7 +162,7 @@ impl Priors {
             if self.names_other_person(caller, case, it)? {
                 continue;
             }
-            if it.objects > 0 && self.cases.is_here(caller, it)? {
+            if it.objects > 0 && self.images.is_here(caller, it)? {
                 return Ok((Some(it), is_awaited));
             }
             is_awaited = true;

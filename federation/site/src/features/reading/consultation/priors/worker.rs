@@ -19,7 +19,7 @@ use crate::features::consultation::writer::Change;
 use crate::features::consultation::{AssignmentState, Case, CaseState, Identity};
 use crate::features::history::{Occasion, Person};
 use crate::retry::{ROUND_PAUSE, retry_on_error};
-use crate::{Caller, Result, SiteError, lock};
+use crate::{Caller, Result, SiteError, lock, message};
 
 /// Cases at a time.
 const SEARCHES_MAX: usize = 16;
@@ -50,7 +50,7 @@ fn is_ready(state: &CaseState) -> bool {
 
 impl Priors {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        let runtime = &self.cases.runtime;
+        let runtime = &self.runtime;
         loop {
             let changed = self.cases.book.on_change();
             match self.round().await? {
@@ -63,7 +63,7 @@ impl Priors {
 
     /// Searches for the cases that are due, the new ones first. Returns how long until the next round.
     pub(crate) async fn round(self: &Arc<Self>) -> Result<Option<u64>> {
-        let (now, waiting) = (self.cases.runtime.monotonic().0, self.waiting());
+        let (now, waiting) = (self.runtime.monotonic().0, self.waiting());
         let due = Vec::from_iter(waiting.iter().filter(|(at, _)| *at <= now).take(SEARCHES_MAX).map(|(_, case)| case));
         let searches = Vec::from_iter(due.iter().map(|case| self.search(case)));
         let results = join_all(searches).await;
@@ -102,7 +102,7 @@ impl Priors {
     /// The requester, in whose name the lookup is decided and logged.
     fn requester(&self, state: &CaseState) -> Result<Caller> {
         let (site, user) = (state.owner(), &state.request.requester.user);
-        let account = self.cases.accounts.enabled(user)?.zip(self.cases.reading_role(site, user)?);
+        let account = self.cases.accounts.enabled(user)?.zip(self.experts.reading_role(site, user)?);
         let named = || Caller { is_confined: true, ..Caller::operator(site.clone(), user, Role::Physician) };
         Ok(account.map_or_else(named, |(account, role)| account.acting_as(role)))
     }
@@ -110,10 +110,10 @@ impl Priors {
     /// What the index has, and whether another attempt would find no more.
     async fn look_up(&self, caller: &Caller, patient: &Identifier) -> (Option<Person>, bool) {
         let lookup = async {
-            let person = self.cases.retrieval.persons.look_up(caller, patient, Occasion::History).await?;
+            let person = self.retrieval.persons.look_up(caller, patient, Occasion::History).await?;
             self.assessor.published.restore(&person.found.studies).await.map(|()| person)
         };
-        match self.cases.runtime.timeout(LOOKUP_WAIT, lookup).await {
+        match self.runtime.timeout(LOOKUP_WAIT, lookup).await {
             Some(Ok(person)) => {
                 let is_final = !person.is_partial() && !self.history.is_cut_off();
                 (Some(person), is_final)
@@ -134,7 +134,7 @@ impl Priors {
         let is_only_study = is_final && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
         let (this, main) = (self.clone(), state.study().clone());
         let find = move || this.candidates((&record, &main), &identifiers, &person.unwrap_or_default());
-        let candidates = cases.runtime.offload(find).await?;
+        let candidates = self.runtime.offload(find).await?;
         // Readers learn an identifier only if there is something to find under it.
         let searched = (!is_only_study || !candidates.is_empty()).then(|| patient.reveal_command_form());
         let (added, mut events) = self.choose(case, candidates, is_final).await?;
@@ -193,13 +193,13 @@ impl Priors {
         let grounds = added.iter().filter_map(|it| Some((it.study.uid.clone(), it.grounds.clone()?))).collect();
         let (mut priors, mut change) = (Vec::from_iter(added.into_iter().map(|it| it.study)), Change::of(&case));
         if !priors.is_empty() {
-            let detail = format!("added {} priors automatically to {}", priors.len(), case.id());
+            let detail = message!("added {} priors automatically to {}", priors.len(), case.id());
             cases.audit_step(&mut change.batch, caller, &case.state, &detail)?;
         }
         cases.watch(&mut change, main, &priors, grounds)?;
         // An own study may be in the PACS or in a slower tier.
         for own in priors.iter().filter(|it| cases.config.is_own(&it.holder)) {
-            cases.retrieval.copies.images.prefetch(own.uid.as_str());
+            self.retrieval.copies.images.prefetch(own.uid.as_str());
         }
         for study in priors.extract_if(.., |it| case.state.studies.iter().any(|had| had.uid == it.uid)) {
             let (study, patient) = (Box::new(study), case.state.patient.clone());

@@ -7,14 +7,14 @@ use tessera_federation::{ConsultationId, ledger_site};
 use tessera_policy::{Identifier, Purpose, Uid, VisibilityClass};
 
 use super::wire::{Enclosure, Letter, Patient, Referral};
-use super::{REFERRALS, is_doctor, side_for};
+use super::{REFERRALS, is_doctor};
+use crate::Result;
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::{self, StudyRecord};
-use crate::features::consultation::wire::{Agreement, Study};
-use crate::features::consultation::{CaseBook, ConsultationError, Consultations};
+use crate::features::consultation::CaseBook;
+use crate::features::consultation::wire::Agreement;
 use crate::features::disclosure::CaseClaim;
 use crate::features::validity::{Ground, Validity, Viewer};
-use crate::{Caller, Result};
 
 impl Patient {
     /// The identifiers that this node's crosswalk has for the patient now.
@@ -108,26 +108,5 @@ impl CaseBook {
         let shared = referral.shared_with(site, now);
         Ok(shared.iter().any(|it| it.copy().as_ref() == Some(copy))
             || (with_earlier && self.referred_versions(id)?.present(shared, copy).is_some()))
-    }
-}
-
-impl Consultations {
-    /// The referral with this ID, if the caller may see it.
-    pub(crate) fn referral_for(&self, caller: &Caller, id: &str) -> Result<Option<Referral>> {
-        let Ok(id) = id.trim().parse::<ConsultationId>() else { return Ok(None) };
-        Ok(self.book.referral(&id)?.filter(|it| side_for(caller, it).is_some()))
-    }
-
-    /// A study that a referral shares with the caller. `None` if the ID names no referral of the caller's site.
-    pub(crate) fn referred_study(
-        &self,
-        caller: &Caller,
-        id: &str,
-        uid: &str,
-    ) -> Result<Option<(ConsultationId, Study)>> {
-        let Some(referral) = self.referral_for(caller, id)? else { return Ok(None) };
-        let found =
-            referral.shared_with(&caller.site, self.clock.now()).iter().find(|it| it.uid.as_str() == uid.trim());
-        Ok(Some((referral.id(), found.cloned().ok_or(ConsultationError::ReferralChanged)?)))
     }
 }

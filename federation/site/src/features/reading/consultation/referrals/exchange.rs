@@ -12,7 +12,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::wire::{Letter, Listing, REFERRAL, REFERRAL_FIGURES, Referral, Tagged};
 use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side};
-use crate::features::consultation::Consultations;
+use crate::features::consultation::CaseWriter;
 use crate::features::deletions::{Item, was_deleted};
 use crate::features::messages::{MessageHandler, Parties};
 use crate::{Result, lock};
@@ -20,7 +20,7 @@ use crate::{Result, lock};
 /// It leaves room in a message for this site's next entry.
 const MERGED_BYTES_MAX: usize = 200 * 1024;
 
-impl Consultations {
+impl CaseWriter {
     /// The referrals between two sites, each with the time of its last entry. It blocks.
     pub(crate) fn shared_referrals(&self, (own, other): &Parties) -> Result<Vec<(UnixMillis, ConsultationId)>> {
         let mut shared = Vec::new();
@@ -53,7 +53,7 @@ impl Referrals {
     }
 
     pub(super) fn set_listing(&self, referral: &mut Referral, side: Side, listing: Listing) {
-        let changed = self.cases.clock.now().max(referral.listing(side).changed.plus_ms(1));
+        let changed = self.clock.now().max(referral.listing(side).changed.plus_ms(1));
         // What cannot be checked closes the other site's copies.
         let is_corrected = self.cases.corrects_referred(referral, side, &listing.studies).unwrap_or(true);
         let warnings = listing.warnings.max(referral.listing(side).warnings.saturating_add(is_corrected.into()));
@@ -63,14 +63,14 @@ impl Referrals {
 
     /// Stores and sends a change that was made here. Hold the lock.
     pub(super) fn commit(&self, mut batch: Batch, referral: &Referral) -> Result<Ticket> {
-        self.cases.send_referral(&mut batch, referral)?;
+        self.cases.writer.send_referral(&mut batch, referral)?;
         self.journal_sending(&mut batch, referral);
         self.journal_endings(&mut batch, referral);
         self.save(batch, referral)
     }
 
     fn save(&self, mut batch: Batch, referral: &Referral) -> Result<Ticket> {
-        let (cases, id, now) = (&self.cases, referral.id(), self.cases.clock.now());
+        let (cases, id, now) = (&self.cases, referral.id(), self.clock.now());
         let before = cases.book.referral(&id)?;
         before.iter().try_for_each(|before| cases.follow_referred(&mut batch, before, referral))?;
         let ends_access = before.is_some_and(|before| {
@@ -97,7 +97,7 @@ impl Referrals {
         let is_admitted = match own {
             Side::Sender => self.is_authentic("letter", letter, &sent.letter),
             Side::Receiver => {
-                self.cases.partners(&letter.to)?.contains(&letter.by.site)
+                self.experts.partners(&letter.to)?.contains(&letter.by.site)
                     || sent.parts[own as usize].entries.iter().any(|it| self.is_authentic("entry", letter, it))
             }
         };
@@ -143,7 +143,7 @@ impl MessageHandler for Referrals {
             return Ok(false);
         }
         if self.add_lost_endings(&mut referral)? {
-            self.cases.send_referral(&mut batch, &referral)?;
+            self.cases.writer.send_referral(&mut batch, &referral)?;
         }
         self.save(batch, &referral).map(|_| true)
     }

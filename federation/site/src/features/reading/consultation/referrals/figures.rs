@@ -57,7 +57,7 @@ impl Referrals {
     /// A regulator that has not taken the last figures gets the new ones in a later round.
     pub(super) fn report_figures(&self) -> Result<()> {
         let cases = &self.cases;
-        let stamp = Some((self.revision.load(Ordering::SeqCst), cases.clock.now().0 / DAY_MS));
+        let stamp = Some((self.revision.load(Ordering::SeqCst), self.clock.now().0 / DAY_MS));
         if *lock(&self.reported) == stamp {
             return Ok(());
         }

@@ -37,7 +37,7 @@ impl Referrals {
     /// The referrals of the caller's site that are missing after a recent restore, oldest first. It may block.
     pub fn lost(&self, caller: &Caller) -> Result<Vec<Sent>> {
         let (store, mut lost) = (&self.cases.store, Vec::new());
-        if store.restored().is_none_or(|it| !it.is_waiting && it.at.0 + NAMED_MS < self.cases.clock.now().0) {
+        if store.restored().is_none_or(|it| !it.is_waiting && it.at.0 + NAMED_MS < self.clock.now().0) {
             return Ok(lost);
         }
         for entry in store.journal_entries()?.iter().filter(|it| it.kind == Kind::SentReferral) {

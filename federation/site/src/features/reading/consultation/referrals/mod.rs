@@ -15,7 +15,6 @@ mod steps;
 mod watch;
 pub mod wire;
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
@@ -24,24 +23,28 @@ use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
+use self::wire::Referral;
+use super::filter::folded;
+use super::{CaseImages, Cases, ConsultationError, Consultations, Experts};
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::audit::Action;
+use crate::features::messages::Failure;
+use crate::ports::Runtime;
+use crate::store::{Cursor, Page, Paging, tables};
+use crate::{Caller, Result, message};
+
 pub use lost::Sent;
 pub use state::{Side, State};
 pub use steps::{NewEnclosure, NewReferral, Step};
-
-use self::wire::Referral;
-use super::filter::folded;
-use super::{ConsultationError, Consultations};
-use crate::features::audit::Action;
-use crate::features::messages::Failure;
-use crate::store::tables;
-use crate::{Caller, Result};
 
 const LISTED_MAX: usize = 200;
 
 tables! {
     /// Referral: its letter, and what both hospitals have added.
     REFERRALS: Table<ConsultationId, Referral> {
-        number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
+        indexes: [watch::BY_STUDY],
         owner: Referral, restore: Recovered("The other node returns it, and the journal keeps an ended one closed"),
         correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
     }
@@ -54,7 +57,12 @@ tables! {
 }
 
 pub struct Referrals {
-    cases: Arc<Consultations>,
+    cases: Arc<Cases>,
+    experts: Arc<Experts>,
+    images: Arc<CaseImages>,
+    standards: Arc<Standards>,
+    clock: Arc<Clock>,
+    runtime: Arc<dyn Runtime>,
     /// Held from reading a referral until its change is submitted.
     updating: Mutex<()>,
     changed: event_listener::Event,
@@ -69,7 +77,7 @@ fn is_doctor(role: Role) -> bool {
     matches!(role, Role::Physician | Role::Radiologist)
 }
 
-fn side_for(caller: &Caller, referral: &Referral) -> Option<Side> {
+pub(super) fn side_for(caller: &Caller, referral: &Referral) -> Option<Side> {
     referral.side_of(&caller.site).filter(|_| is_doctor(caller.role))
 }
 
@@ -80,9 +88,14 @@ fn names(referral: &Referral, typed: &str) -> bool {
 }
 
 impl Referrals {
-    pub(crate) fn new(cases: &Arc<Consultations>) -> Arc<Self> {
+    pub(crate) fn new(services: &Consultations) -> Arc<Self> {
         Arc::new(Self {
-            cases: cases.clone(),
+            cases: services.cases.clone(),
+            experts: services.experts.clone(),
+            images: services.images.clone(),
+            standards: services.experts.standards.clone(),
+            clock: services.experts.clock.clone(),
+            runtime: services.routing.runtime.clone(),
             updating: Mutex::default(),
             changed: event_listener::Event::new(),
             revision: AtomicU64::new(0),
@@ -93,7 +106,7 @@ impl Referrals {
 
     /// A referral of the caller's site, and that site's side.
     fn find(&self, caller: &Caller, id: &str) -> Result<(Referral, Side)> {
-        let referral = self.cases.referral_for(caller, id)?.ok_or(ConsultationError::ReferralNotFound)?;
+        let referral = self.images.referral_for(caller, id)?.ok_or(ConsultationError::ReferralNotFound)?;
         let side = side_for(caller, &referral).ok_or(ConsultationError::ReferralNotFound)?;
         Ok((referral, side))
     }
@@ -101,8 +114,8 @@ impl Referrals {
     pub async fn read(&self, caller: &Caller, id: &str) -> Result<Referral> {
         let (referral, _) = self.find(caller, id)?;
         crate::retry::retry_on_error(self.revalidate(&referral.id()).await, "referrals")?;
-        let detail = format!("referral {}", referral.id());
-        self.cases.audit.record_access(caller, Action::ConsultationRead, referral.subject(), detail).await?;
+        let detail = message!("referral {}", referral.id());
+        self.cases.audit.log_access(caller, Action::ConsultationRead, referral.subject(), detail).await?;
         Ok(self.find(caller, id)?.0)
     }
 
@@ -130,17 +143,23 @@ impl Referrals {
     /// The recent referrals, or all of those whose patient matches a text; the most pressing first. Also whether there
     /// are more.
     pub async fn list(self: &Arc<Self>, caller: &Caller, patient: &str) -> Result<(Vec<Referral>, bool)> {
+        let page = self.page(caller, patient, Paging::new(None, LISTED_MAX)).await?;
+        Ok((page.items, page.next.is_some()))
+    }
+
+    /// Any page of [`Self::list`].
+    pub async fn page(self: &Arc<Self>, caller: &Caller, patient: &str, paging: Paging) -> Result<Page<Referral>> {
         let (this, user, typed) = (self.clone(), caller.clone(), folded(patient));
-        let mut found = self.cases.runtime.offload(move || this.search(&user, &typed)).await?;
-        found.sort_by_cached_key(|it| {
+        let found = self.runtime.offload(move || this.search(&user, &typed)).await?;
+        let cursor = |it: &Referral| {
             let is_pending = side_for(caller, it).is_some_and(|side| it.needs_attention(side));
-            (!is_pending, !it.is_open(), it.is_open().then_some(it.letter().urgency), Reverse(it.changed()))
-        });
-        let has_more = found.len() > LISTED_MAX;
-        found.truncate(LISTED_MAX);
-        let patients = Vec::from_iter(found.iter().map(Referral::subject));
+            let rank = u64::from(!is_pending) << 4 | if it.is_open() { it.letter().urgency as u64 } else { 0xf };
+            Cursor::of(rank << 56 | !it.changed().0 << 8 >> 8, &it.id())
+        };
+        let page = paging.take(Cursor::sorted(found.into_iter().map(|it| (cursor(&it), it))))?;
+        let patients = Vec::from_iter(page.items.iter().map(Referral::subject));
         self.cases.audit.record_listed(caller, "referrals", patients).await?;
-        Ok((found, has_more))
+        Ok(page)
     }
 
     fn search(&self, caller: &Caller, typed: &str) -> Result<Vec<Referral>> {

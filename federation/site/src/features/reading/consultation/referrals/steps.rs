@@ -16,7 +16,8 @@ use super::{Referrals, Side, is_doctor};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::wire::{Agreement, Study};
 use crate::features::consultation::{ConsultationError, checked, invalid, required};
-use crate::{Caller, Result, lock};
+use crate::text::wording;
+use crate::{Caller, Result, lock, message};
 
 const TEXT_CHARS_MAX: usize = 4_000;
 const LINE_CHARS_MAX: usize = 200;
@@ -81,7 +82,7 @@ impl Patient {
 
 impl Referrals {
     fn day(&self, text: &str) -> Result<String> {
-        let today = self.cases.standards.today()?;
+        let today = self.standards.today()?;
         let day = Day::parse(text).filter(|it| (0..=DAYS_AHEAD_MAX).contains(&it.since(today)));
         day.map(Day::compact).ok_or_else(|| invalid("date", "choose a day from today to 90 days ahead"))
     }
@@ -90,8 +91,8 @@ impl Referrals {
     fn time_on(&self, date: &str, text: &str) -> Result<String> {
         let minute = minute_of_day(text).ok_or_else(|| invalid("time", "write a time such as 09:30"))?;
         // On the days that had begun by then, this time has passed.
-        let then = self.cases.clock.now().0.saturating_sub((minute + MINUTES_PAST_MAX) * 60_000);
-        let passed = self.cases.standards.settings()?.value.day_at(then);
+        let then = self.clock.now().0.saturating_sub((minute + MINUTES_PAST_MAX) * 60_000);
+        let passed = self.standards.settings()?.value.day_at(then);
         if Day::parse(date).is_some_and(|it| it.since(passed) <= 0) {
             return Err(invalid("time", "this time has passed; choose a later time or day"));
         }
@@ -197,9 +198,9 @@ impl Referrals {
         }
         let phone = checked("phone", &new.phone, LINE_CHARS_MAX)?;
         Ok(Letter {
-            id: ConsultationId::from_bytes(cases.runtime.random()),
-            at: cases.clock.now(),
-            month: cases.standards.today()?.month(),
+            id: ConsultationId::from_bytes(self.runtime.random()),
+            at: self.clock.now(),
+            month: self.standards.today()?.month(),
             by: cases.person(caller, &caller.site)?,
             to: new.to.clone(),
             kind: new.kind,
@@ -220,7 +221,7 @@ impl Referrals {
         }
         cases.ledger.require_own_site(&caller.site)?;
         cases.ledger.require_site(&new.to)?;
-        if !cases.partners(&caller.site)?.contains(&new.to) {
+        if !self.experts.partners(&caller.site)?.contains(&new.to) {
             return Err(ConsultationError::NoContract(new.to).into());
         }
         cases.messages.require_room(&new.to)?;
@@ -235,7 +236,7 @@ impl Referrals {
             if self.recent(caller)?.iter().any(|it| it.is_open() && key(it.letter()) == key(&letter)) {
                 return Err(invalid("to", "the same referral to this hospital is already open"));
             }
-            let (mut batch, detail) = (Batch::new(), format!("sent referral {}", letter.id));
+            let (mut batch, detail) = (Batch::new(), message!("sent referral {}", letter.id));
             cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), &detail)?;
             self.commit(batch, &referral)?
         };
@@ -269,7 +270,7 @@ impl Referrals {
         let (cases, name): (_, &'static str) = (&self.cases, (&step).into());
         let (seen, side) = self.find_for(caller, id, name)?;
         let (by, event) = (cases.person(caller, &caller.site)?, self.event_of(caller, &seen, step)?);
-        let detail = format!("referral {}: {}", seen.id(), <&str>::from(&event));
+        let detail = message!("referral {}: {}", seen.id(), wording((&event).into()));
         let listing = match &event {
             Event::Completed { enclosure: Some(it), .. } => Some(self.first_listing(&seen, side, it).await?),
             Event::Completed { .. } => Some(Listing::default()),
@@ -285,7 +286,7 @@ impl Referrals {
             let is_new = referral.entries(side).rfind(|it| it.event != Event::Seen).is_none_or(|it| it.event != event);
             if is_new {
                 let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
-                let entry = Entry { at: cases.clock.now().max(after), by, known, event };
+                let entry = Entry { at: self.clock.now().max(after), by, known, event };
                 referral.parts[side as usize].entries.push(self.tagged("entry", seen.letter(), entry));
                 cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), &detail)?;
             }

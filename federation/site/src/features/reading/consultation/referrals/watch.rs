@@ -1,6 +1,6 @@
 //! Passes corrections on to the other hospital, and fetches its studies before a doctor needs them.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_clinical::consultation::{Title, Urgency};
@@ -12,12 +12,14 @@ use super::state::OPEN_MS;
 use super::wire::{Enclosure, Event, Listing, Referral};
 use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side, State};
 use crate::catalogue::copies::CopyId;
-use crate::features::consultation::dispatch::assertion;
+use crate::catalogue::feed::{Change, Follower};
+use crate::features::consultation::grounds::assertion;
 use crate::features::consultation::wire::Person;
-use crate::features::consultation::{Consultations, MINUTE_MS};
+use crate::features::consultation::{Cases, MINUTE_MS};
 use crate::features::disclosure::CaseRefusal;
 use crate::features::prefetch::Prefetch;
 use crate::retry::{retry_on_error, run_checks};
+use crate::store::Ordered;
 use crate::{Caller, Result, lock};
 
 /// A study that the queue has given up is asked for again after this long.
@@ -27,6 +29,15 @@ const PREFETCH_WAIT: Duration = Duration::from_millis(100);
 
 /// One version of one study, for one user.
 pub(super) type Job = (ConsultationId, Option<CopyId>, String);
+
+pub(super) static BY_STUDY: Ordered<Referral> = Ordered {
+    name: "study",
+    terms: |it| {
+        let enclosures = Side::BOTH.into_iter().filter_map(|side| it.enclosure(side));
+        enclosures.flat_map(|it| &it.studies).map(|uid| uid.as_str().into()).collect()
+    },
+    position: |_| 0,
+};
 
 impl Referral {
     /// Who sent it, or who last gave an appointment.
@@ -39,7 +50,7 @@ impl Referral {
 }
 
 /// A side's listing by this node's records, before the access rules are asked. It may block.
-fn present_listing(cases: &Consultations, referral: &Referral, side: Side) -> Result<Listing> {
+fn present_listing(cases: &Cases, referral: &Referral, side: Side) -> Result<Listing> {
     let (validity, site, before) = (&cases.holder.validity, referral.site(side), referral.listing(side));
     let mut listing = Listing { changed: before.changed, warnings: before.warnings, ..Listing::default() };
     let Some(enclosure) = referral.enclosure(side) else { return Ok(listing) };
@@ -50,7 +61,7 @@ fn present_listing(cases: &Consultations, referral: &Referral, side: Side) -> Re
     }
     for uid in &enclosure.studies {
         let Some(study) = enclosure.study(validity, site, uid)? else { continue };
-        listing.studies.extend(match referral.is_sharing(side, cases.clock.now()) {
+        listing.studies.extend(match referral.is_sharing(side, validity.clock.now()) {
             true => Some(cases.describe(&study)?).filter(|it| it.reference().is_some()),
             false => before.studies.iter().find(|it| it.uid == *uid).cloned(),
         });
@@ -63,14 +74,26 @@ impl Referrals {
         let cases = &self.cases;
         let wake = |is_idle: bool| match is_idle {
             true => vec![self.changed.listen()],
-            false => vec![self.changed.listen(), cases.writer.changes.on_change(), cases.catalogue.on_study_changed()],
+            false => vec![self.changed.listen(), cases.writer.changes.on_change()],
         };
-        run_checks(&*cases.runtime, wake, || self.check_all()).await
+        let studies = cases.catalogue.feed.follow(Follower::Referrals, &*self.runtime, |it| self.check_study(it));
+        futures::future::try_join(studies, run_checks(&*self.runtime, wake, || self.check_all())).await.map(drop)
+    }
+
+    pub(crate) async fn check_study(&self, change: Change) -> Result<()> {
+        let Change::Study(uid) = change else { return Ok(()) };
+        for found in REFERRALS.ordered(&self.cases.store, &BY_STUDY, vec![uid.into()], None)? {
+            let id = found?.1.id();
+            if RECENT_REFERRALS.contains(&self.cases.store, &id)? {
+                self.revalidate(&id).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether there is anything to watch.
     pub(crate) async fn check_all(self: &Arc<Self>) -> Result<bool> {
-        let (ids, now) = (self.recent_ids()?, self.cases.runtime.monotonic());
+        let (ids, now) = (self.recent_ids()?, self.runtime.monotonic());
         lock(&self.prefetched).retain(|_, at| now.since(*at) < PREFETCH_RETRY_MS);
         for id in &ids {
             retry_on_error(self.revalidate(id).await, "referrals")?;
@@ -81,7 +104,7 @@ impl Referrals {
             return Ok(false);
         }
         let this = self.clone();
-        self.cases.runtime.offload(move || this.report_figures()).await.map(|()| true)
+        self.runtime.offload(move || this.report_figures()).await.map(|()| true)
     }
 
     /// Why the rules would refuse a study to the other side's doctor. Until that doctor is known, it is a chief, since
@@ -130,9 +153,8 @@ impl Referrals {
     /// Without a firm answer from the rules, a study is neither withdrawn nor listed again.
     async fn allowed_listing(&self, referral: &Referral, side: Side) -> Result<Listing> {
         let (cases, copy) = (self.cases.clone(), referral.clone());
-        let mut listing = self.cases.runtime.offload(move || present_listing(&cases, &copy, side)).await?;
-        let (Some(enclosure), true) = (referral.enclosure(side), referral.is_sharing(side, self.cases.clock.now()))
-        else {
+        let mut listing = self.runtime.offload(move || present_listing(&cases, &copy, side)).await?;
+        let (Some(enclosure), true) = (referral.enclosure(side), referral.is_sharing(side, self.clock.now())) else {
             return Ok(listing);
         };
         for study in std::mem::take(&mut listing.studies) {
@@ -150,32 +172,33 @@ impl Referrals {
     fn prefetcher(&self, referral: &Referral, side: Side) -> Result<Option<Caller>> {
         let cases = &self.cases;
         let is_due = match (side, referral.newest(State::Accepted).map(|it| &it.event)) {
-            (Side::Receiver, Some(Event::Accepted { date, .. })) => cases.standards.today()?.compact() <= *date,
+            (Side::Receiver, Some(Event::Accepted { date, .. })) => self.standards.today()?.compact() <= *date,
             _ => referral.has_news(side),
         };
         let Some(doctor) = referral.doctor(side).filter(|it| is_due && cases.config.is_own(&it.site)) else {
             return Ok(None);
         };
-        let (account, role) = (cases.accounts.enabled(&doctor.user)?, cases.reading_role(&doctor.site, &doctor.user)?);
+        let (account, role) =
+            (cases.accounts.enabled(&doctor.user)?, self.experts.reading_role(&doctor.site, &doctor.user)?);
         Ok(account.zip(role).map(|(account, role)| account.acting_as(role)))
     }
 
     async fn prefetch(&self, id: &ConsultationId) -> Result<()> {
         let cases = &self.cases;
-        let Some(queue) = cases.queue.get().and_then(Weak::upgrade) else { return Ok(()) };
+        let Some(queue) = (self.images.queue)() else { return Ok(()) };
         let Some(referral) = cases.book.referral(id)? else { return Ok(()) };
         for side in Side::BOTH {
             let Some(caller) = self.prefetcher(&referral, side)? else { continue };
-            for study in referral.shared_with(&caller.site, cases.clock.now()) {
+            for study in referral.shared_with(&caller.site, self.clock.now()) {
                 let job = (*id, study.copy(), caller.user.clone());
                 let is_recent = lock(&self.prefetched).contains_key(&job);
-                if is_recent || cases.is_here(&caller, study)? {
+                if is_recent || self.images.is_here(&caller, study)? {
                     continue;
                 }
-                lock(&self.prefetched).insert(job, cases.runtime.monotonic());
+                lock(&self.prefetched).insert(job, self.runtime.monotonic());
                 let is_urgent = referral.letter().urgency == Urgency::Emergency;
                 let wanted = Prefetch::Case { case: *id, study: Box::new(study.clone()), is_urgent };
-                let queued = cases.runtime.timeout(PREFETCH_WAIT, queue.prefetch(&caller, wanted)).await;
+                let queued = self.runtime.timeout(PREFETCH_WAIT, queue.prefetch(&caller, wanted)).await;
                 retry_on_error(queued.transpose().map(drop), "referrals")?;
             }
         }
@@ -187,7 +210,7 @@ impl Referrals {
         let (_updating, cases) = (lock(&self.updating), &self.cases);
         let Some(it) = cases.book.referral(id)? else { return Ok(()) };
         let is_unseen = Side::BOTH.into_iter().any(|side| cases.config.is_own(it.site(side)) && it.has_news(side));
-        if it.is_open() || is_unseen || cases.clock.lower_bound().since(it.changed()) < OPEN_MS {
+        if it.is_open() || is_unseen || self.clock.lower_bound().since(it.changed()) < OPEN_MS {
             return Ok(());
         }
         RECENT_REFERRALS.remove(&cases.store, id).map(drop)

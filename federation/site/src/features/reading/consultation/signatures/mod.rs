@@ -8,6 +8,7 @@ mod statement;
 mod wire;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
@@ -15,13 +16,21 @@ use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_pki::{Signature, Verified};
 
+use super::wire::{Digest, Entry};
+use super::{Case, CaseBook, CaseWriter, Cases, IssuedReport, Setting};
+use crate::Result;
+use crate::clock::Clock;
+use crate::features::assessment::Standards;
+use crate::features::audit::Audit;
+use crate::features::messages::Messages;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::{Store, tables};
+
 pub use crate::features::policy::trust::Trust;
 pub use signing::{SignReply, SignRequest, Signer};
+pub(crate) use signing::{Signings, signings};
 
-use super::wire::{Digest, Entry};
-use super::{Case, Consultations, IssuedReport};
-use crate::Result;
-use crate::store::tables;
 pub(crate) use wire::{ENVELOPE_BYTES_MAX, Envelope};
 
 /// The newest signatures of one report that are tried. An honest node sends a second one to add a time stamp.
@@ -109,7 +118,23 @@ impl Case {
     }
 }
 
-impl Consultations {
+/// Obtains and verifies certificate signatures.
+pub(crate) struct Signing {
+    pub cases: Arc<Cases>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub standards: Arc<Standards>,
+    pub messages: Arc<Messages>,
+    pub audit: Arc<Audit>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+    pub signer: Setting<Arc<dyn Signer>>,
+    pub signings: Signings,
+}
+
+impl Signing {
     /// How a report is signed, as this node verifies it now. `None` for one without a signer.
     pub fn signature(&self, case: &Case, report: &IssuedReport) -> Result<Option<ReportSignature>> {
         let (Some(version), Some(signer)) = (report.version, &report.signer) else { return Ok(None) };
@@ -153,7 +178,7 @@ impl Consultations {
     }
 
     /// A document that cannot be loaded trusts nobody, and holds up no report. The status warns of it.
-    fn signature_trust(&self) -> std::sync::Arc<Trust> {
+    pub(super) fn signature_trust(&self) -> std::sync::Arc<Trust> {
         self.standards.signature_trust().map(|it| it.value.clone()).unwrap_or_default()
     }
 

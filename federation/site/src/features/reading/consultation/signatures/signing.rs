@@ -17,17 +17,17 @@ use tessera_federation::wire::v3;
 use tessera_pki::{Signature, Verified, timestamp};
 use tessera_storage::engine::Batch;
 
-use super::super::actions::ENTRIES_MAX;
-use super::super::wire::{Digest, Event, Person};
-use super::super::writer::Change;
-use super::super::{Case, CaseState, ConsultationError, Consultations, IssuedReport, MINUTE_MS};
 use super::wire::{self, Envelope};
 use super::{ReportSignature, SignatureKind, digest, statement, verify};
 use crate::delivery::{Blocks, Deliveries, InTable, Outcome, Place, Policy, Queue};
 use crate::features::audit::Action;
+use crate::features::consultation::cases::ENTRIES_MAX;
+use crate::features::consultation::wire::{Digest, Event, Person};
+use crate::features::consultation::writer::Change;
+use crate::features::consultation::{Case, CaseState, ConsultationError, IssuedReport, MINUTE_MS, Signing};
 use crate::ports::{PeerError, PeerReply};
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 const DECLINED: &str = "declined";
 const POLL_MS: u64 = 2_000;
@@ -104,18 +104,18 @@ enum Progress {
     Failed(&'static str),
 }
 
-impl Consultations {
+impl Signing {
     pub(super) fn signing(&self, case: ConsultationId, version: u32) -> Result<Option<Job>> {
         SIGNINGS.get(&self.store, &(case, version))
     }
 
     /// Whether a signature server is set, but unused because release 0.2 would show its signatures as encoded text.
     pub fn signing_awaits_protocol(&self) -> bool {
-        self.signer.get().is_some() && gates::protocol(self.ledger.state()).is_ok_and(|it| it < v3::PROTOCOL)
+        (self.signer)().is_some() && gates::protocol(self.ledger.state()).is_ok_and(|it| it < v3::PROTOCOL)
     }
 
     fn has_certificate(&self, person: &Person) -> bool {
-        self.signer.get().is_some()
+        (self.signer)().is_some()
             && !self.signing_awaits_protocol()
             && !self.signature_trust().anchors(&person.site, &person.user).1.is_empty()
     }
@@ -125,17 +125,11 @@ impl Consultations {
         let statement = digest(statement::of(case, report, &case.state.patient).as_bytes());
         let (id, queued) = (self.runtime.random(), self.clock.now());
         let job = Job { id, case: case.id(), version, signer, statement, queued, fault: None };
-        self.writer.signings.put(&mut change.batch, job);
+        self.signings.put(&mut change.batch, job);
     }
 
     /// Announces and queues the signature of a report, if it is to have one. The report must be the next entry.
-    pub(in super::super) fn begin_signing(
-        &self,
-        case: &Case,
-        change: &mut Change,
-        by: &Person,
-        report: &Event,
-    ) -> Result<()> {
+    pub(crate) fn begin_signing(&self, case: &Case, change: &mut Change, by: &Person, report: &Event) -> Result<()> {
         if !self.has_certificate(by) {
             return Ok(());
         }
@@ -158,7 +152,10 @@ impl Consultations {
 
     /// Queues the job of the newest signed report again, if a restore has lost it.
     pub(super) fn resume_signing(&self, case: &Case) -> Result<()> {
-        let Some(report) = case.state.signed().filter(|_| self.store.restored().is_some()) else { return Ok(()) };
+        let is_recent = |it: &&IssuedReport| self.clock.now().since(it.at) < JOB_LIFETIME_MS;
+        let Some(report) = case.state.signed().filter(|_| self.store.restored().is_some()).filter(is_recent) else {
+            return Ok(());
+        };
         let (Some(version), Some(signer)) = (report.version, report.signer.clone()) else { return Ok(()) };
         let is_announced = |it: &Digest| case.announced_tag(report) == Some(self.signing_tag(it));
         let Some(content) = statement::find_by(case, report, is_announced) else { return Ok(()) };
@@ -174,7 +171,7 @@ impl Consultations {
 
     fn write_signing(&self, job: Job) -> Result<()> {
         let mut batch = Batch::new();
-        self.writer.signings.put(&mut batch, job);
+        self.signings.put(&mut batch, job);
         self.messages.submit(batch).map(|_| self.book.announce())
     }
 
@@ -183,15 +180,15 @@ impl Consultations {
     }
 
     /// Whether the newest signed report is the caller's, and its certificate signature has failed or is late.
-    pub(in super::super) fn lacks_signature_of(&self, caller: &Caller, case: &Case) -> bool {
+    pub(crate) fn lacks_signature_of(&self, caller: &Caller, case: &Case) -> bool {
         let report = case.state.signed().filter(|it| case.envelopes(it).is_empty());
         let job = report.and_then(|it| self.signing(case.id(), it.version?).ok().flatten());
         job.is_some_and(|it| it.signer.is(&caller.site, &caller.user) && self.is_signing_overdue(&it))
     }
 
     /// The cases for which [`Self::lacks_signature_of`] holds, active or not.
-    pub(in super::super) fn unsigned_cases(&self, caller: &Caller) -> BTreeMap<ConsultationId, Arc<Case>> {
-        let own = self.writer.signings.select(|it| it.signer.is(&caller.site, &caller.user)).into_iter().flatten();
+    pub(crate) fn unsigned_cases(&self, caller: &Caller) -> BTreeMap<ConsultationId, Arc<Case>> {
+        let own = self.signings.select(|it| it.signer.is(&caller.site, &caller.user)).into_iter().flatten();
         let cases = own.filter_map(|it| self.book.get(&it.case).ok().flatten());
         let cases = cases.filter(|it| it.assignment_to(caller).is_some() && self.lacks_signature_of(caller, it));
         cases.map(|it| (it.id(), it)).collect()
@@ -203,7 +200,7 @@ impl Consultations {
         let is_idle = |it: Option<Job>| it.is_none_or(|it| it.fault.is_some());
         present.verified.is_none()
             && report.signer.as_ref().is_some_and(is_caller)
-            && self.steps_open_to(caller, case).contains(&"correct")
+            && self.cases.steps_open_to(caller, case).contains(&"correct")
             && !(report.is_withdrawn || case.state.is_superseded(report))
             && case.entries().count() < ENTRIES_MAX
             && report.version.is_some_and(|it| self.signing(case.id(), it).is_ok_and(is_idle))
@@ -212,14 +209,14 @@ impl Consultations {
     /// Asks for a signature after a refusal or a restore, or for a report from before the signer had a certificate.
     pub async fn sign_again(&self, caller: &Caller, id: &str, version: u32) -> Result<Arc<Case>> {
         let (case, ticket) = {
-            let (_updating, case) = (self.book.lock(), self.find(caller, id)?);
+            let (_updating, case) = (self.book.lock(), self.cases.find(caller, id)?);
             let report = case.state.version(version).ok_or(ConsultationError::NotFound)?;
             if !self.signature(&case, report)?.is_some_and(|it| self.may_sign(caller, &case, report, &it)) {
                 return Err(ConsultationError::NotAllowed("sign").into());
             }
             let mut change = Change::of(&case);
             self.queue_signing(&case, &mut change, report);
-            let detail = format!("requested a certificate signature for {}", case.id());
+            let detail = message!("requested a certificate signature for {}", case.id());
             self.audit.stage(&mut change.batch, caller, Action::Consultation, &case.subject(), &detail)?;
             self.writer.commit(change)?
         };
@@ -228,22 +225,18 @@ impl Consultations {
 
     /// The number of reports whose signature or time stamp has failed or is late.
     pub fn overdue_signatures(&self, caller: &Caller) -> Result<usize> {
-        Ok(self
-            .writer
-            .signings
-            .select(|it| self.is_signing_overdue(it) && caller.may_see(it.signer.site.as_str()))?
-            .len())
+        Ok(self.signings.select(|it| self.is_signing_overdue(it) && caller.may_see(it.signer.site.as_str()))?.len())
     }
 
     /// The worker. A job is repeated less often as it ages, and at least every minute.
     pub async fn obtain_signatures(self: Arc<Self>) -> Result<()> {
-        self.writer.signings.run(|job| self.attempt_signing(job)).await
+        self.signings.run(|job| self.attempt_signing(job)).await
     }
 
     /// Tries every job, and returns whether there were any.
     #[cfg(test)]
-    pub(crate) async fn signing_round(&self, _: &mut ()) -> Result<bool> {
-        self.writer.signings.round(|_| true, |job| self.attempt_signing(job)).await
+    pub(crate) async fn signing_round(&self) -> Result<bool> {
+        self.signings.round(|_| true, |job| self.attempt_signing(job)).await
     }
 
     async fn attempt_signing(&self, job: Arc<Job>) -> Result<Outcome> {
@@ -274,7 +267,7 @@ impl Consultations {
             return Ok(Progress::Done);
         };
         let Some(content) = statement::find(&case, report, &job.statement) else { return Ok(Progress::Done) };
-        let Some(server) = self.signer.get().filter(|_| job.fault.is_none()) else {
+        let Some(server) = (self.signer)().filter(|_| job.fault.is_none()) else {
             return Ok(if case.state.is_superseded(report) { Progress::Done } else { Progress::Again(None) });
         };
         let sent = self.signature(&case, report)?.and_then(|it| it.verified);
@@ -282,7 +275,7 @@ impl Consultations {
         let signed = match sent {
             Some(it) if it.signature.timestamp.is_some() => return Ok(Progress::Done),
             Some(it) => it,
-            None => match self.ask_signer(server, job, case.number(), &content).await {
+            None => match self.ask_signer(&server, job, case.number(), &content).await {
                 Ok(it) => it,
                 Err(progress) => return Ok(progress),
             },
