@@ -48,7 +48,6 @@ operations! {
 
         /// The review queue: unreviewed cases, oldest first, and with `all` then reviewed ones, newest first.
         #[socket("/break-glass/list")]
-        #[http(Get "/break-glass-reviews?all", Audit, Paged)]
         async fn review_queue(all: Option<bool>) -> Vec<BreakGlassCase>;
 
         /// Review a case. At the holder, this frees the requester's budget.

@@ -133,6 +133,9 @@ pub struct AlgorithmJob {
     pub flagged: bool,
     pub decided_by: Option<String>,
     pub results: Vec<AlgorithmResult>,
+    /// The list was cut after this job. The route's `/pages` has all of it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub truncated: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

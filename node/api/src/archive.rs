@@ -46,7 +46,7 @@ operations! {
     /// The quarantine, for an administrator of a node with one site.
     pub trait QuarantineApi {
         /// List the quarantined objects.
-        #[http(Get "/quarantine", Administration)]
+        #[http(Get "/quarantine", Administration, Paged)]
         async fn quarantine(page: Paging) -> Page<QuarantineShown>;
 
         /// Release or discard quarantined objects.

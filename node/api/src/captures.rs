@@ -15,7 +15,7 @@ operations! {
         #[http(Post "/captures/targets", Upload)]
         async fn capture_targets(body: CapturePatient) -> CaptureTargets;
 
-        /// The 200 oldest files in this site's watched folders.
+        /// The files in this site's watched folders, oldest first.
         #[http(Get "/captures/waiting", Upload)]
         async fn waiting_captures() -> Vec<WaitingCapture>;
 

@@ -404,8 +404,14 @@ pub struct CaseChanges {
     pub pool: u32,
     /// The site's studies that are held back from hosted reading.
     pub held: u32,
-    /// Up to 50 of the caller's cases with alerts, critical findings first.
+    /// The caller's cases with alerts: all with critical findings, and then others up to a total of 50.
     pub alerts: Vec<CaseSummary>,
+    /// How many of the site's requests have alerts, and are not in `alerts`.
+    #[serde(default)]
+    pub more_requested: u32,
+    /// The same for the caller's other cases, unless `worklist` counts them.
+    #[serde(default)]
+    pub more_assigned: u32,
 }
 
 #[derive(Clone, Serialize, Deserialize, ToSchema)]

@@ -10,7 +10,7 @@ use crate::states::states;
 operations! {
     /// Burned-in text and head volumes, for the holder's doctors and privacy officers.
     pub trait CopyReviewApi {
-        /// List the series of the 200 oldest copies that wait for review. DICOMweb shows their images.
+        /// List the series that wait for review, oldest first. DICOMweb shows their images.
         #[http(Get "/deidentified/reviews", CopyReview, Paged)]
         blocking fn list_held_series() -> Vec<HeldSeries>;
 

@@ -6,6 +6,8 @@ use utoipa::ToSchema;
 use crate::operation::operations;
 use crate::paging::{Page, Paging};
 
+use tessera_site::text::Message;
+
 pub use tessera_table::crosswalk::wire::{CrosswalkDone, CrosswalkLine};
 
 operations! {
@@ -30,7 +32,7 @@ operations! {
     /// Identity conflicts, for the desk of a node with one site.
     pub trait IdentityReviewApi {
         /// List the identities that need review.
-        #[http(Get "/identity/issues", Desk)]
+        #[http(Get "/identity/issues", Desk, Paged)]
         async fn identity_issues(page: Paging) -> Page<IdentityIssue>;
 
         /// List the decisions so far, newest first.
@@ -133,6 +135,9 @@ pub struct IdentityDecideDone {
     pub outcome: String,
     /// What else the operator should know or do.
     pub notes: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_notes: Vec<Message>,
     /// The reports that a moved study had.
     #[serde(default)]
     pub reports: Vec<MovedReport>,

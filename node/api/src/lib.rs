@@ -26,10 +26,12 @@ pub mod index_keys;
 pub mod intake;
 pub mod laboratory;
 pub mod ledger;
+pub mod lists;
 pub mod marks;
 pub mod meetings;
 pub mod membership;
 pub mod merges;
+pub mod message;
 pub mod off_site;
 pub mod operation;
 pub mod paging;
@@ -69,3 +71,5 @@ pub mod users;
 
 pub use error::{Error, HolderRefused, Kind, Result};
 pub use operation::Call;
+#[doc(hidden)]
+pub use tessera_site::message;

@@ -8,9 +8,8 @@ use crate::operation::operations;
 operations! {
     /// Merges, for the operator and for the desk of a node with one site.
     pub trait MergeApi {
-        /// List the 100 merges that were made or undone last, of one patient or of all.
+        /// List the merges of one patient or of all. Those that were made or undone last come first.
         #[socket("/merges/list")]
-        #[http(Post "/merges/search", Desk, Paged)]
         async fn list_merges(body: MergeSearch) -> Vec<PatientMerge>;
 
         /// Undo a merge. Repeating the request returns the same undo.

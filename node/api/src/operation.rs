@@ -17,8 +17,9 @@
 //! - On the socket the request is `[operator, arguments]`, or only the arguments if the path is marked `anonymous`.
 //!   No argument is `null`, and several are nested pairs: `[a, [b, c]]`.
 //! - Over HTTP an argument comes from the parameter of its name, as in `/cases/{id}?all&cursor`. The one called `body`
-//!   is the JSON body, `upload` is a body that holds a file, and `page` is a [`Paging`](crate::paging::Paging). Any
-//!   other must be an `Option`, and is `None`. A [`Reply`] may follow the [`Permission`].
+//!   is the JSON body, `upload` is a body that holds a file, `page` is a [`Paging`](crate::paging::Paging), and
+//!   `window` is a [`Window`](crate::paging::Window). Any other must be an `Option`, and is `None`.
+//!   A [`Reply`] may follow the [`Permission`].
 
 use std::marker::PhantomData;
 use std::pin::Pin;
@@ -70,7 +71,7 @@ pub struct Route {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Reply {
     Whole,
-    /// The answer is a list, which is read page by page.
+    /// The answer is a list, which the gateway divides into pages. With a `page` argument, it is the list's beginning.
     Paged,
     /// The work goes on after the answer.
     Accepted,

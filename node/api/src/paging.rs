@@ -36,3 +36,17 @@ impl Paging {
         Page { items, truncated: has_more && next.is_none(), next }
     }
 }
+
+/// Selects a page by a cursor that keeps its place while the list changes.
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Window {
+    pub cursor: Option<String>,
+    pub limit: usize,
+}
+
+impl Window {
+    pub const fn new(cursor: Option<String>, limit: usize) -> Self {
+        Self { cursor, limit }
+    }
+}

@@ -12,7 +12,7 @@ use crate::states::states;
 operations! {
     /// Quality checks and grades.
     pub trait QualityApi {
-        /// The 200 studies that were checked last, or up to 2,000 of one `date` (YYYY-MM-DD).
+        /// The 200 studies that were checked last, or all of one `date` (YYYY-MM-DD).
         #[socket("/quality/list")]
         #[http(Get "/quality/studies?date", Quality)]
         async fn quality_list(date: Option<String>) -> Vec<StudyQuality>;

@@ -9,7 +9,7 @@ use crate::states::states;
 operations! {
     /// Reviewing undelivered results.
     pub trait ResultApi {
-        /// List the results that the HIS has not acknowledged: the oldest 10,000, oldest first.
+        /// List the results that the HIS has not acknowledged, oldest first.
         #[socket("/results/list")]
         #[http(Get "/results", Administration, Paged)]
         async fn list_results() -> Vec<UndeliveredResult>;

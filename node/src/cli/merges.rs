@@ -6,7 +6,7 @@ use super::{Dir, Listing};
 
 #[derive(Subcommand)]
 pub enum Merge {
-    /// List the latest 100 merges, and what each undo has done
+    /// List the merges, and what each undo has done
     List {
         #[command(flatten)]
         listing: Listing,

@@ -126,6 +126,7 @@ const API: &[(&str, &str)] = &[
          GET /recognition/alerts, GET /recognition/pending, POST /recognition/prompts/{id}/acknowledgement, \
          GET /recognition/prompts/{id}/standing, GET /patients/today, GET /recalls, POST /recalls/{id}/acknowledgement, \
          POST /patient-referrals, POST /patient-referrals/form, POST /patient-referrals/search, \
+         POST /patient-referrals/search/pages, \
          GET /patient-referrals/pending, GET /patient-referrals/{id}, POST /patient-referrals/{id}/actions, \
          POST /consultations/{id}/report-checks",
     ),
@@ -135,7 +136,8 @@ const API: &[(&str, &str)] = &[
     ),
     (
         "technologist radiologist quality-reviewer",
-        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check, GET /quality/algorithm-results",
+        "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check, GET /quality/algorithm-results, \
+         GET /quality/algorithm-results/pages",
     ),
     (
         "radiologist quality-reviewer",
@@ -143,7 +145,8 @@ const API: &[(&str, &str)] = &[
     ),
     (
         "quality-reviewer",
-        "POST /peer-review/draws, GET /peer-review/assignments, DELETE /peer-review/assignments/{id}, \
+        "POST /peer-review/draws, GET /peer-review/assignments, GET /peer-review/assignments/pages, \
+         DELETE /peer-review/assignments/{id}, \
          POST /peer-review/assignments/{id}/fetches, POST /peer-review/assignments/{id}/finding, \
          POST /peer-review/assignments/{id}/rectification",
     ),
@@ -155,7 +158,8 @@ const API: &[(&str, &str)] = &[
     ),
     (
         "physician radiologist",
-        "POST /own-readings, GET /algorithm-results, POST /algorithm-results, GET /report-templates, POST /report-templates",
+        "POST /own-readings, GET /algorithm-results, GET /algorithm-results/pages, \
+         POST /algorithm-results, GET /report-templates, POST /report-templates",
     ),
     (
         "physician radiologist technologist nurse token",

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::{self, AbortHandle, BoxFuture};
 use tessera_storage::engine::Batch;
 
-use super::harness::{A, B, EXAMINED, World, error_code, examined, image, object, ok, ready, site_id};
+use super::harness::{A, B, EXAMINED, World, error_code, examined, image, object, ok, paged, ready, site_id};
 use crate::catalogue::algorithms::{self as records, Algorithm, Content, Failure, Figures, Mode, Rule, Task};
 use crate::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
 use crate::features::algorithms::{Decision, DeliveryError, Port, Run};
@@ -433,4 +433,18 @@ fn a_suspicion_reaches_another_node_only_as_an_order() {
     assert_eq!((top(&world), counts(&world)), (second, (1, 1)));
     assert_eq!(decide(&world, Task::Diagnosis, 1, false), None);
     assert_eq!(top(&world), first);
+}
+
+#[test]
+fn pages_of_undecided_jobs_have_the_flagged_and_then_the_newest() {
+    let world = World::new();
+    let _worker = start(&world, vec![algorithm("AI"), algorithm("OTHER")]);
+    for (study, code) in [("1.2.71", "NONE"), ("1.2.72", "BLEED"), ("1.2.73", "NONE")] {
+        world[A].store_quiet(image(study, 1));
+        world.executor.advance(1000);
+        answer(&world, "AI", result(image(study, 1), 1, code));
+        answer(&world, "OTHER", result(image(study, 1), 2, "NONE"));
+    }
+    let runs = paged(|paging| ok(world[A].algorithms().page(&world[A].caller(), Task::Diagnosis, None, paging)));
+    assert_eq!(Vec::from_iter(runs.iter().map(|it| &it.job.study[4..])), ["72", "73", "73", "72", "71", "71"]);
 }

@@ -5,7 +5,7 @@ use tessera_federation::retrieve::Ruling;
 use tessera_federation::retrieve::wire::v1::{self, Basis, Challenge, RetrievalId, RetrievalRequest};
 use tessera_policy::{Confirmation, Purpose, ReasonCode, Role, VisibilityClass};
 
-use super::harness::{A, B, CLINIC, REGULATOR, STUDY, World, error_code, image, ok, patient, ready};
+use super::harness::{A, B, CLINIC, REGULATOR, STUDY, World, error_code, image, ok, paged, patient, ready};
 use crate::DAY_MS;
 use crate::catalogue::Description;
 use crate::features::activity::CaseCounts;
@@ -114,4 +114,24 @@ fn the_holder_counts_every_lookup_until_it_has_reviewed_it() {
     world.executor.advance(3 * DAY_MS);
     let queue = ok(world[A].access.break_glass.queue(&world[A].caller(), false));
     assert_eq!(Vec::from_iter(queue.iter().map(|case| case.is_overdue(world.now()))), [true; 3]);
+}
+
+#[test]
+fn a_siblings_cases_do_not_fill_the_pages_of_a_review_queue() {
+    let (world, mut own) = (World::with_study(), Vec::new());
+    let service = &world[A].access.break_glass;
+    let township = crate::Caller { site: "township".parse().unwrap(), ..world[A].signed_in("li", Role::Physician) };
+    for number in 1..=6 {
+        open(&world, CLINIC, number);
+        world.executor.advance(1000);
+        let (patient, holder) = (patient(number).reveal_command_form(), world[B].site_id());
+        let request = OpenCase { patient, holder, reason: "车祸昏迷".into() };
+        own.push(ok(service.open(&township, request, async { Ok(Confirmation::SecondFactor) })).id());
+    }
+    let officer = crate::Caller { site: township.site, ..world[A].signed_in("officer", Role::LegalOfficer) };
+    for id in &own[..3] {
+        ok(service.review(&officer, &id.to_string(), true, ""));
+    }
+    let listed = paged(|paging| ok(service.queue_page(&officer, true, paging)));
+    assert_eq!(Vec::from_iter(listed.iter().map(Case::id)), [3, 4, 5, 2, 1, 0].map(|at| own[at]));
 }

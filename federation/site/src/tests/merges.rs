@@ -4,7 +4,7 @@ use futures::FutureExt;
 use tessera_policy::{ConsentId, Identifier, Role};
 
 use super::harness::{
-    A, B, CLINIC, EXAMINED, Node, World, error_code, examined, identifier, image, image_of, ok, patient, ready,
+    A, B, CLINIC, EXAMINED, Node, World, error_code, examined, identifier, image, image_of, ok, paged, patient, ready,
     site_id, treatment_at_b,
 };
 use crate::catalogue::Description;
@@ -413,4 +413,18 @@ fn a_sites_evidence_opens_only_its_own_studies_and_its_denial_closes_all() {
         world.while_committing(consents.opt_out(&node.caller(), &id, None)).unwrap();
         assert!(!is_open(&world, "1.2.2"));
     }
+}
+
+#[test]
+fn pages_have_more_than_a_hundred_merges_and_the_undone_ones() {
+    let world = world_with(&[]);
+    let names = Vec::from_iter((0..105).map(|it| format!("R{it}")));
+    for name in &names {
+        try_merge(&world[A], name, &format!("S{name}")).unwrap();
+        world.executor.advance(1);
+    }
+    undo_at(&world[A], "R0");
+    let listed = paged(|paging| ok(world[A].feeds.merges.page(&world[A].caller(), None, paging)));
+    let expected = names[..1].iter().chain(names[1..].iter().rev()).map(|it| identifier(&typed(it)));
+    assert!(listed.into_iter().map(|it| it.retired.0).eq(expected));
 }

@@ -9,7 +9,7 @@ use tessera_federation::wire::v2::{Message, ReviewMessage, SiteReply, SiteReques
 use tessera_federation::{ContractId, MessageId};
 use tessera_policy::{Purpose, Role, UserId, VisibilityClass};
 
-use super::harness::{A, B, C, EXAMINED, REGULATOR, World, error_code, examined, ok, ready};
+use super::harness::{A, B, C, EXAMINED, REGULATOR, World, error_code, examined, ok, paged, ready};
 use crate::catalogue::Description;
 use crate::features::accounts::{AccountChange, NewAccount};
 use crate::features::committee::Quarter;
@@ -308,4 +308,25 @@ fn the_named_committee_gets_findings_and_their_rectification() {
     ok(world[A].exchange.peer_review.rectify(&officer, &id, "已培训"));
     assert_eq!(received("2026-Q2"), [([0, 0, 1, 0], 1, 1)]);
     assert_eq!(received("2026-Q1"), [([0; 4], 0, 0)]);
+}
+
+#[test]
+fn pages_have_each_assignment_once_and_open_work_first() {
+    let (world, ..) = assigned();
+    (10..16).for_each(|number| world[A].store_quiet(examined(&format!("1.2.{number}"), 1, "")));
+    (0..4).for_each(|_| world.register(A));
+    let service = &world[A].exchange.peer_review;
+    for it in &draw(&world, "a", 7, false).unwrap().assignments[..3] {
+        ok(service.cancel(&world[A].caller(), &it.terms.id.to_string()));
+    }
+    let listed = paged(|paging| service.page(&world[A].caller(), paging).unwrap());
+    assert!(
+        listed.is_sorted_by_key(|it| (
+            world[A].base.assignments.state(it) != AssignmentState::Open,
+            !it.terms.assigned.0
+        ))
+    );
+    let ids = std::collections::BTreeSet::from_iter(listed.iter().map(|it| it.terms.id));
+    assert_eq!([listed.len(), ids.len()], [world[A].base.assignments.all().unwrap().len(); 2]);
+    assert!(paged(|paging| service.page(&reviewer(&world), paging).unwrap()).is_empty(), "they are another site's");
 }

@@ -53,8 +53,13 @@ interface Page<Row> {
   truncated: boolean;
 }
 
-export function usePages<Row>(queryKey: unknown[], read: (params: { query: { cursor?: string } }) => Promise<Page<Row>>) {
+export function usePages<Row>(
+  queryKey: unknown[],
+  read: (params: { query: { cursor?: string } }) => Promise<Page<Row>>,
+  options?: { refetchInterval: number | false; enabled: boolean },
+) {
   const query = useInfiniteQuery({
+    ...options,
     queryKey,
     queryFn: ({ pageParam }) => read({ query: { cursor: pageParam } }),
     initialPageParam: undefined as string | undefined,
@@ -71,7 +76,7 @@ export function PageControls<Row>({ pages: { query }, whyTruncated }: { pages: P
     <>
       <Failure error={query.error} retry={query.refetch} />
       {query.data?.pages.some(page => page.truncated) && <Notice type="warning" title={whyTruncated ?? t('truncated')} />}
-      {query.hasNextPage && <Button loading={query.isFetching} onClick={() => query.fetchNextPage()}>{t('more')}</Button>}
+      {query.hasNextPage && <Button loading={query.isFetchingNextPage} onClick={() => query.fetchNextPage()}>{t('more')}</Button>}
     </>
   );
 }

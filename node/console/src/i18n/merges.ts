@@ -4,7 +4,6 @@ import type { Entry } from '.';
 export const MERGE_TEXT = {
   merges: ['Merges', '患者合并'],
   mergeSearch: ['Patient ID or resident ID number', '患者号或身份证号'],
-  mergeLatest: ['The latest 100 merges are listed. Search for a patient to find older ones.', '仅列出最近 100 条合并记录，更早的记录请按患者查询。'],
   mergeRetired: ['Retired patient', '被合并的患者'],
   mergeSurvivor: ['Merged into', '合并至'],
   mergeStanding: ['Merged', '已合并'],
@@ -43,17 +42,4 @@ export const MERGE_TEXT = {
   mergeReturnedOrders: ['Returned orders', '已归还原患者的申请'],
   mergeCheckStudies: ['Check whose these studies are, and keep or move them. They are not shared until then', '请核对以下检查属于哪位患者，保留原归属或转至其他患者；处理前暂停对外提供'],
   mergeCheckOrders: ['Check whose these orders are, and resend or cancel them in the HIS', '请核对以下申请属于哪位患者，并在 HIS 中重新发送或取消'],
-} satisfies Record<string, Entry>;
-
-export const MERGE_ERRORS = {
-  'identity.not_merged': ['No such merge was found. Reload the list.', '未找到该合并记录，请刷新列表。'],
-  'identity.undo_pending': ['The merge is still being undone. Try again later.', '撤销尚未完成，请稍后再试。'],
-  'crosswalk.unshared_document': [
-    "Only one of these two patient IDs has a document. Load it for both, or it finds only that ID's studies.",
-    '这两个患者号的证件不一致。请为两者都导入该证件，否则按证件只能查到其中一个患者号的检查。',
-  ],
-  'crosswalk.undoes_merge': [
-    'Removing this row undoes a merge. The result is on the identity page, under Merges.',
-    '删除这条记录即撤销一次患者合并，结果见“患者合并”。',
-  ],
 } satisfies Record<string, Entry>;

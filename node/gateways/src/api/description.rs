@@ -21,7 +21,8 @@ const BEARER: &str = "token";
                        its `csrf_token` in the header `X-CSRF-Token`. `x-permission` names what each route requires."
     ),
     servers((url = "/api/v1")),
-    components(schemas(Problem))
+    // A page inlines its items, and released clients know this one by name.
+    components(schemas(Problem, tessera_api::merges::PatientMerge))
 )]
 struct Base;
 

@@ -8,11 +8,11 @@ use axum::extract::{FromRequest, FromRequestParts, Path, Request, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::routing::on;
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 use tessera_api::Error;
 use tessera_api::operation::{self, Operation, Reply, Route};
-use tessera_api::paging::{Page, Paging};
+use tessera_api::paging::{Page, Paging, Window};
 use tessera_services::Context;
 use utoipa::openapi::path::{OperationBuilder, ParameterBuilder, ParameterIn};
 use utoipa::openapi::request_body::RequestBodyBuilder;
@@ -23,13 +23,14 @@ use utoipa_axum::PathItemExt;
 use utoipa_axum::router::UtoipaMethodRouter;
 
 use super::context::{Body, FileBody, invalid_path};
-use super::paging::{PageParameters, paging};
+use super::paging::{Beginning, PageParameters, paging, window};
 use super::{Backend, Result, description};
 use crate::http::problem::Problem;
 
 const BODY: &str = "body";
 const UPLOAD: &str = "upload";
 const PAGE: &str = "page";
+const WINDOW: &str = "window";
 const JSON: &str = "application/json";
 
 type Components = Vec<(String, RefOr<Schema>)>;
@@ -78,11 +79,15 @@ async fn serve(served: Arc<Served>, backend: Backend, request: Request) -> Resul
     let Served { operation, reply, query } = &*served;
     let (mut parts, body) = request.into_parts();
     let context = Context::from_request_parts(&mut parts, &backend).await?;
-    let page =
-        (*reply == Reply::Paged || operation.arguments.contains(&PAGE)).then(|| paging(&parts.uri)).transpose()?;
+    let takes = |name| operation.arguments.contains(&name);
+    let window = (*reply == Reply::Paged || takes(PAGE) || takes(WINDOW)).then(|| window(&parts.uri)).transpose()?;
+    let page = window.as_ref().filter(|_| !takes(WINDOW)).map(paging).transpose()?.map(|it| match reply {
+        Reply::Paged => Paging { cursor: None, limit: it.items_needed() as usize },
+        _ => it,
+    });
     let Path(path) =
         Path::<BTreeMap<String, String>>::from_request_parts(&mut parts, &()).await.map_err(invalid_path)?;
-    let mut values = BTreeMap::from([(PAGE, json!(page))]);
+    let mut values = BTreeMap::from([(PAGE, json!(page)), (WINDOW, json!(window))]);
     values.extend(path.iter().map(|(name, value)| (name.as_str(), json!(value))));
     for parameter in query {
         values.insert(parameter.name, parameter.read(&parts.uri)?);
@@ -103,10 +108,13 @@ async fn serve(served: Arc<Served>, backend: Backend, request: Request) -> Resul
     let arguments: Vec<operation::Json> =
         operation.arguments.iter().map(argument).collect::<tessera_api::Result<_>>()?;
     let answer = (operation.start)(context, arguments)?.await?;
-    Ok(match (reply, page) {
-        (Reply::Paged, Some(page)) => {
-            let items: Vec<&RawValue> = serde_json::from_str(answer.get()).map_err(Error::internal)?;
-            Json(page.page(items, false)).into_response()
+    Ok(match (reply, window) {
+        (Reply::Paged, Some(window)) => {
+            let list = match takes(PAGE) {
+                true => serde_json::from_str(answer.get()),
+                false => serde_json::from_str(answer.get()).map(|items| Beginning { items, ..Beginning::default() }),
+            };
+            Json(list.map_err(Error::internal)?.page(&window)?).into_response()
         }
         (Reply::NoContent, _) => StatusCode::NO_CONTENT.into_response(),
         (Reply::Accepted, _) => (StatusCode::ACCEPTED, Json(answer)).into_response(),
@@ -120,7 +128,7 @@ fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths
     let json = |schema: RefOr<Schema>| Content::new(Some(schema));
     let mut components = Components::new();
     (route.components)(&mut components);
-    components.retain(|(name, _)| *name != Paging::name());
+    components.retain(|(name, _)| *name != Paging::name() && *name != Window::name());
 
     let text = Vec::from_iter(operation.documentation.iter().map(|line| line.trim())).join("\n");
     let (summary, details) = text.split_once("\n\n").map_or((text.as_str(), None), |(first, rest)| (first, Some(rest)));
@@ -133,7 +141,7 @@ fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths
         if matches!(name, BODY | UPLOAD) {
             let body = RequestBodyBuilder::new().content(JSON, json(schema)).required(Some(Required::True));
             entry = entry.request_body(Some(body.build()));
-        } else if name == PAGE {
+        } else if matches!(name, PAGE | WINDOW) {
             entry = entry.parameters(Some(PageParameters::into_params(|| None)));
         } else if query_names.contains(&name) {
             query.push(QueryParameter { name, schema: json!(schema), is_required });
@@ -154,6 +162,9 @@ fn describe(operation: &Operation<Context>, route: &Route) -> (Components, Paths
         Reply::Whole => entry.response("200", response.content(JSON, json(answer))),
         Reply::Accepted => entry.response("202", response.content(JSON, json(answer))),
         Reply::NoContent => entry.response("204", response),
+        Reply::Paged if operation.arguments.contains(&PAGE) => {
+            entry.response("200", response.content(JSON, json(answer)))
+        }
         Reply::Paged => {
             let page = page_of(answer, &mut components);
             entry

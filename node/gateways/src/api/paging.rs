@@ -1,9 +1,11 @@
-//! The query parameters that select a page of a list.
+//! The query parameters that select a page of a list, and the pages of a list that an operation returns whole.
 
 use axum::extract::Query;
 use axum::http::Uri;
 use serde::Deserialize;
-use tessera_api::paging::Paging;
+use serde_json::value::RawValue;
+use tessera_api::paging::{Page, Paging, Window};
+use tessera_site::message;
 use utoipa::IntoParams;
 
 use super::Result;
@@ -22,11 +24,82 @@ pub struct PageParameters {
     limit: Option<String>,
 }
 
-pub fn paging(uri: &Uri) -> Result<Paging> {
+pub fn window(uri: &Uri) -> Result<Window> {
     let parameters = Query::try_from_uri(uri).map_err(|error| Problem::invalid("cursor", error))?;
     let Query(PageParameters { cursor, limit }) = parameters;
-    let cursor = cursor.map(|text| text.parse().map_err(|_| Problem::invalid("cursor", "invalid cursor")));
     let limit = limit.map_or(Some(LIMIT_DEFAULT), |text| text.parse().ok()).filter(|n| (1..=LIMIT_MAX).contains(n));
-    let limit = limit.ok_or_else(|| Problem::invalid("limit", format!("limit must be 1 to {LIMIT_MAX}")))?;
-    Ok(Paging { cursor: cursor.transpose()?, limit })
+    let limit =
+        limit.ok_or_else(|| tessera_api::Error::invalid("limit", message!("limit must be 1 to {LIMIT_MAX}")))?;
+    Ok(Window::new(cursor, limit))
+}
+
+/// The number that a cursor begins with.
+pub fn paging(window: &Window) -> Result<Paging> {
+    let cursor = window.cursor.as_ref().and_then(|it| it.split('.').next()).map(str::parse).transpose();
+    Ok(Paging { cursor: cursor.map_err(|_| Problem::invalid("cursor", "invalid cursor"))?, limit: window.limit })
+}
+
+/// A list's first items, or all of them.
+#[derive(Default, Deserialize)]
+pub struct Beginning<'a> {
+    #[serde(borrow)]
+    pub items: Vec<&'a RawValue>,
+    pub next: Option<String>,
+    pub truncated: bool,
+}
+
+/// A hash of an item's `id`, or else of the whole item.
+fn anchor(item: &RawValue) -> String {
+    #[derive(Deserialize)]
+    struct Identified<'a> {
+        id: &'a str,
+    }
+    let name = serde_json::from_str::<Identified<'_>>(item.get()).map_or(item.get(), |it| it.id);
+    blake3::hash(name.as_bytes()).to_hex()[..12].to_owned()
+}
+
+impl<'a> Beginning<'a> {
+    /// A cursor is an offset and the anchors of the items before and at it, since an offset alone would skip items once
+    /// earlier ones are dealt with. If both items are gone, the list starts again.
+    pub fn page(self, window: &Window) -> Result<Page<&'a RawValue>> {
+        let (offset, count) = (paging(window)?.cursor.unwrap_or(0) as usize, self.items.len());
+        let anchors = Vec::from_iter(window.cursor.iter().flat_map(|it| it.split('.').skip(1)));
+        let starts = anchors.iter().zip([1, 0]).filter_map(|(wanted, step)| {
+            let found = (0..count).filter(|at| anchor(self.items[*at]) == *wanted);
+            found.map(|at| at + step).min_by_key(|at| at.abs_diff(offset))
+        });
+        let start = if anchors.is_empty() { offset.min(count) } else { starts.min().unwrap_or(0) };
+        let end = count.min(start + window.limit);
+        let around = self.items[end.saturating_sub(1)..].iter().take(2).map(|it| anchor(it));
+        let next = (end < count || self.next.is_some()).then(|| format!("{end}.{}", Vec::from_iter(around).join(".")));
+        Ok(Page { items: self.items[start..end].to_vec(), truncated: self.truncated && next.is_none(), next })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(list: &str, cursor: Option<String>) -> (String, Option<String>) {
+        let list = Beginning { items: serde_json::from_str(list).expect("JSON"), ..Beginning::default() };
+        let Ok(page) = list.page(&Window::new(cursor, 2)) else { panic!("the cursor is refused") };
+        (page.items.iter().map(|it| it.get()).collect(), page.next)
+    }
+
+    #[test]
+    fn the_second_page_skips_nothing_after_a_change() {
+        for (before, after, expected, has_more) in [
+            ("[1,2,3,4]", "[1,2,3,4]", "34", false),
+            ("[1,2,3,4]", "[3,4,5]", "34", true),
+            ("[1,2,3,4]", "[0,1,2,4]", "4", false),
+            ("[1,2,3,4]", "[1,3,4,2]", "34", true),
+            ("[1,2,3,4]", "[1,4]", "14", false),
+            ("[1,2,3,4]", "[]", "", false),
+            ("[7,7,7,8]", "[7,7,7,8]", "78", false),
+        ] {
+            let (items, next) = read(after, read(before, None).1);
+            assert_eq!((items.as_str(), next.is_some()), (expected, has_more), "{after}");
+        }
+        assert_eq!(read("[1,2,3]", Some("2".into())).0, "3");
+    }
 }

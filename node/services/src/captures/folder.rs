@@ -15,8 +15,8 @@ use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
 use tessera_dicom::wrap::FILE_BYTES_MAX;
 use tessera_policy::Role;
-use tessera_site::Caller;
 use tessera_site::features::orders::NewCapture;
+use tessera_site::{Caller, message};
 use tessera_table::decode_text;
 use tokio::task::spawn_blocking;
 
@@ -25,7 +25,6 @@ use super::Captures;
 /// Network shares send no notifications. A file is complete once two rounds have seen it unchanged.
 const ROUND: Duration = Duration::from_secs(2);
 const ENTRIES_MAX: usize = 20_000;
-const LISTED_MAX: usize = 200;
 const INSTRUCTIONS_BYTES_MAX: usize = 4096;
 
 #[derive(Deserialize)]
@@ -58,7 +57,7 @@ fn changed() -> Error {
 }
 
 fn unusable(error: io::Error) -> Error {
-    let message = format!("cannot read or change the watched folder; check its path and permissions: {error}");
+    let message = message!("cannot read or change the watched folder; check its path and permissions: {error}");
     Error::new(Kind::Conflict, "request.failed", message)
 }
 
@@ -151,7 +150,7 @@ impl Captures {
             refusal: refusals.get(&file.id).map(|it| it.1.clone()),
             id: file.id,
         };
-        Ok(all.into_iter().take(LISTED_MAX).map(shown).collect())
+        Ok(all.into_iter().map(shown).collect())
     }
 
     pub async fn find_waiting(&self, site: &SiteId, id: &str) -> Result<Waiting> {

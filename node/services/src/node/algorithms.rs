@@ -10,6 +10,7 @@ use tessera_consensus::SiteId;
 use tessera_site::SiteError;
 use tessera_site::catalogue::algorithms::{Algorithm, Figures, Mode, Output, Rule, Task};
 use tessera_site::features::algorithms::{AlgorithmError, Decision, Run};
+use tessera_site::store::Paging;
 
 use super::Context;
 use crate::devices::DeviceError;
@@ -41,7 +42,7 @@ impl AlgorithmApi for Context {
     }
 
     async fn algorithm_results(&self, study: Option<String>) -> Result<Vec<AlgorithmJob>> {
-        Ok(self.site().algorithms().runs(&self.caller, Task::Diagnosis, study).await?.into_iter().map(job).collect())
+        first_jobs(self, Task::Diagnosis, study).await
     }
 
     async fn decide_algorithm_results(&self, body: AlgorithmDecision) -> Result<()> {
@@ -49,7 +50,7 @@ impl AlgorithmApi for Context {
     }
 
     async fn algorithm_findings(&self, study: Option<String>) -> Result<Vec<AlgorithmJob>> {
-        Ok(self.site().algorithms().runs(&self.caller, Task::Quality, study).await?.into_iter().map(job).collect())
+        first_jobs(self, Task::Quality, study).await
     }
 
     async fn decide_algorithm_findings(&self, body: AlgorithmDecision) -> Result<()> {
@@ -130,7 +131,18 @@ fn version((it, figures): (Algorithm, Figures)) -> AlgorithmVersion {
     }
 }
 
-fn job(Run { job, study, outputs, mismatch }: Run) -> AlgorithmJob {
+async fn first_jobs(context: &Context, task: Task, study: Option<String>) -> Result<Vec<AlgorithmJob>> {
+    const UNDECIDED_MAX: usize = 100;
+    let paging = if study.is_some() { Paging::ALL } else { Paging::new(None, UNDECIDED_MAX) };
+    let page = context.site().algorithms().page(&context.caller, task, study, paging).await?;
+    let mut jobs = Vec::from_iter(page.items.into_iter().map(job));
+    if let Some(last) = jobs.last_mut() {
+        last.truncated = page.next.is_some();
+    }
+    Ok(jobs)
+}
+
+pub(super) fn job(Run { job, study, outputs, mismatch }: Run) -> AlgorithmJob {
     AlgorithmJob {
         state: match &job.verdict {
             Some(verdict) if verdict.is_accepted => AlgorithmJobState::Accepted,
@@ -153,6 +165,7 @@ fn job(Run { job, study, outputs, mismatch }: Run) -> AlgorithmJob {
         flagged: job.is_flagged,
         decided_by: job.verdict.map(|it| it.by).filter(|it| !it.is_empty()),
         results: outputs.into_iter().map(result).collect(),
+        truncated: false,
     }
 }
 

@@ -8,6 +8,7 @@ use tessera_api::{self as api, Error, Kind, Result};
 use tessera_archive::access::Access;
 use tessera_site::features::accounts::SignedIn;
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::text::Message;
 use tessera_site::{Caller, Site, catalogue};
 
 use super::Node;
@@ -52,6 +53,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::laboratory::LaboratoryApi>::operations(),
         <Context as api::intake::IntakeApi>::operations(),
         <Context as api::ledger::LedgerApi>::operations(),
+        <Context as api::lists::ListApi>::operations(),
         <Context as api::membership::MembershipApi>::operations(),
         <Context as api::merges::MergeApi>::operations(),
         <Operations as api::reading_quality::ReadingQualityApi>::operations(),
@@ -144,6 +146,10 @@ impl Context {
 
     /// Records a read of patient data before it is answered.
     pub async fn record(&self, action: Action, about: Concerning, detail: impl Into<String>) -> Result<()> {
-        Ok(self.site().users.audit.record_access(&self.caller, action, about, detail.into()).await?)
+        self.log(action, about, Message::from(detail.into())).await
+    }
+
+    pub(crate) async fn log(&self, action: Action, about: Concerning, detail: Message) -> Result<()> {
+        Ok(self.site().users.audit.log_access(&self.caller, action, about, detail).await?)
     }
 }

@@ -45,7 +45,7 @@ fn undone(it: Undone) -> MergeUndone {
     }
 }
 
-fn shown(entry: MergeEntry) -> PatientMerge {
+pub(super) fn shown(entry: MergeEntry) -> PatientMerge {
     let (merged, by) = entry.made.map(|(at, by)| (rfc3339(at.0), by)).unzip();
     let (retired, survivor) = (patient(entry.retired), patient(entry.survivor));
     PatientMerge { retired, survivor, merged, by, undone: entry.undone.map(undone) }

@@ -10,6 +10,7 @@ mod fetches;
 mod film;
 mod harvest;
 mod intake;
+mod lists;
 mod membership;
 mod merges;
 mod messages;

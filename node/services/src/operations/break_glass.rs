@@ -51,7 +51,7 @@ impl BreakGlassApi for Operations {
 }
 
 impl Operations {
-    fn case_shown(&self, case: Case) -> BreakGlassCase {
+    pub(crate) fn case_shown(&self, case: Case) -> BreakGlassCase {
         let (state, refusal, withheld) = match &case.answer {
             Answer::None => (BreakGlassState::Unanswered, Vec::new(), 0),
             Answer::Refused(codes) => (BreakGlassState::Refused, codes.iter().map(ToString::to_string).collect(), 0),

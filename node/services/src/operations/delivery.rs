@@ -3,16 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_api::Result;
-use tessera_api::delivery::{AwaitedSite, Deliveries, DeliveryApi, MessageTopic, UndeliveredMessage};
+use tessera_api::delivery::{AwaitedSite, Deliveries, DeliveryApi, DeliveryQueue, MessageTopic, UndeliveredMessage};
 use tessera_base::time::rfc3339;
 use tessera_federation::MessageId;
 use tessera_federation::wire::v2::Topic;
 use tessera_site::features::consultation::referrals::wire::{REFERRAL, REFERRAL_FIGURES};
 use tessera_site::features::messages::{Failure, Undelivered};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::{Operations, joined};
 
-const LISTED_MAX: usize = 1_000;
 /// Sites that a warning names.
 const NAMED_MAX: usize = 10;
 
@@ -45,19 +46,25 @@ impl DeliveryApi for Operations {
             site_name: ledger.site_name(&site),
             old_release,
         });
-        Ok(Deliveries {
-            undelivered: all.into_iter().take(LISTED_MAX).map(shown).collect(),
-            awaited: awaited.collect(),
-        })
+        Ok(Deliveries { undelivered: all.into_iter().map(shown).collect(), awaited: awaited.collect() })
     }
 }
 
 impl Operations {
-    pub fn delivery_warnings(&self) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn delivery_queues(&self) -> anyhow::Result<Vec<DeliveryQueue>> {
+        let all = self.site.base.deliveries.status()?.into_iter();
+        Ok(all.filter(|it| it.waiting > 0 || it.expired > 0).map(Into::into).collect())
+    }
+
+    pub fn coded_delivery_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let (exchange, mut failed) = (&self.site.exchange, BTreeMap::<_, BTreeSet<_>>::new());
         let critical = exchange.consultations.book.active().into_iter().filter(|it| it.has_undelivered_finding());
         let mut warnings = Vec::from_iter(critical.map(|it| {
-            format!("a critical finding in consultation {} is undelivered; telephone {} now", it.id(), it.state.owner())
+            message!(
+                "a critical finding in consultation {} is undelivered; telephone {} now",
+                it.id(),
+                it.state.owner()
+            )
         }));
         for it in exchange.messages.undelivered()?.into_iter().filter(|it| it.raises_alert) {
             failed.entry(it.failure).or_default().insert(it.message.recipient().clone());
@@ -68,26 +75,35 @@ impl Operations {
                 Failure::Rejected => "they were rejected, perhaps after a restore there; tell that hospital",
                 Failure::OldRelease => "the site must be upgraded first",
             };
-            format!(
+            message!(
                 "messages to {} are undelivered, and are retried: {why}",
                 joined(sites.iter().take(NAMED_MAX), ", ")
+            )
+        }));
+        warnings.extend(self.delivery_queues()?.iter().filter(|it| it.expired > 0).map(|it| {
+            message!(
+                "{} items of the queue {} expired undelivered; check their receiver, and see the log",
+                it.expired,
+                it.name
             )
         }));
         let awaited = exchange.messages.unanswered()?;
         let named = awaited
             .iter()
             .take(NAMED_MAX)
-            .map(|(site, is_old)| format!("{site}{}", if *is_old { " (must be upgraded first)" } else { "" }));
+            .map(|(site, is_old)| message!("{site}{}", if *is_old { " (must be upgraded first)" } else { "" }));
         warnings.extend((!awaited.is_empty()).then(|| {
-            format!(
+            message!(
                 "cases, reviews and recalls may be missing until {} hospitals have sent theirs again: {}",
                 awaited.len(),
-                joined(named, ", ")
+                Message::join(named, ", ")
             )
         }));
         warnings.extend(exchange.peer_review.unconfirmed_draws()?.iter().map(|seed| {
-            format!("reviewers cannot fetch the assignments that came back to this node; repeat the draw with seed {seed:?}, or cancel them")
+            message!("reviewers cannot fetch the assignments that came back to this node; repeat the draw with seed {seed:?}, or cancel them")
         }));
         Ok(warnings)
     }
+
+    in_english!(delivery_warnings(&self) -> anyhow::Result<Vec<String>> = coded_delivery_warnings);
 }

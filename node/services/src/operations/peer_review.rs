@@ -77,7 +77,7 @@ impl Operations {
         due.is_some_and(|due| self.local_day(due) < self.local_day(self.site.base.clock.now()))
     }
 
-    fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> Result<Vec<Assignment>> {
+    pub(crate) fn assignments_shown(&self, assignments: Vec<peer_review::Assignment>) -> Result<Vec<Assignment>> {
         let messages = &self.site.exchange.messages;
         let undelivered: BTreeSet<_> =
             messages.queued()?.into_iter().chain(messages.rejected()?).map(|it| it.about).collect();

@@ -6,10 +6,10 @@ use tessera_base::time::rfc3339;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consultation::CaseBook;
 use tessera_site::features::results::{Cause, Failure, Queued, ResultKind};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::Operations;
-
-const LISTED_MAX: usize = 10_000;
 
 fn shown((it, failure): (Queued, Failure), cases: &CaseBook) -> UndeliveredResult {
     UndeliveredResult {
@@ -31,7 +31,7 @@ impl ResultApi for Operations {
         let detail = "undelivered results".to_owned();
         self.site.users.audit.record_access(&caller, Action::TransferList, Concerning::Nobody, detail).await?;
         let all = tokio::task::spawn_blocking(move || queue.undelivered()).await??;
-        let listed = all.into_iter().filter(move |it| caller.may_see(it.0.site.as_str())).take(LISTED_MAX);
+        let listed = all.into_iter().filter(move |it| caller.may_see(it.0.site.as_str()));
         let cases = self.site.exchange.consultations.book.clone();
         Ok(tokio::task::spawn_blocking(move || Vec::from_iter(listed.map(|it| shown(it, &cases)))).await?)
     }
@@ -43,10 +43,7 @@ impl ResultApi for Operations {
 
     async fn discard_result(&self, id: String) -> Result<()> {
         let it = self.queued_result(&id)?;
-        self.site.base.results.discard(&it.id).await?;
-        let detail = format!("discarded result {} of {} for {}", it.id, it.about(), it.destination);
-        self.record(Action::QuarantineDecided, Concerning::Nobody, detail).await;
-        Ok(())
+        Ok(self.site.base.results.discard_as(&self.caller(), &self.site.users.audit, &it).await?)
     }
 }
 
@@ -57,13 +54,15 @@ impl Operations {
         found.ok_or_else(|| Error::new(Kind::NotFound, "result.not_found", message))
     }
 
-    pub fn result_warning(&self) -> anyhow::Result<Option<String>> {
+    pub fn coded_result_warning(&self) -> anyhow::Result<Option<Message>> {
         let all = self.site.base.results.undelivered()?;
         let has_critical = all.iter().any(|it| it.0.kind == ResultKind::CriticalFinding);
         let urgent = if has_critical { ", among them a critical finding: telephone the doctor" } else { "" };
         let has_failed = all.iter().any(|it| it.1.cause != Cause::Queued);
         Ok(has_failed.then(|| {
-            format!("{} results have not reached the HIS{urgent}; `tessera results list` says why", all.len())
+            message!("{} results have not reached the HIS{urgent}; `tessera results list` says why", all.len())
         }))
     }
+
+    in_english!(result_warning(&self) -> anyhow::Result<Option<String>> = coded_result_warning);
 }

@@ -10,6 +10,7 @@ mod assessed;
 mod backups;
 mod copies;
 mod executor;
+mod filing;
 mod fixtures;
 mod founding;
 mod node;
@@ -252,5 +253,17 @@ impl World {
             self[at].register_quiet();
             self.commit();
         }
+    }
+}
+
+/// The items of a list, read in pages of two. Every page but the last must be full.
+pub fn paged<T>(mut read: impl FnMut(crate::store::Paging) -> crate::store::Page<T>) -> Vec<T> {
+    let (mut all, mut after) = (Vec::new(), None);
+    loop {
+        let page = read(crate::store::Paging::new(after, 2));
+        assert!(page.items.len() == 2 || (page.items.len() < 2 && page.next.is_none()));
+        all.extend(page.items);
+        let Some(next) = page.next else { return all };
+        assert!(after.replace(next) < Some(next));
     }
 }

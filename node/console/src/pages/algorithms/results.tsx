@@ -4,10 +4,10 @@ import { Button, Card, Popconfirm } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
-import { Failure, Loaded, Notice } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { Dialog } from '../../components/form';
 import { Person } from '../../components/people';
-import { DataTable, PAGINATION } from '../../components/table';
+import { PagedTable, PAGINATION, usePages } from '../../components/table';
 import { formatMinute, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
@@ -24,7 +24,7 @@ const TASKS = {
   quality: { path: '/quality/algorithm-results', reads: 'quality', decides: 'grading', title: 'aiFindings', flag: 'aiDefect', ask: 'aiAskConfirm' },
 } as const;
 
-function useJobs(task: Task, study?: string, polls = true) {
+function useJobs(task: Task, study: string, polls = true) {
   const [{ may }, { isLocked }] = [useAbilities(), useSession()];
   return useQuery({
     queryKey: ['algorithm-jobs', task, study],
@@ -81,16 +81,25 @@ function Outcome({ job, task, refresh }: { job: Job; task: Task; refresh: () => 
   );
 }
 
-function Undecided({ jobs, task, refresh }: { jobs: Job[]; task: Task; refresh: () => unknown }) {
+function useUndecided(task: Task) {
+  const [{ may }, { isLocked }] = [useAbilities(), useSession()];
+  return usePages(
+    ['undecided-jobs', task],
+    params => call(api.GET(`${TASKS[task].path}/pages`, { params, ...BACKGROUND })),
+    { refetchInterval: POLL_MS, enabled: may(TASKS[task].reads) && !isLocked },
+  );
+}
+
+function Undecided({ pages, task }: { pages: ReturnType<typeof useUndecided>; task: Task }) {
   return (
-    <DataTable
-      rows={jobs}
+    <PagedTable
+      pages={pages}
       keyOf={row => `${row.study_uid}-${row.job}`}
-      pagination={task === 'quality' ? { ...PAGINATION, pageSize: FINDINGS_A_PAGE } : PAGINATION}
+      pagination={task === 'quality' && { ...PAGINATION, pageSize: FINDINGS_A_PAGE }}
       columns={[
         ['patient', row => <div className="slim">{formatName(row.patient_name)}<p className="muted">{row.patient_id}</p></div>],
         ['study', row => <div className="narrow">{row.description}</div>],
-        ['algorithm-results', row => <Outcome job={row} task={task} refresh={refresh} />],
+        ['algorithm-results', row => <Outcome job={row} task={task} refresh={pages.query.refetch} />],
       ]}
     />
   );
@@ -98,25 +107,30 @@ function Undecided({ jobs, task, refresh }: { jobs: Job[]; task: Task; refresh: 
 
 export function AlgorithmResults() {
   const { t } = useText();
-  const query = useJobs('diagnosis');
+  const pages = useUndecided('diagnosis');
   return (
     <>
       <p className="muted">{t('aiResultsHelp')}</p>
-      <Loaded query={query}>{jobs => <Undecided jobs={jobs} task="diagnosis" refresh={query.refetch} />}</Loaded>
+      <Undecided pages={pages} task="diagnosis" />
     </>
   );
 }
 
-/** The jobs of one study, or else the undecided ones. Without any it shows nothing. */
-export function AlgorithmCard({ task, study }: { task: Task; study?: string }) {
+export function QualityFindings() {
+  const { t } = useText();
+  const pages = useUndecided('quality');
+  if (!pages.rows.length) return null;
+  return <Card size="small" title={t(TASKS.quality.title)}><Undecided pages={pages} task="quality" /></Card>;
+}
+
+/** The jobs of one study. Without any it shows nothing. */
+export function AlgorithmCard({ task, study }: { task: Task; study: string }) {
   const { t } = useText();
   const { data, refetch } = useJobs(task, study);
   if (!data?.length) return null;
   return (
     <Card size="small" title={t(TASKS[task].title)}>
-      {study
-        ? <div className="stack">{data.map(job => <Outcome key={job.job} job={job} task={task} refresh={refetch} />)}</div>
-        : <Undecided jobs={data} task={task} refresh={refetch} />}
+      <div className="stack">{data.map(job => <Outcome key={job.job} job={job} task={task} refresh={refetch} />)}</div>
     </Card>
   );
 }

@@ -52,15 +52,15 @@ export function Interruption() {
 
 export function RequestedCount() {
   const { t } = useText();
-  const { alerts, held } = useChanges();
-  const count = held + alerts.filter(useIsRequester()).length;
+  const { alerts, held, more_requested: more = 0 } = useChanges();
+  const count = held + more + alerts.filter(useIsRequester()).length;
   return <Badge className="count" count={count} title={t('casesWaiting', { count })} />;
 }
 
 export function WorklistCount() {
   const { t } = useText();
-  const { worklist, pool = 0, alerts } = useChanges();
+  const { worklist, pool = 0, alerts, more_assigned: more = 0 } = useChanges();
   const isRequester = useIsRequester();
-  const count = worklist + pool + alerts.filter(it => !isRequester(it) && !isOpenAssignment(it.own)).length;
+  const count = worklist + pool + more + alerts.filter(it => !isRequester(it) && !isOpenAssignment(it.own)).length;
   return <Badge className="count" count={count} title={t('casesWaiting', { count })} />;
 }

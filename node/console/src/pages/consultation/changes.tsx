@@ -13,7 +13,7 @@ const RETRY_MS = 3000;
 /** The node answers within 20 s. */
 const TIMEOUT_MS = 30_000;
 
-interface Changes extends Pick<Schema['CaseChanges'], 'worklist' | 'pool' | 'held' | 'alerts'> {
+interface Changes extends Pick<Schema['CaseChanges'], 'worklist' | 'pool' | 'held' | 'alerts' | 'more_requested' | 'more_assigned'> {
   /** How far the node's clock is ahead of the browser's. */
   clockOffsetMs: number;
   isInterrupted: boolean;

@@ -27,7 +27,6 @@ export function Merges() {
   return (
     <div className="stack">
       <SearchBox label="mergeSearch" onSearch={setSearch} />
-      <p className="muted">{t('mergeLatest')}</p>
       <PagedTable
         pages={pages}
         columns={[

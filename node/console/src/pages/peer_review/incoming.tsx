@@ -6,7 +6,7 @@ import { api, call, type Schema } from '../../api/client';
 import { GradeField } from '../../components/assessment';
 import { Dialog, Field, FormDialog } from '../../components/form';
 import { NumberInput } from '../../components/number_input';
-import { DataTable, PAGINATION } from '../../components/table';
+import { DataTable } from '../../components/table';
 import { useText } from '../../i18n';
 import { RefusalNotice } from '../patients/refusal';
 import { Transfer, useViewer } from '../patients/viewer';
@@ -34,7 +34,6 @@ export function Incoming({ rows, onChanged }: ListProps) {
       <DataTable
         rows={rows}
         keyOf={row => row.id}
-        pagination={PAGINATION}
         columns={[
           ['study', row => <AssignedStudy of={row} />],
           ['holder', row => <p className="slim">{row.holder_name}</p>],

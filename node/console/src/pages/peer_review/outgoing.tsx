@@ -6,7 +6,7 @@ import { api, call, type Schema } from '../../api/client';
 import { Failure } from '../../components/feedback';
 import { Field, FormDialog } from '../../components/form';
 import { Person } from '../../components/people';
-import { DataTable, PAGINATION } from '../../components/table';
+import { DataTable } from '../../components/table';
 import { useText } from '../../i18n';
 import { openViewer } from '../patients/viewer';
 import {
@@ -33,7 +33,6 @@ export function Outgoing({ rows, onChanged }: ListProps) {
       <DataTable
         rows={rows}
         keyOf={row => row.id}
-        pagination={PAGINATION}
         rowClassName={row => (needsRectification(row) && row.rectification?.overdue ? 'overdue' : '')}
         columns={[
           ['study', row => <><AssignedStudy of={row} /><DrawParameters of={row} /></>],

@@ -1,9 +1,8 @@
 // Peer review: the studies that the user reviews for other hospitals, and this hospital's studies under review.
-import { useQuery } from '@tanstack/react-query';
-import { Button, Tabs } from 'antd';
-import { useState } from 'react';
+import { Button, Spin, Tabs } from 'antd';
+import { useEffect, useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
-import { Loaded } from '../../components/feedback';
+import { PageControls, usePages } from '../../components/table';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { type Assignment, needsRectification } from './assignment';
@@ -13,16 +12,23 @@ import { Outgoing } from './outgoing';
 
 const POLL_MS = 5000;
 
+const isWork = (it: Assignment) => it.state === 'open' || needsRectification(it);
+
 export function PeerReview() {
   const { t } = useText();
   const [tab, setTab] = useState('incoming');
   const [isDrawing, setDrawing] = useState(false);
-  const query = useQuery({
-    queryKey: ['assignments'],
-    queryFn: () => call(api.GET('/peer-review/assignments', BACKGROUND)),
-    refetchInterval: POLL_MS,
-    enabled: !useSession().isLocked,
-  });
+  const pages = usePages(
+    ['assignments'],
+    params => call(api.GET('/peer-review/assignments/pages', { params, ...BACKGROUND })),
+    { refetchInterval: POLL_MS, enabled: !useSession().isLocked },
+  );
+  const { query, rows } = pages;
+  // Open work comes first, and the tabs count all of it.
+  const lacksWork = query.hasNextPage && !query.isFetching && !query.isError && rows.slice(-1).some(isWork);
+  useEffect(() => {
+    if (lacksWork) void query.fetchNextPage();
+  }, [lacksWork, rows.length]);
 
   async function assigned() {
     await query.refetch();
@@ -40,7 +46,7 @@ export function PeerReview() {
       },
       {
         key: 'outgoing',
-        label: t('ourStudies', { count: outgoing.filter(it => it.state === 'open' || needsRectification(it)).length }),
+        label: t('ourStudies', { count: outgoing.filter(isWork).length }),
         children: <Outgoing rows={outgoing} onChanged={query.refetch} />,
       },
     ];
@@ -52,7 +58,9 @@ export function PeerReview() {
         <p className="muted">{t('peerReviewHelp')}</p>
         <Button type="primary" onClick={() => setDrawing(true)}>{t('drawStudies')}</Button>
       </div>
-      <Loaded query={query}>{all => <Tabs activeKey={tab} onChange={setTab} items={tabs(all)} />}</Loaded>
+      {query.isLoading && <Spin />}
+      {query.data && <Tabs activeKey={tab} onChange={setTab} items={tabs(rows)} />}
+      <PageControls pages={pages} />
       {isDrawing && <DrawDialog onAssigned={assigned} onClose={() => setDrawing(false)} />}
     </>
   );

@@ -10,7 +10,7 @@ import { DataTable, PAGINATION } from '../../components/table';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
-import { AlgorithmCard } from '../algorithms/results';
+import { QualityFindings } from '../algorithms/results';
 import { QUALITY_LIST, type Study, StudyDialog, useFindingText } from './study';
 
 const POLL_MS = 3000;
@@ -29,7 +29,7 @@ export function Quality() {
   const matches = (study: Study) => !result || (study.result ?? 'unchecked') === result;
   return (
     <>
-      <AlgorithmCard task="quality" />
+      <QualityFindings />
       <div className="row">
         <label className="row">
           {t('studyDate')}

@@ -3,9 +3,8 @@ import { useQuery } from '@tanstack/react-query';
 import { Badge } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
-import { Loaded, Notice } from '../../components/feedback';
 import { type Search, SearchBox } from '../../components/search_box';
-import { type Column, DataTable, PAGINATION } from '../../components/table';
+import { type Column, PagedTable, usePages } from '../../components/table';
 import { formatDate, formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
@@ -28,12 +27,11 @@ export function ReferralCount() {
 export function Referrals() {
   const { t, term } = useText();
   const [search, setSearch] = useState<Search>();
-  const query = useQuery({
-    queryKey: [REFERRALS, 'list', search],
-    queryFn: () => call(api.POST('/patient-referrals/search', { body: { patient: search?.text }, ...BACKGROUND })),
-    refetchInterval: search ? false : POLL_MS,
-    enabled: !useSession().isLocked,
-  });
+  const pages = usePages(
+    [REFERRALS, 'list', search],
+    params => call(api.POST('/patient-referrals/search/pages', { params, body: { patient: search?.text }, ...BACKGROUND })),
+    { refetchInterval: search ? false : POLL_MS, enabled: !useSession().isLocked },
+  );
   const columns: Column<Summary>[] = [
     ['patient', row => <a href={`#/referral/${row.id}`}><PatientLabel of={row} /></a>],
     ['referralDirection', row => (
@@ -50,8 +48,7 @@ export function Referrals() {
     <>
       <Refer />
       <SearchBox label="referralSearch" onSearch={setSearch} />
-      <Loaded query={query}>{({ items }) => <DataTable rows={items} keyOf={row => row.id} columns={columns} pagination={PAGINATION} />}</Loaded>
-      {query.data?.truncated && <Notice type="warning" title={t('truncated')} />}
+      <PagedTable pages={pages} keyOf={row => row.id} columns={columns} />
     </>
   );
 }

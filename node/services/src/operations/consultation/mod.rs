@@ -26,9 +26,10 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consultation as service;
 use tessera_site::features::consultation::{
-    ATTACHMENT_BYTES_MAX, ConsultationError, Consultations, Draft, File, List, NewCase, Step, Submission, wire,
+    ATTACHMENT_BYTES_MAX, Alert, ConsultationError, Consultations, Draft, File, List, NewCase, Step, Submission, wire,
 };
-use tessera_site::{Caller, SiteError};
+use tessera_site::text::Message;
+use tessera_site::{Caller, SiteError, in_english, message};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -50,6 +51,7 @@ use super::{InvalidField, Operations, parse_field};
 
 /// How long a request for changes waits for one.
 const CHANGE_WAIT: Duration = Duration::from_secs(20);
+const ALERTS_MAX: usize = 50;
 /// The status warns of a notice that has waited this long.
 const NOTICE_DELAY_MS: u64 = 60_000;
 
@@ -178,7 +180,11 @@ impl ConsultationApi for Operations {
         if after == Some(service.book.revision()) {
             _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
         }
-        let (revision, alerting) = (service.book.revision(), service.alerting(&caller));
+        let (revision, mut alerting) = (service.book.revision(), service.alerting(&caller));
+        let critical = alerting.partition_point(|it| service.alerts(&caller, it).first() <= Some(&Alert::Critical));
+        let unlisted = alerting.split_off(critical.max(ALERTS_MAX).min(alerting.len()));
+        let (requested, mut assigned): (Vec<_>, Vec<_>) = unlisted.iter().partition(|it| it.is_requested_by(&caller));
+        assigned.retain(|it| it.assignment_to(&caller).is_none_or(|it| !it.is_open()));
         if !alerting.is_empty() {
             self.record_list(alerting.iter().map(|it| it.subject()).collect()).await?;
         }
@@ -188,6 +194,8 @@ impl ConsultationApi for Operations {
             revision,
             now: rfc3339(self.site.base.clock.now().0),
             worklist: worklist as u32,
+            more_requested: requested.len() as u32,
+            more_assigned: assigned.len() as u32,
             // A roster that cannot be loaded must not hide the alerts.
             pool: service.pooled(&caller).map_or(0, |it| it.len() as u32),
             held: self.answer(service.held(&caller))?.len() as u32,
@@ -232,7 +240,7 @@ impl ConsultationApi for Operations {
             "dicom" => self.filed_report(&id, version).await?,
             "signature" => self.signature_archive(&id, version).await?.1,
             other => {
-                return Err(Error::refused(format!(
+                return Err(Error::refused(message!(
                     "there is no format {other}; use html, pdf, fhir, dicom or signature"
                 )));
             }
@@ -309,13 +317,14 @@ impl Operations {
         self.answer(self.consultations().attachment(&self.caller(), id, attachment).await)
     }
 
-    pub fn consultation_warnings(&self, caller: &Caller) -> Vec<String> {
+    pub fn coded_consultation_warnings(&self, caller: &Caller) -> Vec<Message> {
         let (active, now) = (self.consultations().book.active(), self.site.base.clock.now());
-        let mut notices = self.consultations().writer.notices.all().unwrap_or_default();
+        let late = tessera_consensus::UnixMillis(now.0.saturating_sub(NOTICE_DELAY_MS));
+        let mut notices = self.consultations().writer.notices.older_than(late).unwrap_or_default();
         notices.retain(|it| caller.may_see(it.site.as_str()));
-        let mut sms = self.consultations().writer.sms.all().unwrap_or_default();
+        let mut sms = self.consultations().writer.sms.older_than(late).unwrap_or_default();
         sms.retain(|it| caller.may_see(it.site.as_str()));
-        sms.retain(|it| now.since(it.at) > NOTICE_DELAY_MS && !matches!(self.consultations().summons(it), Ok(None)));
+        sms.retain(|it| !matches!(self.consultations().summons(it), Ok(None)));
         let own = || active.iter().filter(|it| it.is_requested_by(caller)).map(|it| &it.state);
         let counts = [
             (
@@ -328,15 +337,12 @@ impl Operations {
             ),
             (own().filter(|it| it.is_open && now >= it.due).count(), "consultations are overdue"),
             (own().filter(|it| !it.vacancies.is_empty()).count(), "consultations have no expert"),
-            (
-                notices.iter().filter(|it| now.since(it.at) > NOTICE_DELAY_MS).count(),
-                "notices have not reached the webhook",
-            ),
+            (notices.len(), "notices have not reached the webhook"),
             (sms.len(), "urgent text messages are not sent (no mobile number, or the gateway fails)"),
         ];
         let warning =
-            |(count, what)| (count > 0).then(|| format!("{count} {what}; see `tessera consult list` or the console"));
-        let unhosted = |site| format!("the site {site} has no hosting after the restore: set it on the Experts page");
+            |(count, what)| (count > 0).then(|| message!("{count} {what}; see `tessera consult list` or the console"));
+        let unhosted = |site| message!("the site {site} has no hosting after the restore: set it on the Experts page");
         counts
             .into_iter()
             .filter_map(warning)
@@ -345,4 +351,6 @@ impl Operations {
             .chain(self.signature_warning(caller))
             .collect()
     }
+
+    in_english!(consultation_warnings(&self, caller: &Caller) -> Vec<String> = coded_consultation_warnings);
 }

@@ -46,7 +46,7 @@ impl Operations {
         if *it.site(Side::Sender) == self.caller().site { Side::Sender } else { Side::Receiver }
     }
 
-    fn referral_summary(&self, it: &Referral, undelivered: Option<&Failure>) -> ReferralSummary {
+    pub(crate) fn referral_summary(&self, it: &Referral, undelivered: Option<&Failure>) -> ReferralSummary {
         let (letter, patient, side) = (it.letter(), &it.letter().enclosure.patient, self.referral_side(it));
         ReferralSummary {
             id: letter.id.to_string(),

@@ -21,7 +21,7 @@ use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{OnProgress, Runtime};
 use crate::store::{Page, Paging};
 use crate::submission::{CommandContext, Commands};
-use crate::{Caller, InputError, Result, SiteError};
+use crate::{Caller, InputError, Result, SiteError, message};
 
 pub(super) const NOTE_CHARS_MAX: usize = 500;
 
@@ -87,7 +87,7 @@ impl BreakGlass {
         };
         let (site, holder) = (case.requester.clone(), case.holder.clone());
         let notice = BreakGlassPublic { version: v1::VERSION, break_glass: id, site, holder, at: case.opened };
-        let detail = format!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
+        let detail = message!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
         let mut batch = self.audit.batch_about(caller, Action::BreakGlass, &about(&case), &detail)?;
         self.cases.put(&mut batch, &case);
         let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice.to_bytes(), None);
@@ -98,8 +98,8 @@ impl BreakGlass {
     /// Asks the holder again, which costs no further budget.
     pub async fn repeat_lookup(&self, caller: &Caller, id: &str) -> Result<Case> {
         let case = self.active_case(caller, id)?;
-        let detail = format!("case {} at {}: lookup repeated", case.id(), case.holder);
-        self.audit.record_access(caller, Action::BreakGlass, about(&case), detail).await?;
+        let detail = message!("case {} at {}: lookup repeated", case.id(), case.holder);
+        self.audit.log_access(caller, Action::BreakGlass, about(&case), detail).await?;
         self.ask_holder(case).await
     }
 
@@ -197,10 +197,13 @@ impl BreakGlass {
             let review = Review { by: caller.user.clone(), time: self.clock.now(), is_justified, note: note.into() };
             let case = Case { review: Some(review), ..self.reviewable(caller, id)? };
             self.cases.put(&mut batch, &case);
-            let detail =
-                format!("case {}: {} {note}", case.id(), if is_justified { "justified" } else { "unjustified" });
+            let remark = format!(" {note}");
+            let detail = match is_justified {
+                true => message!("case {}: justified{}", case.id(), remark.trim_end()),
+                false => message!("case {}: unjustified{}", case.id(), remark.trim_end()),
+            };
             let reviewer = Caller { site: case.own_site().clone(), ..caller.clone() };
-            self.audit.stage(&mut batch, &reviewer, Action::BreakGlassReviewed, &about(&case), detail.trim())?;
+            self.audit.stage(&mut batch, &reviewer, Action::BreakGlassReviewed, &about(&case), detail)?;
             let public = BreakGlassReviewPublic {
                 version: v2::VERSION,
                 break_glass: case.id(),

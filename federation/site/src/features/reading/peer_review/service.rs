@@ -1,6 +1,5 @@
 //! The operations on an assignment, and the messages about it from the other site.
 
-use std::cmp::Reverse;
 use std::sync::{Arc, Mutex};
 
 use tessera_clinical::Grade;
@@ -21,7 +20,8 @@ use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{OnProgress, Runtime};
-use crate::{Caller, DAY_MS, InputError, Result, SiteConfig};
+use crate::store::{Page, Paging};
+use crate::{Caller, DAY_MS, InputError, Result, SiteConfig, message};
 
 const RECTIFICATION_DAYS_MAX: u32 = 365;
 /// Assignments that a site takes from one holder in a year.
@@ -54,12 +54,12 @@ fn may_see(caller: &Caller, it: &Assignment) -> bool {
 impl PeerReview {
     /// Open work first, and then the newest. It may block.
     pub fn list(&self, caller: &Caller) -> Result<Vec<Assignment>> {
-        let mut all = self.assignments.all()?;
-        all.retain(|it| may_see(caller, it));
-        let is_open =
-            |it: &Assignment| self.assignments.state(it) == AssignmentState::Open || it.awaits_rectification();
-        all.sort_by_cached_key(|it| (!is_open(it), Reverse(it.terms.assigned), it.terms.id));
-        Ok(all)
+        Ok(self.page(caller, Paging::ALL)?.items)
+    }
+
+    /// A page of [`Self::list`].
+    pub fn page(&self, caller: &Caller, paging: Paging) -> Result<Page<Assignment>> {
+        self.assignments.page(paging, |it| may_see(caller, it))
     }
 
     fn find(&self, caller: &Caller, id: &str, is_incoming: bool) -> Result<Assignment> {
@@ -158,7 +158,8 @@ impl PeerReview {
             self.tell(&mut batch, &assignment, &message)?;
             let (terms, recorder) =
                 (&assignment.terms, Caller { site: assignment.parties().0.clone(), ..caller.clone() });
-            let detail = format!("{verb} assignment {} of {} at {}", terms.id, terms.study.study_uid, terms.study.site);
+            let detail =
+                message!("{verb} assignment {} of {} at {}", terms.id, terms.study.study_uid, terms.study.site);
             self.audit.stage(&mut batch, &recorder, Action::PeerReview, &Concerning::Nobody, &detail)?;
             (assignment, self.messages.submit(batch)?)
         };

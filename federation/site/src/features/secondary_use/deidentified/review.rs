@@ -11,7 +11,8 @@ use super::{Copies, CopyError, CopyKey, DEIDENTIFIED_COPIES, DeidentifiedCopy, O
 use crate::catalogue::{Description, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::store::{Ordered, Page, Paging, tables};
-use crate::{Caller, Result, lock};
+use crate::text::Message;
+use crate::{Caller, Result, lock, message};
 
 tables! {
     /// Series UID: that it needs its own review in every de-identified copy.
@@ -31,7 +32,6 @@ pub(super) static HELD: Ordered<DeidentifiedCopy> = Ordered {
 
 const MASKS_MAX: usize = 16;
 /// Held copies that one listing shows.
-const LISTED_MAX: usize = 200;
 /// Fewer slices are no volume.
 const VOLUME_FRAMES_MIN: u64 = 8;
 /// Any other body part, or none, may include the face.
@@ -124,9 +124,9 @@ impl Copies {
         DEVICE_MASKS.contains(&self.store, series)
     }
 
-    /// The first page of [`Self::held_page`].
+    /// Every page of [`Self::held_page`].
     pub fn held(&self, caller: &Caller) -> Result<Vec<(DeidentifiedCopy, Origin)>> {
-        Ok(self.held_page(caller, Paging::new(None, LISTED_MAX))?.items)
+        Ok(self.held_page(caller, Paging::ALL)?.items)
     }
 
     /// The copies of the caller's site that wait for review, oldest first. Blocks for the disk.
@@ -155,9 +155,9 @@ impl Copies {
         let (mut copy, mut origin) = copy.zip(self.origin(&key)?).ok_or(CopyError::NotFound)?;
         let group = origin.groups.get_mut(group).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
         let detail = match &approval {
-            Approval::Exclude => "excluded a series from a de-identified copy".to_owned(),
-            Approval::Release(it) if remember => format!("released a device's images with {} masks", it.len()),
-            Approval::Release(it) => format!("released a series with {} masks", it.len()),
+            Approval::Exclude => Message::from("excluded a series from a de-identified copy"),
+            Approval::Release(it) if remember => message!("released a device's images with {} masks", it.len()),
+            Approval::Release(it) => message!("released a series with {} masks", it.len()),
         };
         let about = Concerning::Study(origin.source.clone());
         self.holder.audit.stage(&mut batch, caller, Action::CopyReviewed, &about, &detail)?;

@@ -27,7 +27,7 @@ use crate::features::consent::Consents;
 use crate::features::encounters::Encounters;
 use crate::retry::Trigger;
 use crate::store::{Cursor, Ordered, Page, Paging, Store, tables};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// Lists a merge under each of its patient IDs, and under the empty term.
 static NEWEST: Ordered<Merge> = Ordered {
@@ -131,7 +131,7 @@ impl Merges {
                 self.identities.change_separations(&side.ids, |it| it.refused.clear())?;
             }
             let both = [&merge.retired, &merge.survivor].map(|it| Concerning::Patient(it.id.reveal_command_form()));
-            let (both, detail) = (Concerning::Each(both.into()), format!("allow merge: {}", why.reason));
+            let (both, detail) = (Concerning::Each(both.into()), message!("allow merge: {}", why.reason));
             let mut batch = self.audit.batch_about(caller, Action::IdentityDecided, &both, &detail)?;
             UNDONE_MERGES.delete(&self.store, &mut batch, &merge.name());
             self.store.submit(batch)?;

@@ -18,6 +18,7 @@ use crate::features::identity::rows::Row;
 use crate::features::identity::{IdentityError, PatientRecord};
 use crate::patient_keys::{Caching, Priority};
 use crate::retry::{Round, retry_on_error, run_rounds};
+use crate::text::Message;
 use crate::{Caller, Result};
 
 /// How long an undo waits for the core before it leaves the rest to the worker.
@@ -27,6 +28,13 @@ const WHY: &str = "a merge was undone";
 fn listed_study(study: &StudyRecord) -> Listed {
     let it = study.description.clone();
     Listed { study_uid: it.study, accession: it.accession, date: it.study_date, description: it.study_description }
+}
+
+const ROW_REMOVED: &str = "its crosswalk row was removed";
+
+/// Any other reason than that was typed by a user.
+pub(super) fn reason_message(reason: &str) -> Message {
+    if reason == ROW_REMOVED { reason.into() } else { Message::verbatim(reason) }
 }
 
 impl Undo {
@@ -54,7 +62,7 @@ impl Merges {
             let id = row.parsed.local().clone();
             // An ID with two surviving IDs was merged into neither.
             if self.identities.rows.crosswalk_of(&id)?.states(&id, row.parsed.identifier()) {
-                self.undo_as(caller, id, "its crosswalk row was removed".into(), rows.to_vec()).await?;
+                self.undo_as(caller, id, ROW_REMOVED.into(), rows.to_vec()).await?;
             }
         }
         Ok(())
@@ -247,7 +255,7 @@ impl Merges {
     ) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let decision = patient.clone().into_move(&study.description.study, reason);
-            self.review.decide_as(caller, (decision, reason.to_owned()), None, Arc::new(drop)).await.map(drop)
+            self.review.decide_as(caller, (decision, reason_message(reason)), None, Arc::new(drop)).await.map(drop)
         })
     }
 

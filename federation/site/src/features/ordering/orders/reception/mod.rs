@@ -21,7 +21,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::identity::IdentityFeed;
 use crate::features::recognition::OrderChecks;
 use crate::features::validity::Viewer;
-use crate::{Caller, Result, catalogue};
+use crate::{Caller, Result, catalogue, message};
 
 const HISTORY_CHARS_MAX: usize = 2_000;
 /// DICOM's limit for a name or a description.
@@ -98,9 +98,8 @@ impl Reception {
     fn bookings(&self, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
         let mut all = self.orders.book.all(|it| it.site == caller.site && it.details.procedure_scheme == CODING_SCHEME);
         all.sort_by_key(|it| (!is_open(it), Reverse(it.placed)));
-        let has_more = all.len() > LISTED_MAX;
-        let listed = all.into_iter().take(LISTED_MAX).filter_map(|it| self.booking(it).transpose());
-        Ok((listed.collect::<Result<_>>()?, has_more))
+        let mut own = all.into_iter().filter_map(|it| self.booking(it).transpose());
+        Ok((own.by_ref().take(LISTED_MAX).collect::<Result<_>>()?, own.next().is_some()))
     }
 
     /// `None` for another system's order.
@@ -232,8 +231,8 @@ impl Reception {
             }
             ORDER_CONTACTS.put(&orders.book.store, &mut batch, &order.id, &contacts);
             let detail = match corrected {
-                Some(_) => format!("corrected examination {accession}"),
-                None => format!("registered examination {accession}"),
+                Some(_) => message!("corrected examination {accession}"),
+                None => message!("registered examination {accession}"),
             };
             orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
             orders.book.put(vec![order], batch)?
@@ -248,7 +247,7 @@ impl Reception {
         let ticket = {
             let (_updating, mut batch) = (orders.book.lock(), Batch::new());
             let order = Arc::unwrap_or_clone(self.waiting(caller, accession)?);
-            let detail = format!("cancelled examination {accession}");
+            let detail = message!("cancelled examination {accession}");
             orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
             orders.book.put(vec![orders.closed(order, OrderState::Cancelled)], batch)?
         };

@@ -1,0 +1,38 @@
+//! The lists that grow for years, which the site reads a page at a time.
+
+use crate::access::BreakGlassCase;
+use crate::algorithms::AlgorithmJob;
+use crate::merges::{MergeSearch, PatientMerge};
+use crate::operation::operations;
+use crate::paging::{Page, Window};
+use crate::quality::Assignment;
+use crate::referrals::{ReferralSearch, ReferralSummary};
+
+operations! {
+    /// Where a feature's trait has an operation of the same name, that one returns the whole list.
+    pub trait ListApi {
+        /// The review queue: unreviewed cases, oldest first, and with `all` then reviewed ones, newest first.
+        #[http(Get "/break-glass-reviews?all", Audit)]
+        async fn review_queue(all: Option<bool>, window: Window) -> Page<BreakGlassCase>;
+
+        /// List the merges of one patient or of all. Those that were made or undone last come first.
+        #[http(Post "/merges/search", Desk)]
+        async fn list_merges(body: MergeSearch, window: Window) -> Page<PatientMerge>;
+
+        /// The assignments of this site's studies, and those to the caller. Open work comes first, and then the newest.
+        #[http(Get "/peer-review/assignments/pages", PeerReview)]
+        blocking fn assignment_pages(window: Window) -> Page<Assignment>;
+
+        /// This site's referrals in both directions, the most pressing first.
+        #[http(Post "/patient-referrals/search/pages", Readings)]
+        async fn referral_pages(body: ReferralSearch, window: Window) -> Page<ReferralSummary>;
+
+        /// The undecided diagnostic jobs: flagged ones first, and then the newest.
+        #[http(Get "/algorithm-results/pages", Readings)]
+        async fn algorithm_result_pages(window: Window) -> Page<AlgorithmJob>;
+
+        /// The undecided quality findings, newest first.
+        #[http(Get "/quality/algorithm-results/pages", Quality)]
+        async fn algorithm_finding_pages(window: Window) -> Page<AlgorithmJob>;
+    }
+}

@@ -1,0 +1,59 @@
+//! Pages of the lists that grow for years.
+
+use tessera_api::access::BreakGlassCase;
+use tessera_api::algorithms::AlgorithmJob;
+use tessera_api::lists::ListApi;
+use tessera_api::merges::{MergeSearch, PatientMerge};
+use tessera_api::paging::{Page, Window};
+use tessera_api::quality::Assignment;
+use tessera_api::referrals::{ReferralSearch, ReferralSummary};
+use tessera_api::{Error, Result};
+use tessera_site::catalogue::algorithms::Task;
+use tessera_site::store::{Cursor, Paging};
+
+use super::{Context, algorithms, merges};
+
+fn paging(window: &Window) -> Result<Paging> {
+    let after = window.cursor.as_deref().map(str::parse).transpose();
+    Ok(Paging::new(after.map_err(|_| Error::invalid("cursor", "invalid cursor"))?, window.limit))
+}
+
+fn page<T>(items: impl IntoIterator<Item = T>, next: Option<Cursor>) -> Page<T> {
+    Page { items: Vec::from_iter(items), next: next.map(|it| it.to_string()), truncated: false }
+}
+
+impl ListApi for Context {
+    async fn review_queue(&self, all: Option<bool>, window: Window) -> Result<Page<BreakGlassCase>> {
+        let found =
+            self.site().access.break_glass.queue_page(&self.caller, all == Some(true), paging(&window)?).await?;
+        Ok(page(found.items.into_iter().map(|it| self.operations.case_shown(it)), found.next))
+    }
+
+    async fn list_merges(&self, body: MergeSearch, window: Window) -> Result<Page<PatientMerge>> {
+        let found = self.site().feeds.merges.page(&self.caller, body.patient.as_deref(), paging(&window)?).await?;
+        Ok(page(found.items.into_iter().map(merges::shown), found.next))
+    }
+
+    fn assignment_pages(&self, window: Window) -> Result<Page<Assignment>> {
+        let found = self.site().exchange.peer_review.page(&self.caller, paging(&window)?)?;
+        Ok(page(self.operations.assignments_shown(found.items)?, found.next))
+    }
+
+    async fn referral_pages(&self, body: ReferralSearch, window: Window) -> Result<Page<ReferralSummary>> {
+        let service = &self.site().exchange.referrals;
+        let found = service.page(&self.caller, &body.patient, paging(&window)?).await?;
+        let undelivered = service.undelivered()?;
+        let items = found.items.iter().map(|it| self.operations.referral_summary(it, undelivered.get(&it.id())));
+        Ok(page(items, found.next))
+    }
+
+    async fn algorithm_result_pages(&self, window: Window) -> Result<Page<AlgorithmJob>> {
+        let found = self.site().algorithms().page(&self.caller, Task::Diagnosis, None, paging(&window)?).await?;
+        Ok(page(found.items.into_iter().map(algorithms::job), found.next))
+    }
+
+    async fn algorithm_finding_pages(&self, window: Window) -> Result<Page<AlgorithmJob>> {
+        let found = self.site().algorithms().page(&self.caller, Task::Quality, None, paging(&window)?).await?;
+        Ok(page(found.items.into_iter().map(algorithms::job), found.next))
+    }
+}
