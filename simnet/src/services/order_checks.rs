@@ -169,7 +169,8 @@ impl Services {
             let is_repeat = lacks_reason && self.site.recognition.book.performed_on(&prompt.id)?.is_some();
             let reason = if prompt.decision.is_some() { "after-acceptance" } else { "none" };
             steps.extend(steps_of(prompt).filter(|(_, step)| !is_repeat || step.decision().is_none()));
-            steps.extend(is_repeat.then(|| (prompt.id, Step::Repeated { reason: reason.into() })));
+            let is_counted = is_repeat && self.site.recognition.book.has_counted_study(&prompt.id)?;
+            steps.extend(is_counted.then(|| (prompt.id, Step::Repeated { reason: reason.into() })));
         }
         Ok(steps)
     }

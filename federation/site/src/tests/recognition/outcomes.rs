@@ -10,6 +10,7 @@ use crate::catalogue::Description;
 use crate::features::accounts::NewAccount;
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest, Step};
+use crate::features::recognition::PROMPT_OUTCOMES;
 use crate::retry::Round;
 use crate::store::Prefix;
 
@@ -21,7 +22,7 @@ const UNDONE: &str = "0 yuan after-acceptance";
 fn settle(world: &World) {
     world.executor.advance(600_000);
     world.publish(B);
-    assert_eq!(world[B].repeats().round().unwrap(), Round::Done);
+    assert_eq!(world[B].follow_repeats(), Round::Done);
 }
 
 /// A study arrives now that is dated `days_ago`.
@@ -92,9 +93,8 @@ fn only_the_ordered_examination_ends_a_saving() {
 fn the_saving_returns_when_every_study_is_withdrawn_or_moved() {
     let (mut world, raised) = accepted();
     // As release 0.3 left it.
-    for prefix in [Prefix::PromptOutcomes, Prefix::PromptAttributions] {
-        world[B].base.store.remove(prefix, raised.id.as_bytes()).unwrap();
-    }
+    PROMPT_OUTCOMES.remove(&world[B].base.store, &raised.id).unwrap();
+    world[B].base.store.remove(Prefix::PromptAttributions, raised.id.as_bytes()).unwrap();
     [SCAN, "1.2.91"].iter().for_each(|uid| scan(&world, uid, CHEST, 0));
     ok(world[B]
         .registration
@@ -121,6 +121,49 @@ fn a_new_order_with_a_reason_leaves_the_earlier_acceptance() {
     decide(&world, B, &again, Some("01")).map(drop).unwrap();
     settle(&world);
     assert_eq!(figures(&world), "200 yuan 01");
+}
+
+#[test]
+fn one_examination_after_two_prompts_counts_once() {
+    // The first prompt's decision, and the figures after one study and after a second.
+    for (decision, expected) in [
+        (None, ["0 yuan none", "0 yuan none none"]),
+        (Some(None), [UNDONE, "0 yuan after-acceptance none"]),
+        (Some(Some("01")), ["0 yuan 01", "0 yuan 01 none"]),
+    ] {
+        let world = World::with_assessed_study();
+        let (node, first) = (&world[B], prompt(&world, B));
+        fetch(&world, B, &first);
+        decision.into_iter().for_each(|reason| decide(&world, B, &first, reason).map(drop).unwrap());
+        wait(&world, 2);
+        let second = prompt(&world, B);
+        scan(&world, SCAN, CHEST, 0);
+        assert_eq!(figures(&world), expected[0]);
+        assert!([first, second].iter().all(|it| node.recognition.book.performed_on(&it.id).unwrap().is_some()));
+        scan(&world, "1.2.91", CHEST, 1);
+        assert_eq!(figures(&world), expected[1]);
+        ok(node
+            .registration
+            .erasure
+            .erase(&node.caller(), EraseStudy { study: "1.2.91".into(), reason: "a test".into() }));
+        settle(&world);
+        assert_eq!(figures(&world), expected[0]);
+    }
+}
+
+#[test]
+fn a_late_reason_for_either_of_two_prompts_replaces_the_repeat_without_one() {
+    for answered in [0, 1] {
+        let world = World::with_assessed_study();
+        let first = prompt(&world, B);
+        wait(&world, 2);
+        let prompts = [first, prompt(&world, B)];
+        scan(&world, SCAN, CHEST, 0);
+        assert_eq!(world[B].recognition.checks.recent_prompts(&world[B].caller(), &patient(1)).unwrap().len(), 1);
+        decide(&world, B, &prompts[answered], Some("01")).map(drop).unwrap();
+        settle(&world);
+        assert_eq!(figures(&world), "0 yuan 01");
+    }
 }
 
 #[test]

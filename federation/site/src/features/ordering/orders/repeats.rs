@@ -3,7 +3,8 @@
 //! Each change of a study reads only its patient's prompts and orders. A study that is withdrawn, moved or mapped to
 //! another item leaves the prompts that it no longer fits.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use super::studies::day_of;
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::assessment::Assessor;
-use crate::features::recognition::{Prompt, PromptBook};
+use crate::features::recognition::{Performed, Prompt, PromptBook};
 use crate::store::{OwnStudy, tables};
 use crate::{Result, SiteError};
 
@@ -63,8 +64,18 @@ impl Repeats {
         self.orders.runtime.offload(move || this.follow(&uid)).await
     }
 
+    /// The other studies of the same prompts follow, since they may now count under another of them.
     fn follow(&self, uid: &str) -> Result<()> {
-        let Some(study) = catalogue::study(self.orders.catalogue.view(), uid)? else { return Ok(()) };
+        let mut others = BTreeSet::new();
+        for id in self.update_ties(uid)? {
+            others.extend(self.book.stored_outcome(&id)?.performed.into_keys().filter(|it| it != uid));
+        }
+        others.iter().try_for_each(|other| self.update_ties(other).map(drop))
+    }
+
+    /// Returns the prompts that the study was or is tied to.
+    fn update_ties(&self, uid: &str) -> Result<Vec<RecognitionId>> {
+        let Some(study) = catalogue::study(self.orders.catalogue.view(), uid)? else { return Ok(Vec::new()) };
         let arrived = Day::at(study.first_received_ms, self.orders.utc_offset_hours()?);
         let (day, registrations) = (day_of(&study).map_or(arrived, |it| it.min(arrived)), &self.assessor.registrations);
         let mut stored: Ties = STUDY_PROMPTS.get(&self.book.store, uid)?.unwrap_or_default();
@@ -72,21 +83,40 @@ impl Repeats {
         let found = match registrations.is_retracted(uid)? {
             false => self.performed_by(&study, day, &stored)?,
             true if is_recent || registrations.has_erasure_decision(uid)? => Ties::new(),
-            true => return Ok(()),
+            true => return Ok(Vec::new()),
         };
-        for id in Vec::from_iter(stored.keys().chain(found.keys()).copied()) {
-            self.set(uid, &mut stored, id, found.get(&id).map(|tie| (*tie, day)))?;
+        let (counted, all) =
+            (self.counted_under(uid, &found)?, Vec::from_iter(stored.keys().chain(found.keys()).copied()));
+        for id in &all {
+            let performed = Performed { day, is_counted: counted.contains(id) };
+            self.set(uid, &mut stored, *id, found.get(id).map(|tie| (*tie, performed)))?;
         }
-        Ok(())
+        Ok(all)
+    }
+
+    /// For each item, the one prompt whose repeat the study is. Prompts without another study come first, and among
+    /// them one with a reason, an accepted one, that of the study's order, and then the newest.
+    fn counted_under(&self, uid: &str, ties: &Ties) -> Result<Vec<RecognitionId>> {
+        let mut ranked = Vec::new();
+        for (id, tie) in ties {
+            let Some(prompt) = self.book.get(id)? else { continue };
+            let is_free =
+                self.book.stored_outcome(id)?.performed.iter().all(|(study, it)| study == uid || !it.is_counted);
+            let has_reason = prompt.decision.map(|it| it.reason.is_some());
+            ranked.push((prompt.item.code, Reverse((is_free, has_reason, *tie != Tie::Date, prompt.at)), *id));
+        }
+        ranked.sort();
+        ranked.dedup_by(|one, other| one.0 == other.0);
+        Ok(ranked.into_iter().map(|(.., id)| id).collect())
     }
 
     /// Ties a study to one prompt or unties it, in one write with the counts.
-    fn set(&self, uid: &str, stored: &mut Ties, id: RecognitionId, now: Option<(Tie, Day)>) -> Result<()> {
+    fn set(&self, uid: &str, stored: &mut Ties, id: RecognitionId, now: Option<(Tie, Performed)>) -> Result<()> {
         let (_updating, mut batch) = (self.book.lock(), Batch::new());
         let Some(prompt) = self.book.get(&id)? else { return Ok(()) };
         let mut outcome = self.book.outcome(&prompt)?;
         let before = match now {
-            Some((tie, day)) => stored.insert(id, tie).zip(outcome.performed.insert(uid.to_owned(), day)),
+            Some((tie, performed)) => stored.insert(id, tie).zip(outcome.performed.insert(uid.to_owned(), performed)),
             None => stored.remove(&id).zip(outcome.performed.remove(uid)),
         };
         if before == now {
@@ -141,7 +171,7 @@ impl Repeats {
             }
         }
         let mut found = Vec::from_iter(found.into_values().filter(|(it, _)| it.site.as_str() == study.site));
-        found.sort_by_key(|(it, _)| std::cmp::Reverse(it.at));
+        found.sort_by_key(|(it, _)| Reverse(it.at));
         Ok(found)
     }
 

@@ -16,9 +16,12 @@ mod citation;
 mod decisions;
 mod newer;
 mod outcome;
+mod outlet;
 mod recent;
 
 use strum::{IntoStaticStr, VariantNames};
+
+use crate::message;
 
 pub use alerts::Alerts;
 pub(crate) use book::PROMPTS;
@@ -30,7 +33,8 @@ pub use decisions::{Choice, Decisions, REASON_NOT_STATED};
 pub use newer::NewestStudy;
 #[cfg(test)]
 pub(crate) use outcome::PROMPT_OUTCOMES;
-pub(crate) use outcome::corrections;
+pub(crate) use outcome::{Performed, corrections};
+pub(crate) use outlet::DecisionOutlet;
 
 pub use crate::features::history::prompt::{Alert, AlertKind, Decision, OrderedItem, PriorStudy, Prompt};
 pub use crate::features::history::recognitions::RecordedDecision;
@@ -48,9 +52,11 @@ pub enum RecognitionError {
     NotViewed,
     #[error("the prompt is out of date, or the study has changed since; check the order again")]
     Outdated,
-    #[error("{0} has already decided otherwise; correct that decision, which is possible {max} times", max = outcome::CORRECTIONS_MAX)]
+    #[error("{}", message!(
+        "{_0} has already decided otherwise; correct that decision, which is possible {max} times", max = outcome::CORRECTIONS_MAX
+    ))]
     AlreadyDecided(String),
-    #[error("a repeat needs one of the reason codes {0}, and an acceptance takes none")]
+    #[error("{}", message!("a repeat needs one of the reason codes {_0}, and an acceptance takes none"))]
     InvalidReason(String),
     #[error("the note has at most {} characters, and this reason may require one", decisions::NOTE_CHARS_MAX)]
     InvalidNote,

@@ -23,7 +23,14 @@ pub(crate) struct Outcome {
     /// Oldest first. The last one is in force, and the stored prompt keeps the original.
     pub(super) corrections: Vec<Decision>,
     /// This site's studies that performed the ordered examination, by UID.
-    pub(crate) performed: BTreeMap<String, Day>,
+    pub(crate) performed: BTreeMap<String, Performed>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Performed {
+    pub day: Day,
+    /// A study may perform several prompts for one item, and is the repeat of only one.
+    pub is_counted: bool,
 }
 
 tables! {
@@ -35,9 +42,15 @@ tables! {
 }
 
 impl Outcome {
+    fn has_counted_study(&self) -> bool {
+        self.performed.values().any(|it| it.is_counted)
+    }
+
     /// How the prompt counts in this hospital's figures.
     pub(super) fn counted(&self) -> Option<DecisionStatistics> {
-        let repeat = |reason: &str| Some(DecisionStatistics::Repeated { reason: reason.into(), is_exempt: false });
+        let repeat = |reason: &str| {
+            self.has_counted_study().then(|| DecisionStatistics::Repeated { reason: reason.into(), is_exempt: false })
+        };
         match (&self.stated, self.performed.is_empty()) {
             (None, false) => repeat(REASON_NOT_STATED),
             (Some(DecisionStatistics::Accepted { .. }), false) => repeat(REASON_AFTER_ACCEPTANCE),
@@ -56,7 +69,7 @@ pub(super) fn ledger_ids(first: RecognitionId) -> impl Iterator<Item = Recogniti
 }
 
 impl PromptBook {
-    pub(super) fn stored_outcome(&self, id: &RecognitionId) -> Result<Outcome> {
+    pub(crate) fn stored_outcome(&self, id: &RecognitionId) -> Result<Outcome> {
         Ok(PROMPT_OUTCOMES.get(&self.store, id)?.unwrap_or_default())
     }
 
@@ -77,7 +90,12 @@ impl PromptBook {
 
     /// The day on which the ordering site performed the examination, if it has.
     pub fn performed_on(&self, id: &RecognitionId) -> Result<Option<Day>> {
-        Ok(self.stored_outcome(id)?.performed.into_values().min())
+        Ok(self.stored_outcome(id)?.performed.into_values().map(|it| it.day).min())
+    }
+
+    /// Whether the examination was performed, and counts under this prompt rather than under another for its item.
+    pub fn has_counted_study(&self, id: &RecognitionId) -> Result<bool> {
+        Ok(self.stored_outcome(id)?.has_counted_study())
     }
 
     /// Whether a decision can still avoid the examination.

@@ -31,6 +31,7 @@ impl OrderChecks {
     fn lacks_reason(&self, prompt: &Prompt) -> Result<bool> {
         let Some(day) = self.book.performed_on(&prompt.id)? else { return Ok(false) };
         Ok(prompt.decision.as_ref().is_none_or(|it| it.reason.is_none())
+            && self.book.has_counted_study(&prompt.id)?
             && self.standards.today()?.since(day) <= REASON_DAYS)
     }
 }
