@@ -39,7 +39,7 @@ fn decide(scene: &Scene, action: IdentityAction) -> crate::Result<()> {
 }
 
 fn reject(scene: &Scene, study: &str) {
-    let tag = scene[A].registration_of(EXAMINED).unwrap().tag;
+    let tag = v1::Tag::from_parts(v1::TagAlgorithm::KeyedBlake3, [1; 32]);
     scene[A].report_outcome(v1::STUDY, &CommandContext::Study { study: study.into(), tag }, Err(rejections::NOT_YOURS));
 }
 
