@@ -70,7 +70,7 @@ tables! {
     /// Study UID: its entry in the list of unmapped texts.
     UNMAPPED_STUDIES: Table<str, Unmapped> {
         number: Prefix::UnmappedStudies, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+        owner: Study, restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
     }
     /// Site: its order texts that match no item.
     UNMAPPED_ORDERS: Table<SiteId, Vec<Unmapped>> {

@@ -43,7 +43,7 @@ tables! {
     /// Study UID: the assessment that was last queued for the ledger.
     PUBLISHED_ASSESSMENTS: Table<str, Publication> {
         number: Prefix::PublishedAssessments, scope: Federation, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Recovered("The assessment is published again"), correction: Impersonal,
+        owner: Study, restore: Recovered("Follows the assessment"), correction: Impersonal,
         deletion: With(|study: &OwnStudy| [&*study.0]),
     }
 }

@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 
 use tessera_consensus::wire::DecodeError;
-use tessera_federation::AssignmentId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::ReviewMessage;
 use tessera_storage::engine::Batch;
