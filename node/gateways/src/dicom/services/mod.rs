@@ -17,8 +17,8 @@ use std::sync::Arc;
 
 use dicom_dictionary_std::uids;
 use tessera_policy::Role;
-use tessera_site::Caller;
 use tessera_site::features::audit::Concerning;
+use tessera_site::{Caller, message};
 
 use self::commitment::Commitments;
 pub use self::commitment::Transaction;
@@ -76,8 +76,8 @@ impl Services {
             Some(device) => (self.node.archive.devices().site_of(&device, called), format!("AE {}", device.title)),
             None => (self.node.config.site_for(called).id.clone(), String::new()),
         };
-        let reason = format!("auth.forbidden: DICOM service from {address}");
-        self.node.site.users.audit.record_refusal(
+        let reason = message!("auth.forbidden: DICOM service from {address}");
+        self.node.site.users.audit.log_refusal(
             &Caller::operator(site, &name, Role::Service),
             &Concerning::Nobody,
             &reason,

@@ -16,7 +16,7 @@ use crate::catalogue::{self, ObjectRecord};
 use crate::delivery::{Blocks, Deliveries, Outcome, Place, Policy, Queue, Records};
 use crate::features::audit::Concerning;
 use crate::store::Store;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// A job ends at its own deadline, which also covers the answer.
 const POLICY: Policy = Policy {
@@ -102,8 +102,8 @@ impl Algorithms {
         let user = format!("AE {}", algorithm.device);
         let device = Caller { is_confined: true, ..Caller::operator(job.site.clone(), &user, Role::Service) };
         if job.retry_ms == 0 {
-            let detail = format!("to the algorithm {}: {} objects", job.label, images.len());
-            self.audit.record_export(&device, &Concerning::Study(job.study.clone()), detail).await?;
+            let detail = message!("to the algorithm {}: {} objects", job.label, images.len());
+            self.audit.log_export(&device, &Concerning::Study(job.study.clone()), detail).await?;
         }
         // After a crash, a result must still find its job.
         self.audit.store.sync().await?;

@@ -17,7 +17,7 @@ use crate::features::consultation::wire::{Entry, EntryId, Event};
 use crate::features::consultation::{CaseBook, CaseState, Remark, ReportStatus};
 use crate::features::validity::Ground;
 use crate::store::{Store, tables};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 /// In hexadecimal, this fills the 20 characters of an HL7 control ID.
 const ID_BYTES: usize = 10;
@@ -205,7 +205,7 @@ impl ResultQueue {
 
     /// The same, in one write with its audit record.
     pub async fn discard_as(&self, caller: &Caller, audit: &Audit, result: &Queued) -> Result<()> {
-        let detail = format!("discarded result {} of {} for {}", result.id, result.about(), result.destination);
+        let detail = message!("discarded result {} of {} for {}", result.id, result.about(), result.destination);
         let mut batch = Batch::new();
         audit.stage(&mut batch, caller, Action::QuarantineDecided, &Concerning::Nobody, &detail)?;
         self.finish(batch, result)?;
