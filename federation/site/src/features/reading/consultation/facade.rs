@@ -8,9 +8,9 @@ use tessera_federation::ConsultationId;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
-use super::candidates::Rosters;
 use super::meetings::wire::Command;
 use super::meetings::{Live, MeetingStep};
+use super::routing::candidates::Rosters;
 use super::signatures::{ReportSignature, Signer};
 use super::wire::{Attachment, Person, Study, Text};
 use super::{

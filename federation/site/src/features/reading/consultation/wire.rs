@@ -15,8 +15,9 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::MESSAGE_BYTES_MAX;
 use tessera_policy::Uid;
 
-pub use super::annotations::{Annotation, Return};
 use crate::catalogue::copies::CopyId;
+
+pub use super::log::annotations::{Annotation, Return};
 
 /// Random. An assignment and a critical finding have the ID of the entry that made them.
 pub type EntryId = u64;

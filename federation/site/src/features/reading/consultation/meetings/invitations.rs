@@ -12,8 +12,8 @@ use tessera_storage::engine::Batch;
 
 use super::record::NAME_CHARS_MAX;
 use super::wire::{DoctorName, GUEST, MeetingEvent};
-use crate::features::consultation::dispatch::IN_DOUBT;
-use crate::features::consultation::grounds::assertion;
+use crate::features::consultation::cases::grounds::assertion;
+use crate::features::consultation::routing::IN_DOUBT;
 use crate::features::consultation::wire::{Entry, Event, Offer, Person};
 use crate::features::consultation::{
     Assignment, AssignmentState, Case, CaseState, ConsultationError, Identity, Meetings, invalid,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tessera_consensus::UnixMillis;
 
 use super::wire::{MeetingEvent, Plan};
-use crate::features::consultation::marks::is_in;
+use crate::features::consultation::reports::marks::is_in;
 use crate::features::consultation::wire::{Entry, EntryId, Event, Person};
 use crate::features::consultation::{AssignmentState, Case, CaseState, Mark};
 

@@ -16,7 +16,7 @@ use tessera_federation::wire::Format;
 
 use super::was_restored;
 use super::wire::{Command, Presence, Scene, Signal, View, Who};
-use crate::features::consultation::book::expert_key;
+use crate::features::consultation::log::book::expert_key;
 use crate::features::consultation::wire::Source;
 use crate::features::consultation::{Case, ConsultationError, Meetings, invalid};
 use crate::ports::Peers;

@@ -11,10 +11,10 @@ use super::wire::{MeetingEvent, Plan, Who};
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
 use crate::features::audit::Audit;
-use crate::features::consultation::key_images::KEY_IMAGES_MAX;
-use crate::features::consultation::marks::{MARKS_MAX, checked_mark};
+use crate::features::consultation::log::key_images::KEY_IMAGES_MAX;
+use crate::features::consultation::log::writer::Change;
+use crate::features::consultation::reports::marks::{MARKS_MAX, checked_mark};
 use crate::features::consultation::wire::{Ending, EntryId, Event, Person};
-use crate::features::consultation::writer::Change;
 use crate::features::consultation::{
     Case, CaseBook, CaseImages, CaseWriter, Cases, ConsultationError, Experts, Mark, checked, invalid, required,
 };

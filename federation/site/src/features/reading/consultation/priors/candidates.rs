@@ -11,7 +11,7 @@ use tessera_policy::{BodyRegion, Identifier, StudyDate};
 use super::Priors;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
-use crate::features::consultation::descriptions::NOT_IMAGES;
+use crate::features::consultation::cases::descriptions::NOT_IMAGES;
 use crate::features::consultation::wire::{Source, Study};
 use crate::features::history::Person;
 use crate::features::sensitivity::Class;

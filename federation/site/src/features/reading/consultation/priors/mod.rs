@@ -15,7 +15,7 @@ use tessera_clinical::priors::{Coverage, share_modality};
 use tessera_federation::ConsultationId;
 use tessera_policy::{Demographics, Identifier, Uid};
 
-use super::descriptions::patient_of;
+use super::cases::descriptions::patient_of;
 use super::wire::{Event, Source, Study};
 use super::{Case, CaseImages, Cases, ConsultationError, Consultations, Experts, Identity, invalid};
 use crate::catalogue::{self, StudyRecord};

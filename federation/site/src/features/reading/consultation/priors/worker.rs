@@ -13,9 +13,9 @@ use tessera_storage::engine::Ticket;
 
 use super::candidates::Candidate;
 use super::{PriorEvent, Priors, RELEVANT_MAX, identifiers_of};
-use crate::features::consultation::request::PRIORS_MAX;
+use crate::features::consultation::log::writer::Change;
+use crate::features::consultation::requests::PRIORS_MAX;
 use crate::features::consultation::wire::{Event, Material, StudyChange};
-use crate::features::consultation::writer::Change;
 use crate::features::consultation::{AssignmentState, Case, CaseState, Identity};
 use crate::features::history::{Occasion, Person};
 use crate::retry::{ROUND_PAUSE, retry_on_error};

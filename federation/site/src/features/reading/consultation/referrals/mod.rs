@@ -24,7 +24,7 @@ use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
 use self::wire::Referral;
-use super::filter::folded;
+use super::worklists::filter::folded;
 use super::{CaseImages, Cases, ConsultationError, Consultations, Experts};
 use crate::clock::Clock;
 use crate::features::assessment::Standards;

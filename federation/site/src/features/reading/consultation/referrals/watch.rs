@@ -13,7 +13,7 @@ use super::wire::{Enclosure, Event, Listing, Referral};
 use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side, State};
 use crate::catalogue::copies::CopyId;
 use crate::catalogue::feed::{Change, Follower};
-use crate::features::consultation::grounds::assertion;
+use crate::features::consultation::cases::grounds::assertion;
 use crate::features::consultation::wire::Person;
 use crate::features::consultation::{Cases, MINUTE_MS};
 use crate::features::disclosure::CaseRefusal;

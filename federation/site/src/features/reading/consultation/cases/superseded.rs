@@ -1,0 +1,71 @@
+//! Keeps a corrected report from being current again after a restore, where no other node can return the correction.
+
+use tessera_consensus::UnixMillis;
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::Cases;
+use crate::Result;
+use crate::catalogue::renditions::pdf_uid;
+use crate::catalogue::replaced::Replacement;
+use crate::catalogue::retired;
+use crate::features::consultation::log::writer::Change;
+use crate::features::consultation::{Case, CaseState, CaseWriter, Remark, report_uids};
+use crate::store::journal::wire::Kind;
+
+/// How far to look for the next barred version. Preliminary reports leave gaps, because they are not journalled.
+const VERSION_GAP_MAX: u32 = 16;
+/// Over its life, a case is assumed to get no more than one version in this time.
+const VERSION_INTERVAL_MS: u64 = 60_000;
+
+impl CaseWriter {
+    fn is_signed_here(&self, state: &CaseState, version: u32) -> bool {
+        state.version(version).and_then(|it| it.signer.as_ref()).is_some_and(|it| self.config.is_own(&it.site))
+    }
+
+    /// Journals what a version replaces in the write that signs it. The catalogue does so only after the filing.
+    pub(crate) fn journal_correction(&self, batch: &mut Batch, case: ConsultationId, state: &CaseState, version: u32) {
+        let signed = state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
+        let earlier = signed.filter(|it| *it < version).max().filter(|_| self.is_signed_here(state, version));
+        let Some((_, earlier)) = earlier.map(|it| report_uids(case, it)) else { return };
+        for report in [pdf_uid(&earlier), earlier] {
+            let it = Replacement { study: state.study().uid.to_string(), report, by: report_uids(case, version).1 };
+            self.store.restrict(batch, Kind::ReplacedReport, it.subject().as_bytes(), &it);
+        }
+    }
+}
+
+impl Cases {
+    /// A bound on the versions that an incomplete journal may yet bar, where no other node returns them. It grows with
+    /// time, so that a second restore of the same backup also skips what was signed after the first.
+    fn versions_possibly_lost(&self, state: &CaseState, restored: UnixMillis) -> u32 {
+        let is_read_here = state.assignments.iter().any(|it| self.config.is_own(&it.offer.expert.site));
+        if !is_read_here || !self.store.may_lack_restrictions() || restored <= state.requested {
+            return 0;
+        }
+        VERSION_GAP_MAX.saturating_add((restored.since(state.requested) / VERSION_INTERVAL_MS) as u32)
+    }
+
+    /// Numbers the next report after the lost ones that were replaced or withdrawn, whose UIDs can never be filed.
+    pub(crate) fn skip_lost_versions(&self, state: &CaseState, change: &mut Change) -> Result<()> {
+        let Some(restore) = self.store.restored().filter(|_| change.record.is_own) else { return Ok(()) };
+        let (study, known) = (state.study().uid.as_str(), state.last_version);
+        let first = known.max(self.versions_possibly_lost(state, restore.at));
+        let (mut version, mut lost) = (first, first);
+        while version < lost.saturating_add(VERSION_GAP_MAX) {
+            version += 1;
+            if retired::is_barred(self.catalogue.view(), study, &report_uids(change.record.id, version).1)? {
+                lost = version;
+            }
+        }
+        if lost == known { Ok(()) } else { self.writer.append(change, None, Remark::VersionsLost(lost).event()) }
+    }
+
+    /// Whether the journal bars the filing of a case's newest report, which the backup's study does not have.
+    pub(crate) fn is_barred(&self, case: &Case, version: u32) -> Result<bool> {
+        let (state, sop) = (&case.state, report_uids(case.id(), version).1);
+        Ok(state.signed().is_some_and(|it| it.version == Some(version))
+            && self.writer.is_signed_here(state, version)
+            && retired::is_barred(self.catalogue.view(), state.study().uid.as_str(), &sop)?)
+    }
+}

@@ -1,0 +1,138 @@
+//! Running totals of consultations. A hospital counts its own cases' entries, and a regulator the ledger's steps and
+//! tallies.
+
+pub(super) mod outcomes;
+pub(super) mod tally;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use strum::VariantArray;
+use tessera_clinical::consultation::Service;
+use tessera_consensus::SiteId;
+use tessera_federation::wire::v2::{CaseStep, CaseStepPublic};
+use tessera_storage::engine::Batch;
+
+use super::{CaseBook, CaseWriter, Cases, Setting};
+use crate::clock::Clock;
+use crate::features::laboratory::Laboratory;
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::{Store, tables};
+use crate::{Caller, Result, SiteConfig};
+
+tables! {
+    /// Month, sites, service and reader: the counts and fees of their cases.
+    pub(super) CONSULTATION_COUNTS: Table<Group, (Group, Counts)> {
+        number: Prefix::ConsultationCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: Never("the figures keep counting deleted cases"),
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Group {
+    /// YYYYMM of the request.
+    pub month: u32,
+    pub requester: SiteId,
+    pub provider: Option<SiteId>,
+    pub service: Service,
+    /// The user's name, which only the two hospitals know.
+    pub expert: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    pub requested: u64,
+    pub reported: u64,
+    pub reported_in_time: u64,
+    pub turnaround_seconds: u64,
+    pub overdue: u64,
+    pub reassigned: u64,
+    pub declined: u64,
+    pub cancelled: u64,
+    pub corrected: u64,
+    pub readings: u64,
+    pub fee_fen: u64,
+    pub critical: u64,
+    pub critical_told: u64,
+    pub critical_in_time: u64,
+}
+
+pub type Figures = BTreeMap<Group, Counts>;
+
+impl Group {
+    pub(crate) fn of(step: &CaseStepPublic) -> Option<Self> {
+        let (requester, provider) = (step.requester.clone(), step.provider.clone());
+        let service = *Service::VARIANTS.get(usize::from(step.service))?;
+        Some(Self { month: step.month, requester, provider, service, expert: None })
+    }
+}
+
+pub(crate) fn count_step(counts: &mut Counts, step: CaseStep) {
+    match step {
+        CaseStep::Requested { .. } => counts.requested += 1,
+        CaseStep::Declined => counts.declined += 1,
+        CaseStep::Reassigned => counts.reassigned += 1,
+        CaseStep::Overdue => counts.overdue += 1,
+        CaseStep::Reported { seconds, is_in_time, .. } => {
+            counts.reported += 1;
+            counts.reported_in_time += u64::from(is_in_time);
+            counts.turnaround_seconds += u64::from(seconds);
+        }
+        CaseStep::Corrected { .. } => counts.corrected += 1,
+        CaseStep::Cancelled => counts.cancelled += 1,
+        CaseStep::CriticalRaised => counts.critical += 1,
+        CaseStep::CriticalTold { is_in_time, is_first, .. } => {
+            counts.critical_told += u64::from(is_first);
+            counts.critical_in_time += u64::from(is_in_time);
+        }
+        _ => {}
+    }
+    if let CaseStep::Read { fee_fen }
+    | CaseStep::Reported { fee_fen, .. }
+    | CaseStep::Corrected { fee_fen: Some(fee_fen) } = step
+    {
+        counts.readings += 1;
+        counts.fee_fen = counts.fee_fen.saturating_add(fee_fen);
+    }
+}
+
+/// Adds steps to this hospital's totals. Hold the book's lock.
+pub(super) fn add(store: &Store, batch: &mut Batch, steps: Vec<(Group, CaseStep)>) -> Result<()> {
+    let mut changed = Figures::new();
+    for (group, step) in steps {
+        if !changed.contains_key(&group) {
+            let stored = CONSULTATION_COUNTS.get(store, &group)?;
+            changed.insert(group.clone(), stored.map(|(_, counts)| counts).unwrap_or_default());
+        }
+        count_step(changed.entry(group).or_default(), step);
+    }
+    for row in changed.into_iter().filter(|(_, counts)| *counts != Counts::default()) {
+        CONSULTATION_COUNTS.put(store, batch, &row.0, &row);
+    }
+    Ok(())
+}
+
+/// Reports the counts, the quality and the fees of readings.
+pub(crate) struct CaseFigures {
+    pub cases: Arc<Cases>,
+    pub book: Arc<CaseBook>,
+    pub writer: Arc<CaseWriter>,
+    pub laboratory: Arc<Laboratory>,
+    pub config: Arc<SiteConfig>,
+    pub store: Arc<Store>,
+    pub ledger: Arc<Ledger>,
+    pub clock: Arc<Clock>,
+    pub runtime: Arc<dyn Runtime>,
+    pub tally_interval_ms: Setting<u64>,
+}
+
+impl CaseFigures {
+    /// The totals of what the caller's site requested or read. It may block.
+    pub fn figures(&self, caller: &Caller) -> Result<Figures> {
+        let is_callers = |it: &Group| it.provider.iter().chain([&it.requester]).any(|it| caller.may_see(it.as_str()));
+        CONSULTATION_COUNTS.select(&self.store, |row| is_callers(&row.0)).map(Figures::from_iter)
+    }
+}

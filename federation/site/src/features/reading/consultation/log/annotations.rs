@@ -1,0 +1,93 @@
+//! The typed events that protocols 2 and 3 carry as texts, and who may write which. They are postcard, on the wire and
+//! on disk: append variants only.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use super::notes;
+use crate::features::consultation::signatures::Envelope;
+use crate::features::consultation::steps::appraisals::STARS_MAX;
+use crate::features::consultation::wire::{Entry, EntryId, Event};
+use crate::features::consultation::{Appraisal, SeenImage};
+use crate::features::laboratory::LabResult;
+
+const FAULT_BYTES_MAX: usize = 32;
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Annotation {
+    IdentityInDoubt,
+    /// It is printed on the report, as further history.
+    PatientConfirmed {
+        by: String,
+    },
+    IdentityResolved,
+    StudyMoved,
+    ReportWithdrawn(u32),
+    VersionsLost(u32),
+    /// A restored owner has merged a party's log with its own. This entry's ID vouches for the new order.
+    LogMerged,
+    LabResult(Box<LabResult>),
+    /// With its comment or reason.
+    Appraised(Appraisal, String),
+    /// Of its author's next report or return.
+    KeyImage(Box<SeenImage>),
+    Returned(Box<Return>),
+    SignatureAnnounced {
+        tag: String,
+    },
+    SignatureRefused {
+        version: u32,
+        fault: String,
+    },
+    Signed(Box<Envelope>),
+}
+
+/// An auditor sends a preliminary report back to its author.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Return {
+    pub assignment: EntryId,
+    pub comment: String,
+    /// The findings, impression and advice, each if the auditor edited it.
+    pub edits: [Option<String>; 3],
+    /// Those that the auditor added or changed: whether each is in a prior, and its text.
+    pub measurements: Vec<(bool, String)>,
+}
+
+impl Annotation {
+    /// Only the owner's node can write an entry without an author.
+    fn is_valid(&self, has_author: bool) -> bool {
+        match self {
+            Self::IdentityInDoubt
+            | Self::PatientConfirmed { .. }
+            | Self::IdentityResolved
+            | Self::StudyMoved
+            | Self::ReportWithdrawn(_)
+            | Self::VersionsLost(_)
+            | Self::LogMerged
+            | Self::LabResult(_) => !has_author,
+            Self::Appraised(Appraisal::Rating(1..=STARS_MAX) | Appraisal::Waiver(0..=100) | Appraisal::Dispute, _)
+            | Self::KeyImage(_)
+            | Self::Returned(_)
+            | Self::SignatureAnnounced { .. }
+            | Self::Signed(_) => has_author,
+            Self::SignatureRefused { fault, .. } => has_author && fault.len() <= FAULT_BYTES_MAX,
+            Self::Appraised(..) => false,
+        }
+    }
+}
+
+impl Event {
+    pub(crate) fn annotation(&self) -> Option<Cow<'_, Annotation>> {
+        if let Self::Annotated(it) = self { Some(Cow::Borrowed(it)) } else { notes::read(self).map(Cow::Owned) }
+    }
+}
+
+impl Entry {
+    /// Its annotation under any protocol, if that is valid and its author's to write.
+    pub(crate) fn annotation(&self) -> Option<Cow<'_, Annotation>> {
+        self.event.annotation().filter(|it| it.is_valid(self.by.is_some()))
+    }
+}

@@ -1,0 +1,305 @@
+//! Stores the cases. Only the active ones are held in memory: those that are open, or that need somebody's attention.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use event_listener::{Event as Signal, EventListener};
+use serde::{Deserialize, Serialize};
+use tessera_clinical::consultation::Duty;
+use tessera_clinical::consultation::routing::Load;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::retrieve::wire::v1::RetrievalRequest;
+use tessera_federation::{ConsultationId, ledger_site};
+use tessera_policy::Purpose;
+use tessera_storage::engine::Batch;
+
+use super::authenticity;
+use super::siblings::SiblingNews;
+use crate::catalogue::copies::CopyId;
+use crate::features::consultation::meetings::was_restored;
+use crate::features::consultation::routing::pool::POOL;
+use crate::features::consultation::wire::{Agreement, Digest, Entry, EntryId};
+use crate::features::consultation::{Alert, CaseState, Identity};
+use crate::features::disclosure::CaseClaim;
+use crate::features::validity::Validity;
+use crate::store::{Store, tables};
+use crate::{Caller, Result, SiteError, lock};
+
+/// A site, and a user's name in lower case.
+pub(crate) type ExpertKey = (SiteId, String);
+
+tables! {
+    /// Case: its log, with the request and every report.
+    pub(crate) CONSULTATIONS: Table<ConsultationId, Record> {
+        number: Prefix::Consultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Case, restore: Recovered("Other nodes return the cases in which they take part"), correction: Follows,
+        deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// Case: that it is open, or needs attention.
+    ACTIVE_CONSULTATIONS: Table<ConsultationId, ConsultationId> {
+        number: Prefix::ActiveConsultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
+        indexes: [], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        deletion: With(|id: &ConsultationId| [id]),
+    }
+    /// Case: the alerts that its readers at this node's other sites have not seen.
+    SIBLING_NEWS: Table<ConsultationId, SiblingNews> {
+        number: Prefix::SiblingNews, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Case, restore: Backup, correction: Impersonal, deletion: With(|id: &ConsultationId| [id]),
+    }
+}
+
+/// The key of what one user has in one case.
+pub(crate) type Reader = (ConsultationId, ExpertKey);
+
+pub(crate) fn expert_key(site: &SiteId, user: &str) -> ExpertKey {
+    (site.clone(), user.trim().to_lowercase())
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Record {
+    pub id: ConsultationId,
+    pub is_own: bool,
+    pub log: Vec<Entry>,
+    /// At an expert's site: its steps that have not come back in the log.
+    pub pending: Vec<Entry>,
+    /// At the owner: how many entries each site was sent.
+    pub sent: BTreeMap<SiteId, u32>,
+    /// At the owner: the position of the first entry that a site was sent without its content.
+    pub withheld: BTreeMap<SiteId, u32>,
+    /// The attachments that each site has asked for.
+    pub wanted: BTreeSet<(SiteId, Digest)>,
+    /// The greatest length of the log. Only release 0.2 reads it.
+    pub counted: u32,
+    /// What nobody here has seen yet, and since when.
+    pub news: BTreeMap<Alert, UnixMillis>,
+    /// At an expert's site: the critical findings that it has escalated by itself.
+    pub escalated: BTreeSet<EntryId>,
+    /// The studies of which an evidence copy is kept.
+    pub evidence: BTreeSet<(String, CopyId)>,
+    /// Stored apart, because the format of this record is frozen.
+    #[serde(skip)]
+    pub sibling_news: SiblingNews,
+}
+
+impl Record {
+    pub fn new(id: ConsultationId, is_own: bool) -> Self {
+        let (log, pending, sent, withheld, wanted, news, escalated, evidence, sibling_news) = Default::default();
+        Self { id, is_own, log, pending, sent, withheld, wanted, counted: 0, news, escalated, evidence, sibling_news }
+    }
+
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.log.iter().chain(&self.pending)
+    }
+}
+
+pub struct Case {
+    pub state: CaseState,
+    pub(crate) record: Record,
+}
+
+impl Case {
+    /// A short name for people: the month of the request and the start of the ID, such as `2601-3FA9-07C2`.
+    pub fn number(&self) -> String {
+        let [a, b, c, d, ..] = *self.id().as_bytes();
+        format!("{:04}-{a:02X}{b:02X}-{c:02X}{d:02X}", self.state.request.month % 10_000)
+    }
+
+    pub const fn id(&self) -> ConsultationId {
+        self.record.id
+    }
+
+    /// One of this node's sites requested it.
+    pub const fn is_own(&self) -> bool {
+        self.record.is_own
+    }
+
+    /// Oldest first, with this site's steps that the owner has not confirmed.
+    pub fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.record.entries()
+    }
+
+    pub(crate) fn reader(&self, caller: &Caller) -> Reader {
+        (self.id(), expert_key(&caller.site, &caller.user))
+    }
+
+    pub(crate) fn readers(&self) -> impl Iterator<Item = Reader> {
+        self.state.assignments.iter().map(|it| (self.id(), expert_key(&it.offer.expert.site, &it.offer.expert.user)))
+    }
+
+    pub(crate) fn claim(&self) -> CaseClaim {
+        let request = &self.state.request;
+        CaseClaim {
+            is_patient_confirmed: self.state.identity == Identity::Confirmed,
+            has_signed_form: request.agreement == Agreement::SignedForm,
+            is_emergency: request.urgency == tessera_clinical::consultation::Urgency::Emergency,
+        }
+    }
+}
+
+#[derive(Default)]
+struct Active {
+    cases: BTreeMap<ConsultationId, Arc<Case>>,
+    /// The cases in which each expert has an open assignment.
+    loads: BTreeMap<ExpertKey, BTreeSet<ConsultationId>>,
+    revision: u32,
+}
+
+impl Active {
+    fn replace(&mut self, case: &Arc<Case>, is_active: bool) {
+        let experts = |case: &Case| -> Vec<ExpertKey> {
+            let open = case.state.assignments.iter().filter(|it| it.is_open() || it.is_kept());
+            open.map(|it| expert_key(&it.offer.expert.site, &it.offer.expert.user)).collect()
+        };
+        for key in self.cases.remove(&case.id()).iter().flat_map(|before| experts(before)) {
+            if self.loads.get_mut(&key).is_some_and(|cases| cases.remove(&case.id()) && cases.is_empty()) {
+                self.loads.remove(&key);
+            }
+        }
+        if is_active {
+            experts(case).into_iter().for_each(|key| _ = self.loads.entry(key).or_default().insert(case.id()));
+            self.cases.insert(case.id(), case.clone());
+        }
+        self.revision = self.revision.wrapping_add(1);
+    }
+}
+
+pub struct CaseBook {
+    pub(crate) store: Arc<Store>,
+    active: Mutex<Active>,
+    updating: Mutex<()>,
+    changed: Signal,
+}
+
+impl CaseBook {
+    /// `revision` should differ from run to run, so that a client notices a restart.
+    pub(crate) fn open(store: Arc<Store>, revision: u32) -> Result<Self> {
+        let active = Mutex::new(Active { revision, ..Active::default() });
+        let this = Self { store, active, updating: Mutex::default(), changed: Signal::new() };
+        for id in &ACTIVE_CONSULTATIONS.all(&this.store)? {
+            this.get(id)?.inspect(|case| lock(&this.active).replace(case, true));
+        }
+        Ok(this)
+    }
+
+    /// Held from reading a case until its change is submitted.
+    pub(crate) fn lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.updating)
+    }
+
+    pub fn get(&self, id: &ConsultationId) -> Result<Option<Arc<Case>>> {
+        if let Some(case) = lock(&self.active).cases.get(id) {
+            return Ok(Some(case.clone()));
+        }
+        let Some(mut record) = CONSULTATIONS.get(&self.store, id)? else { return Ok(None) };
+        record.sibling_news = SIBLING_NEWS.get(&self.store, id)?.unwrap_or_default();
+        let state = CaseState::of(record.entries(), |_, _, _| {});
+        let state = state.ok_or_else(|| SiteError::inconsistent("a stored consultation has no request"))?;
+        Ok(Some(Arc::new(Case { state, record })))
+    }
+
+    /// In the order of their claim on capacity, and then of their deadlines.
+    pub fn active(&self) -> Vec<Arc<Case>> {
+        let mut cases = Vec::from_iter(lock(&self.active).cases.values().cloned());
+        cases.sort_by_key(|it| (it.state.request.urgency, it.state.request.service, it.state.due));
+        cases
+    }
+
+    /// The cases in which an expert or a pool has an open assignment.
+    pub(crate) fn held_by(&self, key: &ExpertKey) -> Vec<Arc<Case>> {
+        let active = lock(&self.active);
+        active.loads.get(key).into_iter().flatten().filter_map(|id| active.cases.get(id)).cloned().collect()
+    }
+
+    /// The experts' open assignments as far as this node knows them, apart from those in one case.
+    /// Only audits count against an audit, so that writing cannot use up the auditors.
+    pub(crate) fn loads(&self, apart_from: &ConsultationId, duty: Duty) -> BTreeMap<ExpertKey, Load> {
+        let active = lock(&self.active);
+        let load = |cases: &BTreeSet<ConsultationId>| {
+            let mut load = Load::default();
+            let others = cases.iter().filter(|id| *id != apart_from).filter_map(|id| active.cases.get(id));
+            others
+                .filter(|case| duty != Duty::Audit || case.awaits_audit())
+                .for_each(|case| load.add(case.state.request.service));
+            load
+        };
+        active.loads.iter().filter(|(key, _)| key.1 != POOL).map(|(key, cases)| (key.clone(), load(cases))).collect()
+    }
+
+    pub fn revision(&self) -> u32 {
+        lock(&self.active).revision
+    }
+
+    /// Completes after the next change of any case.
+    pub fn on_change(&self) -> EventListener {
+        self.changed.listen()
+    }
+
+    /// Adds a case to a batch. Call [`Self::publish`] once that is submitted.
+    pub(crate) fn put(&self, batch: &mut Batch, case: &Case, is_active: bool) {
+        let (id, news) = (case.id(), &case.record.sibling_news);
+        CONSULTATIONS.put(&self.store, batch, &id, &case.record);
+        SIBLING_NEWS.set(&self.store, batch, &id, (!news.is_empty()).then_some(news));
+        ACTIVE_CONSULTATIONS.set(&self.store, batch, &id, is_active.then_some(&id));
+    }
+
+    pub(super) fn publish(&self, case: &Arc<Case>, is_active: bool) {
+        lock(&self.active).replace(case, is_active);
+        self.changed.notify(usize::MAX);
+    }
+
+    /// Wakes those who wait for a change, although no case has changed.
+    pub(crate) fn announce(&self) {
+        let mut active = lock(&self.active);
+        active.revision = active.revision.wrapping_add(1);
+        self.changed.notify(usize::MAX);
+    }
+
+    /// This owner's case with this ID, if an assignment in it names the request's user and a valid version of its study, and its
+    /// grounds hold.
+    pub(crate) fn backing(
+        &self,
+        validity: &Validity,
+        id: &ConsultationId,
+        request: &RetrievalRequest,
+    ) -> Result<Option<CaseClaim>> {
+        let (site, user) = (ledger_site(request.user.site()), request.user.user().as_str());
+        let is_assigned = |case: &Arc<Case>| {
+            case.is_own()
+                && request.purpose == Purpose::Consultation
+                && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
+        };
+        let Some(case) = self.get(id)?.filter(is_assigned) else { return self.referral_backing(validity, id, request) };
+        let (lost, own) =
+            (authenticity::lost_steps(&self.store, &validity.ledger, &case)?, case.state.assignment_of(&site, user));
+        if own
+            .is_some_and(|own| was_restored(&self.store, own) || lost.iter().any(|step| authenticity::ends(step, own)))
+        {
+            return Ok(None);
+        }
+        let study = case.state.studies.iter().find(|it| case.state.earlier_versions.names(it, &request.study));
+        Ok(study.map_or(Ok(false), |it| self.may_send(validity, &case, it))?.then(|| case.claim()))
+    }
+
+    /// Whether a user may still see a working copy that was fetched for a case. Another of their cases may have it too.
+    pub(crate) fn opens(&self, id: &ConsultationId, user: (&SiteId, &str), copy: &CopyId, with_earlier: bool) -> bool {
+        self.assigns(id, user, |state| {
+            state.studies.iter().any(|it| it.copy().as_ref() == Some(copy))
+                || (with_earlier && state.earlier_versions.present(&state.studies, copy).is_some())
+        })
+    }
+
+    /// Whether this case, or another of the user's, gives the user access and `lists` what is wanted.
+    pub(crate) fn assigns(
+        &self,
+        id: &ConsultationId,
+        (site, user): (&SiteId, &str),
+        lists: impl Fn(&CaseState) -> bool,
+    ) -> bool {
+        let opens = |case: &Arc<Case>| {
+            case.state.assignment_of(site, user).is_some_and(|it| it.has_access) && lists(&case.state)
+        };
+        let active = lock(&self.active);
+        let others = active.loads.get(&expert_key(site, user)).into_iter().flatten();
+        [id].into_iter().chain(others).filter_map(|id| active.cases.get(id)).any(opens)
+    }
+}

@@ -1,0 +1,14 @@
+//! A case's log: its state, its storage, and all that one write of it causes. Every service builds on it.
+
+pub(super) mod annotations;
+pub(super) mod authenticity;
+pub(super) mod backlog;
+pub(super) mod book;
+pub(super) mod key_images;
+pub(super) mod notes;
+pub(super) mod party_view;
+pub(super) mod remarks;
+mod siblings;
+pub(super) mod state;
+mod stored;
+pub(super) mod writer;

@@ -1,0 +1,164 @@
+//! Hosted reading: a new study becomes a request by itself, or is held while its patient's identity is under review.
+
+use tessera_clinical::Day;
+use tessera_clinical::consultation::hosting::{self, Hosting};
+use tessera_consensus::SiteId;
+use tessera_federation::ConsultationId;
+use tessera_storage::engine::Batch;
+
+use super::{NewCase, Requests};
+use crate::catalogue::{self, StudyRecord, cache, declared};
+use crate::features::consultation::wire::Person;
+use crate::features::consultation::{Notice, NoticeKind};
+use crate::features::policy::PolicyDocument;
+use crate::features::reports;
+use crate::store::tables;
+use crate::{Caller, DAY_MS, Result};
+
+/// An older study is taken to be part of an archive that is being imported, and is not sent for hosted reading.
+const HOSTED_DAYS_MAX: i32 = 7;
+pub(super) const HOSTED_QUESTION: &str = "托管阅片";
+
+tables! {
+    /// Study UID: that its hosted reading waits for an identity review.
+    pub(crate) HELD_READINGS: Table<str, String> {
+        number: Prefix::HeldReadings, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Impersonal, deletion: When("the reading is requested or no longer due"),
+    }
+}
+
+impl Requests {
+    /// The caller's studies that are not sent for hosted reading because of a doubt, oldest first.
+    pub fn held(&self, caller: &Caller) -> Result<Vec<StudyRecord>> {
+        let mut held = Vec::new();
+        for uid in HELD_READINGS.all(&self.store)? {
+            held.extend(catalogue::study(self.catalogue.view(), &uid)?.filter(|it| caller.may_see(&it.site)));
+        }
+        held.sort_by_key(|it| it.first_received_ms);
+        Ok(held)
+    }
+
+    fn is_held(&self, uid: &str) -> Result<bool> {
+        HELD_READINGS.contains(&self.store, uid)
+    }
+
+    fn hold(&self, uid: &str, Person { site, user, .. }: Person) -> Result<()> {
+        if self.is_held(uid)? {
+            return Ok(());
+        }
+        let (mut batch, case, entry) =
+            (Batch::new(), ConsultationId::from_bytes([0; 16]), u64::from_be_bytes(self.runtime.random()));
+        HELD_READINGS.put(&self.store, &mut batch, uid, &uid.into());
+        self.writer
+            .notices
+            .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
+        self.messages.submit(batch).map(|_| self.book.announce())
+    }
+
+    pub(crate) fn forget_held(&self, uid: &str) -> Result<()> {
+        if self.is_held(uid)? {
+            HELD_READINGS.remove(&self.store, uid)?;
+            self.book.announce();
+        }
+        Ok(())
+    }
+
+    /// Has the held studies looked at again whose doubt or hosting has ended. Returns whether any is held.
+    pub(crate) fn release_held(&self) -> Result<bool> {
+        let held = self.held(&Caller::anonymous(self.config.default_site().id.clone()))?;
+        for study in &held {
+            if !self.cases.is_in_doubt(&study.description.study)? || self.hosting_for(study)?.is_none() {
+                let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+                catalogue::mark_changed(&mut batch, &study.description.study);
+                self.store.submit(batch)?;
+            }
+        }
+        Ok(!held.is_empty())
+    }
+
+    /// Whether a harvested study has not all arrived yet, or is part of the stock that its PACS had before.
+    fn is_left_to_pacs(&self, study: &StudyRecord) -> Result<bool> {
+        let (view, uid) = (self.catalogue.view(), &study.description.study);
+        let is_retrieved = cache::was_requested(view, uid)?
+            || declared::entry(view, uid)?.is_some_and(|it| it.state == declared::State::Retrieved);
+        Ok(study.is_declared() || declared::is_arriving(view, uid)? || (is_retrieved && !declared::was_new(view, uid)?))
+    }
+
+    /// When this node was restored, if that was recent.
+    fn recent_restore_ms(&self) -> Option<u64> {
+        let restore = self.store.restored()?;
+        (self.clock.now().since(restore.at) < HOSTED_DAYS_MAX as u64 * DAY_MS).then_some(restore.at.0)
+    }
+
+    /// Whether a township's study arrived after a restore, which may have lost the township's hosting.
+    fn followed_restore(&self, study: &StudyRecord) -> bool {
+        study.site != self.config.default_site().id.as_str()
+            && self.recent_restore_ms().is_some_and(|at| at <= study.first_received_ms)
+    }
+
+    fn has_lost_hosting(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.recent_restore_ms().is_some()
+            && *site != self.config.default_site().id
+            && self.standards.documents.versions(&PolicyDocument::Hosting.subject(site))?.is_empty())
+    }
+
+    /// The townships that have neither hosting nor readers after a recent restore.
+    pub fn sites_without_hosting(&self, caller: &Caller) -> Vec<SiteId> {
+        let is_unread = |site: &SiteId| {
+            caller.may_see(site.as_str())
+                && self.has_lost_hosting(site).unwrap_or(false)
+                && self.standards.roster(site).is_ok_and(|it| it.value.experts().is_empty())
+        };
+        self.config.site_ids().into_iter().filter(is_unread).collect()
+    }
+
+    /// Whether a study is looked at again until its site's hosting is set.
+    pub(crate) fn awaits_hosting(&self, study: &StudyRecord) -> Result<bool> {
+        Ok(self.followed_restore(study) && self.has_lost_hosting(&study.site.parse::<SiteId>()?)?)
+    }
+
+    /// The hosting entry that a study falls under, if it is recent and was under one when it arrived.
+    pub(crate) fn hosting_for(&self, study: &StudyRecord) -> Result<Option<hosting::Entry>> {
+        let (site, modalities) = (study.site.parse()?, Vec::from_iter(study.modalities.iter().cloned()));
+        let hosting = self.standards.hosting(&site)?;
+        let Some(entry) = hosting.value.entry_for(&modalities) else { return Ok(None) };
+        if self.is_left_to_pacs(study)? {
+            return Ok(None);
+        }
+        let versions = self.standards.documents.versions(&PolicyDocument::Hosting.subject(&site))?;
+        let was_hosted = match versions.iter().find(|it| it.time.0 <= study.first_received_ms) {
+            Some(then) if then.number() == hosting.version => true,
+            Some(then) => Hosting::parse(&self.standards.documents.text(then)?)
+                .is_ok_and(|it| it.entry_for(&modalities).is_some()),
+            None => self.followed_restore(study),
+        };
+        let is_new =
+            was_hosted && self.clock.now().0.saturating_sub(study.first_received_ms) < HOSTED_DAYS_MAX as u64 * DAY_MS;
+        let today = self.standards.today()?;
+        let is_recent = Day::parse(&study.description.study_date).is_none_or(|day| today.since(day) <= HOSTED_DAYS_MAX);
+        // A review may take longer than a study counts as recent.
+        Ok(((is_new && is_recent) || self.is_held(&study.description.study)?).then(|| entry.clone()))
+    }
+
+    pub(crate) fn request_hosted(&self, study: &StudyRecord, entry: hosting::Entry) -> Result<()> {
+        let objects = catalogue::objects_of(self.catalogue.view(), &study.description.study, None)?;
+        if !reports::current(&*self.retrieval.copies.images, &objects)?.is_empty() {
+            return self.forget_held(&study.description.study);
+        }
+        let name = self.accounts.display_name(&entry.responsible)?.filter(|it| !it.is_empty());
+        let (site, user) = (study.site.parse()?, entry.responsible);
+        let requester = Person { site, name: name.unwrap_or_else(|| user.clone()), user, title: None };
+        if self.cases.is_in_doubt(&study.description.study)? {
+            return self.hold(&study.description.study, requester);
+        }
+        let mut request = self.request_for(study, requester, &NewCase::default())?;
+        request.hosting = Some((entry.provider.parse()?, entry.mode));
+        let history = self.laboratory.orders.reasons_for(study)?;
+        request.material.text = history.chars().take(super::HISTORY_CHARS_MAX).collect();
+        if request.material.text != history {
+            request.material.text.pop();
+            request.material.text.push('…');
+        }
+        self.open(None, request, &[], Vec::new(), self.cases.hosted_results(study)?).map(drop)
+    }
+}
