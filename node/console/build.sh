@@ -6,13 +6,14 @@
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 api=$here/../../docs/reference/openapi.json
+catalogue=$here/../../federation/site/messages
 work=${TESSERA_CACHE:-$HOME/.cache/tessera}/console
 outputs=(app.js.gz app.css.gz index.html portal.js.gz portal.css.gz portal.html)
 
 # A hash of the inputs and the outputs.
 fingerprint() {
     (cd "$here" && find . -name node_modules -prune -o -type f -print0 | LC_ALL=C sort -z | xargs -0 sha256sum &&
-        sha256sum <"$api") | sha256sum
+        cat "$api" "$catalogue"/* | sha256sum) | sha256sum
 }
 
 is_current() { [ "$(cat "$work/.built" 2>/dev/null)" = "$(fingerprint)" ]; }
@@ -27,7 +28,8 @@ install_packages() {
 
 prepare() {
     cd "$work"
-    rm -rf src portal dist
+    rm -rf src portal dist catalogue
+    cp -R "$catalogue" catalogue
     cp -R "$here"/{src,portal,package.json,package-lock.json,tsconfig.json,bundle.mjs} .
     install_packages
     node_modules/.bin/openapi-typescript "$api" --default-non-nullable=false --output src/api/schema.d.ts >/dev/null

@@ -17,6 +17,7 @@ async function bundle(entryPoints, template, target) {
     write: false,
     metafile: true,
     bundle: true,
+    alias: { catalogue: './catalogue' },
     minify: true,
     charset: 'utf8',
     target,

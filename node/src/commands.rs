@@ -29,6 +29,7 @@ mod repair;
 mod restrictions;
 mod results;
 mod retention;
+mod status;
 mod transfers;
 mod users;
 
@@ -43,7 +44,6 @@ use tessera_api::history::{HistoryCall, HistoryDone, LookupsCall, LookupsDone};
 use tessera_api::membership::MembershipCall;
 use tessera_api::progress::Progress;
 use tessera_api::sensitivity::Visibility;
-use tessera_api::status::{RelayState, StatusDone};
 use tessera_api::{self as api, Call, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
@@ -92,7 +92,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Completions(options) => completions(options),
         Command::Phantom(options) => phantom::run(options),
         Command::Bench(bench) => tessera_tools::bench::run(bench).await,
-        Command::Status(options) => status(options).await,
+        Command::Status(options) => status::run(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => repair::rebuild_archive(&dir),
         Command::Repair(options) => repair::repair(options).await,
@@ -171,60 +171,6 @@ fn bar() -> impl FnMut(Progress) {
 
 fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
     Ok(say::json(value)?)
-}
-
-async fn status(options: cli::Status) -> anyhow::Result<()> {
-    let status: StatusDone = call(&options.dir, api::status::status()).await?;
-    if options.json {
-        return json(&status);
-    }
-    say!("{} ({}) for {}", status.name, status.role, status.sites.join(", "));
-    say!("federation  {} {}", status.federation, status.federation_id);
-    say!("ledger      {} entries, {} certified", status.ledger_size, status.certified_size);
-    if status.kept_from > 0 {
-        say!("kept        entries from {} on; older entries are fetched from other nodes on demand", status.kept_from);
-    }
-    say!("as of       {}", status.certified_at.as_deref().unwrap_or("not certified yet"));
-    say!("freshness   {}", status.freshness_ms.map_or("unknown".into(), |ms| format!("{:.1} s", ms as f64 / 1e3)));
-    say!("state       {}", status.state_digest);
-    say!("archive     {} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6);
-    say!("copies      {} working copies from other sites", status.copies);
-    say!("in progress {} studies being received, {} commands pending", status.receiving, status.outbox_pending);
-    status.off_site.iter().for_each(|it| say!("off-site    {}", off_site::summary(it)));
-    status.harvests.iter().for_each(|it| say!("harvest     {}", harvest::summary(it)));
-    status.lookup_budget.iter().for_each(|budget| say!("budget      {}", allowance::budget_text(budget)));
-    status.index_keys.iter().for_each(|keys| say!("index keys  {}", keys.summary()));
-    for peer in &status.peers {
-        let state = if peer.connected { "connected" } else { "not connected" };
-        let sites: Vec<String> =
-            peer.sites.iter().zip(&peer.site_ids).map(|(name, id)| format!("{name} ({id})")).collect();
-        say!("node        {:<20} {:<9} {:<14} {}", peer.name, peer.role, state, sites.join(", "));
-    }
-    for relay in &status.relays {
-        let state = match relay.state {
-            RelayState::Held => "active: other nodes reach this node through it",
-            RelayState::Spare => "standby: used if another relay fails",
-            RelayState::Failed => relay.why.as_str(),
-        };
-        say!("relay       {:<20} {state}", relay.name);
-    }
-    if let Some(carried) = &status.carried {
-        say!("relaying    {} connections for {} members", carried.circuits, carried.members);
-    }
-    for volume in &status.volumes {
-        say!(
-            "volume      {} {:<28} {:>7} studies, {:>9} objects, {:>10.1} MB",
-            volume.month,
-            volume.site_name,
-            volume.examinations,
-            volume.objects,
-            volume.bytes as f64 / 1e6
-        );
-    }
-    for warning in &status.warnings {
-        say!("attention   {warning}");
-    }
-    Ok(())
 }
 
 async fn import(options: cli::Import) -> anyhow::Result<()> {

@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::ensure;
 use futures::{StreamExt, stream};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use tessera_api as api;
 use tessera_api::client::call;
 use tessera_api::membership::NodeRole;
@@ -32,11 +32,14 @@ use tessera_federation::blind::SealingKey;
 use tessera_federation::net::proxy::{self, Proxy};
 use tessera_member::databases;
 use tessera_member::founding::installed;
+use tessera_site::message;
+use tessera_site::text::Message;
 use tessera_storage::rocks::EngineOptions;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use crate::cli;
+use crate::locale::{column, localised};
 
 /// How long a name server, or another node, may take to answer.
 const ANSWER_TIME: Duration = Duration::from_secs(3);
@@ -62,10 +65,15 @@ enum Finding {
 struct Check {
     check: &'static str,
     finding: Finding,
-    says: String,
+    #[serde(flatten, serialize_with = "english_and_coded")]
+    says: Message,
 }
 
-fn found(check: &'static str, finding: Finding, says: impl Into<String>) -> Check {
+fn english_and_coded<S: Serializer>(says: &Message, out: S) -> Result<S::Ok, S::Error> {
+    serde_json::json!({ "says": says.as_str(), "coded_says": says }).serialize(out)
+}
+
+fn found(check: &'static str, finding: Finding, says: impl Into<Message>) -> Check {
     Check { check, finding, says: says.into() }
 }
 
@@ -82,20 +90,23 @@ pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
             };
             // `room` is a released JSON value.
             let check = if *check == "room" { "disk" } else { check };
-            say!("{mark:<4}  {check:<14} {says}");
+            say!("{}  {} {}", column(mark, 4), column(check, 14), localised(says));
         }
     }
     let wrong = checks.iter().filter(|check| check.finding == Finding::Wrong).count();
-    ensure!(wrong == 0, "{wrong} of {} checks failed", checks.len());
+    ensure!(wrong == 0, localised(&message!("{wrong} of {} checks failed", checks.len())));
     let warnings = checks.iter().filter(|check| check.finding == Finding::Attention).count();
-    ensure!(!options.strict || warnings == 0, "{warnings} of {} checks gave warnings (--strict)", checks.len());
+    ensure!(
+        !options.strict || warnings == 0,
+        localised(&message!("{warnings} of {} checks gave warnings (--strict)", checks.len()))
+    );
     Ok(())
 }
 
 async fn examine(home: &Home) -> Vec<Check> {
     let config = match Config::read(&home.config()) {
         Ok(config) => config,
-        Err(error) => return vec![found("configuration", Finding::Wrong, error.to_string())],
+        Err(error) => return vec![found("configuration", Finding::Wrong, Message::of(&error))],
     };
     let mut checks = vec![found("configuration", Finding::Good, home.config().display().to_string())];
     let known = home.load_secrets().map_err(anyhow::Error::from).and_then(|keys| Ok((keys, installed(home)?)));
@@ -105,18 +116,18 @@ async fn examine(home: &Home) -> Vec<Check> {
             (own, genesis)
         }
         Err(error) => {
-            checks.push(found("keys", Finding::Wrong, format!("{error:#}")));
+            checks.push(found("keys", Finding::Wrong, message!("{error:#}")));
             return checks;
         }
     };
     checks.push(room(home, config.archive.free_bytes_min.max(EngineOptions::default().reserve_bytes)));
     checks.push(clock(home));
     let unusable = tessera_gateways::monitoring::check_files(&config, home.root()).err();
-    checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::whole(&error))));
+    checks.extend(unusable.map(|error| found("monitoring", Finding::Wrong, say::coded(&error))));
     let unusable = tessera_services::results::destinations(&config, home.root()).err();
-    checks.extend(unusable.map(|error| found("results", Finding::Wrong, say::whole(&error))));
+    checks.extend(unusable.map(|error| found("results", Finding::Wrong, say::coded(&error))));
     let unusable = tessera_services::hl7::acceptor(&config, home.root()).err();
-    checks.extend(unusable.map(|error| found("hl7", Finding::Wrong, say::whole(&error))));
+    checks.extend(unusable.map(|error| found("hl7", Finding::Wrong, say::coded(&error))));
     checks.extend(hl7::check(&config));
     checks.extend(portal::check(&config, home.root()));
     let status = ask(&home.socket()).await;
@@ -126,12 +137,14 @@ async fn examine(home: &Home) -> Vec<Check> {
         Some(Ok(status)) => {
             checks.push(found("node", Finding::Good, "running and responding"));
             checks.extend(index_keys::checks(&status));
-            checks.extend(status.relays.into_iter().map(relay));
-            checks.extend(status.warnings.into_iter().map(|warning| found("node", Finding::Attention, warning)));
+            checks.extend(status.relays.iter().cloned().map(relay));
+            checks.extend(
+                status.warning_messages().into_iter().map(|warning| found("node", Finding::Attention, warning)),
+            );
             status.peers.into_iter().filter(|peer| peer.name != own.join.name).collect()
         }
         Some(Err(why)) => {
-            let says = format!("running, but the status request failed: {why}. Check its log and restart it");
+            let says = message!("running, but the status request failed: {why}. Check its log and restart it");
             checks.push(found("node", Finding::Wrong, says));
             others_at_founding(&genesis, &own)
         }
@@ -139,7 +152,7 @@ async fn examine(home: &Home) -> Vec<Check> {
             let says = "not running: start it with `tessera node`, then run this again to check its membership status";
             checks.push(found("node", Finding::Attention, says));
             let faults = databases::faults(home, genesis.federation_id());
-            checks.extend(faults.iter().map(|fault| found("database", Finding::Wrong, format!("{fault:#}"))));
+            checks.extend(faults.iter().map(|fault| found("database", Finding::Wrong, message!("{fault:#}"))));
             others_at_founding(&genesis, &own)
         }
     };
@@ -148,19 +161,19 @@ async fn examine(home: &Home) -> Vec<Check> {
     checks.extend(needs_relays(&config, &others));
     match config.peer.way_out() {
         Ok(proxy) => checks.extend(network(others, proxy).await),
-        Err(error) => checks.push(found("proxy", Finding::Wrong, format!("{error:#}"))),
+        Err(error) => checks.push(found("proxy", Finding::Wrong, message!("{error:#}"))),
     }
     checks
 }
 
 /// What the node says of itself, or why it does not; `None`: it does not run.
-async fn ask(socket: &Path) -> Option<Result<StatusDone, String>> {
+async fn ask(socket: &Path) -> Option<Result<StatusDone, Message>> {
     let is_absent = |error: &io::Error| matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused);
     match timeout(STATUS_TIME, call(socket, api::status::status(), |_| {})).await {
         Ok(Ok(status)) => Some(Ok(status)),
         Ok(Err(error)) if error.downcast_ref().is_some_and(is_absent) => None,
-        Ok(Err(error)) => Some(Err(format!("{error:#}"))),
-        Err(_) => Some(Err(format!("timed out after {} s", STATUS_TIME.as_secs()))),
+        Ok(Err(error)) => Some(Err(message!("{error:#}"))),
+        Err(_) => Some(Err(message!("timed out after {} s", STATUS_TIME.as_secs()))),
     }
 }
 
@@ -186,11 +199,11 @@ fn room(home: &Home, least: u64) -> Check {
     match rustix::fs::statvfs(&at) {
         Ok(disk) => {
             let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-            let says = format!("{:.1} GB free for images", free as f64 / 1e9);
+            let says = message!("{:.1} GB free for images", free as f64 / 1e9);
             match free >= least {
                 true => found("room", Finding::Good, says),
                 false => {
-                    let says = format!(
+                    let says = message!(
                         "{says}, below the {:.1} GB required to accept new images: free up space, or lower [archive] \
                          free_bytes_min",
                         least as f64 / 1e9
@@ -199,7 +212,7 @@ fn room(home: &Home, least: u64) -> Check {
                 }
             }
         }
-        Err(error) => found("room", Finding::Wrong, format!("{}: {error}", at.display())),
+        Err(error) => found("room", Finding::Wrong, message!("{}: {error}", at.display())),
     }
 }
 
@@ -211,7 +224,7 @@ fn clock(home: &Home) -> Check {
     match ahead.filter(|ahead| *ahead > CLOCK_SKEW) {
         None => found("clock", Finding::Good, "not behind the node's last write"),
         Some(ahead) => {
-            let says = format!(
+            let says = message!(
                 "the system clock is at least {} s behind the node's last write: correct it, and synchronise it with \
                  a time server (chrony)",
                 ahead.as_secs()
@@ -252,41 +265,41 @@ fn place_of(address: &str) -> Option<Place> {
 fn listens((key, (host, port), runs): (&'static str, Place, bool)) -> Check {
     let at = format!("{key} {host}:{port}");
     if port == 0 {
-        return found("port", Finding::Good, format!("{at}: any free port"));
+        return found("port", Finding::Good, message!("{at}: any free port"));
     }
     let taken = TcpListener::bind((host.as_str(), port));
     match (taken.map_err(|error| error.kind()), runs) {
-        (Ok(_), false) => found("port", Finding::Good, format!("{at} is free")),
-        (Err(ErrorKind::AddrInUse), true) => found("port", Finding::Good, format!("{at} is in use, as expected")),
+        (Ok(_), false) => found("port", Finding::Good, message!("{at} is free")),
+        (Err(ErrorKind::AddrInUse), true) => found("port", Finding::Good, message!("{at} is in use, as expected")),
         (Ok(_), true) if key == CORE_LISTEN => {
-            found("port", Finding::Good, format!("{at} is free: the node listens on it only while it is in the core"))
+            found("port", Finding::Good, message!("{at} is free: the node listens on it only while it is in the core"))
         }
         (Ok(_), true) => found(
             "port",
             Finding::Wrong,
-            format!("{at}: nothing is listening although the node is running; see its log"),
+            message!("{at}: nothing is listening although the node is running; see its log"),
         ),
         (Err(ErrorKind::AddrInUse), false) => {
-            let says = format!(
+            let says = message!(
                 "{at} is in use by another program: find it with `ss -ltnp 'sport = :{port}'` and stop it, or change \
                  {key}"
             );
             found("port", Finding::Wrong, says)
         }
         (Err(ErrorKind::PermissionDenied), true) => {
-            found("port", Finding::Good, format!("{at} is a privileged port, which this user cannot check"))
+            found("port", Finding::Good, message!("{at} is a privileged port, which this user cannot check"))
         }
         (Err(ErrorKind::PermissionDenied), false) => {
-            let says = format!(
+            let says = message!(
                 "{at}: ports below 1024 require privileges: set AmbientCapabilities=CAP_NET_BIND_SERVICE in the \
                  service unit, or use another port"
             );
             found("port", Finding::Wrong, says)
         }
         (Err(ErrorKind::AddrNotAvailable), _) => {
-            found("port", Finding::Wrong, format!("{at}: this machine does not have that address; change {key}"))
+            found("port", Finding::Wrong, message!("{at}: this machine does not have that address; change {key}"))
         }
-        (Err(kind), _) => found("port", Finding::Wrong, format!("{at}: {kind}")),
+        (Err(kind), _) => found("port", Finding::Wrong, message!("{at}: {kind}")),
     }
 }
 
@@ -294,9 +307,11 @@ fn listens((key, (host, port), runs): (&'static str, Place, bool)) -> Check {
 fn relay(relay: RelayShown) -> Check {
     let RelayShown { name, state, why } = relay;
     match state {
-        RelayState::Held => found("relay", Finding::Good, format!("other nodes reach this node through {name}")),
-        RelayState::Spare => found("relay", Finding::Good, format!("{name} is on standby in case another relay fails")),
-        RelayState::Failed => found("relay", Finding::Attention, format!("{name}: {why}")),
+        RelayState::Held => found("relay", Finding::Good, message!("other nodes reach this node through {name}")),
+        RelayState::Spare => {
+            found("relay", Finding::Good, message!("{name} is on standby in case another relay fails"))
+        }
+        RelayState::Failed => found("relay", Finding::Attention, message!("{}: {why}", Message::verbatim(name))),
     }
 }
 
@@ -304,7 +319,7 @@ fn relay(relay: RelayShown) -> Check {
 fn needs_relays(config: &Config, others: &[PeerShown]) -> Option<Check> {
     let hidden = others.iter().filter(|other| other.addresses.is_empty() && other.role != NodeRole::Observer).count();
     (hidden > 0 && config.peer.listen.is_empty() && config.peer.relays.is_empty()).then(|| {
-        let says = format!(
+        let says = message!(
             "neither this node nor {hidden} others accept inbound connections, so they cannot fetch from it: set \
              relays under [peer] to hospitals that relay for this node"
         );
@@ -330,25 +345,27 @@ async fn network(others: Vec<PeerShown>, proxy: Option<Proxy>) -> Vec<Check> {
     let dialled: Vec<PeerShown> =
         others.into_iter().filter(|other| !other.connected && !other.addresses.is_empty()).collect();
     let count = dialled.len();
-    let answers: Vec<(String, Result<(), String>)> = stream::iter(dialled)
+    let answers: Vec<(String, Result<(), Message>)> = stream::iter(dialled)
         .map(|other| (other, proxy.clone()))
         .map(|(other, proxy)| async move { (other.name, reach(&other.addresses, proxy.as_ref()).await) })
         .buffer_unordered(AT_ONCE)
         .collect()
         .await;
-    let mut unreachable: Vec<(String, String)> =
+    let mut unreachable: Vec<(String, Message)> =
         answers.into_iter().filter_map(|(name, answer)| Some((name, answer.err()?))).collect();
     unreachable.sort();
     let reached = connected + count - unreachable.len();
-    let summary = format!("{all} other nodes: {connected} connected, {} more reachable", reached - connected);
+    let summary = message!("{all} other nodes: {connected} connected, {} more reachable", reached - connected);
     let alone = reached == 0 && !unreachable.is_empty();
     let finding = if alone { Finding::Wrong } else { Finding::Good };
     let mut checks = vec![found("network", finding, if all == 0 { "no other nodes yet".into() } else { summary })];
     let left = unreachable.len().saturating_sub(NAMED_MAX);
     let named = unreachable.into_iter().take(NAMED_MAX);
-    checks.extend(named.map(|(name, why)| found("network", Finding::Attention, format!("{name}: {why}"))));
+    checks.extend(
+        named.map(|(name, why)| found("network", Finding::Attention, message!("{}: {why}", Message::verbatim(name)))),
+    );
     if left > 0 {
-        checks.push(found("network", Finding::Attention, format!("{left} more nodes are unreachable")));
+        checks.push(found("network", Finding::Attention, message!("{left} more nodes are unreachable")));
     }
     if alone && proxy.is_none() && ["https_proxy", "HTTPS_PROXY"].iter().any(|name| std::env::var_os(name).is_some()) {
         let says = "this machine uses a web proxy: set proxy under [peer], or have outbound TCP connections to the \
@@ -359,7 +376,7 @@ async fn network(others: Vec<PeerShown>, proxy: Option<Proxy>) -> Vec<Check> {
 }
 
 /// Whether one of these addresses answers; else what is wrong with the last.
-async fn reach(addresses: &[String], proxy: Option<&Proxy>) -> Result<(), String> {
+async fn reach(addresses: &[String], proxy: Option<&Proxy>) -> Result<(), Message> {
     let mut last = Ok(());
     for address in addresses {
         last = dial(address, proxy).await;
@@ -370,26 +387,26 @@ async fn reach(addresses: &[String], proxy: Option<&Proxy>) -> Result<(), String
     last
 }
 
-async fn dial(address: &str, proxy: Option<&Proxy>) -> Result<(), String> {
+async fn dial(address: &str, proxy: Option<&Proxy>) -> Result<(), Message> {
     let place = place_of(address).filter(|(host, _)| !is_everywhere(host));
-    let (host, port) = place.ok_or_else(|| format!("{address} is not a dialable address"))?;
+    let (host, port) = place.ok_or_else(|| message!("{address} is not a dialable address"))?;
     if let Some(proxy) = proxy.filter(|proxy| proxy.leads_to(&host)) {
         return setup::through_proxy(proxy, &host, port, setup::HANDSHAKE_TIMEOUT).await;
     }
     let found = match timeout(ANSWER_TIME, lookup_host((host.as_str(), port))).await {
-        Err(_) => return Err(format!("DNS lookup of {host} timed out: check /etc/resolv.conf")),
-        Ok(Err(error)) => return Err(format!("cannot resolve {host} ({error}): check /etc/resolv.conf")),
+        Err(_) => return Err(message!("DNS lookup of {host} timed out: check /etc/resolv.conf")),
+        Ok(Err(error)) => return Err(message!("cannot resolve {host} ({error}): check /etc/resolv.conf")),
         Ok(Ok(found)) => found.collect::<Vec<_>>(),
     };
     match timeout(ANSWER_TIME, TcpStream::connect(&found[..])).await {
         Ok(Ok(_)) => Ok(()),
         Err(_) => {
-            Err(format!("connection to {host}:{port} timed out: the host is down, or a firewall blocks that port"))
+            Err(message!("connection to {host}:{port} timed out: the host is down, or a firewall blocks that port"))
         }
         Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => {
-            Err(format!("connection to {host}:{port} refused: that node is not running, or its address has changed"))
+            Err(message!("connection to {host}:{port} refused: that node is not running, or its address has changed"))
         }
-        Ok(Err(error)) => Err(format!("{host}:{port}: {error}")),
+        Ok(Err(error)) => Err(message!("{host}:{port}: {error}")),
     }
 }
 
@@ -414,19 +431,19 @@ mod tests {
 
     #[test]
     fn a_port_is_free_before_the_node_runs_and_taken_afterwards() {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        let listener = TcpListener::bind(tessera_base::ports::reserve().expect("a port")).expect("a listener");
         let port = listener.local_addr().expect("an address").port();
         let look = |runs| listens(("[http] listen", ("127.0.0.1".into(), port), runs));
         let taken = look(false);
         assert_eq!(taken.finding, Finding::Wrong);
-        assert!(taken.says.contains(&format!("sport = :{port}")), "{}", taken.says);
+        assert!(taken.says.as_str().contains(&format!("sport = :{port}")), "{}", taken.says);
         assert_eq!(look(true).finding, Finding::Good);
         drop(listener);
         assert_eq!((look(false).finding, look(true).finding), (Finding::Good, Finding::Wrong));
         let core = listens((CORE_LISTEN, ("127.0.0.1".into(), port), true));
         assert_eq!(core.finding, Finding::Good, "who has no seat in the core opens nothing");
         let elsewhere = listens(("[http] listen", ("192.0.2.1".into(), port), false));
-        assert!(elsewhere.says.contains("does not have that address"), "{}", elsewhere.says);
+        assert!(elsewhere.says.as_str().contains("does not have that address"), "{}", elsewhere.says);
     }
 
     #[test]
@@ -484,8 +501,8 @@ mod tests {
             None,
         );
         let some = some.await;
-        assert_eq!(some[0].says, "4 other nodes: 1 connected, 1 more reachable");
-        assert!(some[1].says.starts_with("b: connection to 127.0.0.1:1 refused"), "{some:?}");
+        assert_eq!(some[0].says.as_str(), "4 other nodes: 1 connected, 1 more reachable");
+        assert!(some[1].says.as_str().starts_with("b: connection to 127.0.0.1:1 refused"), "{some:?}");
         assert_eq!((some.len(), some[0].finding), (2, Finding::Good));
         let none = network(vec![other("b", &[closed], false)], None).await;
         assert_eq!(none[0].finding, Finding::Wrong, "{none:?}");

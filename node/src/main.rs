@@ -7,6 +7,7 @@ mod cli;
 mod commands;
 mod decoder;
 mod doctor;
+mod locale;
 mod logs;
 mod run;
 

@@ -16,6 +16,7 @@ const SOURCES = [
   ...within('node/member/src', 'backup/jobs.rs backup/schedule.rs backup/report.rs off_site/status.rs member/sites.rs member/status.rs member/convictions.rs member/relays.rs member/voters.rs member/seat.rs member/following.rs backup/create.rs backup/drill.rs off_site/s3.rs member/membership.rs member/adapters/network.rs'),
   ...within('node/services/src', 'devices/ dimse/scu/error.rs harvest/ hl7/ node/ operations/ results/ setup/ film.rs transfers.rs'),
   ...within('node', 'dicom/src/wrap/ services/src/captures/ services/src/media/sheets.rs'),
+  ...within('node/src', 'doctor commands/status.rs'),
   ...within('node/table/src', 'error.rs date.rs'),
   ...within('policy/clinical/src', 'accreditation.rs import.rs settings.rs catalogue/table.rs catalogue/columns.rs consultation/roster consultation/settings.rs consultation/hosting.rs quality/rules.rs mapping/code_table.rs'),
   ...within('policy/src', 'identifier.rs identifier/defect.rs'),
@@ -28,10 +29,12 @@ const WARNING_FUNCTION = /^( *)(?:pub\S* )?fn \w*(?:warning|sentence)s?\(.*?^\1\
 /** Lists of synonyms, key derivation contexts, HTTP headers, the help of metrics, and CSV headers. */
 const NO_MESSAGE = /\w\||\|\w|^tessera \d|; (charset|filename)|^[A-Z].*\.$|^month \w+ \w+_|\p{sc=Han}[ ,]\p{sc=Han}/u;
 const CSV_HEADER = /(?:let head = (?:columns\(\s*)?|csv::download\("\w+", )("[\w ]+"|\[[\w\s",]+\])/g;
+/** Their texts go into the manual. */
+const TABLES = /^(?:\w+::)*tables! \{.*?^\}/gms;
 const CODED_ENUM = /#\[strum\(prefix = "(\w+\.)".*?\n\}/gs;
 
 function* rustFiles(root) {
-  for (const folder of ['federation', 'node', 'policy']) {
+  for (const folder of ['consensus', 'federation', 'node', 'policy', 'storage']) {
     for (const name of readdirSync(join(root, folder), { recursive: true }).sort()) {
       if (!name.endsWith('.rs') || /tests?(\/|\.rs)/.test(name)) continue;
       yield [`${folder}/${name}`, readFileSync(join(root, folder, name), 'utf8').split(/#\[cfg\(test\)\]\s*mod \w+ \{/)[0]];
@@ -42,12 +45,23 @@ function* rustFiles(root) {
 /** A format string without the names of its parameters. */
 export const shapeOf = text => text.replace(/\{[^{}]*\}/g, '{}').replace(/^[;:,. ]+| +$/g, '');
 
+const unescaped = text => text.replace(/\\\n\s*/g, '').replace(/\\n/g, '\n').replace(/\\(["'\\])/g, '$1');
+const stringsIn = file => [...file.matchAll(TOKEN)].filter(it => it[2]);
+
+/** The format strings of `message!`, except those that only join their parameters or that `wording` completes. */
+export const templatesIn = file =>
+  stringsIn(file)
+    .filter(it => /\bmessage!\(\s*$/.test(file.slice(Math.max(0, it.index - 60), it.index)))
+    .filter(it => !/^[^;]*\bwording\(/.test(file.slice(it.index + it[0].length)))
+    .map(it => unescaped(it[2]))
+    .filter(text => /\p{L}/u.test(shapeOf(text)));
+
 /** The texts of one file. Those of coded errors are left out: the code's own translation says the same. */
 export function textsIn(file) {
-  const source = file.replace(CODED_ENUM, '');
+  const source = file.replace(CODED_ENUM, '').replace(TABLES, '');
   return [...source.matchAll(TOKEN)]
     .filter(it => it[2] && !INTERNAL.test(source.slice(Math.max(0, it.index - 200), it.index)))
-    .map(it => it[2].replace(/\\\n\s*/g, '').replace(/\\n/g, '\n').replace(/\\(["'\\])/g, '$1'))
+    .map(it => unescaped(it[2]))
     .filter(text => !NO_MESSAGE.test(text) && /[A-Za-z]{2,}[,:;]? [a-z]{2,}|[a-z]{2,} [A-Z]{2,}/.test(text.replace(/\{[^}]*\}[,:;]? ?/g, '')));
 }
 
@@ -63,6 +77,8 @@ export function serverTexts(root) {
   return {
     codes: [...new Set(files.flatMap(([, file]) => codesIn(file)))],
     columns: shown.flatMap(([, file]) => [...file.matchAll(CSV_HEADER)].flatMap(it => it[1].match(/\w+/g))),
+    strings: files.flatMap(([, file]) => stringsIn(file).map(it => unescaped(it[2]))),
+    templates: files.flatMap(([path, file]) => templatesIn(file).map(text => ({ path, text }))),
     texts: shown.flatMap(([path, file]) => textsIn(file).map(text => ({ path, text }))),
   };
 }

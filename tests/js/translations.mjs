@@ -1,19 +1,20 @@
-// Checks the console's dictionaries against the server's source, and lists all that is missing: `node translations.mjs`.
+// Checks the message catalogue and the console's dictionaries against the server's source: `node translations.mjs`.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { codesIn, serverTexts, shapeOf, textsIn } from './server_texts.mjs';
+import { codesIn, serverTexts, shapeOf, templatesIn, textsIn } from './server_texts.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const contents = ['decode', 'errors', 'messages', 'tables', 'terms', 'text'].map(name => `export * from './${name}';`).join('');
+const catalogue = join(root, 'federation/site/messages');
+const contents = ['catalogue', 'decode', 'message', 'tables', 'terms', 'text'].map(name => `export * from './${name}';`).join('');
 const [bundle] = createRequire(join(cache, 'console/'))('esbuild')
-  .buildSync({ stdin: { contents, resolveDir: join(root, 'node/console/src/i18n') }, bundle: true, format: 'esm', write: false }).outputFiles;
-const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, hasEnglish, inChinese, tableInChinese } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
+  .buildSync({ stdin: { contents, resolveDir: join(root, 'node/console/src/i18n') }, alias: { catalogue }, bundle: true, format: 'esm', write: false }).outputFiles;
+const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, inChinese, rowsOf, tableInChinese } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 
 /** Only programs get these errors. */
 const FOR_PROGRAMS = /^(cds|fhir|intake)\./;
@@ -46,11 +47,29 @@ const placeholders = text => [...new Set(text.match(/\{\w+\}/g))].sort().join();
 
 assert.deepEqual(textsIn('warn!("for the log"); Error::refused(format!("a new {thing} here"))'), ['a new {thing} here']);
 assert.deepEqual(codesIn('#[strum(prefix = "a.")]\nenum A {\n    NewCode(u8),\n}'), ['a.new_code']);
+assert.deepEqual(templatesIn('message!("{a}: {}", message!("to {b}")); format!("at {c}")'), ['to {b}']);
 
-const { codes, columns, texts } = serverTexts(root);
+const { codes, columns, strings, templates, texts } = serverTexts(root);
+const [messages, commands, indirect, errors] = ['messages', 'commands', 'indirect', 'errors'].map(name => rowsOf(readFileSync(join(catalogue, `${name}.txt`), 'utf8')));
+const repeated = values => values.filter((it, at) => values.indexOf(it) !== at);
+const shapesOf = (...files) => files.flat().map(([, english = '']) => shapeOf(english));
+const [rows, used] = [[messages, commands, indirect, errors].flat(), new Set(strings.map(shapeOf))];
+const [forAll, forCommands] = [new Set(shapesOf(messages, indirect)), new Set(shapesOf(commands))];
+const isKnown = (path, text) => forAll.has(shapeOf(text)) || (path.startsWith('node/src/') && forCommands.has(shapeOf(text)));
+const pages = join(root, 'node/console/src');
+const scripts = readdirSync(pages, { recursive: true }).filter(it => /\.tsx?$/.test(it)).map(it => readFileSync(join(pages, it), 'utf8')).join();
+for (const it of [...repeated(rows.map(([code]) => code)), ...repeated(shapesOf(messages, commands))]) faults.push(`the catalogue has ${it} twice`);
+for (const [code, english] of [...messages, ...commands]) expect(used.has(shapeOf(english)), `${code} is unused: delete it, or move it to indirect.txt if a release stored or sends it`);
+for (const [code] of errors) expect(codes.includes(code) || strings.includes(code) || scripts.includes(`'${code}'`) || code.endsWith('*'), `the error ${code} is unused`);
+for (const { path, text } of templates) expect(isKnown(path, text), `${path}: the catalogue lacks ${JSON.stringify(shapeOf(text))}`);
+for (const [code, english = '', chinese = '', ...rest] of rows) {
+  let position = 0;
+  expect(english && !rest.length && /[^ -~]/.test(chinese), `${code} needs one English and one Chinese text`);
+  expect(placeholders(english.replace(/\{\w+\}/g, () => `{${++position}}`)) === placeholders(chinese), `${code} loses a parameter`);
+}
+
 const internal = JSON.parse(readFileSync(new URL('internal_texts.json', import.meta.url), 'utf8'));
-const shapes = new Set([...Object.values(MESSAGES).map(([english]) => shapeOf(english)), ...internal]);
-for (const { path, text } of texts) expect(shapes.has(shapeOf(text)), `${path}: no code in i18n/messages for ${JSON.stringify(shapeOf(text))}`);
+for (const { path, text } of texts) expect(isKnown(path, text) || internal.includes(shapeOf(text)), `${path}: the catalogue lacks ${JSON.stringify(shapeOf(text))}`);
 for (const code of codes) expect(ERRORS[code] || FOR_PROGRAMS.test(code) || ALIKE.test(code), `the error ${code} has no translations`);
 for (const column of columns) expect(COLUMNS[column], `the CSV column ${column} is not in i18n/tables.ts`);
 
@@ -59,14 +78,23 @@ for (const [code, [english, chinese]] of [ERRORS, MESSAGES, TEXT, ...Object.valu
 }
 
 for (const [code, [english, chinese]] of Object.entries(MESSAGES)) {
-  let position = 0;
-  expect(placeholders(english.replace(/\{\w+\}/g, () => `{${++position}}`)) === placeholders(chinese), `${code} loses a parameter`);
   const shown = inChinese(english.replace(/\{(\w+)\}/g, (_, kind, at) => (english[at - 1] === '}' && kind === 'phrase' ? '' : (SAMPLES[kind] ?? Object.keys(TERMS[kind])[0]))));
   expect(!hasEnglish(shown), `${code} is shown as ${shown}`);
   expect(!/^(access|clinical|identity)\./.test(code) || !/账本|检查点|核心节点/.test(chinese), `${code} has a ledger term, and doctors read it`);
 }
 
 for (const [english, chinese] of CASES) expect(inChinese(english) === chinese, `${english} is shown as ${inChinese(english)}`);
+
+// The code decides, whatever the English says. Only an unknown code falls back on the English.
+const plain = text => ({ code: null, text, parameters: [] });
+const coded = (code, ...parameters) => ({ code, text: 'never', parameters });
+for (const [message, chinese] of [
+  [coded('health.failed', coded('health.cannot_read', plain('retry later, $& {1}。；'))), '失败：无法读取 retry later, $& {1}。；'],
+  [coded(null, coded('text'), plain(': '), coded('audit.roles', plain('physician'))), `never：角色：${TERMS.role.physician[1]}`],
+  [coded('health.failed', plain('Permission denied (os error 13)')), '失败：没有权限（系统错误 13）'],
+  [coded('of.a_later_release'), '从未'],
+  [coded('health.failed'), '从未'],
+]) assert.equal(fromCode(message), chinese);
 assert.equal(tableInChinese('user,detail,number\r\n"a,""b""\n",2 objects,\r\n'), '"用户","详情","序号"\r\n"a,""b""\n","2 个影像文件",\r\n');
 
 for (const fault of new Set(faults)) console.error(fault);

@@ -33,6 +33,7 @@ impl Process {
             .open(&log)
             .unwrap_or_else(|e| panic!("{}: {e}", log.display()));
         let errors = output.try_clone().expect("a second handle of the log");
+        crate::program::pin_locale(&mut command);
         command.stdin(Stdio::null()).stdout(output).stderr(errors);
         let child = command.spawn().unwrap_or_else(|e| panic!("{name}: {command:?}: {e}"));
         Process { name: name.to_string(), child, log }

@@ -61,11 +61,19 @@ impl Outcome {
     }
 }
 
+/// Tests expect English on any machine, unless they set `LC_ALL` themselves.
+pub(crate) fn pin_locale(command: &mut Command) {
+    if command.get_envs().all(|(name, _)| name != "LC_ALL") {
+        command.env("LC_ALL", "C.UTF-8");
+    }
+}
+
 /// Runs a command to its end.
 #[track_caller]
 pub fn run(mut command: Command) -> Outcome {
     let [stdout, stderr] = [(); 2].map(|()| tempfile::NamedTempFile::new().expect("a temporary file"));
     let described = format!("{command:?}");
+    pin_locale(&mut command);
     command.stdin(Stdio::null());
     command.stdout(stdout.reopen().expect("our own file")).stderr(stderr.reopen().expect("our own file"));
     let mut child = command.spawn().unwrap_or_else(|e| panic!("{described}: {e}"));

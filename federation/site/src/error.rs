@@ -40,6 +40,7 @@ use crate::features::research::ResearchError;
 use crate::features::retention::RetentionError;
 use crate::features::sensitivity::SensitivityError;
 use crate::features::teaching::TeachingError;
+use crate::message;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
 use crate::store::VaultError;
@@ -112,7 +113,7 @@ pub enum SiteError {
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "input.", serialize_all = "snake_case")]
 pub enum InputError {
-    #[error("you cannot act for the site {0} at this node")]
+    #[error("{}", message!("you cannot act for the site {_0} at this node"))]
     ForeignCaller(SiteId),
     #[error(transparent)]
     InvalidIdentifier(#[from] IdentifierError),
@@ -120,9 +121,11 @@ pub enum InputError {
     InvalidUid(#[from] UidError),
     #[error(transparent)]
     InvalidSite(#[from] IdError),
-    #[error("the site {0} is configured but is not a member of the federation: follow `Add a township` in the manual")]
+    #[error("{}", message!(
+        "the site {_0} is configured but is not a member of the federation: follow `Add a township` in the manual"
+    ))]
     SiteNotMember(SiteId),
-    #[error("{0} is not a site of this federation")]
+    #[error("{}", message!("{_0} is not a site of this federation"))]
     UnknownSite(SiteId),
     #[error(transparent)]
     InvalidUser(#[from] UserIdError),

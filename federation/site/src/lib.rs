@@ -11,6 +11,7 @@ pub mod catalogue;
 pub mod clock;
 mod config;
 mod copy_port;
+pub mod delivery;
 mod error;
 pub mod features;
 pub mod ledger;
@@ -23,6 +24,7 @@ pub mod submission;
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
+pub mod text;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

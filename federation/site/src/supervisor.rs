@@ -14,16 +14,16 @@ use event_listener::Event;
 use futures::FutureExt;
 use tessera_consensus::UnixMillis;
 
-use crate::lock;
 use crate::ports::Runtime;
 use crate::retry::Backoff;
+use crate::{lock, message};
 
 const RESTART_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RESTART_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// A worker's fatal error.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("the {worker} task failed: {cause}")]
+#[error("{}", message!("the {worker} task failed: {cause}"))]
 pub struct WorkerFailed {
     pub worker: &'static str,
     pub cause: String,

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_base::time::rfc3339;
+use tessera_site::text::Message;
 use utoipa::ToSchema;
 
 use crate::operation::operations;
@@ -49,6 +50,9 @@ pub struct AuditEntry {
     pub patient: Vec<String>,
     pub study: Option<String>,
     pub detail: String,
+    /// Null if the record was stored without a code.
+    #[schema(value_type = Option<crate::message::MessageSchema>)]
+    pub coded_detail: Option<Message>,
 }
 
 #[derive(Serialize, ToSchema)]

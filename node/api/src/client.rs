@@ -16,6 +16,8 @@ use tokio::net::UnixStream;
 use crate::operation::{Call, Json};
 use crate::progress::{Line, Progress};
 
+use tessera_site::message;
+
 /// One line of an answer (a long history is the largest).
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -43,7 +45,7 @@ async fn exchange(
             ErrorKind::PermissionDenied => "permission denied: run this command as the user that runs the node",
             _ => "cannot connect to the node",
         };
-        anyhow::Error::from(error).context(format!("{}: {why}", socket.display()))
+        anyhow::Error::from(error).context(message!("{}: {why}", socket.display()))
     })?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let driver = tokio::spawn(connection);

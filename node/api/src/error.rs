@@ -6,6 +6,8 @@ use std::fmt::{self, Display};
 
 use tessera_base::{InvalidField, say};
 use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -45,11 +47,27 @@ pub struct Error {
     pub field: Option<&'static str>,
     pub refusal: Option<Box<HolderRefused>>,
     pub(crate) operator_text: Option<String>,
+    /// The messages that the texts above were made from.
+    pub(crate) sources: Vec<Message>,
 }
 
 impl Error {
     pub fn new(kind: Kind, code: &'static str, message: impl Display) -> Self {
-        Self { kind, code, message: message.to_string(), field: None, refusal: None, operator_text: None }
+        let sources = vec![Message::of(&message)];
+        Self { kind, code, message: message.to_string(), field: None, refusal: None, operator_text: None, sources }
+    }
+
+    /// A holder's refusal, with `reasons` in place of its own.
+    pub fn refused_by(refused: HolderRefused, mut reasons: Vec<Message>) -> Self {
+        let message = refusal_text(&refused.by, &refused.why, &reasons);
+        let error = Self::from(HolderRefused { reasons: reasons.iter().map(ToString::to_string).collect(), ..refused });
+        reasons.push(message);
+        Self { sources: reasons, ..error }
+    }
+
+    /// Its message, or a reason of its refusal, with the code and parameters.
+    pub fn coded(&self, text: &str) -> Message {
+        self.sources.iter().find(|it| it.as_str() == text).map_or_else(|| text.into(), Clone::clone)
     }
 
     /// A mistake in the request that has no code of its own.
@@ -75,19 +93,21 @@ impl Error {
     }
 
     /// Replaces the text for remote clients.
-    pub fn for_clients(self, message: impl Display) -> Self {
+    pub fn for_clients(mut self, message: impl Display) -> Self {
+        self.sources.push(Message::of(&message));
         Self { operator_text: Some(self.to_string()), message: message.to_string(), ..self }
     }
 
     /// Replaces the text for the operator.
-    pub fn for_operator(self, text: impl Display) -> Self {
+    pub fn for_operator(mut self, text: impl Display) -> Self {
+        self.sources.push(Message::of(&text));
         Self { operator_text: Some(text.to_string()), ..self }
     }
 }
 
 impl Display for Error {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(self.operator_text.as_ref().unwrap_or(&self.message))
+        write!(out, "{}", self.coded(self.operator_text.as_ref().unwrap_or(&self.message)))
     }
 }
 
@@ -113,7 +133,7 @@ impl From<InvalidField> for Error {
 
 /// The holder refused a study, temporarily or permanently, or this site refused to ask it.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("refused by {by}: {}", [std::slice::from_ref(.why), .reasons].concat().join("; "))]
+#[error("{}", refusal_text(.by, .why, .reasons))]
 pub struct HolderRefused {
     pub code: RefusalCode,
     /// The legal name of the site that refused.
@@ -122,6 +142,11 @@ pub struct HolderRefused {
     pub why: String,
     /// The site's own reasons. Each may start with a code and a colon.
     pub reasons: Vec<String>,
+}
+
+fn refusal_text(by: &str, why: &str, reasons: &[impl Display]) -> Message {
+    let reasons = reasons.iter().map(|it| Message::of(it));
+    message!("refused by {by}: {}", Message::join([Message::from(why)].into_iter().chain(reasons), "; "))
 }
 
 impl From<HolderRefused> for Error {
@@ -145,7 +170,7 @@ macro_rules! require {
     ($condition:expr, $($text:tt)+) => {{
         let holds: bool = $condition;
         if !holds {
-            return Err($crate::Error::refused(format!($($text)+)));
+            return Err($crate::Error::refused($crate::message!($($text)+)));
         }
     }};
 }

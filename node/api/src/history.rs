@@ -8,6 +8,8 @@ use crate::patient_details::PatientDetails;
 use crate::sensitivity::{SensitiveMark, Visibility};
 use crate::states::states;
 
+use tessera_site::text::Message;
+
 operations! {
     /// Looking a patient up.
     pub trait HistoryApi {
@@ -60,6 +62,9 @@ pub struct HistoryDone {
     pub studies: Vec<HistoryStudy>,
     /// What could not be told, and why: never silently left out.
     pub missing: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_missing: Vec<Message>,
     /// The federation could not be searched in full. This hospital's own studies are listed; others may be missing.
     #[serde(default)]
     pub partial: bool,
@@ -69,6 +74,9 @@ pub struct HistoryDone {
     /// Where no study was found: similar identifiers that may have been meant.
     #[serde(default)]
     pub hints: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_hints: Vec<Message>,
     /// The federation lets an encounter with a patient notice open ordinary studies without a consent code.
     #[serde(default)]
     pub encounter_access: bool,
@@ -181,6 +189,8 @@ pub struct LookupsDone {
     pub days_confirmed: u64,
     /// What the ledger has otherwise, in sentences.
     pub warnings: Vec<String>,
+    #[serde(default)]
+    pub coded_warnings: Vec<Message>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

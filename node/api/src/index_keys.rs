@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct IndexKeys {
     /// Whether the core holds new keys in shares.
@@ -33,12 +36,14 @@ pub struct KeyHolder {
 
 impl IndexKeys {
     /// Which years are protected, in one line.
-    pub fn summary(&self) -> String {
+    pub fn coded_summary(&self) -> Message {
         match (self.exposed_from, self.protected_from) {
             (_, None) => "all years are exposed: each core node holds their keys whole".into(),
             (None, Some(_)) => "all years are protected: no node holds a whole key".into(),
-            (Some(first), Some(from)) if first + 1 >= from => format!("protected from {from}; {first} stays exposed"),
-            (Some(first), Some(from)) => format!("protected from {from}; {first} to {} stay exposed", from - 1),
+            (Some(first), Some(from)) if first + 1 >= from => message!("protected from {from}; {first} stays exposed"),
+            (Some(first), Some(from)) => message!("protected from {from}; {first} to {} stay exposed", from - 1),
         }
     }
+
+    in_english!(summary(&self) -> String = coded_summary);
 }

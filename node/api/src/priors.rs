@@ -7,6 +7,8 @@ use crate::consultation::Consultation;
 use crate::history::HistoryStudy;
 use crate::operation::operations;
 
+use tessera_site::text::Message;
+
 operations! {
     /// The other studies of a case's patient.
     pub trait PriorApi {
@@ -29,6 +31,9 @@ pub struct CaseHistory {
     pub studies: Vec<HistoryStudy>,
     /// What could not be found out.
     pub missing: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_missing: Vec<Message>,
     /// The age of this node's index.
     pub freshness_ms: Option<u64>,
 }

@@ -11,6 +11,8 @@ use crate::patient_details::PatientDetails;
 use crate::policy::PolicyOutcome;
 use crate::states::states;
 
+use tessera_site::text::Message;
+
 operations! {
     /// Order checks, decisions and alerts.
     pub trait RecognitionApi {
@@ -254,6 +256,9 @@ pub struct OrderCheck {
     pub candidates: Vec<Candidate>,
     /// What could not be found out.
     pub missing: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_missing: Vec<Message>,
     /// The time of the newest certified checkpoint.
     pub as_of: Option<String>,
     /// The catalogue is the starter set.

@@ -7,6 +7,8 @@ use crate::membership::NodeRole;
 use crate::operation::operations;
 use crate::states::states;
 
+use tessera_site::text::Message;
+
 operations! {
     /// The node's status.
     pub trait StatusApi {
@@ -66,12 +68,25 @@ pub struct StatusDone {
     pub index_keys: Option<crate::index_keys::IndexKeys>,
     #[serde(default)]
     pub harvests: Vec<crate::harvest::Harvest>,
+    #[serde(default)]
+    pub queues: Vec<crate::delivery::DeliveryQueue>,
     /// Entries of the ledger by kind.
     pub entries: Vec<(String, u64)>,
     /// On an observer: what the sites hold, by month, newest first.
     pub volumes: Vec<VolumeShown>,
     /// What needs a person's attention.
     pub warnings: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_warnings: Vec<Message>,
+}
+
+impl StatusDone {
+    /// The warnings, also of a node whose release sends no codes.
+    pub fn warning_messages(&self) -> Vec<Message> {
+        let uncoded = self.warnings.iter().skip(self.coded_warnings.len()).map(|it| Message::of(it));
+        self.coded_warnings.iter().cloned().chain(uncoded).collect()
+    }
 }
 
 /// Today's identifier keys, counted under the yearly key that was used most.

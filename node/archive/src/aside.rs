@@ -12,6 +12,8 @@ use std::sync::atomic::Ordering;
 
 use tessera_base::config::DicomConfig;
 use tessera_site::catalogue::{self, CatalogueError};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 use tessera_storage::engine::View;
 
 use crate::ingest::{IngestError, Origin};
@@ -54,11 +56,13 @@ impl Drop for Room {
 }
 
 /// What the operator should look at: the bound is near, or reached.
-pub fn warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<String>, CatalogueError> {
+pub fn coded_warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<Message>, CatalogueError> {
     let (kept, bytes_max) = (catalogue::unlisted_bytes(view)?, dicom.unlisted_senders_bytes_max);
-    let sentence = format!(
+    let sentence = message!(
         "objects from unregistered senders use {kept} of {bytes_max} bytes of quarantine space; beyond that limit, \
          every device missing from `tessera ae list` is refused, including your own"
     );
     Ok(Some(sentence).filter(|_| kept >= bytes_max / 10 * 9 && kept > 0).into_iter().collect())
 }
+
+in_english!(warnings(view: &dyn View, dicom: &DicomConfig) -> Result<Vec<String>, CatalogueError> = coded_warnings);

@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 use tessera_storage::engine::{Batch, View};
 
 use crate::charsets;
@@ -64,7 +66,7 @@ pub fn note(view: &dyn View, arriving: &ObjectRecord, batch: &mut Batch) -> Resu
 }
 
 /// What the operator should look at, in words; what a setting has answered since is left out.
-pub fn warnings(view: &dyn View, devices: &[Arc<Device>], now_ms: u64) -> Result<Vec<String>, CatalogueError> {
+pub fn coded_warnings(view: &dyn View, devices: &[Arc<Device>], now_ms: u64) -> Result<Vec<Message>, CatalogueError> {
     // Each device may have one line more than are told apart.
     let flags: Vec<Flag> = catalogue::read_all(view, b"f", 2 * FLAGS_MAX)?;
     let answered =
@@ -75,10 +77,15 @@ pub fn warnings(view: &dyn View, devices: &[Arc<Device>], now_ms: u64) -> Result
     Ok(current.take(SHOWN_MAX).map(|flag| sentence(&flag)).collect())
 }
 
-fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
+in_english!(
+    warnings(view: &dyn View, devices: &[Arc<Device>], now_ms: u64) -> Result<Vec<String>, CatalogueError>
+        = coded_warnings
+);
+
+fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> Message {
     const CHECK: &str = "check that names and descriptions display correctly";
     if calling_ae.is_empty() {
-        return format!(
+        return message!(
             "{objects} imported objects have text in an ambiguous character set ({note}): {CHECK}, and that \
              dicom.default_character_set suits this site"
         );
@@ -87,7 +94,7 @@ fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> String {
         true => "have text in an ambiguous character set",
         false => "do not match their declared character set",
     };
-    format!(
+    message!(
         "{objects} objects from {calling_ae} {problem} ({note}): {CHECK}, and set character_set for this sender \
          (`tessera ae add --character-set`)"
     )

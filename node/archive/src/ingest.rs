@@ -15,6 +15,7 @@ use tessera_dicom::report::appraise;
 use tessera_dicom::source::Source;
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Receipt, algorithms, outside};
 use tessera_site::features::reports::is_from_algorithm;
+use tessera_site::message;
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Receipt as PackReceipt, ReceiptId, StoreError};
 
@@ -57,9 +58,9 @@ pub enum IngestError {
     #[error(transparent)]
     NotUnderstood(#[from] DataSetError),
     // A DICOM sender sees the first 64 characters.
-    #[error("{what} differs between command and data set: {announced}, {data_set}")]
+    #[error("{}", message!("{what} differs between command and data set: {announced}, {data_set}"))]
     Mismatch { what: &'static str, announced: String, data_set: String },
-    #[error("unregistered sender; quarantine full ({bytes_max} bytes)")]
+    #[error("{}", message!("unregistered sender; quarantine full ({bytes_max} bytes)"))]
     UnlistedFull { bytes_max: u64 },
     #[error(transparent)]
     Archive(#[from] ArchiveError),

@@ -21,6 +21,8 @@ use tessera_dicom::identifiers::Uid;
 use tessera_dicom::source::in_file;
 use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::{self, CATALOGUE, CatalogueError, ObjectRecord, Receipt};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 use tessera_storage::engine::{Batch, View};
 use tessera_storage::pixels::{ObjectHash, RecordKind, Recovered, StoreError};
 
@@ -91,10 +93,10 @@ fn notes(view: &dyn View, kind: u8) -> Result<Vec<Note>, CatalogueError> {
 }
 
 /// What the operator should look at, in words.
-pub fn warnings(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
+pub fn coded_warnings(view: &dyn View) -> Result<Vec<Message>, CatalogueError> {
     let unfiled: Vec<Unfiled> = catalogue::read_all(view, &[UNFILED], UNFILED_MAX)?;
     let sentence = |first: &Unfiled| {
-        format!(
+        message!(
             "{} received objects could not be catalogued and are not shown ({}); the node retries at every start",
             unfiled.len(),
             first.why
@@ -102,6 +104,8 @@ pub fn warnings(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
     };
     Ok(unfiled.first().map(sentence).into_iter().collect())
 }
+
+in_english!(warnings(view: &dyn View) -> Result<Vec<String>, CatalogueError> = coded_warnings);
 
 /// Which of these bytes wait to be filed: their sender heard success.
 pub(super) fn waiting(view: &dyn View, hashes: &BTreeSet<[u8; 32]>) -> Result<BTreeSet<[u8; 32]>, CatalogueError> {

@@ -13,6 +13,7 @@
 use tessera_base::time::now_ms;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, Justification, Outcome, Reason};
 use tessera_site::catalogue::{self, CatalogueError, Disposition, ObjectRecord, Quarantine, summary};
+use tessera_site::message;
 use tessera_storage::engine::{Batch, Ticket};
 use tessera_storage::pixels::ObjectHash;
 
@@ -31,10 +32,10 @@ pub enum Action {
 pub enum Undecided {
     #[error("the item is no longer quarantined")]
     Gone,
-    #[error(
+    #[error("{}", message!(
         "{}; it cannot be released: have it resent, or save it to a file, correct it and import the file",
         quarantine_sentence(*.0)
-    )]
+    ))]
     Unsound(Quarantine),
     #[error(
         "its Study Instance UID belongs to another patient in this archive, so it cannot be released. If the study was \
@@ -48,7 +49,7 @@ pub enum Undecided {
          Instance UID and import the file"
     )]
     OtherSeries,
-    #[error("cannot read the stored object: {0:#}")]
+    #[error("{}", message!("cannot read the stored object: {_0:#}"))]
     Unreadable(anyhow::Error),
     #[error(transparent)]
     Catalogue(#[from] CatalogueError),

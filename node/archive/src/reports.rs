@@ -20,6 +20,7 @@ use tessera_site::catalogue::{self, Disposition, ObjectRecord, StudyRecord, summ
 use tessera_site::features::consultation::derived_uid;
 pub use tessera_site::features::consultation::report_uids as consultation_report_uids;
 use tessera_site::features::reports::{Standing, standings};
+use tessera_site::message;
 use tessera_site::ports::ReportFacts;
 use tessera_storage::pixels::ObjectHash;
 use tessera_storage::pixels::StoreError;
@@ -58,7 +59,7 @@ pub fn subject_from(it: catalogue::Description) -> Subject {
 
 /// The report itself is at fault, and not the node.
 fn invalid(cause: impl Into<anyhow::Error>) -> Error {
-    Error::invalid("file", tessera_base::say::whole(&cause.into()))
+    Error::invalid("file", tessera_base::say::coded(&cause.into()))
 }
 
 fn withdrawn() -> Error {
@@ -220,7 +221,7 @@ impl Archive {
                 Err(Error::refused("the study has another report with this SOP Instance UID; both are kept for review"))
             }
             Disposition::Quarantined(why) => {
-                Err(Error::refused(format!("the report was quarantined ({why:?}); see the quarantine list")))
+                Err(Error::refused(message!("the report was quarantined ({why:?}); see the quarantine list")))
             }
         }
     }

@@ -16,6 +16,7 @@ use tessera_api::{Error, Result, require};
 use tessera_base::time::rfc3339;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
+use tessera_site::message;
 use tessera_storage::pixels::ObjectHash;
 
 use crate::Archive;
@@ -27,7 +28,7 @@ pub const ITEMS_MAX: usize = 10_000;
 
 fn ids(texts: &[String]) -> Result<BTreeSet<ItemId>> {
     let parsed: Result<BTreeSet<_>, _> = texts.iter().map(|text| ItemId::parse(text)).collect();
-    let ids = parsed.map_err(|error| Error::refused(format!("{error}; `tessera quarantine` lists the IDs")))?;
+    let ids = parsed.map_err(|error| Error::refused(message!("{error}; `tessera quarantine` lists the IDs")))?;
     require!(ids.len() <= ITEMS_MAX, "at most {ITEMS_MAX} items at a time");
     Ok(ids)
 }

@@ -15,6 +15,8 @@ use std::time::Duration;
 use tessera_base::locked;
 use tessera_base::tables::TABLES;
 use tessera_base::time::now_ms;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 use tessera_storage::pixels::{ScrubCursor, ScrubReport};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -176,21 +178,25 @@ impl Condition {
 
 impl Archive {
     /// Says so if the damage check will not finish its round in time.
-    pub fn scrub_warning(&self) -> Option<String> {
+    pub fn coded_scrub_warning(&self) -> Option<Message> {
         locked(&self.condition().round).as_ref()?.warning(&self.config.archive, now_ms())
     }
 
+    in_english!(scrub_warning(&self) -> Option<String> = coded_scrub_warning);
+
     /// What people have to know of the disk's condition, in sentences that say what helps.
-    pub fn damage_sentences(&self) -> anyhow::Result<Vec<String>> {
+    pub fn coded_damage_sentences(&self) -> anyhow::Result<Vec<Message>> {
         let mut sentences = self.image_damage()?;
         if let Some(what) = &*locked(&self.condition().database) {
-            sentences.push(format!(
+            sentences.push(message!(
                 "the archive database is corrupt ({what}): the affected records cannot be read. Stop the node and \
                  restore its directory from backup"
             ));
         }
         Ok(sentences)
     }
+
+    in_english!(damage_sentences(&self) -> anyhow::Result<Vec<String>> = coded_damage_sentences);
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::annotations;
 use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, outside, summary};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::message;
 use tessera_storage::pixels::{LargeWriter, StoreError};
 
 use crate::access::{Access, AccessError};
@@ -40,20 +41,20 @@ pub struct Upload {
 /// Why a file was not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum UploadError {
-    #[error("{0}; send DICOM files (PS3.10)")]
+    #[error("{}", message!("{_0}; send DICOM files (PS3.10)"))]
     NotDicom(#[from] Part10Error),
     #[error("a DICOMDIR is not stored; send the files that it lists")]
     Directory,
-    #[error("transfer syntax {0} is not supported; convert the file")]
+    #[error("{}", message!("transfer syntax {_0} is not supported; convert the file"))]
     Syntax(Uid),
     #[error("the object belongs to another study than the one in the address")]
     OtherStudy,
     #[error("the study belongs to another site of this node; upload it with an account of that site")]
     OtherSite,
-    #[error(
-        "this archive has a patient with the same ID and another {0}; if the images come from another institution, \
+    #[error("{}", message!(
+        "this archive has a patient with the same ID and another {_0}; if the images come from another institution, \
          upload them as outside images (origin=outside)"
-    )]
+    ))]
     OtherPatient(String),
     #[error("the study is another member's and was exported from this node; open it from the patient's history")]
     Shared,
@@ -61,7 +62,7 @@ pub enum UploadError {
     Rewrite(CorrectionError),
     #[error(transparent)]
     Ingest(#[from] IngestError),
-    #[error("the upload was interrupted: {0}; send it again")]
+    #[error("{}", message!("the upload was interrupted: {_0}; send it again"))]
     Interrupted(String),
 }
 

@@ -35,6 +35,7 @@ use tessera_consensus::raft::cluster::Timing;
 use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole};
 use tessera_federation::net::proxy::Proxy;
 use tessera_federation::net::{RELAYS_MAX, RelayBudget};
+use tessera_site::message;
 
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
@@ -55,7 +56,10 @@ use tessera_dicom::charset::{CharacterSet, CharacterSets};
 /// Why a configuration was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
-    #[error("cannot read {path}: {source}; run `tessera init` to create a node, or specify its directory with --dir")]
+    #[error("{}", message!(
+        "cannot read {path}: {source}; run `tessera init` to create a node, or specify its directory with --dir",
+        path = path.display()
+    ))]
     Read { path: PathBuf, source: std::io::Error },
     #[error("{path}: {message}")]
     Parse { path: PathBuf, message: String },

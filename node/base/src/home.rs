@@ -28,6 +28,7 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::FederationId;
 use tessera_consensus::keys::SigningKey;
+use tessera_site::message;
 use zeroize::Zeroizing;
 
 pub use self::key_file::KeyFile;
@@ -40,34 +41,46 @@ pub enum HomeError {
     Io { path: PathBuf, source: std::io::Error },
     #[error("{0} already contains a node; choose another directory")]
     Exists(PathBuf),
-    #[error("{0} contains an incompletely initialised node: run `tessera init` again")]
+    #[error("{}", message!(
+        "{path} contains an incompletely initialised node: run `tessera init` again",
+        path = _0.display()
+    ))]
     Unfinished(PathBuf),
     #[error("another `tessera init` is running and has locked {0}")]
     BeingMade(PathBuf),
     #[error("{0} already exists and may be in use; choose another file, or remove it")]
     InTheWay(PathBuf),
-    #[error("{path} is damaged ({why}); restore it from a backup")]
+    #[error("{}", message!("{path} is damaged ({why}); restore it from a backup", path = path.display()))]
     Damaged { path: PathBuf, why: String },
-    #[error(
+    #[error("{}", message!(
         "{path} is accessible to all users of this machine (mode {mode:03o}), and its keys let anyone impersonate \
-         this node. If nobody has read it, run chmod 600 {path}. Otherwise this node needs a new identity"
-    )]
+         this node. If nobody has read it, run chmod 600 {path}. Otherwise this node needs a new identity",
+        path = path.display()
+    ))]
     Exposed { path: PathBuf, mode: u32 },
-    #[error(
-        "{0} is missing. A core node restored from a backup without its core directory must rejoin under a new \
-         identity"
-    )]
+    #[error("{}", message!(
+        "{path} is missing. A core node restored from a backup without its core directory must rejoin under a new \
+         identity",
+        path = _0.display()
+    ))]
     NoCheckpointKey(PathBuf),
-    #[error(
+    #[error("{}", message!(
         "cannot decrypt the node's keys with the key file {path}: {why}. Put the node's key file there, or name it in \
-         TESSERA_KEY_FILE"
-    )]
+         TESSERA_KEY_FILE",
+        path = path.display()
+    ))]
     KeyFile { path: PathBuf, why: String },
-    #[error("{0} holds an unfinished restore: run `tessera restore` again")]
+    #[error("{}", message!("{path} holds an unfinished restore: run `tessera restore` again", path = _0.display()))]
     Restoring(PathBuf),
-    #[error("{0} is prepared for a move: run `tessera move finish` in the directory that is to be used from now on")]
+    #[error("{}", message!(
+        "{path} is prepared for a move: run `tessera move finish` in the directory that is to be used from now on",
+        path = _0.display()
+    ))]
     Moving(PathBuf),
-    #[error("{0} belongs to another user: run this command as that user, for example with `sudo -u tessera`")]
+    #[error("{}", message!(
+        "{path} belongs to another user: run this command as that user, for example with `sudo -u tessera`",
+        path = _0.display()
+    ))]
     NotOwner(PathBuf),
 }
 

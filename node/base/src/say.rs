@@ -9,6 +9,9 @@ use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::process;
 
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
+
 /// What shells report for a program that a closed pipe ended: 128 + SIGPIPE.
 const CLOSED_PIPE: i32 = 141;
 
@@ -52,15 +55,17 @@ pub fn error(text: &str) {
 }
 
 /// An error with its causes, each once: many say their cause themselves.
-pub fn whole(error: &anyhow::Error) -> String {
-    let mut text = error.to_string();
-    for cause in error.chain().skip(1).map(ToString::to_string) {
-        if !text.contains(&cause) {
-            text = format!("{text}: {cause}");
+pub fn coded(error: &anyhow::Error) -> Message {
+    let mut text = Message::of(error);
+    for cause in error.chain().skip(1) {
+        if !text.as_str().contains(&cause.to_string()) {
+            text = message!("{text}: {cause}");
         }
     }
     text
 }
+
+in_english!(whole(error: &anyhow::Error) -> String = coded);
 
 /// The text as a terminal may have it.
 pub fn plain(text: &str) -> String {

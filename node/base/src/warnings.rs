@@ -5,6 +5,9 @@ use std::sync::Mutex;
 
 use crate::locked;
 
+use tessera_site::in_english;
+use tessera_site::text::Message;
+
 /// A worker that has run this long since it crashed has recovered.
 pub const CRASH_SHOWN_MS: u64 = 10 * 60_000;
 /// A member that has caused no trouble for this long has stopped.
@@ -31,10 +34,14 @@ impl Warnings {
 /// A condition that a retry loop keeps running into. It expires unless it is seen again, because the loop may end
 /// without ever succeeding. Times are monotonic milliseconds.
 #[derive(Default)]
-pub struct Recurring(Mutex<Option<(String, u64)>>);
+pub struct Recurring(Mutex<Option<(Message, u64)>>);
 
 impl Recurring {
     pub fn set(&self, what: String, now_ms: u64) {
+        self.set_coded(what.into(), now_ms);
+    }
+
+    pub fn set_coded(&self, what: Message, now_ms: u64) {
         *locked(&self.0) = Some((what, now_ms));
     }
 
@@ -42,25 +49,33 @@ impl Recurring {
         *locked(&self.0) = None;
     }
 
-    pub fn get(&self, now_ms: u64) -> Option<String> {
+    pub fn coded(&self, now_ms: u64) -> Option<Message> {
         locked(&self.0).clone().filter(|(_, seen_ms)| now_ms.saturating_sub(*seen_ms) < RECURRENCE_MS).map(|it| it.0)
     }
+
+    in_english!(get(&self, now_ms: u64) -> Option<String> = coded);
 }
 
 /// That another core node holds a different ledger. It is over once this node's ledger is certified up to that point
 /// and the other node has stopped disagreeing.
 #[derive(Default)]
-pub struct Disagreement(Mutex<Option<(String, u64, u64)>>);
+pub struct Disagreement(Mutex<Option<(Message, u64, u64)>>);
 
 impl Disagreement {
     pub fn set(&self, what: String, size: u64, now_ms: u64) {
+        self.set_coded(what.into(), size, now_ms);
+    }
+
+    pub fn set_coded(&self, what: Message, size: u64, now_ms: u64) {
         *locked(&self.0) = Some((what, size, now_ms));
     }
 
-    pub fn get(&self, certified_size: u64, now_ms: u64) -> Option<String> {
+    pub fn coded(&self, certified_size: u64, now_ms: u64) -> Option<Message> {
         let (what, size, seen_ms) = locked(&self.0).clone()?;
         (certified_size < size || now_ms.saturating_sub(seen_ms) < RECURRENCE_MS).then_some(what)
     }
+
+    in_english!(get(&self, certified_size: u64, now_ms: u64) -> Option<String> = coded);
 }
 
 #[cfg(test)]

@@ -16,7 +16,8 @@ use tessera_site::features::film::{
     self, ExpertStatus, FilmError, Issued, LinkStatus, Settings, Text, TextGateway, Token,
 };
 use tessera_site::ports::Runtime;
-use tessera_site::{Site, SiteError};
+use tessera_site::text::Message;
+use tessera_site::{Site, SiteError, in_english, message};
 
 use crate::sms::SmsGateway;
 
@@ -93,14 +94,16 @@ impl Desk {
     }
 
     pub fn note_overload(&self, work: &str) {
-        let warning = format!("the patient portal is turning away {work}, because all places for them are taken");
-        self.overload.set(warning, self.site.base.ports.runtime.monotonic().0);
+        let warning = message!("the patient portal is turning away {work}, because all places for them are taken");
+        self.overload.set_coded(warning, self.site.base.ports.runtime.monotonic().0);
     }
 
-    pub fn warning(&self) -> Option<String> {
+    pub fn coded_warning(&self) -> Option<Message> {
         let now_ms = self.site.base.ports.runtime.monotonic().0;
-        self.overload.get(now_ms).or_else(|| self.text_failure.get(now_ms))
+        self.overload.coded(now_ms).or_else(|| self.text_failure.coded(now_ms))
     }
+
+    in_english!(warning(&self) -> Option<String> = coded_warning);
 
     pub(crate) fn slip(&self, Issued { status, token, code, hospital, study }: Issued) -> Result<IssuedLink> {
         let portal =

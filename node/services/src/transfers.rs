@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use tessera_base::exposition::Exposition;
 use tessera_base::time::now_ms;
-use tessera_site::Site;
 use tessera_site::features::transfers::{Phase, Queue, STUCK_MINUTES};
+use tessera_site::text::Message;
+use tessera_site::{Site, in_english, message};
 
-pub fn warning(site: &Site) -> Option<String> {
+pub fn coded_warning(site: &Site) -> Option<Message> {
     let stuck = site.transfer_queue.select(|it| it.record.is_stuck(now_ms()));
     let holders = stuck.iter().filter_map(|it| Some(site.base.ledger.site_name(it.record.holder.as_ref()?)));
     let holders = Vec::from_iter(BTreeSet::from_iter(holders)).join(", ");
     (!stuck.is_empty()).then(|| {
-        format!(
+        message!(
             "{} transfers{}{holders} have brought nothing for {STUCK_MINUTES} minutes and are being retried; \
              `tessera transfer list` shows why",
             stuck.len(),
@@ -20,6 +21,8 @@ pub fn warning(site: &Site) -> Option<String> {
         )
     })
 }
+
+in_english!(warning(site: &Site) -> Option<String> = coded_warning);
 
 pub fn write_metrics(queue: &Queue, out: &mut Exposition) {
     let (unfinished, totals) = (queue.select(|it| it.record.end.is_none()), queue.totals());

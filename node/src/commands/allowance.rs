@@ -7,7 +7,9 @@ use tessera_api::{self as api};
 use tessera_base::time::now_ms;
 use tessera_clinical::Day;
 use tessera_site::features::policy::PolicyDocument;
+use tessera_site::message;
 use tessera_site::patient_keys::{ExtraAllowance, LookupAllowances};
+use tessera_site::text::Message;
 
 use super::{call, policy};
 use crate::cli::Allowance;
@@ -30,7 +32,7 @@ pub async fn run(Allowance { draft, node, live, backfill, days }: Allowance) -> 
 }
 
 /// The budget as `tessera status` prints it.
-pub fn budget_text(LookupBudgetShown { live, backfill, reserve, resets_at, .. }: &LookupBudgetShown) -> String {
-    let left = |pool: &PoolShown| format!("{} of {}", pool.remaining, pool.allowed);
-    format!("keys left until {resets_at}: {} live, {} backfill, {} reserve", left(live), left(backfill), left(reserve))
+pub fn budget_text(LookupBudgetShown { live, backfill, reserve, resets_at, .. }: &LookupBudgetShown) -> Message {
+    let left = |pool: &PoolShown| message!("{} of {}", pool.remaining, pool.allowed);
+    message!("keys left until {resets_at}: {} live, {} backfill, {} reserve", left(live), left(backfill), left(reserve))
 }

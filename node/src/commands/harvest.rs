@@ -6,6 +6,8 @@ use anyhow::{Context, bail};
 use tessera_api::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
 use tessera_api::{self as api};
 use tessera_base::say::say;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{call, json};
 use crate::cli::{self, Dir, OfDevice};
@@ -65,18 +67,18 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn summary(harvest: &Harvest) -> String {
+pub(super) fn summary(harvest: &Harvest) -> Message {
     let Harvest { device, declared, pinned, .. } = harvest;
     let state = match (harvest.state, harvest.position.as_deref()) {
         (HarvestState::Listing, None) => "listing".into(),
         (HarvestState::Listing, Some("undated")) => "listing the studies without a date or time".into(),
-        (HarvestState::Listing, Some(date)) => format!("listing, now at {date} and going back"),
+        (HarvestState::Listing, Some(date)) => message!("listing, now at {date} and going back"),
         (HarvestState::Following, _) => "listed, and following new studies".into(),
-        (HarvestState::Waiting, _) => format!("waiting for its hours ({})", harvest.hours.as_deref().unwrap_or("all")),
+        (HarvestState::Waiting, _) => message!("waiting for its hours ({})", harvest.hours.as_deref().unwrap_or("all")),
         (HarvestState::Interrupted, _) => "interrupted".into(),
         (HarvestState::Paused, _) => "paused".into(),
     };
-    format!("{device}: {state}; {} studies indexed, {pinned} of them pinned", declared + pinned)
+    message!("{device}: {state}; {} studies indexed, {pinned} of them pinned", declared + pinned)
 }
 
 fn print_absences(Harvest { device, withdrawn, missing, missing_examples, .. }: &Harvest) {

@@ -16,6 +16,8 @@ use tessera_member::backup::repository::{Damaged, Repository};
 use tessera_member::backup::restore::Backup;
 use tessera_member::off_site;
 use tessera_member::off_site::sheet::{Location, Sheet};
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::backup;
 use crate::cli::{self, NamedCopy, OffSite};
@@ -49,16 +51,20 @@ pub async fn run(command: OffSite) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn summary(copy: &OffSiteStatus) -> String {
+pub fn summary(copy: &OffSiteStatus) -> Message {
     let state = match (copy.copied_at, copy.unprotected_seconds) {
         (None, _) if copy.failure.is_some() => "unavailable; do not rely on it".into(),
         (_, 0) if copy.failure.is_some() => "failing; it had every image at its last success".into(),
-        (None, _) => format!("not yet complete, {} to upload", HumanBytes(copy.pending_bytes)),
+        (None, _) => message!("not yet complete, {} to upload", HumanBytes(copy.pending_bytes)),
         (_, 0) => "every image is protected".into(),
-        (_, seconds) => format!("the oldest unprotected image is {seconds} s old"),
+        (_, seconds) => message!("the oldest unprotected image is {seconds} s old"),
     };
     let has_gaps = copy.missing_packs + copy.damaged_chunks > 0;
-    format!("{:<20} {state}{}", copy.name, if has_gaps { ", except for damaged or missing data" } else { "" })
+    message!(
+        "{:<20} {state}{}",
+        Message::verbatim(&copy.name),
+        if has_gaps { ", except for damaged or missing data" } else { "" }
+    )
 }
 
 fn show(copy: &OffSiteStatus) {

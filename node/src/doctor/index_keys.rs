@@ -3,6 +3,7 @@
 use tessera_api::index_keys::{KeyHolder, KeySharing};
 use tessera_api::membership::NodeRole;
 use tessera_api::status::StatusDone;
+use tessera_site::message;
 
 use super::{Check, Finding, found};
 
@@ -11,10 +12,10 @@ const CHECK: &str = "index keys";
 pub(super) fn checks(status: &StatusDone) -> Vec<Check> {
     let Some(keys) = &status.index_keys else { return Vec::new() };
     let advice = if keys.is_approved { "" } else { ". A core of three or more can run `tessera protect-index`" };
-    let mut checks = vec![found(CHECK, Finding::Good, format!("{}{advice}", keys.summary()))];
+    let mut checks = vec![found(CHECK, Finding::Good, message!("{}{advice}", keys.coded_summary()))];
     if !keys.pending_years.is_empty() {
         let years: Vec<String> = keys.pending_years.iter().map(u16::to_string).collect();
-        let says = format!(
+        let says = message!(
             "the keys of {} are being generated or reshared: keep all present and former core nodes running",
             years.join(", ")
         );
@@ -30,11 +31,11 @@ pub(super) fn checks(status: &StatusDone) -> Vec<Check> {
 
 fn seats(KeySharing { needed, holders }: &KeySharing, is_up: &dyn Fn(&str) -> bool) -> Check {
     let up = holders.iter().filter(|holder| is_up(&holder.name)).count();
-    let says = format!("{up} of {} share holders are connected, and a new patient needs {needed}", holders.len());
+    let says = message!("{up} of {} share holders are connected, and a new patient needs {needed}", holders.len());
     if up > *needed {
         return found(CHECK, Finding::Good, says);
     }
-    let says = format!(
+    let says = message!(
         "{says}. If fewer than {needed} survive, the index is lost for good: start or restore the others, or promote \
          another node"
     );
@@ -47,7 +48,7 @@ fn backups(KeySharing { needed, holders }: &KeySharing) -> Check {
         return found(CHECK, Finding::Good, "every share holder reports a recent backup");
     }
     let names: Vec<&str> = unsaved.iter().map(|holder| holder.name.as_str()).collect();
-    let says = format!(
+    let says = message!(
         "no recent backup at {}. The index survives the loss of the core's disks only with {needed} backups, and has \
          {}: run `tessera backup` there",
         names.join(", "),

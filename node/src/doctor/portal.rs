@@ -5,14 +5,16 @@ use std::path::Path;
 use tessera_base::config::Config;
 use tessera_base::say;
 use tessera_gateways::portal;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{Check, Finding, found};
 
 pub fn check(config: &Config, directory: &Path) -> Option<Check> {
     let config = config.portal.as_ref()?;
-    let attention = |says: &str| (Finding::Attention, says.to_owned());
+    let attention = |says: &str| (Finding::Attention, Message::from(says));
     let (finding, says) = match portal::acceptor(config, directory) {
-        Err(error) => (Finding::Wrong, say::whole(&error)),
+        Err(error) => (Finding::Wrong, say::coded(&error)),
         Ok(_) if !config.url().is_ok_and(|url| url.scheme() == "https") => {
             attention("[portal] public_url is on this machine, so no phone can open a film: set the published address")
         }
@@ -24,7 +26,7 @@ pub fn check(config: &Config, directory: &Path) -> Option<Check> {
             "access codes and images travel unencrypted between the proxy and the portal: set [portal] \
              tls_certificate and tls_key",
         ),
-        Ok(_) => (Finding::Good, format!("published as {}", config.public_url)),
+        Ok(_) => (Finding::Good, message!("published as {}", config.public_url)),
     };
     Some(found("portal", finding, says))
 }

@@ -6,6 +6,8 @@ use tessera_api::client::call;
 use tessera_api::security::{ControlFinding, SecurityControl, security_controls};
 use tessera_base::config::Config;
 use tessera_services::configured_controls;
+use tessera_site::message;
+use tessera_site::text::Message;
 use tokio::time::timeout;
 
 use super::{Check, Finding, NAMED_MAX, STATUS_TIME, found};
@@ -33,11 +35,11 @@ pub async fn checks(config: &Config, socket: &Path) -> Vec<Check> {
 
 fn unmet(ControlFinding { control, names, .. }: &ControlFinding) -> Check {
     let listed = match names.len() {
-        0 => String::new(),
-        1..=NAMED_MAX => format!(" ({})", names.join(", ")),
-        count => format!(" ({} and {} more)", names[..NAMED_MAX].join(", "), count - NAMED_MAX),
+        0 => Message::default(),
+        1..=NAMED_MAX => message!(" ({})", Message::verbatim(names.join(", "))),
+        count => message!(" ({} and {} more)", names[..NAMED_MAX].join(", "), count - NAMED_MAX),
     };
-    found(CHECK, Finding::Wrong, format!("{control}{listed}: {}", remedy(*control)))
+    found(CHECK, Finding::Wrong, message!("{control}{listed}: {}", remedy(*control)))
 }
 
 fn remedy(control: SecurityControl) -> &'static str {

@@ -10,6 +10,8 @@ use tessera_base::config::Config;
 use tessera_base::config::address::{Endpoint, known, multiaddress, overlap};
 use tessera_federation::net::HANDSHAKE_TIMEOUT_MS;
 use tessera_federation::net::proxy::Proxy;
+use tessera_site::message;
+use tessera_site::text::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
@@ -67,7 +69,7 @@ fn listener(line: &str) -> Option<SocketAddr> {
 fn shared_port(own: SocketAddr, listeners: &[SocketAddr]) -> Option<Check> {
     let count = listeners.iter().filter(|listener| overlap(own, **listener)).count();
     (count > 1).then(|| {
-        let says = format!(
+        let says = message!(
             "[peer] listen {own} is shared by {count} nodes or programs, so each gets only some of its connections: \
              find them with `ss -ltnp 'sport = :{}'`, and give each node its own port",
             own.port()
@@ -81,9 +83,9 @@ fn addresses(config: &Config, others: &[PeerShown]) -> Vec<Check> {
     let own = endpoints(&config.peer.announced());
     let shared = others.iter().filter_map(|other| {
         let shared = endpoints(&other.addresses).into_iter().find(|theirs| own.contains(theirs))?;
-        Some(format!("this node and {} both announce {shared}: change [peer] at one of them", other.name))
+        Some(message!("this node and {} both announce {shared}: change [peer] at one of them", other.name))
     });
-    let mut faults: Vec<String> = shared.collect();
+    let mut faults: Vec<Message> = shared.collect();
     if !others.is_empty() && others.iter().all(|other| other.addresses.is_empty() && !other.connected) && own.is_empty()
     {
         let says = "no node has a peer address, so none can connect: set listen and announce under [peer] at the \
@@ -108,7 +110,7 @@ async fn round_trip(other: &PeerShown) -> Option<Duration> {
 fn distance(name: &str, round_trip: Duration, setting_ms: u64) -> Option<Check> {
     let ms = round_trip.as_millis();
     (ms * 4 > u128::from(setting_ms) * 5).then(|| {
-        let says = format!(
+        let says = message!(
             "a round trip to the core node {name} takes {ms} ms, but [core] round_trip_ms is {setting_ms}: raise it \
              at every core node, or the core may lose its leader"
         );
@@ -118,7 +120,7 @@ fn distance(name: &str, round_trip: Duration, setting_ms: u64) -> Option<Check> 
 
 /// Whether a peer connection through the proxy is set up within `limit`. The node's handshake follows the proxy's
 /// answer and takes two round trips.
-pub async fn through_proxy(proxy: &Proxy, host: &str, port: u16, limit: Duration) -> Result<(), String> {
+pub async fn through_proxy(proxy: &Proxy, host: &str, port: u16, limit: Duration) -> Result<(), Message> {
     let began = Instant::now();
     let probe = async {
         let mut stream = proxy.connect(host, port).await.map_err(|error| error.to_string())?;
@@ -127,13 +129,13 @@ pub async fn through_proxy(proxy: &Proxy, host: &str, port: u16, limit: Duration
             stream.write_all(GREETING).await?;
             stream.read_exact(&mut [0; GREETING.len()]).await
         };
-        greeted.await.map_err(|error| format!("the proxy opened a tunnel to {host}:{port}, but it broke: {error}"))?;
-        Ok::<_, String>(began.elapsed() + connected.elapsed())
+        greeted.await.map_err(|error| message!("the proxy opened a tunnel to {host}:{port}, but it broke: {error}"))?;
+        Ok::<_, Message>(began.elapsed() + connected.elapsed())
     };
     match timeout(limit, probe).await {
         Ok(Ok(needed)) if needed < limit => Ok(()),
         Ok(Err(why)) => Err(why),
-        _ => Err(format!(
+        _ => Err(message!(
             "a connection through the proxy to {host}:{port} takes longer than the handshake timeout of {} s, so the \
              node gives up: have the proxy's operator exempt that address from scanning and throttling, or list it \
              in proxy_not_for under [peer] if it can be reached directly",
@@ -169,7 +171,7 @@ mod tests {
         assert!(checks(&config, &[]).await.is_empty());
         let _second = listen(address.port());
         let found = checks(&config, &[]).await;
-        assert!(found[0].finding == Finding::Wrong && found[0].says.contains("shared by 2"), "{found:?}");
+        assert!(found[0].finding == Finding::Wrong && found[0].says.as_str().contains("shared by 2"), "{found:?}");
     }
 
     #[test]
@@ -185,7 +187,10 @@ mod tests {
             let other = PeerShown { name: "b".into(), addresses: listed, ..PeerShown::default() };
             let found = addresses(&config, &with_known_addresses(&config, vec![other]));
             assert_eq!(found.len(), usize::from(expected.is_some()), "{own}: {found:?}");
-            assert!(found.iter().zip(expected).all(|(check, start)| check.says.starts_with(start)), "{found:?}");
+            assert!(
+                found.iter().zip(expected).all(|(check, start)| check.says.as_str().starts_with(start)),
+                "{found:?}"
+            );
         }
     }
 
@@ -204,7 +209,7 @@ mod tests {
             };
             let limit = if is_slow { Duration::from_millis(100) } else { HANDSHAKE_TIMEOUT };
             let (said, _open) = tokio::join!(through_proxy(&proxy, "b.example", 443, limit), answering);
-            assert_eq!(said.err().map(|why| why.contains("handshake timeout")), is_slow.then_some(true));
+            assert_eq!(said.err().map(|why| why.as_str().contains("handshake timeout")), is_slow.then_some(true));
         }
     }
 }

@@ -42,6 +42,7 @@ mod joining;
 mod keeping;
 mod launch;
 mod linters;
+mod locale;
 mod lookup_budget;
 mod lost_accounts;
 mod media;

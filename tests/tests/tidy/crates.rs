@@ -8,7 +8,8 @@ use std::process::Command;
 use crate::tree::{LAYERS, NESTED, Tree};
 
 /// Crate, and those of ours that it may depend on. Development dependencies are held to the same.
-const MAY_KNOW: [(&str, &[&str]); 14] = [
+const MAY_KNOW: [(&str, &[&str]); 15] = [
+    ("macros", &[]),
     ("pki", &[]),
     ("policy", &[]),
     ("clinical", &[]),
@@ -16,7 +17,7 @@ const MAY_KNOW: [(&str, &[&str]); 14] = [
     ("consensus", &["storage"]),
     ("codec", &[]),
     ("federation", &["policy", "storage", "consensus", "codec"]),
-    ("site", &["policy", "clinical", "pki", "storage", "consensus", "federation"]),
+    ("site", &["policy", "clinical", "pki", "storage", "consensus", "federation", "macros"]),
     ("simnet", &["policy", "clinical", "storage", "consensus", "federation", "site"]),
     ("dicom", &["policy", "clinical"]),
     ("table", &["policy"]),

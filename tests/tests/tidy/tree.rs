@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 const CODE: [&str; 7] = ["policy", "storage", "consensus", "federation", "simnet", "node", "tests"];
 
 /// Crates inside another crate's folder: name, and folder.
-pub const NESTED: [(&str, &str); 14] = [
+pub const NESTED: [(&str, &str); 15] = [
+    ("macros", "federation/site/macros"),
     ("pki", "policy/pki"),
     ("clinical", "policy/clinical"),
     ("codec", "federation/codec"),

@@ -8,15 +8,15 @@ use tessera_federation::machine;
 use tessera_federation::wire::v1::Tag;
 
 use super::Ledger;
-use crate::{InputError, Result, SiteError};
+use crate::{InputError, Result, SiteError, message};
 
 /// A record in this site's name that the ledger would not let this node change. A hospital meets these after it has
 /// moved from a shared node to its own.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-#[error(
+#[error("{}", message!(
     "the record was written by node {author}, which also represents other hospitals: only a node that represents all \
      of them can change it"
-)]
+))]
 pub struct ForeignRecord {
     pub author: String,
 }

@@ -4,7 +4,7 @@ use futures::FutureExt;
 use tessera_policy::{Purpose, Role};
 
 use super::harness::{A, B, HOUR_MS, Node, World, error_code, ok, patient, ready, treatment_at_b};
-use crate::features::audit::Action;
+use crate::features::audit::{Action, AuditFilter, Concerning};
 use crate::features::consent::{GrantConsent, RevokeConsent};
 use crate::features::contracts::ProposeContract;
 
@@ -85,4 +85,21 @@ fn withdrawing_another_sites_grant_is_recorded_and_failing_to_lift_its_denial_is
     assert_eq!(error_code(lifted), Some("consent.foreign_denial"));
     world.revoke(B, grant, Some(&patient(1))).unwrap();
     assert_eq!(details(&world[B], Action::ConsentRevoked), [grant.to_string()]);
+}
+
+#[test]
+fn details_keep_their_codes_in_one_chain_with_plain_text() {
+    let mut world = World::new();
+    let (node, long) = (&world[A], "文".repeat(1_000));
+    let coded = crate::message!("cannot read {}", "a");
+    for detail in ["cannot read a".into(), coded.clone(), crate::message!("cannot read {long}")] {
+        ok(node.users.audit.log_access(&node.caller(), Action::Search, Concerning::Nobody, detail));
+    }
+    world.restart(A);
+    let node = &world[A];
+    assert_eq!(node.lookups.log.verify(0).unwrap().events, 3);
+    let cut = format!("cannot read {}", "文".repeat(988));
+    assert_eq!(details(node, Action::Search), ["cannot read a", "cannot read a", &cut]);
+    let page = ok(node.users.audit.search(&node.caller(), AuditFilter { limit: 3, ..AuditFilter::default() }));
+    assert_eq!(page.details, [(1, coded)].into());
 }

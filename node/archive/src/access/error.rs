@@ -3,6 +3,8 @@
 use tessera_api::{Error, Kind};
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::copies::Closed;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::HolderRefused;
 use crate::messages::COLLIDES;
@@ -27,7 +29,7 @@ pub enum CopyUnavailable {
 /// Why a request for a study fails. A gateway adds how its clients state the patient, purpose, user or holder.
 #[derive(Debug, thiserror::Error)]
 pub enum AccessError {
-    #[error("unknown purpose {0}; example: treatment")]
+    #[error("{}", message!("unknown purpose {_0}; example: treatment"))]
     UnknownPurpose(String),
     /// The request names neither a patient nor a holder.
     #[error("studies of different patients share this Study Instance UID here")]
@@ -40,13 +42,15 @@ pub enum AccessError {
          belongs to another patient or is not linked to this identifier"
     )]
     OtherPatient,
-    #[error("a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {0}")]
+    #[error("{}", message!(
+        "a study with this UID is held here but not shown: cannot verify that it belongs to this patient: {_0}"
+    ))]
     PatientUnverified(String),
     /// The request lacks the patient, purpose or user that a fetch needs.
     #[error("this archive does not hold the complete study")]
     NotHeld,
     /// The request lacks the patient, purpose or user that a new fetch needs.
-    #[error("the working copy cannot be shown: {0}")]
+    #[error("{}", message!("the working copy cannot be shown: {_0}"))]
     CopyClosed(CopyUnavailable),
     #[error(
         "not all images of this study have arrived, and its transfer is interrupted; try again later, or fetch it again"
@@ -54,11 +58,11 @@ pub enum AccessError {
     Incomplete,
     #[error(transparent)]
     HolderRefused(HolderRefused),
-    #[error("cannot fetch the study: {0}")]
+    #[error("{}", message!("cannot fetch the study: {_0}"))]
     FetchFailed(Error),
     #[error("{0}")]
     ExportRefused(Error),
-    #[error("the study was fetched, but access has since ended: {0}")]
+    #[error("{}", message!("the study was fetched, but access has since ended: {_0}"))]
     ClosedAfterFetch(CopyUnavailable),
     #[error("the study was fetched but is not in the catalogue; see the node's log")]
     MissingAfterFetch,
@@ -74,17 +78,19 @@ pub enum AccessError {
 
 impl AccessError {
     /// The text for HTTP clients, with how they state what is missing.
-    pub fn with_advice(&self) -> String {
+    pub fn advised(&self) -> Message {
         match self {
             Self::AmbiguousStudy => {
-                format!("{self}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)")
+                message!("{self}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)")
             }
-            Self::NotHeld => format!("{self}. If another site does, {HOW_TO_FETCH}"),
-            Self::CopyClosed(_) => format!("{self}; {HOW_TO_FETCH}"),
+            Self::NotHeld => message!("{self}. If another site does, {HOW_TO_FETCH}"),
+            Self::CopyClosed(_) => message!("{self}; {HOW_TO_FETCH}"),
             Self::Internal(_) => "cannot read the archive; see the node's log".into(),
-            _ => self.to_string(),
+            _ => Message::of(self),
         }
     }
+
+    in_english!(with_advice(&self) -> String = advised);
 
     /// A stable code for programs.
     pub fn code(&self) -> &'static str {
@@ -129,6 +135,6 @@ impl From<AccessError> for Error {
             E::PatientUnverified(_) | E::MissingAfterFetch => Kind::Elsewhere,
             E::Internal(_) => Kind::Internal,
         };
-        Self::new(kind, error.code(), error.with_advice()).for_operator(error)
+        Self::new(kind, error.code(), error.advised()).for_operator(error)
     }
 }

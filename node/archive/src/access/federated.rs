@@ -14,6 +14,7 @@ use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::OnScreen;
+use tessera_site::text::Message;
 
 use super::RequestContext;
 
@@ -113,6 +114,10 @@ pub trait Federated: Send + Sync + 'static {
     }
     /// Adds an access to the audit trail. After an error the access must be refused.
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>>;
+    /// The same with a code.
+    fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
+        self.record(action, about, detail.into())
+    }
     /// Refuses a study's export if it is part of a bulk export that lacks approval.
     fn admit_export<'a>(&'a self, _study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {
         Box::pin(std::future::ready(Ok(())))

@@ -9,6 +9,7 @@ use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_site::catalogue;
 use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::text::Message;
 
 use super::patient_match::lists_copy;
 use super::presence::{Extent, Presence};
@@ -23,7 +24,7 @@ impl Access {
         if self.pin(&proof).await? {
             proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         }
-        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
     }
 
     /// Like [`Self::open`], but returns as soon as the holder has allowed the study. The proof may then be of an
@@ -39,7 +40,7 @@ impl Access {
             proof =
                 self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
         }
-        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
     }
 
     /// Like [`Self::open_listing`], for a copy that may be incomplete.
@@ -50,7 +51,7 @@ impl Access {
     ) -> Result<StudyAccess, AccessError> {
         let proof =
             self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
     }
 
     /// Whether a viewer can open the study now, complete or not. It neither fetches nor audits.
@@ -68,7 +69,7 @@ impl Access {
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
         let proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        self.record_as(&context.user, Action::View, proof.concerning(), String::new()).await.map(|()| proof)
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
     }
 
     /// Opens a study to read its reports, and never fetches. `None` if the study cannot be shown, or if the request names a patient
@@ -95,7 +96,7 @@ impl Access {
         {
             return Ok(None);
         }
-        self.record_as(&context.user, Action::ReportRead, proof.concerning(), String::new()).await.map(|()| Some(proof))
+        self.record_as(&context.user, Action::ReportRead, proof.concerning(), "".into()).await.map(|()| Some(proof))
     }
 
     /// A gateway calls this before it sends a study's objects as files.
@@ -117,7 +118,7 @@ impl Access {
         };
         if is_refusal {
             let about = Concerning::Requested { study: study.to_owned(), patient: context.patient.clone() };
-            self.for_claimed_user(&context.user).record_refusal(about, error);
+            self.for_claimed_user(&context.user).log_refusal(about, Message::of(&error));
         }
     }
 

@@ -36,6 +36,7 @@ use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::{self, CatalogueError, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::text::Message;
 use tessera_storage::engine::View;
 
 use crate::Archive;
@@ -159,7 +160,7 @@ impl Access {
         self.caller.is_some() && self.archive.config().site.len() > 1
     }
 
-    pub(super) async fn record(&self, action: Action, about: Concerning, detail: String) -> Result<(), AccessError> {
+    pub(super) async fn record(&self, action: Action, about: Concerning, detail: Message) -> Result<(), AccessError> {
         self.record_as("", action, about, detail).await
     }
 
@@ -169,19 +170,23 @@ impl Access {
         user: &str,
         action: Action,
         about: Concerning,
-        detail: String,
+        detail: Message,
     ) -> Result<(), AccessError> {
         let (user, mut federated) = (if user.is_empty() { &self.claimed_user } else { user }, self.federated.clone());
         if self.caller.is_none() && !user.is_empty() {
             let site = self.archive.config().default_site().id.clone();
             federated = federated.for_caller(&Caller::operator(site, user, Role::Service));
         }
-        federated.record(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
+        federated.log(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
     }
 
     /// Adds a refusal to the audit trail, which never waits.
     pub fn record_refusal(&self, about: Concerning, reason: impl ToString) {
-        if let Some(Err(error)) = self.record(Action::AccessRefused, about, reason.to_string()).now_or_never() {
+        self.log_refusal(about, reason.to_string().into());
+    }
+
+    pub fn log_refusal(&self, about: Concerning, reason: Message) {
+        if let Some(Err(error)) = self.record(Action::AccessRefused, about, reason).now_or_never() {
             tracing::error!(%error, "failed to write a refusal to the audit log");
         }
     }
@@ -189,7 +194,7 @@ impl Access {
     /// [`Self::recheck`], with a refusal added to the audit trail.
     pub fn recheck_audited(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
         self.recheck(proof)
-            .inspect_err(|why| self.record_refusal(proof.concerning(), AccessError::CopyClosed(why.clone())))
+            .inspect_err(|why| self.log_refusal(proof.concerning(), Message::of(&AccessError::CopyClosed(why.clone()))))
     }
 
     pub fn archive(&self) -> &Arc<Archive> {

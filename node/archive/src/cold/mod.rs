@@ -12,6 +12,8 @@ use tessera_base::config::Config;
 use tessera_base::{locked, say};
 use tessera_consensus::wire::{decode, encode};
 use tessera_site::catalogue::{self, ObjectRecord};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 use tessera_storage::pixels::{ColdTier, ObjectHash, StoreError};
 use tokio::sync::Notify;
 
@@ -114,20 +116,22 @@ impl Cold {
         self.cache.bytes()
     }
 
-    fn read_warnings(&self) -> Vec<String> {
+    fn read_warnings(&self) -> Vec<Message> {
         let failures = locked(&self.failures);
         let reads = failures.iter().map(|(name, Failure { why, .. })| {
-            format!("evicted images cannot be read from the off-site copy {name}: {why}")
+            message!("evicted images cannot be read from the off-site copy {name}: {why}")
         });
         reads.collect()
     }
 
-    pub fn warnings(&self) -> Vec<String> {
-        let eviction = locked(&self.eviction_failure).as_ref().map(|why| format!("old images are not evicted: {why}"));
+    pub fn coded_warnings(&self) -> Vec<Message> {
+        let eviction = locked(&self.eviction_failure).as_ref().map(|why| message!("old images are not evicted: {why}"));
         let redaction =
-            locked(&self.redaction_failure).as_ref().map(|why| format!("deleted images are still off site: {why}"));
+            locked(&self.redaction_failure).as_ref().map(|why| message!("deleted images are still off site: {why}"));
         self.read_warnings().into_iter().chain(eviction).chain(redaction).collect()
     }
+
+    in_english!(warnings(&self) -> Vec<String> = coded_warnings);
 
     /// Downloads a chunk without the cache, and records the outcome for [`Self::warnings`].
     pub fn download(&self, name: &str, id: [u8; 32], bytes: u32) -> Result<Vec<u8>, String> {
@@ -194,7 +198,7 @@ impl ColdTier for Cold {
             let (rest, at) = (&mut out[done..], offset + done as u64);
             let cached = copies.iter().find_map(|copy| self.read_cached(copy, rest, at));
             let count = cached.or_else(|| copies.iter().find_map(|copy| self.read_remote(copy, rest, at)));
-            done += count.ok_or_else(|| self.read_warnings().join("; "))?;
+            done += count.ok_or_else(|| Message::join(self.read_warnings(), "; ").to_string())?;
         }
         Ok(())
     }

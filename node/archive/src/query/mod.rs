@@ -27,6 +27,8 @@ use std::sync::Arc;
 
 use tessera_site::catalogue::SeriesRecord;
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::message;
+use tessera_site::text::wording;
 
 use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, STUDY_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
@@ -169,7 +171,10 @@ async fn below_study(
 
 async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {
     let patient = patient_identifier(query).or(query.exact(PATIENT_ID).map(str::to_owned));
-    let detail = format!("{level} {}", query.terms.join("; ")).trim_end().to_owned();
+    let detail = match query.terms.join("; ").trim_end() {
+        "" => level.into(),
+        terms => message!("{} {terms}", wording(level)),
+    };
     Ok(access.record(Action::Search, patient.map_or(Concerning::Nobody, Concerning::Patient), detail).await?)
 }
 

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use tessera_base::locked;
 use tessera_site::catalogue::{self, ObjectRecord, cache, copies};
+use tessera_site::message;
+use tessera_site::text::Message;
 use tessera_storage::pixels::{Damage, DamagedPack, ObjectHash, Place};
 
 use crate::Archive;
@@ -104,25 +106,27 @@ impl Archive {
     }
 
     /// The warnings about damaged images.
-    pub(super) fn image_damage(&self) -> anyhow::Result<Vec<String>> {
+    pub(super) fn image_damage(&self) -> anyhow::Result<Vec<Message>> {
         let (mut places, findings) = (self.pixels.damages(PLACES_MAX)?, locked(&self.condition().findings).clone());
         if places.is_empty() {
             return Ok(Vec::new());
         }
         places.retain(|it| !findings.named.contains(&it.place.pack()));
         places.dedup_by_key(|it| it.place.pack());
-        let studies = findings.studies.iter().map(|(study, damage)| (study.to_string(), damage));
+        let studies = findings.studies.iter().map(|(study, damage)| (Message::of(study), damage));
         let others = places.iter().map(|it| match findings.packs.iter().any(|known| known.pack == it.place.pack()) {
-            true => ("data that belongs to no catalogued study".to_owned(), it),
-            false => ("images whose studies are being identified".to_owned(), it),
+            true => (Message::from("data that belongs to no catalogued study"), it),
+            false => (Message::from("images whose studies are being identified"), it),
         });
-        let sentence = |(what, damage): (String, &Damage)| {
-            format!(
+        let sentence = |(what, damage): (Message, &Damage)| {
+            let place = message!("pack {} at byte {}: {}", damage.place.pack(), damage.place.offset(), damage.what);
+            let damage = damage.hash.map_or_else(|| place.clone(), |hash| message!("{place} (object {hash})"));
+            message!(
                 "this node's disk is damaged: cannot read {what} ({damage}); it is neither shown nor sent. Run \
                  `tessera repair`, or resend it from its device or PACS, or import its file"
             )
         };
-        let mut sentences: Vec<String> = studies.chain(others).take(SHOWN_MAX + 1).map(sentence).collect();
+        let mut sentences: Vec<Message> = studies.chain(others).take(SHOWN_MAX + 1).map(sentence).collect();
         if let Some(last) = sentences.get_mut(SHOWN_MAX) {
             *last = "this node's disk has more damage than is listed here; `tessera repair` lists what it cannot heal"
                 .into();
@@ -134,9 +138,9 @@ impl Archive {
 impl std::fmt::Display for DamagedStudy {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.objects {
-            1 => write!(out, "object {} of study {}", self.instance, self.study)?,
-            objects => write!(out, "{objects} objects of study {}", self.study)?,
+            1 => message!("object {} of study {}", self.instance, self.study).fmt(out)?,
+            objects => message!("{objects} objects of study {}", self.study).fmt(out)?,
         }
-        self.holder.iter().try_for_each(|holder| write!(out, " (working copy from {holder})"))
+        self.holder.iter().try_for_each(|holder| message!(" (working copy from {holder})").fmt(out))
     }
 }

@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use tessera_base::config::ArchiveConfig;
 use tessera_base::home::{remove_if_there, replace};
 use tessera_base::time::now_ms;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::PACE_BYTES_PER_S;
 use crate::Archive;
@@ -47,9 +49,9 @@ impl Round {
         (needed + needed / 4).max(PACE_BYTES_PER_S).min(config.scrub_bytes_per_second_max)
     }
 
-    pub(super) fn warning(&self, config: &ArchiveConfig, now_ms: u64) -> Option<String> {
+    pub(super) fn warning(&self, config: &ArchiveConfig, now_ms: u64) -> Option<Message> {
         (self.remaining_bytes / config.scrub_bytes_per_second_max > self.seconds_left(config, now_ms)).then(|| {
-            format!(
+            message!(
                 "the damage check cannot finish its round within {} days: {} MB remain. Raise \
                  scrub_bytes_per_second_max or scrub_days in [archive], or use a faster disk",
                 config.scrub_days,

@@ -5,9 +5,10 @@ import type { ReactNode } from 'react';
 import { problemOf } from '../api/client';
 import { useText } from '../i18n';
 import { hasEnglish } from '../i18n/decode';
+import type { Message } from '../i18n/message';
 
 /** A message that the server wrote, in the page's language. */
-export function Said({ text }: { text?: string | null }) {
+export function Said({ text }: { text?: Message | null }) {
   return useText().say(text ?? '');
 }
 
@@ -20,16 +21,18 @@ const COMPLETE = /^((account|auth|break_glass)\.|console\.unreachable$|consultat
 export function Explanation({ error }: { error: unknown }) {
   const { t, term, terms, explain, say, language } = useText();
   const problem = problemOf(error);
-  const { code, field, message } = problem;
-  if (code === 'consultation.incomplete') return <div>{t('fieldsMissing', { fields: terms('caseField', message.split(/[:,] /).slice(1)) })}</div>;
+  const { code, field, message, coded_message: coded } = problem;
+  if (code === 'consultation.incomplete') return <div>{t('fieldsMissing', { fields: terms('caseField', coded?.parameters[0]?.text.split(', ') ?? []) })}</div>;
   if (code === 'consultation.invalid') {
     // The reason is the whole message. The API's name for a field means nothing to a user, so only a label precedes it.
-    const reason = say(message.replace(/^(\w+): /, (prefix, name: string) => (term('caseField', name, '') ? prefix : '')));
+    const label = term('caseField', field ?? '', '');
+    const why = say(coded?.parameters[2] ?? message.slice(`${field}: `.length));
+    const reason = !label ? why : language === 'zh' ? `${label}：${why}` : message;
     if (language === 'en' || !hasEnglish(reason)) return <div>{reason.charAt(0).toUpperCase() + reason.slice(1)}</div>;
   }
   const text = code === 'request.invalid_field' && field === 'file' ? t('fileRefused') : explain(problem);
   // The browser's own messages are not the server's, and have no translation.
-  const particulars = code.startsWith('console.') ? message : say(message);
+  const particulars = code.startsWith('console.') ? message : say(coded ?? message);
   if (COMPLETE.test(code) || text.includes(particulars)) return <div>{text}</div>;
   const isTranslated = language === 'zh' && particulars !== message && !hasEnglish(particulars);
   return (
@@ -50,7 +53,7 @@ export function Failure({ error, retry }: { error: unknown; retry?: () => unknow
 }
 
 /** `lines` may be messages of the server. */
-export function Notice({ type, title, lines = [] }: { type: AlertProps['type']; title: string; lines?: string[] }) {
+export function Notice({ type, title, lines = [] }: { type: AlertProps['type']; title: string; lines?: Message[] }) {
   const list = <ul className="messages">{lines.map((line, index) => <li key={index}><Said text={line} /></li>)}</ul>;
   return <Alert type={type} showIcon title={title} description={lines.length ? list : undefined} />;
 }

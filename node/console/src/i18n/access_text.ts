@@ -121,6 +121,10 @@ export const ACCESS_TEXT = {
     "There are too many, or the patient's identity on them is under review. If you need them, telephone {site}.",
     '检查数量过多，或其患者身份正在核对。如有需要，请致电{site}。',
   ],
+  offersCut: [
+    'Only the newest {count} studies are shown. If you need older ones, telephone {site}.',
+    '仅显示最近 {count} 项检查。如需更早的检查，请致电{site}。',
+  ],
   askAgain: ['Ask again', '重新请求'],
   otherHolder: ['Ask another hospital', '向其他医院请求'],
   ownCases: ['My emergency cases ({count})', '我的紧急调阅（{count}）'],

@@ -75,11 +75,3 @@ export const AI_TERMS = {
     unanswered: ['No result came in time', '未在时限内返回结果'],
   },
 } as const satisfies Record<string, Record<string, Entry>>;
-
-export const AI_ERRORS = {
-  'algorithm.changed': ['The results have changed, or were decided on meanwhile. Look at them again.', '结果已有更新或已由他人处理，请重新查看。'],
-  'algorithm.device_in_use': ['Another running version has this device or token. Stop it, or give this one its own.', '该设备或令牌已被另一个运行中的版本使用。请先停用该版本，或改用其他设备和令牌。'],
-  'algorithm.invalid': ['This value is missing, too long, unknown or invalid.', '此项未填写、过长、不存在或格式有误。'],
-  'algorithm.not_found': ['This algorithm or result no longer exists. Reload the page.', '该算法或结果已不存在，请刷新页面。'],
-  'algorithm.too_many': ['No more algorithms can be registered. Remove old versions.', '算法数量已达上限，请删除旧版本。'],
-} as const satisfies Record<string, Entry>;

@@ -1,19 +1,8 @@
-// Decodes the server's English into codes with parameters, and writes them in Chinese.
-//
-// Stored records and older nodes have only the English, so it identifies a message, as in gettext. A placeholder names
-// the kind of its parameter, and the Chinese refers to parameters by position:
-//
-//   {text} {word} {count}   shown as they are
-//   {phrase} {list}         one or several messages
-//   {known}                 a word that has a translation
-//   {refusal}               a holder's reasons, each of which may start with its code
-//   {role} {purpose} …      codes of that group of terms
-//
-// What no message matches is kept as it is.
+// Translates English that came without a code, such as stored text and the answers of older peers, by matching it against
+// the catalogue. What no message matches is kept as it is.
 import type { Entry } from '.';
 import { formatTime } from '../format';
-import { ERRORS } from './errors';
-import { MESSAGES } from './messages';
+import { ERRORS, MESSAGES } from './catalogue';
 import { TERMS } from './terms';
 
 type Part = string | { code: string; chinese: string; parameters: Part[][] };
@@ -29,9 +18,9 @@ const CHARS_MAX = 4000;
 const STEPS_MAX = 5000;
 /** Keeps a parameter, such as a typed reason, from being split for the sake of a word or two. */
 const SPLIT_COST = 16;
-const PLACEHOLDER = /\{(\w+)\}/g;
+export const PLACEHOLDER = /\{(\w+)\}/g;
 const SEPARATOR = /[;:,.] | (?=\()|\n/g;
-const PUNCTUATION: Record<string, string> = { '; ': '；', ': ': '：', ', ': '，', '. ': '。' };
+export const PUNCTUATION: Record<string, string> = { '; ': '；', ': ': '：', ', ': '，', '. ': '。' };
 const SHAPES: Record<string, string> = { count: '\\d+', word: '\\S*[^\\s,;:]', known: '\\S+', purpose: '[a-z-]+', text: '.*?', phrase: '.*?' };
 const GROUPS: Record<string, Record<string, Entry>> = TERMS;
 /** Codes that messages quote. */
@@ -84,7 +73,7 @@ class Decoder {
     return best;
   }
 
-  private parameter(kind: string, value: string): Reading {
+  parameter(kind: string, value: string): Reading {
     if (kind === 'phrase' || kind === 'known') return this.read(value.trim());
     if (kind === 'list') return listed(value.split(/, | and /).map(it => this.read(it)));
     if (kind === 'refusal') return listed(value.split(/; (?=[a-z-]+: )/).map(it => this.reason(it)), '；');
@@ -98,15 +87,18 @@ class Decoder {
   }
 }
 
-export function decode(text: string): Part[] {
+function decode(text: string, kind?: string): Part[] {
   if (text.length > CHARS_MAX) return [text];
-  return new Decoder(TEMPLATES.filter(it => it.literals.every(literal => text.includes(literal)))).read(text).parts;
+  const decoder = new Decoder(TEMPLATES.filter(it => it.literals.every(literal => text.includes(literal))));
+  return (kind ? decoder.parameter(kind, text) : decoder.read(text)).parts;
 }
 
 const written = (parts: Part[]): string =>
   parts.map(it => (typeof it === 'string' ? it : it.chinese.replace(PLACEHOLDER, (_, at: string) => written(it.parameters[Number(at) - 1] ?? [])))).join('');
 
-export const inChinese = (text: string) => written(decode(text)).replace(/。(?=[；：，。（])/g, '');
+/** `kind` is the placeholder that the text fills. */
+export const inChinese = (text: string, kind?: string) =>
+  ['text', 'word', 'count'].includes(kind ?? '') ? text : written(decode(text, kind)).replace(/。(?=[；：，。（])/g, '');
 
 /** Whether a text has English prose outside its quoted commands. */
 export const hasEnglish = (text: string) => /\b[A-Za-z][a-z]+[,:;]? [a-z]{2,}\b/.test(text.replace(/`[^`]*`/g, ''));

@@ -42,10 +42,3 @@ export const COPY_TERMS = {
     restored: ['Its hospital restored a backup; it arrives again if it is still permitted', '提供方已从备份恢复；如授权仍有效，将重新送达'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const COPY_ERRORS: Record<string, Entry> = {
-  'deidentified.invalid_mask': ['Each mask must lie within the image, and a series takes at most 16.', '遮盖区域须位于图像之内，每个序列最多 16 处。'],
-  'deidentified.not_found': ['The study or its copy was not found, or somebody has reviewed it. Reload the page.', '未找到该检查或其副本，或已由他人审核，请刷新页面。'],
-  'deidentified.refused': ['The study cannot be used: it is sensitive, withdrawn or under review, or the patient has not agreed.', '该检查不能使用：属于敏感检查、已撤回、身份待核对，或患者未同意。'],
-  'deidentified.undecided': ['The patient’s consents cannot be checked now. Try again later.', '暂时无法核实患者的授权，请稍后重试。'],
-};

@@ -49,30 +49,3 @@ export const DEVICE_TERMS = {
     commit: ['Storage commitment', '存储确认'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const DEVICE_ERRORS = {
-  'device.exists': ['A device with this AE title exists. Edit it, or choose another title.', '该 AE 名称已存在，请编辑该设备或更换名称。'],
-  'device.not_found': ['The device is no longer registered. Reload the page.', '该设备已被删除，请刷新页面。'],
-  'device.unreachable': ['The device cannot be reached. Check that it is running, and retry.', '无法连接该设备，请确认其已开机联网后重试。'],
-  'device.busy': ['The device is busy. Retry later.', '该设备正忙，请稍后重试。'],
-  'device.rejected': ['The device refused the connection. Check the AE titles on both sides.', '该设备拒绝连接，请核对双方的 AE 名称。'],
-  'device.tls_failed': ['The TLS connection failed. Check the certificates on both sides.', 'TLS 连接失败，请检查双方的证书。'],
-  'device.tls_files': ['A certificate or key file cannot be used.', '证书或私钥文件无法使用。'],
-  'device.interrupted': ['The connection to the device ended early. Retry.', '与该设备的连接中断，请重试。'],
-  'device.*': ['The device cannot be used for this. Tell an administrator.', '无法对该设备执行此操作，请联系管理员。'],
-  'send.no_local_id': [
-    'The patient has no patient ID at this hospital. Have the desk register the patient, then retry.',
-    '该患者在本院没有患者号。请先到登记处建档并关联身份证件，再重试。',
-  ],
-  'send.several_local_ids': [
-    'The patient has several patient IDs at this hospital. Search by the one that the PACS should get, and send from there.',
-    '该患者在本院有多个患者号。请用 PACS 应使用的患者号查询后再发送。',
-  ],
-  'send.not_for_care': [
-    'A study is sent only for treatment or recognition. Change the purpose.',
-    '仅在用途为诊疗或互认时可以发送，请更改用途。',
-  ],
-  'send.already_running': ['You are already sending this study. Wait until that has finished.', '该检查正在发送，请等待完成。'],
-  'send.busy': ['Too many studies are being sent. Retry later.', '当前发送任务过多，请稍后重试。'],
-  'send.stopped': ['The transfer stopped: access has ended, or an image cannot be read.', '发送已中止：访问权限已失效，或影像无法读取。'],
-} satisfies Record<string, Entry>;

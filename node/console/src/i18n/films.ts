@@ -79,15 +79,3 @@ export const FILM_TERMS = {
     other: ['Other', '其他'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const FILM_ERRORS = {
-  'portal.disabled': ['The patient portal is off. Ask an administrator.', '患者门户未启用，请联系管理员。'],
-  'portal.sensitive': ['This study is sensitive. A registrar can issue it, with a reason.', '该检查属于敏感检查，须由登记员填写理由后发放。'],
-  'portal.not_found': ['This film or credential no longer exists. Search for the patient again.', '该云胶片或凭证已不存在，请重新查找患者。'],
-  'portal.no_request': ['This request is already answered, or is no longer valid.', '该申请已处理或已失效。'],
-  'portal.code_required': ['Enter the code from the text message.', '请输入短信验证码。'],
-  'portal.text_failed': ['The text message could not be sent.', '短信发送失败。'],
-  'portal.too_many': ['Too many are in force. Revoke one first.', '有效的数量已达上限，请先撤销不再使用的。'],
-  'portal.study_not_found': ['This hospital does not hold the study.', '本院没有该检查。'],
-  'portal.study_unavailable': ['The study cannot be shared now. Check whether it is withdrawn or has an identity issue.', '该检查暂不能对外提供，请确认是否已撤回或存在身份问题。'],
-} satisfies Record<string, Entry>;

@@ -108,7 +108,3 @@ export const HL7_TERMS = {
     performed: ['Images received', '已收到图像'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const HL7_ERRORS = {
-  'hl7.not_found': ['The message was already applied, discarded or has expired.', '该消息已被处理、丢弃或已过期。'],
-} satisfies Record<string, Entry>;

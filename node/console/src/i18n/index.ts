@@ -1,8 +1,8 @@
 // The chosen language, and lookup in the dictionaries. Each entry holds both languages, so neither can be missing.
 import { useSyncExternalStore } from 'react';
 import type { Schema } from '../api/client';
-import { inChinese } from './decode';
-import { ERRORS } from './errors';
+import { ERRORS } from './catalogue';
+import { chinese, english } from './message';
 import { TERMS } from './terms';
 import { TEXT } from './text';
 
@@ -27,7 +27,7 @@ function translator(language: Language) {
   const find = (entries: Record<string, Entry>, code: string) =>
     Object.hasOwn(entries, code) ? entries[code]?.[index] : undefined;
   const term = (group: Group, code: string, fallback = code) => find(TERMS[group], code) ?? fallback;
-  const say = (text: string) => (index ? inChinese(text) : text);
+  const say = index ? chinese : english;
   return {
     language,
     /** Translates a message that the server wrote. */
@@ -38,8 +38,8 @@ function translator(language: Language) {
     options: (group: Group, codes = Object.keys(TERMS[group])) => codes.map(value => ({ value, label: term(group, value) })),
     t: (key: TextKey, values: Record<string, string | number> = {}) =>
       TEXT[key][index].replace(/\{(\w+)\}/g, (_, name: string) => String(values[name] ?? '')),
-    explain: ({ code, message }: Schema['Problem']) =>
-      find(ERRORS, code) ?? find(ERRORS, `${code.split('.')[0]}.*`) ?? say(message),
+    explain: ({ code, message, coded_message }: Schema['Problem']) =>
+      find(ERRORS, code) ?? find(ERRORS, `${code.split('.')[0]}.*`) ?? say(coded_message ?? message),
   };
 }
 

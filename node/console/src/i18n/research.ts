@@ -60,12 +60,3 @@ export const RESEARCH_TERMS = {
     'old-release': OLD_RELEASE, 'no-contract': NO_CONTRACT,
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const RESEARCH_ERRORS: Record<string, Entry> = {
-  'research.ended': ['The project has ended.', '该项目已结束。'],
-  'research.invalid': ['This is missing, too long or out of range.', '此项未填写、过长或超出范围。'],
-  'research.not_found': ['The project was not found.', '未找到该项目。'],
-  'research.too_many': ['This hospital has 100 running projects. End one first.', '本院进行中的项目已达 100 个，请先终止不再需要的项目。'],
-  'research.unknown_researcher': ['Each researcher needs an enabled account with that role at this hospital.', '每位研究人员都须有本院已启用的科研账号。'],
-  'research.download_refused': ['The study was recalled, or further downloads need an officer’s approval.', '该检查已被召回，或继续下载需经批量导出审批。'],
-};

@@ -33,7 +33,3 @@ export const RESULT_TERMS = {
     unreadable: ['Its records cannot be read', '无法读取相关记录'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const RESULT_ERRORS = {
-  'result.not_found': ['The result was already delivered or discarded.', '该结果已回传或已丢弃。'],
-} satisfies Record<string, Entry>;

@@ -34,13 +34,3 @@ export const RETENTION_TERMS = {
   retained: { patient: ['Patient', '患者'], study: ['Study', '检查'], case: ['Consultation', '会诊'], referral: ['Referral', '转诊'], evidence: ['Evidence copy', '证据副本'] },
   plan: { preview: ['Awaits approval', '待批准'], deleting: ['Deleting', '正在删除'], done: ['Done', '已完成'], cancelled: ['Stopped', '已终止'] },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const RETENTION_ERRORS: Record<string, Entry> = {
-  'retention.held': ['A legal hold covers this, so it cannot be deleted.', '该资料已封存，不能删除。'],
-  'retention.invalid_period': ['The period must be 15 to 150 years.', '保存年限须为 15 至 150 年。'],
-  'retention.not_found': ['This hospital has no such record. Check the identifier.', '本院没有该记录，请核对编号。'],
-  'retention.plan_closed': ['The plan is approved, stopped or more than 7 days old. Make a new preview.', '该清单已批准、已终止或已超过 7 天，请重新生成。'],
-  'retention.restored': ['Nothing is deleted until the restore is confirmed.', '节点刚从备份恢复，封存记录可能不全；确认恢复结果前不能删除资料。'],
-  'retention.same_person': ['You have approved this plan. Another person must give the second approval.', '您已批准过该清单，须由另一人登录后批准。'],
-  'retention.sign_in_required': ['Only this hospital’s administrators and privacy officers can approve.', '只有本院的管理员或隐私保护专员登录后才能批准。'],
-};

@@ -72,23 +72,3 @@ export const SECURITY_TERMS = {
     'off-site': ['Configure `[[off_site]]`. It counts once it works; the node’s warnings say why it fails.', '请配置 `[[off_site]]`，并确认数据已送达；失败原因见节点告警。'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const SECURITY_ERRORS: Record<string, Entry> = {
-  'auth.https_required': ['Open this page over HTTPS.', '请通过 HTTPS 地址访问。'],
-  'account.second_factor_required': ['Finish signing in with your authenticator.', '请先用动态验证器完成登录。'],
-  'account.password_expired': ['Change your password first.', '请先更换密码。'],
-  'account.password_unchanged': ['The new password must differ from the current one.', '新密码不能与当前密码相同。'],
-  'account.warning_pending': ['Acknowledge the warning about sensitive data first.', '请先确认敏感信息提示。'],
-  'account.second_factor_not_asserted': ['The hospital information system has not confirmed a second factor.', '医院信息系统未声明已完成双因素认证。'],
-  'account.several_duties': ['Administrator, security officer and privacy officer must be different people.', '系统管理员、安全管理员和隐私保护专员不得兼任。'],
-  'account.own_roles': ['You cannot give yourself another role.', '不能为本人增加角色。'],
-  'account.token_too_powerful': ['A token cannot have an administrative role, or last over 365 days.', '令牌不得带管理角色，有效期不得超过 365 天。'],
-  'account.approval_required': [
-    'This bulk export needs a second person. Your request is filed: tell a security or privacy officer its purpose, and export again once it is approved.',
-    '批量导出须经他人审批。申请已提交，请向安全管理员或隐私保护专员说明用途，批准后再次导出。',
-  ],
-  'account.export_refused': ['This bulk export was refused. Ask the officer who decided.', '该批量导出未获批准，请联系审批人。'],
-  'account.export_not_found': ['This request has lapsed, was used or was replaced.', '该申请已过期、已使用或已被新申请取代。'],
-  'account.not_approver': ['Another security or privacy officer must decide. A program’s export needs a privacy officer.', '须由本人以外的安全管理员或隐私保护专员审批；对接系统的导出须由隐私保护专员审批。'],
-  'account.invalid_approval': ['Give a reason of at most 200 characters, 21 to 10,000 studies, and 1 to 365 days.', '请填写理由（不超过 200 字）；检查数为 21 至 10000，天数为 1 至 365。'],
-};

@@ -164,17 +164,6 @@ export const STORAGE_TERMS = {
   },
 } satisfies Record<string, Record<string, Entry>>;
 
-export const STORAGE_ERRORS = {
-  'backup.running': ['A backup or drill is already running.', '已有备份或演练正在进行，请等待其完成。'],
-  'registration.ledger_unread': ['The ledger has not been read yet. Check the link to the core, and try again.', '尚未读完联盟账本，请检查与核心节点的连接后重试。'],
-  'registration.restore_unconfirmed': ['An administrator must first confirm the restore of this node.', '本节点刚从备份恢复，须先由管理员确认。'],
-  'storage.images_unavailable': [
-    'Older images are in remote storage, which cannot be read now. Try again later.',
-    '较早的影像存放在远程存储中，暂时无法读取，请稍后重试。',
-  ],
-  'backup.not_configured': STORAGE_TEXT.backupsUnscheduled,
-} satisfies Record<string, Entry>;
-
 export const RESTORE_REASONS = {
   'holder-restored': [
     'The holding hospital was restored from a backup, and its administrator has yet to confirm it. Emergency access works.',

@@ -118,15 +118,3 @@ export const TEACHING_TERMS = {
     imaging: ['Imaging alone', '仅影像诊断'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const TEACHING_ERRORS: Record<string, Entry> = {
-  'teaching.changed': ['It has changed, or its images are not ready. Open it again.', '内容已变更，或图像尚未就绪，请重新打开。'],
-  'teaching.identifying': ['The text or a key image’s note contains the patient’s name, number or birth date. Remove it.', '文字或关键图像的说明中含有患者的姓名、编号或出生日期，请删除。'],
-  'teaching.invalid': ['A required field is empty, or a text or file is outside the limits.', '必填项为空，或文字、文件不符合限制。'],
-  'teaching.narrow_case': ['Each case must be published to all who see the course. Remove the others.', '课程中的病例须已发布，且可见范围不小于课程。请移除不符合的病例。'],
-  'teaching.not_allowed': ['This step belongs to another person.', '您无权执行此操作。'],
-  'teaching.not_found': ['The case or course was not found, or was withdrawn.', '未找到该病例或课程，可能已撤下。'],
-  'teaching.proposed': ['Your earlier proposal of this study still awaits its check.', '您已推荐过该检查，正在等待审核。'],
-  'teaching.reveals_answer': ['An exercise must not have its diagnosis in the title or history, or a segmentation among its images.', '读片练习的标题和病史中不能出现诊断，图像中也不能含有分割结果。'],
-  'teaching.unreachable': ['The other hospital does not answer, or needs an upgrade. Try again later.', '对方医院暂无响应，或需要升级，请稍后重试。'],
-};

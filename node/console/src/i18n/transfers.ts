@@ -37,16 +37,3 @@ export const TRANSFER_TERMS = {
     consultation: ['Consultation', '会诊'],
   },
 } satisfies Record<string, Record<string, Entry>>;
-
-export const TRANSFER_ERRORS = {
-  'disclosure.refused': ['The holding hospital refused the request.', '影像所在医院未接受该请求。'],
-  'transfer.not_found': ['The transfer is no longer listed.', '该传输任务已不在列表中。'],
-  'transfer.not_yours': ['Only the user who started a transfer can change it.', '只有发起人可以取消或重试该传输。'],
-  'transfer.completed': ['The transfer has already completed.', '该传输已完成。'],
-  'transfer.queue_full': ['Too many transfers are waiting. Cancel some, or retry later.', '等待中的传输任务过多，请取消部分任务或稍后重试。'],
-  'transfer.cancelled': ['The transfer was cancelled.', '传输已取消。'],
-  'transfer.too_old': ['The transfer did not complete within 24 hours.', '传输未能在 24 小时内完成。'],
-  'transfer.user_changed': ["The user's account is disabled, or has lost its role.", '发起人的账号已停用或已无相应角色。'],
-  'transfer.order_closed': ['The order is no longer open.', '该检查申请已结束。'],
-  'transfer.*': ["The transfer failed. See the node's log.", '传输失败，请联系管理员。'],
-} satisfies Record<string, Entry>;

@@ -105,7 +105,7 @@ function Trail({ search }: { search: Search }) {
         ['role', row => (row.role === 'patient' ? t('patient') : term('role', row.role ?? ''))],
         ['action', row => term('action', row.action === 'listed' && !row.patient.length ? 'listed_unnamed' : row.action)],
         ['patient', row => <Identifiers of={row.patient} />],
-        ['detail', row => <div className="prose"><p>{say(row.detail)}</p><p className="muted"><StudyName uid={row.study} /></p></div>],
+        ['detail', row => <div className="prose"><p>{say(row.coded_detail ?? row.detail)}</p><p className="muted"><StudyName uid={row.study} /></p></div>],
       ]}
     />
   );

@@ -27,6 +27,7 @@ use axum::Router;
 use axum::http::{StatusCode, header};
 use axum::routing::{any, get};
 use tessera_services::Node;
+use tessera_site::message;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 use utoipa_axum::routes;
 
@@ -112,7 +113,11 @@ pub fn router(backend: Backend, gate: &Gate) -> anyhow::Result<Router> {
     let wrong_method =
         async || Problem::new(StatusCode::METHOD_NOT_ALLOWED, "request.wrong_method", "this route has no such method");
     let unknown = async || {
-        Problem::new(StatusCode::NOT_FOUND, "request.unknown_route", format!("no such route; see {ROOT}/openapi.json"))
+        Problem::coded(
+            StatusCode::NOT_FOUND,
+            "request.unknown_route",
+            message!("no such route; see {ROOT}/openapi.json"),
+        )
     };
     Ok(Router::new()
         .nest(ROOT, routes.method_not_allowed_fallback(wrong_method))

@@ -87,6 +87,14 @@ mod tests {
     }
 
     #[test]
+    fn a_list_ends_also_if_its_items_are_equal() {
+        for list in ["[7,7,7,7,7,7,7]", "[1,2,1,2,1,2,1]", "[1,2,2,1,1,2,2]"] {
+            let pages = std::iter::successors(Some(read(list, None)), |it| Some(read(list, Some(it.1.clone()?))));
+            assert_eq!(String::from_iter(pages.take(9).map(|it| it.0)), list.replace(['[', ',', ']'], ""));
+        }
+    }
+
+    #[test]
     fn the_second_page_skips_nothing_after_a_change() {
         for (before, after, expected, has_more) in [
             ("[1,2,3,4]", "[1,2,3,4]", "34", false),

@@ -27,6 +27,7 @@ use tessera_api::recognition::{CatalogueApi, RecognitionCatalogue};
 use tessera_base::config::CdsConfig;
 use tessera_services::Node;
 use tessera_site::features::audit::Concerning;
+use tessera_site::message;
 
 use self::admission::{Admission, Client};
 use self::cards::Cards;
@@ -102,11 +103,12 @@ async fn discover(State(gateway): State<Arc<Gateway>>, _: Client, headers: Heade
 /// Audits a hook that lacks the permission, under the patient whom it names.
 async fn record_forbidden(gateway: &Gateway, request: Request) {
     let Some(caller) = gateway.admission.forbidden(request.headers()) else { return };
-    let (site, reason) = (&gateway.node.site, format!("auth.forbidden: POST {}", request.uri().path()));
+    let (site, reason) =
+        (&gateway.node.site, message!("auth.forbidden: {}", format_args!("POST {}", request.uri().path())));
     let issuer = &site.base.config.site_or_default(caller.site.as_str()).issuer;
     let hook = Json::<HookRequest>::from_request(request, &()).await.ok();
     let patient = hook.and_then(|it| patient::identify(it.patient(), it.patient_id(), &gateway.config, issuer).ok());
-    site.users.audit.record_refusal(&caller, &patient.map_or(Concerning::Nobody, Concerning::Patient), &reason);
+    site.users.audit.log_refusal(&caller, &patient.map_or(Concerning::Nobody, Concerning::Patient), &reason);
 }
 
 async fn call(

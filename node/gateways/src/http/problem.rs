@@ -4,10 +4,12 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use tessera_api::message::MessageSchema;
 use tessera_api::{Error, Kind};
 use tessera_archive::access::{AccessError, HolderRefused};
 use tessera_archive::query::QueryError;
 use tessera_site::SiteError;
+use tessera_site::text::Message;
 use utoipa::ToSchema;
 
 use super::error::HttpError;
@@ -21,6 +23,8 @@ pub struct Problem {
     code: &'static str,
     /// In English. The wording may change.
     message: String,
+    #[schema(value_type = MessageSchema, required = false)]
+    coded_message: Box<Message>,
     /// The field of the request that is wrong, if it is known.
     field: Option<&'static str>,
     refusal: Option<Box<Refusal>>,
@@ -41,11 +45,17 @@ struct RefusalReason {
     /// The rules' code, such as `no-basis`, if the reason has one.
     code: Option<String>,
     message: String,
+    #[schema(value_type = MessageSchema, required = false)]
+    coded_message: Message,
 }
 
 impl Problem {
     pub fn new(status: StatusCode, code: &'static str, message: impl Into<String>) -> Self {
-        Self { status, code, message: message.into(), field: None, refusal: None }
+        Self::coded(status, code, Message::from(message.into()))
+    }
+
+    pub(crate) fn coded(status: StatusCode, code: &'static str, message: Message) -> Self {
+        Self { status, code, message: message.to_string(), coded_message: message.into(), field: None, refusal: None }
     }
 
     pub fn invalid(field: &'static str, message: impl ToString) -> Self {
@@ -76,14 +86,16 @@ fn status_of(kind: Kind) -> StatusCode {
     }
 }
 
-impl From<HolderRefused> for Refusal {
-    fn from(HolderRefused { code, by, reasons, .. }: HolderRefused) -> Self {
+impl Refusal {
+    fn of(error: &Error) -> Option<Self> {
+        let HolderRefused { code, by, reasons, .. } = error.refusal.as_deref()?;
         let is_code = |text: &str| text.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-');
-        let reason = |text: &String| match text.split_once(": ").filter(|(code, _)| is_code(code)) {
-            Some((code, message)) => RefusalReason { code: Some(code.to_owned()), message: message.to_owned() },
-            None => RefusalReason { code: None, message: text.clone() },
+        let reason = |text: &String| {
+            let ruled = text.split_once(": ").filter(|(code, _)| is_code(code));
+            let (code, message) = ruled.map_or((None, text.as_str()), |(code, rest)| (Some(code.to_owned()), rest));
+            RefusalReason { code, message: message.to_owned(), coded_message: error.coded(message) }
         };
-        Self { by, retry_in_s: code.passes_in_s(), reasons: reasons.iter().map(reason).collect() }
+        Some(Self { by: by.clone(), retry_in_s: code.passes_in_s(), reasons: reasons.iter().map(reason).collect() })
     }
 }
 
@@ -92,8 +104,8 @@ impl From<Error> for Problem {
         if error.kind == Kind::Internal {
             tracing::error!(cause = error.to_string(), "API request failed");
         }
-        let Error { kind, code, message, field, refusal, .. } = error;
-        Self { status: status_of(kind), code, message, field, refusal: refusal.map(|it| Box::new((*it).into())) }
+        let problem = Self::coded(status_of(error.kind), error.code, error.coded(&error.message));
+        Self { field: error.field, refusal: Refusal::of(&error).map(Box::new), ..problem }
     }
 }
 
@@ -121,7 +133,7 @@ impl From<(&'static str, HttpError)> for Problem {
         if let HttpError::Internal(cause) = &error {
             tracing::error!(cause, "API request failed");
         }
-        Self::new(error.status(), code, error.to_string())
+        Self::coded(error.status(), code, Message::of(&error))
     }
 }
 

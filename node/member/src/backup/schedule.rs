@@ -12,6 +12,8 @@ use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::{Home, replace};
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::create::{self, Created, Target};
 use super::repository::Repository;
@@ -76,11 +78,13 @@ fn save(home: &Home, state: &BackupState) {
 }
 
 /// For `tessera status`.
-pub fn warning(home: &Home) -> Option<String> {
+pub fn coded_warning(home: &Home) -> Option<Message> {
     let BackupState { last_success, failure, .. } = state(home);
     let last = last_success.map_or("never".into(), |at| rfc3339(at * 1000));
-    Some(format!("the last backup failed: {}. Last success: {last}", failure?))
+    Some(message!("the last backup failed: {}. Last success: {last}", failure?))
 }
+
+in_english!(warning(home: &Home) -> Option<String> = coded_warning);
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     let mut failed_at: Option<Instant> = None;

@@ -13,6 +13,8 @@ use tessera_consensus::NodeId;
 use tessera_consensus::kernel::addresses::{self, Addresses};
 use tessera_consensus::kernel::{self, KIND_ADDRESSES, NodeRecord};
 use tessera_consensus::wire::v1::Role;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use crate::member::Member;
 
@@ -108,15 +110,17 @@ impl Member {
         Ok(Some(Change { from, to, obstacle: obstacle.err() }))
     }
 
-    pub fn address_warning(&self) -> anyhow::Result<Option<String>> {
+    pub fn coded_address_warning(&self) -> anyhow::Result<Option<Message>> {
         let Some(change) = self.address_change()? else { return Ok(None) };
         let why = match change.obstacle {
-            Some(obstacle) => obstacle.to_string(),
+            Some(obstacle) => Message::of(&obstacle),
             None if !self.ledger().has_protocol_2()? => "address changes need `tessera protocol 2`".into(),
             None => "the change is waiting for the core".into(),
         };
-        Ok(Some(format!("the other nodes still have this node's previous addresses: {why}")))
+        Ok(Some(message!("the other nodes still have this node's previous addresses: {why}")))
     }
+
+    in_english!(address_warning(&self) -> anyhow::Result<Option<String>> = coded_address_warning);
 }
 
 /// A node that moves to loopback is probably behind a port forwarder, which has kept the old address.

@@ -10,6 +10,8 @@ use tessera_consensus::kernel::convictions::{Conviction, conviction, convictions
 use tessera_consensus::kernel::{KIND_EVIDENCE, node};
 use tessera_consensus::raft::intake::{SubmitError, SubmitResult};
 use tessera_consensus::wire::v1::{Command, Leaf, PUBLIC_BYTES_MAX, Role};
+use tessera_site::message;
+use tessera_site::text::Message;
 use tessera_storage::engine::wait_durable;
 
 use crate::member::Member;
@@ -76,14 +78,14 @@ impl Member {
         Ok(convicted)
     }
 
-    pub(super) fn conviction_sentences(&self) -> anyhow::Result<Vec<String>> {
+    pub(super) fn conviction_sentences(&self) -> anyhow::Result<Vec<Message>> {
         let mut sentences = Vec::new();
         for Conviction { node: accused, breach, index } in convictions(self.replica.view())? {
             let is_active = node(self.replica.view(), &accused)?.is_some_and(|record| record.is_active());
             // One that is not kept is long over.
             let Some(entry) = self.replica.kept_entry(index)?.filter(|_| is_active) else { continue };
             if now_ms().saturating_sub(Leaf::from_bytes(&entry.leaf)?.time.0) < SHOWN_MS {
-                sentences.push(format!(
+                sentences.push(message!(
                     "{} {}; ledger entry {} proves it. Its operator must investigate: a copy of its directory may be \
                      running elsewhere, its machine may have been rolled back to a snapshot, or its keys may be \
                      compromised. The core can suspend it (`tessera suspend`)",

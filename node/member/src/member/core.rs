@@ -44,6 +44,7 @@ use tessera_consensus::wire::{decode, encode};
 use tessera_consensus::{Epoch, LedgerIndex, LedgerSize, NodeId, UnixMillis};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::BlindRequest;
+use tessera_site::message;
 use tessera_storage::engine::{Engine, EngineError};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::net::TcpListener;
@@ -566,16 +567,16 @@ impl Driver {
             }
             Output::Divergence { ours, theirs, peer } => {
                 let who = peer.map_or_else(String::new, |peer| self.member.peer_name(&peer));
-                let what = format!(
+                let what = message!(
                     "the ledgers of this core node and {who} diverge at size {}: {ours:?} here, {theirs:?} there. If \
                      certification has stopped, the core's operators can begin a new epoch (`tessera recovery`)",
                     ours.size.0
                 );
                 let (known, now_ms) = (&self.member.disagreement, monotonic().0);
                 if known.get(self.member.replica.certified_size().0, now_ms).is_none() {
-                    tracing::error!(what, "the local ledger diverges from another node's");
+                    tracing::error!(what = what.as_str(), "the local ledger diverges from another node's");
                 }
-                known.set(what, ours.size.0, now_ms);
+                known.set_coded(what, ours.size.0, now_ms);
             }
             Output::Evidence(evidence) => self.member.convict(&evidence),
             // This node's own clock may be the one that is wrong; who is behind or ahead is not accused.
@@ -602,8 +603,8 @@ impl Driver {
                     if !std::mem::replace(&mut waited, true) {
                         tracing::warn!(%error, "signing paused until the signing guard can be written");
                     }
-                    let why = format!("until the signing guard can be written: {error}");
-                    self.member.ledger_waits.set(why, monotonic().0);
+                    let why = message!("until the signing guard can be written: {error}");
+                    self.member.ledger_waits.set_coded(why, monotonic().0);
                     tokio::time::sleep(GUARD_PAUSE).await;
                 }
                 Err(error) => return Err(error).context("cannot write the signing guard"),

@@ -14,6 +14,7 @@ use tessera_consensus::recovery::{Decision, Recovery};
 use tessera_consensus::replica::ReplicaError;
 use tessera_consensus::replica::arriving::Piece;
 use tessera_consensus::{LedgerSize, NodeId, evidence, kernel};
+use tessera_site::message;
 use tessera_storage::engine::{EngineError, wait_durable};
 use tokio::sync::mpsc;
 
@@ -65,8 +66,8 @@ impl Member {
     fn ledger_stops(&self, error: &ReplicaError) {
         tracing::warn!(%error, "ledger updates are paused on this node");
         let is_full = matches!(error, ReplicaError::Engine(_));
-        let why = format!("{}: {error}", if is_full { "until disk space is freed" } else { "for now" });
-        self.ledger_waits.set(why, monotonic().0);
+        let why = message!("{}: {error}", if is_full { "until disk space is freed" } else { "for now" });
+        self.ledger_waits.set_coded(why, monotonic().0);
     }
 
     /// The core's operators began a new epoch. What it returns must end the node.

@@ -18,6 +18,7 @@ use tessera_consensus::wire::v1::{Role, SignedJoin, SiteDeclaration};
 use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
+use tessera_site::message;
 
 use super::epochs;
 use super::following::active_peers;
@@ -191,7 +192,7 @@ impl Member {
         let open: Vec<Proposed> = proposals(self.replica.view())?.into_iter().map(|open| open.proposed).collect();
         let change = match call {
             MembershipCall::Admit { ticket } => Change::Admit(Box::new(
-                SignedJoin::from_bytes(ticket).map_err(|error| Error::refused(format!("invalid ticket: {error}")))?,
+                SignedJoin::from_bytes(ticket).map_err(|error| Error::refused(message!("invalid ticket: {error}")))?,
             )),
             MembershipCall::Suspend { node } => Change::Suspend(self.node_named(node)?),
             MembershipCall::Resume { node } => Change::Resume(self.node_named(node)?),
@@ -214,7 +215,7 @@ impl Member {
             MembershipCall::Approve { proposal } => {
                 let named = open.into_iter().find(|open| number(open) == *proposal);
                 return named.ok_or_else(|| {
-                    Error::refused(format!(
+                    Error::refused(message!(
                         "{proposal} is neither a ticket file nor the ID of a pending proposal: `tessera members` lists \
                          the proposals"
                     ))
@@ -233,7 +234,7 @@ impl Member {
         if let Some(name) = leaves {
             let leaving = self.node_named(name)?;
             let place = members.iter().position(|member| member.node == leaving);
-            members.remove(place.ok_or_else(|| Error::refused(format!("{name} is not a core node")))?);
+            members.remove(place.ok_or_else(|| Error::refused(message!("{name} is not a core node")))?);
         }
         require!(comes.is_some() || !members.is_empty(), "the core would be empty: promote another node first");
         if let Some(node) = comes.filter(|node| members.iter().all(|member| member.node != *node)) {
@@ -291,7 +292,7 @@ impl Member {
         require!(belong < 2, "{belong} nodes are named {name}: the one that stays needs a different name");
         let node = named
             .first()
-            .ok_or_else(|| Error::refused(format!("no node is named {name}: `tessera members` lists them")))?;
+            .ok_or_else(|| Error::refused(message!("no node is named {name}: `tessera members` lists them")))?;
         Ok(node.join.node_id())
     }
 

@@ -62,6 +62,7 @@ use tessera_site::Site;
 use tessera_site::ledger::Ledger;
 use tessera_site::store::{Store, Vault};
 use tessera_site::submission::CommandContext;
+use tessera_site::text::Message;
 use tessera_storage::engine::{Batch, Ticket};
 use tessera_storage::rocks::{EngineOptions, RocksEngine};
 use tokio::sync::{mpsc, watch};
@@ -108,7 +109,7 @@ pub struct Member {
     /// Nodes that a recovery survey connects to, although the restored ledger does not know them.
     pub surveyed: Mutex<Vec<SignedJoin>>,
     /// Set if the core certified another ledger than this node's.
-    divergence: OnceLock<String>,
+    divergence: OnceLock<Message>,
     disagreement: Disagreement,
 }
 
@@ -220,8 +221,12 @@ impl Member {
 
     /// Records that two nodes hold different ledgers. People must find out which is wrong.
     pub fn set_divergence(&self, what: String) {
+        self.note_divergence(what.into());
+    }
+
+    fn note_divergence(&self, what: Message) {
         if self.divergence.set(what).is_ok() {
-            let what = self.divergence.get();
+            let what = self.divergence.get().map(Message::as_str);
             tracing::error!(what, "the local ledger diverges from another node's");
         }
     }

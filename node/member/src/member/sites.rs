@@ -8,6 +8,8 @@ use tessera_consensus::kernel::membership::{Change, Proposed, proposals};
 use tessera_consensus::kernel::{self, KIND_MEMBERSHIP, NodeRecord, Rejection, gates, sites};
 use tessera_consensus::wire::v1::{Role, SiteDeclaration};
 use tessera_federation::machine::rejections;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::membership::number;
 use crate::member::Member;
@@ -74,23 +76,27 @@ impl Member {
         Ok(open.filter(|open| matches!(open.change, Change::AddSites { node, .. } if node == self.node)).collect())
     }
 
-    pub fn site_warnings(&self) -> anyhow::Result<Vec<String>> {
+    pub fn coded_site_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let NewSites { eligible, blocked } = self.new_sites()?;
         let change = Change::AddSites { node: self.node, sites: eligible.clone() };
         let proposal = self.site_proposals()?.iter().find(|open| open.change == change).map(number);
         let next = gates::protocol(self.replica.view())? + 1;
         let warning = |site: &SiteId, obstacle: Option<Rejection>| match (obstacle, &proposal) {
             _ if self.role == Role::Observer => {
-                format!("the site {site} cannot be added to an observer: run `tessera join --anew --observer`")
+                message!("the site {site} cannot be added to an observer: run `tessera join --anew --observer`")
             }
-            (Some(Rejection::NOT_ACTIVE), _) => format!(
+            (Some(Rejection::NOT_ACTIVE), _) => message!(
                 "the site {site} is not a member yet: the core's operators must first run `tessera protocol {next}`"
             ),
-            (Some(why), _) => format!("the site {site} in tessera.toml cannot be added: {}", rejections::sentence(why)),
-            (None, Some(id)) => {
-                format!("the site {site} is not a member yet: the core's operators must run `tessera approve {id}`")
+            (Some(why), _) => {
+                message!("the site {site} in tessera.toml cannot be added: {}", rejections::sentence(why))
             }
-            (None, None) => format!("the site {site} is not a member yet: its proposal is being submitted to the core"),
+            (None, Some(id)) => {
+                message!("the site {site} is not a member yet: the core's operators must run `tessera approve {id}`")
+            }
+            (None, None) => {
+                message!("the site {site} is not a member yet: its proposal is being submitted to the core")
+            }
         };
         let mut warnings = self.unconfigured_site_warnings()?;
         warnings.extend(eligible.iter().map(|site| warning(&site.id, None)));
@@ -98,15 +104,17 @@ impl Member {
         Ok(warnings)
     }
 
+    in_english!(site_warnings(&self) -> anyhow::Result<Vec<String>> = coded_site_warnings);
+
     /// Added sites that nobody serves, as after restoring a configuration from before the addition.
-    fn unconfigured_site_warnings(&self) -> anyhow::Result<Vec<String>> {
+    fn unconfigured_site_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let (state, mut warnings) = (self.replica.view(), Vec::new());
         let added = kernel::node(state, &self.node)?.map(|own| own.added_sites).unwrap_or_default();
         for site in added.iter().map(|site| &site.id).filter(|id| self.config.site.iter().all(|own| own.id != **id)) {
             let serves =
                 |node: &NodeRecord| node.is_active() && node.represents(site) && node.join.node_id() != self.node;
             if !kernel::nodes(state)?.iter().any(serves) {
-                warnings.push(format!(
+                warnings.push(message!(
                     "the site {site} belongs to this node but is missing from tessera.toml: add it again and restart"
                 ));
             }

@@ -7,6 +7,8 @@ use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
 use tessera_federation::wire::v3;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::core::CoreHandle;
 use crate::member::Member;
@@ -15,18 +17,22 @@ use crate::member::Member;
 pub const CERTIFICATE_LATE_MS: u64 = 15_000;
 
 impl Member {
-    pub fn divergence_warnings(&self) -> Vec<String> {
-        let disagreement = self.disagreement.get(self.replica.certified_size().0, monotonic().0);
+    pub fn coded_divergence_warnings(&self) -> Vec<Message> {
+        let disagreement = self.disagreement.coded(self.replica.certified_size().0, monotonic().0);
         self.divergence.get().cloned().into_iter().chain(disagreement).collect()
     }
 
-    pub fn peer_fault_warnings(&self) -> anyhow::Result<Vec<String>> {
-        Ok(self.network.fault_warnings().into_iter().chain(self.conviction_sentences()?).collect())
+    in_english!(divergence_warnings(&self) -> Vec<String> = coded_divergence_warnings);
+
+    pub fn coded_peer_fault_warnings(&self) -> anyhow::Result<Vec<Message>> {
+        Ok(self.network.coded_fault_warnings().into_iter().chain(self.conviction_sentences()?).collect())
     }
 
-    pub fn seat_warning(&self) -> anyhow::Result<Option<String>> {
+    in_english!(peer_fault_warnings(&self) -> anyhow::Result<Vec<String>> = coded_peer_fault_warnings);
+
+    pub fn coded_seat_warning(&self) -> anyhow::Result<Option<Message>> {
         if let Some(why) = self.seat_lost() {
-            return Ok(Some(format!("this core node is no longer a voter ({why}): it neither votes nor signs")));
+            return Ok(Some(message!("this core node is no longer a voter ({why}): it neither votes nor signs")));
         }
         let (core, settled) = (self.replica.core()?, *self.settled.borrow());
         let is_left_out = core.member(&self.node).is_some() && settled.epoch == core.epoch() && !settled.votes;
@@ -37,18 +43,22 @@ impl Member {
         }))
     }
 
+    in_english!(seat_warning(&self) -> anyhow::Result<Option<String>> = coded_seat_warning);
+
     /// Until when this node applies no new entries, if it has stopped.
-    pub fn ledger_pause(&self) -> Option<String> {
+    pub fn coded_ledger_pause(&self) -> Option<Message> {
         let raft_waits = self.core().as_ref().and_then(CoreHandle::waits_for_room);
-        let raft_waits = raft_waits.map(|why| format!("until disk space is freed: {why}"));
-        raft_waits.or_else(|| self.ledger_waits.get(monotonic().0))
+        let raft_waits = raft_waits.map(|why| message!("until disk space is freed: {why}"));
+        raft_waits.or_else(|| self.ledger_waits.coded(monotonic().0))
     }
 
-    pub fn ledger_warning(&self, caught_up: bool, age_ms: Option<u64>, outbox_pending: u64) -> Option<String> {
-        if let Some(why) = self.ledger_pause() {
-            Some(format!("ledger updates are paused {why}. Reads continue"))
+    in_english!(ledger_pause(&self) -> Option<String> = coded_ledger_pause);
+
+    pub fn coded_ledger_warning(&self, caught_up: bool, age_ms: Option<u64>, outbox_pending: u64) -> Option<Message> {
+        if let Some(why) = self.coded_ledger_pause() {
+            Some(message!("ledger updates are paused {why}. Reads continue"))
         } else if let Some((here, all)) = *locked(&self.arriving) {
-            Some(format!(
+            Some(message!(
                 "downloading a ledger snapshot from other members ({here} of {all} entries): registration is paused; \
                  ingest continues"
             ))
@@ -56,13 +66,18 @@ impl Member {
             Some("not caught up with the federation yet: registration is paused; ingest and reads continue".into())
         } else {
             let age_s = age_ms.filter(|age_ms| *age_ms > CERTIFICATE_LATE_MS)? / 1000;
-            Some(format!(
+            Some(message!(
                 "nothing was certified for {age_s} s: the core is unreachable or has no quorum, so registration is \
                  paused ({outbox_pending} commands in the outbox will be submitted when it is back); ingest and reads \
                  continue"
             ))
         }
     }
+
+    in_english!(
+        ledger_warning(&self, caught_up: bool, age_ms: Option<u64>, outbox_pending: u64) -> Option<String>
+            = coded_ledger_warning
+    );
 
     pub fn present_role(&self) -> anyhow::Result<Role> {
         Ok(kernel::node(self.replica.view(), &self.node)?.map_or(self.role, |record| record.role))
@@ -99,6 +114,6 @@ impl Member {
 impl Member {
     /// The status warnings about other nodes: a diverging ledger first, then their faults.
     pub fn accusations(&self) -> Vec<String> {
-        self.divergence.get().cloned().into_iter().chain(self.network.fault_warnings()).collect()
+        self.divergence.get().map(ToString::to_string).into_iter().chain(self.network.fault_warnings()).collect()
     }
 }

@@ -16,6 +16,8 @@ use tessera_consensus::grpc::tls::Identity;
 use tessera_consensus::raft::cluster::{CoreStatus, seats};
 use tessera_consensus::raft::types::CoreNode;
 use tessera_consensus::wire::{decode, encode};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use crate::member::{Member, core};
 
@@ -52,11 +54,11 @@ impl Obstacle {
         }
     }
 
-    fn describe(self, address: &str) -> String {
+    fn describe(self, address: &str) -> Message {
         match self {
-            Self::Unreachable => format!("it is down, or {address} is unreachable from here"),
+            Self::Unreachable => message!("it is down, or {address} is unreachable from here"),
             Self::NotServing => {
-                format!("it runs but does not answer at {address}, so it has lost its seat or that port is blocked")
+                message!("it runs but does not answer at {address}, so it has lost its seat or that port is blocked")
             }
             Self::Stopped => "its Raft instance has stopped".into(),
             Self::Paused => "its ledger updates are paused, usually by a full disk".into(),
@@ -98,7 +100,11 @@ impl Voters {
             let lasting = obstacle.filter(|_| now_ms.saturating_sub(since_ms) >= GRACE_MS);
             match (before.is_some_and(|it| it.is_reported), lasting) {
                 (false, Some(it)) => {
-                    tracing::warn!(peer = node.name, why = it.describe(&node.address), "a core node cannot vote");
+                    tracing::warn!(
+                        peer = node.name,
+                        why = it.describe(&node.address).as_str(),
+                        "a core node cannot vote"
+                    );
                 }
                 (true, None) => tracing::info!(peer = node.name, "a core node can vote again"),
                 _ => {}
@@ -113,11 +119,11 @@ impl Voters {
         usize::from(can_vote(member)) + locked(&self.0).values().filter(|voter| !voter.is_reported).count()
     }
 
-    pub fn warnings(&self, member: &Member) -> anyhow::Result<Vec<String>> {
+    pub fn coded_warnings(&self, member: &Member) -> anyhow::Result<Vec<Message>> {
         let (core, able) = (member.replica.core()?, self.able(member));
         let sentence = |voter: &Voter| {
             let (obstacle, since_ms) = voter.obstacle.filter(|_| voter.is_reported)?;
-            Some(format!(
+            Some(message!(
                 "core node {} cannot vote (for {} s): {}. {able} of {} core nodes can, and certification needs {}; ask \
                  its operator to run `tessera doctor`",
                 voter.node.name,
@@ -129,6 +135,8 @@ impl Voters {
         };
         Ok(locked(&self.0).values().filter_map(sentence).collect())
     }
+
+    in_english!(warnings(&self, member: &Member) -> anyhow::Result<Vec<String>> = coded_warnings);
 
     pub fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
         let core = member.replica.core()?;

@@ -15,6 +15,7 @@ use tessera_base::time::now_ms;
 use tessera_consensus::checkpoint::{CORE_MEMBERS_MAX, COSIGNATURES_MAX, Core, Cosignature, SignedCheckpoint};
 use tessera_consensus::witness::{self, WitnessFault, WitnessRefusal};
 use tessera_consensus::{NodeId, evidence, kernel};
+use tessera_site::message;
 use tokio::time::Instant;
 
 use super::peers::AskError;
@@ -42,7 +43,9 @@ impl Member {
     /// A quorum of the core signed what is not in the ledger that it certified here.
     fn saw_other_history(&self, signed: &SignedCheckpoint) {
         let size = signed.checkpoint().size.0;
-        self.set_divergence(format!("the core certified a ledger of {size} entries that diverges from the local one"));
+        self.note_divergence(message!(
+            "the core certified a ledger of {size} entries that diverges from the local one"
+        ));
         let Ok(core) = self.replica.core_of(signed.checkpoint().epoch) else { return };
         if let (Some(ours), Ok(theirs)) = (self.replica.certificate(), signed.verify(&core, self.replica.federation()))
         {

@@ -4,6 +4,8 @@ use tessera_api::off_site::OffSiteStatus;
 use tessera_base::config::OffSiteConfig;
 use tessera_base::exposition::Exposition;
 use tessera_base::time::now_ms;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::capture::extent;
 use super::sheet::Sheet;
@@ -44,40 +46,42 @@ fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
     }
 }
 
-pub fn warnings(member: &Member) -> Vec<String> {
+pub fn coded_warnings(member: &Member) -> Vec<Message> {
     let mut warnings = Vec::new();
     for copy in status(member) {
         let OffSiteStatus { name, unprotected_seconds, damaged_chunks, missing_packs, .. } = &copy;
-        let mut warn = |text: String| warnings.push(format!("the off-site copy {name} {text}"));
-        copy.failure.iter().for_each(|why| warn(format!("failed: {why}")));
+        let mut warn = |text: Message| warnings.push(message!("the off-site copy {name} {text}"));
+        copy.failure.iter().for_each(|why| warn(message!("failed: {why}")));
         match (copy.copied_at, unprotected_seconds) {
             _ if !copy.is_behind => {}
             (None, _) if copy.failure.is_some() => {}
             (None, _) => warn("is not yet complete".into()),
             (_, 0) => warn("is behind: it has all images, but not the newest state of the databases".into()),
-            _ => warn(format!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
+            _ => warn(message!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
         }
         if *damaged_chunks > 0 {
-            warn(format!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
+            warn(message!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
         }
         if *missing_packs > 0 {
-            warn(format!(
+            warn(message!(
                 "lacks parts of {missing_packs} image packs, which are damaged or absent on this node's disk, or \
                  were evicted before this copy began"
             ));
         }
         for snapshot in &copy.preserved {
-            warn(format!(
+            warn(message!(
                 "preserves the snapshot {snapshot}, which may hold data that this node lacks. Restore it, or give it \
                  up with `tessera off-site release --name {name} {snapshot}`"
             ));
         }
         if !copy.has_sheet {
-            warn(format!("has no current recovery sheet: print one with `tessera off-site sheet --name {name}`"));
+            warn(message!("has no current recovery sheet: print one with `tessera off-site sheet --name {name}`"));
         }
     }
     warnings
 }
+
+in_english!(warnings(member: &Member) -> Vec<String> = coded_warnings);
 
 pub fn write_metrics(copies: &[OffSiteStatus], out: &mut Exposition) {
     if copies.is_empty() {

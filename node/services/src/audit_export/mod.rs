@@ -13,6 +13,8 @@ use tessera_base::exposition::Exposition;
 use tessera_base::time::monotonic;
 use tessera_base::{locked, say};
 use tessera_member::Member;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use self::syslog::Server;
 
@@ -51,19 +53,21 @@ impl Progress {
         state.next > 0 && state.failure.is_none()
     }
 
-    pub fn warning(&self, member: &Member) -> anyhow::Result<Option<String>> {
+    pub fn coded_warning(&self, member: &Member) -> anyhow::Result<Option<Message>> {
         let Some(config) = &member.config.audit_export else { return Ok(None) };
         let State { failure, behind_since_ms, .. } = locked(&self.0).clone();
         let is_behind = behind_since_ms.is_some_and(|since_ms| monotonic().0.saturating_sub(since_ms) >= BEHIND_MS);
         let Some(why) = failure.or_else(|| is_behind.then(|| "the export is still catching up".into())) else {
             return Ok(None);
         };
-        Ok(Some(format!(
+        Ok(Some(message!(
             "{} audit records have not reached the syslog server {}: {why}. They are kept, and sent as soon as possible",
             self.backlog(member)?,
             config.address
         )))
     }
+
+    in_english!(warning(&self, member: &Member) -> anyhow::Result<Option<String>> = coded_warning);
 
     pub fn write(&self, member: &Member, out: &mut Exposition) -> anyhow::Result<()> {
         out.counter("audit_records_total", "Records in the audit trail.", member.site.users.audit.count()?);

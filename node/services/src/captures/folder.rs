@@ -24,7 +24,6 @@ use super::Captures;
 
 /// Network shares send no notifications. A file is complete once two rounds have seen it unchanged.
 const ROUND: Duration = Duration::from_secs(2);
-const ENTRIES_MAX: usize = 20_000;
 const INSTRUCTIONS_BYTES_MAX: usize = 4096;
 
 #[derive(Deserialize)]
@@ -112,7 +111,7 @@ impl Waiting {
 /// Links, subfolders and hidden files are left alone.
 fn list(folder: &Path) -> io::Result<Vec<Waiting>> {
     let mut all = BTreeMap::<String, Version>::new();
-    for entry in folder.read_dir()?.take(ENTRIES_MAX) {
+    for entry in folder.read_dir()? {
         let entry = entry?;
         // Escaping keeps names in other encodings apart.
         let name = entry.file_name().as_encoded_bytes().escape_ascii().to_string();
@@ -203,5 +202,18 @@ impl Captures {
             self.refusals.lock().await.retain(|file, _| seen.contains(file));
             tokio::time::sleep(ROUND).await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn every_file_of_a_crowded_folder_is_listed_with_its_instructions() {
+        let folder = tempfile::tempdir().expect("a folder");
+        for name in (0..10_001).flat_map(|number| [format!("{number}.jpg"), format!("{number}.jpg.json")]) {
+            std::fs::write(folder.path().join(name), "").expect("written");
+        }
+        let listed = super::list(folder.path()).expect("listed");
+        assert_eq!(listed.iter().filter(|it| it.instructions.is_some()).count(), 10_001);
     }
 }

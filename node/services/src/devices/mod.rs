@@ -11,6 +11,7 @@ pub use self::registry::Registry;
 pub use self::send::{SendError, Sends};
 
 use tessera_api::{Error, Kind};
+use tessera_site::message;
 
 use self::outgoing::ExportError;
 use crate::dimse::scu::ScuError;
@@ -19,17 +20,23 @@ use crate::dimse::scu::ScuError;
 pub enum DeviceError {
     #[error("{message}")]
     Invalid { field: &'static str, message: String },
-    #[error("no device {0} is registered; see `tessera ae list`, or register it with `tessera ae add`")]
+    #[error("{}", message!(
+        "no device {_0} is registered; see `tessera ae list`, or register it with `tessera ae add`"
+    ))]
     Unknown(String),
-    #[error("a device {0} is already registered; choose another AE title, or replace it with --replace")]
+    #[error("{}", message!(
+        "a device {_0} is already registered; choose another AE title, or replace it with --replace"
+    ))]
     Exists(String),
-    #[error("{0} is listed in tessera.toml under [[dicom.sender]]; remove it there and restart the node")]
+    #[error("{}", message!(
+        "{_0} is listed in tessera.toml under [[dicom.sender]]; remove it there and restart the node"
+    ))]
     Configured(String),
-    #[error("{0} has no port, so it cannot be called; register it with --address HOST:PORT")]
+    #[error("{}", message!("{_0} has no port, so it cannot be called; register it with --address HOST:PORT"))]
     NoPort(String),
-    #[error("{0} devices are registered, which is the limit; remove unused ones")]
+    #[error("{}", message!("{_0} devices are registered, which is the limit; remove unused ones"))]
     Full(usize),
-    #[error("cannot use the device's TLS files: {0:#}")]
+    #[error("{}", message!("cannot use the device's TLS files: {_0:#}"))]
     Tls(anyhow::Error),
     #[error(transparent)]
     Call(#[from] ScuError),

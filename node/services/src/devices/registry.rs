@@ -11,7 +11,7 @@ use tessera_archive::devices::{Device, Devices};
 use tessera_dicom::identifiers::AeTitle;
 use tessera_site::features::audit::{Action, Audit, Concerning};
 use tessera_site::store::{Prefix, Store, Table, node_tables};
-use tessera_site::{Caller, Result, Site, SiteConfig};
+use tessera_site::{Caller, Result, Site, SiteConfig, message};
 use tessera_storage::engine::Batch;
 use tokio::sync::Mutex;
 
@@ -126,7 +126,7 @@ impl Registry {
         let tls = if device.tls.is_some() { " over TLS" } else { "" };
         // The auditors of the device's site must see what the node's operator did to it.
         let caller = Caller { site: device.site.clone().unwrap_or_else(|| caller.site.clone()), ..caller.clone() };
-        let detail = format!("{change} {title} at {address}{tls} [{services}]");
+        let detail = message!("{change} {title} at {address}{tls} [{services}]");
         let mut batch = Batch::new();
         DEVICES.set(&self.store, &mut batch, title.as_str(), new);
         self.audit.stage(&mut batch, &caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;

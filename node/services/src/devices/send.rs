@@ -11,7 +11,7 @@ use tessera_base::locked;
 use tessera_policy::{Purpose, Uid};
 use tessera_site::features::audit::Action;
 use tessera_site::features::disclosure::require_care;
-use tessera_site::{Caller, Site};
+use tessera_site::{Caller, Site, message};
 
 use super::outgoing::{Export, ExportError, blocking};
 use super::{DeviceError, Registry};
@@ -25,13 +25,13 @@ const FAILURES_LISTED_MAX: usize = 20;
 pub enum SendError {
     #[error("you are already sending this study; wait until that has finished")]
     AlreadyRunning,
-    #[error("{SENDS_MAX} studies are being sent, which is the limit; retry later")]
+    #[error("{}", message!("{SENDS_MAX} studies are being sent, which is the limit; retry later"))]
     Busy,
     #[error(transparent)]
     Device(#[from] DeviceError),
     #[error(transparent)]
     Export(#[from] ExportError),
-    #[error("{cause} ({sent} of {objects} objects were sent)")]
+    #[error("{}", message!("{cause} ({sent} of {objects} objects were sent)"))]
     Transfer { cause: ScuError, sent: u64, objects: u64 },
 }
 
@@ -129,16 +129,16 @@ impl Sends {
             sharing_id: rewriting.sharing_id,
             ..SendDone::default()
         };
-        let (audit, destination) = (&self.site.users.audit, format!("to {} at {}", device.title, device.address()));
-        let detail = format!("{destination}: {} objects", done.objects);
-        audit.record_export(&caller, &about, detail).await.map_err(ExportError::from)?;
+        let (audit, destination) = (&self.site.users.audit, message!("to {} at {}", device.title, device.address()));
+        let detail = message!("{destination}: {} objects", done.objects);
+        audit.log_export(&caller, &about, detail).await.map_err(ExportError::from)?;
         let transferred = transfer(Storer::new(peer, export.outgoing(objects), None), &mut done, &running).await;
         if done.sent > 0 {
             sent.0.note_image_sent(&sent.1);
         }
         if done.sent < done.objects {
-            let detail = format!("{destination}: incomplete, {} of {} objects were stored", done.sent, done.objects);
-            audit.record_change(&caller, Action::Export, about, detail).await;
+            let detail = message!("{destination}: incomplete, {} of {} objects were stored", done.sent, done.objects);
+            audit.log_change(&caller, Action::Export, about, detail).await;
         }
         let (sent, objects) = (done.sent, done.objects);
         transferred.map(|()| done).map_err(|cause| SendError::Transfer { cause, sent, objects })

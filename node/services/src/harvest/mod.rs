@@ -13,7 +13,8 @@ use tessera_base::warnings::FAULT_SHOWN_MS;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::declared::State;
 use tessera_site::features::harvest::{self, Change, HarvestError, Position, Status};
-use tessera_site::{Caller, Site};
+use tessera_site::text::Message;
+use tessera_site::{Caller, Site, in_english, message};
 
 pub struct Harvests {
     pub service: Arc<harvest::Harvests>,
@@ -33,11 +34,11 @@ fn remedy(error: &HarvestError) -> &'static str {
 fn failed(error: HarvestError) -> Error {
     match error {
         HarvestError::Invalid { field, why } => Error::invalid(field, why),
-        HarvestError::NotHarvested(_) => Error::invalid("device", format!("{error}{}", remedy(&error))),
+        HarvestError::NotHarvested(_) => Error::invalid("device", message!("{error}{}", remedy(&error))),
         HarvestError::Catalogue(error) => error.into(),
         HarvestError::Engine(error) => error.into(),
         HarvestError::Site(error) => error.into(),
-        error => Error::refused(say::whole(&error.into())),
+        error => Error::refused(say::coded(&error.into())),
     }
 }
 
@@ -108,28 +109,31 @@ impl Harvests {
         Ok(self.service.list()?.into_iter().map(shown).collect())
     }
 
-    pub fn warnings(&self) -> Result<Vec<String>, CatalogueError> {
+    pub fn coded_warnings(&self) -> Result<Vec<Message>, CatalogueError> {
         let failed_pin = self.service.failed_pin().filter(|it| now_ms().abs_diff(it.at_ms) < FAULT_SHOWN_MS);
-        let mut warnings = Vec::from_iter(failed_pin.map(|it| it.why));
+        let mut warnings = Vec::from_iter(failed_pin.map(|it| Message::from(it.why)));
         for Harvest { device, error, gap_count, unusable, unreadable, missing, incomplete, .. } in self.list()? {
             warnings
-                .extend(error.map(|why| format!("the harvest of {device} is interrupted and will be retried: {why}")));
+                .extend(error.map(|why| message!("the harvest of {device} is interrupted and will be retried: {why}")));
             if !incomplete.is_empty() {
                 let count = incomplete.len();
-                warnings
-                    .push(format!("{device} did not send all images of {count} studies; see `tessera harvest status`"));
+                warnings.push(message!(
+                    "{device} did not send all images of {count} studies; see `tessera harvest status`"
+                ));
             }
             if missing > 0 {
-                warnings.push(format!(
+                warnings.push(message!(
                     "{missing} studies have disappeared from {device}, and are disclosed only in an emergency until an \
                      operator decides; see `tessera harvest status`"
                 ));
             }
             if gap_count + unusable + unreadable > 0 {
                 warnings
-                    .push(format!("some studies in {device} may not be indexed; `tessera harvest status` says which"));
+                    .push(message!("some studies in {device} may not be indexed; `tessera harvest status` says which"));
             }
         }
         Ok(warnings)
     }
+
+    in_english!(warnings(&self) -> Result<Vec<String>, CatalogueError> = coded_warnings);
 }

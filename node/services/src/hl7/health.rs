@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 use tessera_base::exposition::Exposition;
 use tessera_base::locked;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::Gateway;
 use super::kept::State;
@@ -34,14 +36,18 @@ impl Traffic {
 }
 
 impl Gateway {
-    pub fn warnings(&self) -> impl Iterator<Item = String> {
+    pub fn coded_warnings(&self) -> impl Iterator<Item = Message> {
         let count = self.kept.count(State::Rejected) + self.kept.count(State::Disputed);
-        let review = format!("{count} HL7 messages need review: list, retry or discard them with `tessera hl7`");
+        let review = message!("{count} HL7 messages need review: list, retry or discard them with `tessera hl7`");
         let unlisted = locked(&self.traffic.unlisted).filter(|(_, at)| at.elapsed() < UNLISTED_SHOWN);
         let unlisted = unlisted.map(|(address, _)| {
-            format!("an HL7 connection from {address} was refused: if it is a sender, add it under [[hl7.sender]]")
+            message!("an HL7 connection from {address} was refused: if it is a sender, add it under [[hl7.sender]]")
         });
         (count > 0).then_some(review).into_iter().chain(unlisted)
+    }
+
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.coded_warnings().map(String::from)
     }
 
     /// Each sender's application, and whether it has sent anything since the node started.

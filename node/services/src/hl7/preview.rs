@@ -12,7 +12,7 @@ use tessera_site::features::encounters::VisitEvent;
 use tessera_site::features::identity::IdentityError;
 use tessera_site::features::orders::{AccessionCache, OrderState, Unapplied, worklist_accession};
 use tessera_site::features::reports::{Admission, FeedKind};
-use tessera_site::{Caller, Result as SiteResult, SiteError};
+use tessera_site::{Caller, Result as SiteResult, SiteError, message};
 
 use super::intake::{self, MESSAGE_BYTES_MAX, Parsed};
 use super::translate::{Translation, fault_of, kind_of};
@@ -200,7 +200,7 @@ pub async fn preview(gateway: &Gateway, caller: &Caller, sample: Hl7Sample) -> R
     let sender = gateway.senders.get(sample.sender).filter(|it| caller.may_see(it.caller.site.as_str()));
     let sender = sender.ok_or_else(|| Error::invalid("sender", "no such sender is listed under [[hl7.sender]]"))?;
     if sample.text.len() > MESSAGE_BYTES_MAX {
-        return Err(Error::invalid("text", format!("the message exceeds {} MiB", MESSAGE_BYTES_MAX >> 20)));
+        return Err(Error::invalid("text", message!("the message exceeds {} MiB", MESSAGE_BYTES_MAX >> 20)));
     }
     let mut profile = sender.profile.clone();
     profile.local_zone = Some(Zone::from_hours(gateway.site.orders.utc_offset_hours()?));

@@ -6,9 +6,9 @@ use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
 use tessera_api::{Error, Kind, Result};
 use tessera_base::time::rfc3339;
 use tessera_hl7::Message;
-use tessera_site::Caller;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders;
+use tessera_site::{Caller, message};
 
 use super::intake::{self, Outcome};
 use super::kept::{Kept, KeptId, State, split_cause};
@@ -103,8 +103,8 @@ async fn open(gateway: &Gateway, caller: &Caller, id: &str, action: Action, verb
     let id: Option<KeptId> = hex::decode(id.trim()).ok().and_then(|bytes| bytes.try_into().ok());
     let kept =
         id.and_then(|id| gateway.kept.get(&id)).filter(|it| may_see(gateway, caller, it)).ok_or_else(not_kept)?;
-    let detail = format!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
-    gateway.site.users.audit.record_access(caller, action, patients(gateway, &kept).await?, detail).await?;
+    let detail = message!("{verb} HL7 message {} ({} {})", hex::encode(kept.id), kept.kind, kept.control_id);
+    gateway.site.users.audit.log_access(caller, action, patients(gateway, &kept).await?, detail).await?;
     Ok(kept)
 }
 

@@ -7,7 +7,8 @@ use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::features::accounts::ExportKind;
-use tessera_site::features::audit::{Action, AuditFilter, AuditRecord, Concerning};
+use tessera_site::features::audit::{Action, AuditFilter, AuditPage, AuditRecord, Concerning};
+use tessera_site::message;
 
 use super::Context;
 use crate::operations::policies_used;
@@ -18,8 +19,8 @@ impl AuditApi for Context {
     async fn search_audit(&self, paging: Paging, query: AuditQuery) -> Result<Page<AuditEntry>> {
         let filter = admitted(self, query, Action::AuditSearch, "audit trail").await?;
         let filter = AuditFilter { before: paging.cursor.map(u64::from), limit: paging.limit, ..filter };
-        let page = self.site().users.audit.search(&self.caller, filter).await?;
-        let items = page.records.into_iter().map(entry).collect();
+        let mut page = self.site().users.audit.search(&self.caller, filter).await?;
+        let items = entries(&mut page).collect();
         Ok(Page { items, next: page.next.map(|next| next.to_string()), truncated: page.is_incomplete })
     }
 
@@ -59,12 +60,12 @@ impl Context {
         let mut before = Some(u64::MAX);
         while before.is_some() {
             let filter = AuditFilter { before, limit: EXPORTED_MAX + 1 - records.len(), ..filter.clone() };
-            let page = self.site().users.audit.search(&self.caller, filter).await?;
+            let mut page = self.site().users.audit.search(&self.caller, filter).await?;
             if page.is_incomplete {
                 let message = "cannot look up the patient's IDs at other hospitals; try again later, or export by user";
                 return Err(Error::new(Kind::Unavailable, "audit.incomplete", message));
             }
-            records.extend(page.records.into_iter().map(entry));
+            records.extend(entries(&mut page));
             if records.len() > EXPORTED_MAX {
                 return Err(too_many());
             }
@@ -85,8 +86,8 @@ fn revealed(identifiers: &[Identifier]) -> Vec<String> {
     identifiers.iter().map(Identifier::reveal_command_form).collect()
 }
 
-fn entry(AuditRecord { number, time, user, patient, event }: AuditRecord) -> AuditEntry {
-    AuditEntry {
+fn entries(page: &mut AuditPage) -> impl Iterator<Item = AuditEntry> {
+    page.records.drain(..).map(|AuditRecord { number, time, user, patient, event }| AuditEntry {
         number,
         time: rfc3339(time.0),
         user,
@@ -96,11 +97,12 @@ fn entry(AuditRecord { number, time, user, patient, event }: AuditRecord) -> Aud
         patient: revealed(&patient),
         study: event.study,
         detail: event.detail,
-    }
+        coded_detail: page.details.remove(&number),
+    })
 }
 
 fn too_many() -> Error {
-    let message = format!("more than {EXPORTED_MAX} records match; export by patient or user");
+    let message = message!("more than {EXPORTED_MAX} records match; export by patient or user");
     Error::new(Kind::Refused, "audit.too_many", message)
 }
 
@@ -114,8 +116,8 @@ async fn admitted(context: &Context, query: AuditQuery, action: Action, what: &s
     }
     let stated = |text: Option<String>| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     let (patient, user) = (stated(query.patient).map(|text| context.operations.patient(&text)), stated(query.user));
-    let detail = user.as_ref().map_or_else(|| what.to_owned(), |user| format!("{what} of user {user}"));
-    context.record(action, patient.clone().map_or(Concerning::Nobody, Concerning::Patient), detail).await?;
+    let detail = user.as_ref().map_or_else(|| what.into(), |user| message!("{what} of user {user}"));
+    context.log(action, patient.clone().map_or(Concerning::Nobody, Concerning::Patient), detail).await?;
     Ok(AuditFilter { patient, user, ..AuditFilter::default() })
 }
 

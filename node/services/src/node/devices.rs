@@ -4,6 +4,7 @@ use tessera_api::devices::{DeviceApi, DeviceShown, EchoDone, NewDevice, SendCall
 use tessera_api::progress::Progress;
 use tessera_api::{Error, Result};
 use tessera_archive::access::AccessError;
+use tessera_site::message;
 
 use super::Context;
 use crate::devices::SendError;
@@ -35,7 +36,7 @@ impl DeviceApi for Context {
         let sent = self.node.sends.send(&self.access, self.caller.clone(), call, self.operations.reporter.clone());
         sent.await.map_err(|error| match error {
             SendError::Export(ExportError::Access(error @ (AccessError::NotHeld | AccessError::CopyClosed(_)))) => {
-                let text = format!("{error}; to fetch it from another hospital, name the patient with --id");
+                let text = message!("{error}; to fetch it from another hospital, name the patient with --id");
                 Error::from(error).for_operator(text)
             }
             error => error.into(),

@@ -17,6 +17,7 @@ use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::{Ground, OnScreen, Viewer};
+use tessera_site::text::Message;
 use tessera_site::{Caller, Site};
 
 use super::Node;
@@ -148,8 +149,12 @@ impl Federated for Federation {
     }
 
     fn record(&self, action: Action, about: Concerning, detail: String) -> BoxFuture<'_, anyhow::Result<()>> {
+        self.log(action, about, detail.into())
+    }
+
+    fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
         let (audit, caller) = (&self.site.users.audit, self.operations.caller());
-        async move { Ok(audit.record_access(&caller, action, about, detail).await?) }.boxed()
+        async move { Ok(audit.log_access(&caller, action, about, detail).await?) }.boxed()
     }
 
     fn admit_export<'a>(&'a self, study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {

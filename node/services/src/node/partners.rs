@@ -6,19 +6,21 @@ use tessera_api::partners::{GrantCall, PartnerApi, PartnerShown, UndeleteCall};
 use tessera_api::{Error, Result};
 use tessera_member::{Member, hosting};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::Context;
 
 impl Context {
     async fn change_hosting<T: Send + 'static>(
         &self,
-        detail: String,
+        detail: Message,
         change: impl FnOnce(&Member) -> anyhow::Result<T> + Send + 'static,
     ) -> Result<T> {
         let member = self.node.member.clone();
         let done = tokio::task::spawn_blocking(move || change(&member)).await?;
-        let done = done.map_err(|error| Error::refused(format!("{error:#}")))?;
-        self.operations.record(Action::ContractChanged, Concerning::Nobody, detail).await;
+        let done = done.map_err(|error| Error::refused(format_args!("{error:#}")))?;
+        self.operations.log(Action::ContractChanged, Concerning::Nobody, detail).await;
         Ok(done)
     }
 }
@@ -29,21 +31,21 @@ impl PartnerApi for Context {
     }
 
     async fn grant_storage(&self, call: GrantCall) -> Result<()> {
-        let detail = format!("granted {} bytes of storage to {}", call.quota_bytes, call.node);
+        let detail = message!("granted {} bytes of storage to {}", call.quota_bytes, call.node);
         self.change_hosting(detail, move |member| hosting::grant(member, &call)).await
     }
 
     async fn end_storage(&self, node: String) -> Result<PathBuf> {
-        self.change_hosting(format!("ended the storage of {node}"), move |member| hosting::end(member, &node)).await
+        self.change_hosting(message!("ended the storage of {node}"), move |member| hosting::end(member, &node)).await
     }
 
     async fn approve_restore(&self, node: String) -> Result<String> {
-        let detail = format!("approved the restore of {node}");
+        let detail = message!("approved the restore of {node}");
         self.change_hosting(detail, move |member| hosting::approve(member, &node)).await
     }
 
     async fn undelete(&self, UndeleteCall { node, days }: UndeleteCall) -> Result<u64> {
-        let detail = format!("undid {days} days of deletions by {node}");
+        let detail = message!("undid {days} days of deletions by {node}");
         self.change_hosting(detail, move |member| hosting::undelete(member, &node, days)).await
     }
 }

@@ -8,7 +8,7 @@ use tessera_api::patients::{HistoryRequest, LocalPatient, NameSearch, PatientApi
 use tessera_api::{Error, Result};
 use tessera_archive::access::RequestContext;
 use tessera_archive::query::{self, LocalStudy, Query, StudyMatch};
-use tessera_site::{Caller, Site, catalogue};
+use tessera_site::{Caller, Site, catalogue, message};
 
 use super::Context;
 
@@ -57,7 +57,7 @@ fn name_pattern(typed: &str) -> Result<String> {
         }
     }
     if pattern.len() == 1 || typed.chars().count() > NAME_CHARS_MAX {
-        return Err(Error::invalid("name", format!("enter 1 to {NAME_CHARS_MAX} characters of a name")));
+        return Err(Error::invalid("name", message!("enter 1 to {NAME_CHARS_MAX} characters of a name")));
     }
     Ok(if pattern.ends_with('*') { pattern } else { pattern + "*" })
 }

@@ -3,6 +3,8 @@
 use tessera_api::Result;
 use tessera_api::restrictions::{RestoreConfirmation, RestrictionApi, RestrictionStatus};
 use tessera_base::time::rfc3339;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{Context, Node};
 
@@ -14,26 +16,26 @@ impl Node {
                 && (tessera_member::off_site::journal::is_copied(&self.member) || self.member.restrictions.update())))
     }
 
-    pub(super) fn unconfirmed_restore_warning(&self) -> Option<String> {
+    pub(super) fn unconfirmed_restore_warning(&self) -> Option<Message> {
         let restore = self.site.base.store.restored().filter(|it| it.is_waiting || it.awaits_ledger)?;
         if !restore.is_waiting {
             return Some("this node was restored. Disclosures and registration wait until it has read the ledger, and films may too".into());
         }
         let since = restore.known_until.map_or("its backup".into(), |at| rfc3339(at.0));
-        Some(format!(
+        Some(message!(
             "this node was restored or rebuilt, and may lack restrictions made after {since}. Disclosures, films and \
              registration wait until you repeat those and run `tessera restrictions confirm`"
         ))
     }
 
     /// Without a backup, nothing could be restored without them.
-    pub(super) fn uncopied_restrictions_warning(&self) -> tessera_site::Result<Option<String>> {
+    pub(super) fn uncopied_restrictions_warning(&self) -> tessera_site::Result<Option<Message>> {
         if let Some(why) = self.site.base.store.filing_failure() {
-            return Ok(Some(format!("restrictions are in force, but cannot be saved outside the database: {why}")));
+            return Ok(Some(message!("restrictions are in force, but cannot be saved outside the database: {why}")));
         }
         let Some(directory) = self.member.restrictions.directory() else { return Ok(None) };
         Ok((!self.are_restrictions_copied()?).then(|| {
-            format!(
+            message!(
                 "the newest restrictions are neither in the ledger nor in {}, so a restore from there would lack \
                  them. Check that its disk is mounted, and that the node may write to it",
                 directory.display()

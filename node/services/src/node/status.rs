@@ -8,14 +8,44 @@ use std::collections::BTreeMap;
 use tessera_api::status::{StatusApi, StatusDone};
 use tessera_archive::{aside, flags, missed};
 use tessera_base::time::{now_ms, rfc3339};
-use tessera_base::warnings::Warnings;
-use tessera_site::Caller;
 use tessera_site::catalogue::{self, Totals, copies};
+use tessera_site::text::{English, Message};
+use tessera_site::{Caller, message};
+use tessera_storage::pixels::StoreError;
 
 use super::{Context, Node};
 
 /// Studies in reception that are counted.
 const RECEIVING_MAX: usize = 100_000;
+
+#[derive(Default)]
+struct Warnings {
+    messages: Vec<Message>,
+    /// Includes the kinds without a warning, so that their metrics exist.
+    counts: BTreeMap<&'static str, usize>,
+}
+
+impl Warnings {
+    /// `kind` becomes a label of the metric `tessera_warnings`; docs/monitoring.md lists them.
+    fn add(&mut self, kind: &'static str, messages: impl IntoIterator<Item: Into<Message>>) {
+        let before = self.messages.len();
+        self.messages.extend(messages.into_iter().map(Into::into));
+        *self.counts.entry(kind).or_default() += self.messages.len() - before;
+    }
+}
+
+fn disk_warning(error: StoreError) -> Message {
+    let cause = match error {
+        StoreError::WatermarkReached { free_bytes, limit_bytes } => message!(
+            "the disk is nearly full, so new objects are refused: {} MB are free and {} MB are reserved; free space or \
+             enlarge the disk",
+            free_bytes / 1_000_000,
+            limit_bytes / 1_000_000
+        ),
+        error => Message::of(&error),
+    };
+    message!("{cause}; the reserve is set by [archive] free_bytes_min. Reads continue")
+}
 
 impl StatusApi for Context {
     fn status(&self) -> tessera_api::Result<StatusDone> {
@@ -32,12 +62,15 @@ impl Node {
                 let study = catalogue::study(base.catalogue.view(), word.trim_matches('.'));
                 study.is_ok_and(|it| it.is_some_and(|it| !caller.may_see(&it.site)))
             };
+            status.queues.clear();
             status.harvests.retain(|it| caller.may_see(&it.site));
-            status.warnings.retain(|it| {
-                !it.split(|c: char| !c.is_ascii_digit() && c != '.')
+            status.coded_warnings.retain(|it| {
+                !it.as_str()
+                    .split(|c: char| !c.is_ascii_digit() && c != '.')
                     .filter(|word| word.contains('.'))
                     .any(is_siblings_study)
             });
+            status.warnings = status.coded_warnings.clone().english();
         }
         Ok(status)
     }
@@ -93,8 +126,10 @@ impl Node {
             lookup_budget: self.operations.lookup_budget()?,
             index_keys: tessera_member::index_keys::status(&self.member)?,
             harvests: self.harvests.list()?,
+            queues: self.operations.delivery_queues()?,
             entries: self.member.entries_by_kind()?,
-            warnings: warnings.sentences,
+            warnings: warnings.messages.clone().english(),
+            coded_warnings: warnings.messages,
             volumes: self.operations.volumes(),
         };
         Ok((status, warnings.counts))
@@ -110,56 +145,52 @@ impl Node {
         outbox_pending: u64,
     ) -> anyhow::Result<Warnings> {
         let (mut warnings, operations, engine) = (Warnings::default(), &self.operations, &**self.archive.engine());
-        warnings.add("clock", operations.clock_warnings());
+        warnings.add("clock", operations.coded_clock_warnings());
         warnings.add("membership", self.member.standing_sentence()?);
-        warnings.add("membership", self.member.site_warnings()?);
+        warnings.add("membership", self.member.coded_site_warnings()?);
         warnings.add("accounts", tessera_base::accounts_marker::warning(&self.home, &self.site));
         let aside = totals.variants + totals.quarantined;
         let quarantined =
-            format!("{aside} objects are quarantined: list, release or discard them with `tessera quarantine`");
+            message!("{aside} objects are quarantined: list, release or discard them with `tessera quarantine`");
         warnings.add("quarantine", (aside > 0).then_some(quarantined));
-        let full = self.archive.pixels().check_room().err();
-        warnings.add(
-            "disk",
-            full.map(|it| format!("{it}; the reserve is set by [archive] free_bytes_min. Reads continue")),
-        );
-        warnings.add("damage", self.archive.damage_sentences()?);
-        warnings.add("key-file", tessera_member::backup::keys::warning(&self.home, &self.member.secrets.site));
-        warnings.add("scrub", self.archive.scrub_warning());
-        warnings.add("tiers", self.archive.cold().warnings());
-        warnings.add("core", self.member.seat_warning()?);
-        warnings.add("core", self.member.voters.warnings(&self.member)?);
-        warnings.add("records", operations.statistics_warning());
-        warnings.add("quarantine", aside::warnings(engine, &self.config.dicom)?);
-        warnings.add("registration", operations.rejection_warning()?);
-        warnings.add("identity", operations.identity_warning()?);
-        warnings.add("access", operations.access_warnings()?);
-        warnings.add("recognition", operations.recognition_warnings()?);
-        warnings.add("consultation", operations.consultation_warnings(caller));
-        warnings.add("delivery", operations.delivery_warnings()?);
-        warnings.add("results", operations.result_warning()?);
-        warnings.add("harvest", self.harvests.warnings()?);
-        warnings.add("transfer", crate::transfers::warning(&self.site));
-        warnings.add("portal", self.films.warning());
-        warnings.add("hl7", self.hl7.warnings());
-        warnings.add("damage", missed::warnings(engine)?);
-        warnings.add("character_set", flags::warnings(engine, &self.archive.devices().all(), now_ms())?);
-        warnings.add("ledger", self.member.ledger_warning(caught_up, age_ms, outbox_pending));
-        warnings.add("registration", operations.submission_warnings());
-        warnings.add("lookup_budget", operations.lookup_budget_warnings()?);
+        warnings.add("disk", self.archive.pixels().check_room().err().map(disk_warning));
+        warnings.add("damage", self.archive.coded_damage_sentences()?);
+        warnings.add("key-file", tessera_member::backup::keys::coded_warning(&self.home, &self.member.secrets.site));
+        warnings.add("scrub", self.archive.coded_scrub_warning());
+        warnings.add("tiers", self.archive.cold().coded_warnings());
+        warnings.add("core", self.member.coded_seat_warning()?);
+        warnings.add("core", self.member.voters.coded_warnings(&self.member)?);
+        warnings.add("records", operations.coded_statistics_warning());
+        warnings.add("quarantine", aside::coded_warnings(engine, &self.config.dicom)?);
+        warnings.add("registration", operations.coded_rejection_warning()?);
+        warnings.add("identity", operations.coded_identity_warning()?);
+        warnings.add("access", operations.coded_access_warnings()?);
+        warnings.add("recognition", operations.coded_recognition_warnings()?);
+        warnings.add("consultation", operations.coded_consultation_warnings(caller));
+        warnings.add("delivery", operations.coded_delivery_warnings()?);
+        warnings.add("results", operations.coded_result_warning()?);
+        warnings.add("harvest", self.harvests.coded_warnings()?);
+        warnings.add("transfer", crate::transfers::coded_warning(&self.site));
+        warnings.add("portal", self.films.coded_warning());
+        warnings.add("hl7", self.hl7.coded_warnings());
+        warnings.add("damage", missed::coded_warnings(engine)?);
+        warnings.add("character_set", flags::coded_warnings(engine, &self.archive.devices().all(), now_ms())?);
+        warnings.add("ledger", self.member.coded_ledger_warning(caught_up, age_ms, outbox_pending));
+        warnings.add("registration", operations.coded_submission_warnings());
+        warnings.add("lookup_budget", operations.coded_lookup_budget_warnings()?);
         warnings.add("relay", self.member.relays_sentence()?);
-        warnings.add("address", self.member.address_warning()?);
-        warnings.add("divergence", self.member.divergence_warnings());
-        warnings.add("peer_fault", self.member.peer_fault_warnings()?);
+        warnings.add("address", self.member.coded_address_warning()?);
+        warnings.add("divergence", self.member.coded_divergence_warnings());
+        warnings.add("peer_fault", self.member.coded_peer_fault_warnings()?);
         warnings.add("restore_unconfirmed", self.unconfirmed_restore_warning());
         warnings.add("restrictions_uncopied", self.uncopied_restrictions_warning()?);
-        warnings.add("restore", operations.restore_warning()?);
-        warnings.add("records", operations.unreadable_warning()?);
-        warnings.add("backup", tessera_member::backup::schedule::warning(&self.home));
-        warnings.add("disk", tessera_member::hosting::warnings(&self.member));
-        warnings.add("off_site", tessera_member::off_site::warnings(&self.member));
-        warnings.add("worker", operations.worker_warnings());
-        warnings.add("audit_export", self.audit_export.warning(&self.member)?);
+        warnings.add("restore", operations.coded_restore_warning()?);
+        warnings.add("records", operations.coded_unreadable_warning()?);
+        warnings.add("backup", tessera_member::backup::schedule::coded_warning(&self.home));
+        warnings.add("disk", tessera_member::hosting::coded_warnings(&self.member));
+        warnings.add("off_site", tessera_member::off_site::coded_warnings(&self.member));
+        warnings.add("worker", operations.coded_worker_warnings());
+        warnings.add("audit_export", self.audit_export.coded_warning(&self.member)?);
         Ok(warnings)
     }
 }

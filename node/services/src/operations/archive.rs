@@ -9,6 +9,7 @@ use tessera_api::archive::{
     QuarantineShown,
 };
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::message;
 
 use super::{Operations, joined};
 
@@ -48,8 +49,8 @@ impl ArchiveApi for Operations {
         let done = self.archive.import(call, self.reporter.clone()).await?;
         if done.stored + done.variants + done.quarantined > 0 {
             let detail =
-                format!("{} stored, {} variants, {} quarantined", done.stored, done.variants, done.quarantined);
-            self.record(Action::Import, Concerning::Nobody, detail).await;
+                message!("{} stored, {} variants, {} quarantined", done.stored, done.variants, done.quarantined);
+            self.log(Action::Import, Concerning::Nobody, detail).await;
         }
         Ok(done)
     }
@@ -63,15 +64,16 @@ impl ArchiveApi for Operations {
     async fn show_quarantined(&self, call: QuarantineShowCall) -> Result<QuarantineShowDone> {
         let action = if call.to.is_some() { Action::Export } else { Action::View };
         let done = self.archive.look(call).await?;
-        let detail = format!("quarantined object {} of study {}", done.item.item, done.item.study_uid);
-        self.record(action, patient_of(&done.item), detail).await;
+        let detail = message!("quarantined object {} of study {}", done.item.item, done.item.study_uid);
+        self.log(action, patient_of(&done.item), detail).await;
         Ok(done)
     }
 
     async fn decide_quarantined(&self, mut call: QuarantineDecideCall) -> Result<QuarantineDecideDone> {
         let refused = self.refuse_other_sites(&mut call.items).await?;
         let (by, verb) = (self.caller_named(&call.by).user, if call.release { "release" } else { "discard" });
-        let detail = format!("{verb}: {}; objects {}", call.reason, joined(&call.items, ", "));
+        let detail =
+            message!("{}: {}; objects {}", tessera_site::text::wording(verb), call.reason, joined(&call.items, ", "));
         let _unheld = if call.release { None } else { Some(self.site.retention.admit_discard(&call.items).await?) };
         let mut done =
             self.archive.decide_on(QuarantineDecideCall { by: by.clone(), ..call }, self.reporter.clone()).await?;

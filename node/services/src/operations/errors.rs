@@ -19,7 +19,8 @@ use tessera_site::features::peer_review::PeerReviewError;
 use tessera_site::features::recognition::RecognitionError;
 use tessera_site::features::registration::RegistrationError;
 use tessera_site::patient_keys::KeyError;
-use tessera_site::{InputError, SiteError};
+use tessera_site::text::Message;
+use tessera_site::{InputError, SiteError, message};
 
 use super::Operations;
 use super::warnings::CLOCK_REMEDY;
@@ -86,19 +87,19 @@ fn identity_remedy(error: &IdentityError) -> &'static str {
     }
 }
 
-fn incomplete(holder: &str, missing: &[Absent], received: u32) -> String {
-    let named = |absent: &Absent| format!("{} ({})", absent.sop_instance, absent.code.advice());
-    let mut named: Vec<String> = missing.iter().take(NAMED_MAX).map(named).collect();
+fn incomplete(holder: &str, missing: &[Absent], received: u32) -> Message {
+    let named = |absent: &Absent| message!("{} ({})", absent.sop_instance, absent.code.advice());
+    let mut named: Vec<Message> = missing.iter().take(NAMED_MAX).map(named).collect();
     if missing.len() > NAMED_MAX {
-        named.push(format!("and {} more", missing.len() - NAMED_MAX));
+        named.push(message!("and {} more", missing.len() - NAMED_MAX));
     }
-    format!(
+    message!(
         "{holder} could not send {} of the study's {} objects: {}. The study is not shown; the {received} objects \
          received are kept for the next attempt. Contact its operator (`tessera status` there lists the damage), or \
          fetch from another hospital that holds the study",
         missing.len(),
         received as usize + missing.len(),
-        named.join(", "),
+        Message::join(named, ", "),
     )
 }
 
@@ -106,16 +107,16 @@ impl Operations {
     /// The error to answer with.
     pub(crate) fn failed(&self, error: SiteError) -> Error {
         let text = self.describe(&error);
-        self.refusal(&error).map_or_else(|| Error::from(error).for_operator(text), Error::from)
+        self.refusal(&error).unwrap_or_else(|| Error::from(error).for_operator(text))
     }
 
     pub(crate) fn answer<T>(&self, result: tessera_site::Result<T>) -> Result<T> {
         result.map_err(|error| self.failed(error))
     }
 
-    pub(super) fn describe(&self, error: &SiteError) -> String {
+    pub(super) fn describe(&self, error: &SiteError) -> Message {
         match error {
-            SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms: Some(ms), .. }) => format!(
+            SiteError::Keys(KeyError::BudgetExhausted { resets_at, retry_in_ms: Some(ms), .. }) => message!(
                 "{error} at each core node that answered. It resets at {}; the core is asked again in {} s. If `tessera \
                  status` shows keys left, too few core nodes are reachable and upgraded",
                 rfc3339(resets_at.0),
@@ -124,7 +125,7 @@ impl Operations {
             SiteError::Keys(
                 KeyError::BudgetExhausted { resets_at, .. } | KeyError::BackfillPaused { resets_at, .. },
             ) => {
-                format!(
+                message!(
                     "{error}. It resets at {}; the core can approve more (`tessera allowance`)",
                     rfc3339(resets_at.0)
                 )
@@ -132,53 +133,52 @@ impl Operations {
             SiteError::Identity(IdentityError::LocalIdRequired) => {
                 "--patient must be a patient ID of this hospital".into()
             }
-            SiteError::Identity(IdentityError::ConfirmedNotLinked(why)) => format!("{error}{}", remedy(why)),
+            SiteError::Identity(IdentityError::ConfirmedNotLinked(why)) => message!("{error}{}", remedy(why)),
             SiteError::Disclosure(DisclosureError::TransferFailed { holder, failure }) => {
                 let kept = ". The study is not shown; the data verified so far is kept";
-                format!("{}: {failure}{}", self.site_name(holder), if failure.is_holders_fault() { kept } else { "" })
+                message!("{}: {failure}{}", self.site_name(holder), if failure.is_holders_fault() { kept } else { "" })
             }
             SiteError::Disclosure(DisclosureError::HolderUnreachable { holder, why }) => {
-                format!("{} cannot be reached, or runs an older release: {why}", self.site_name(holder))
+                message!("{} cannot be reached, or runs an older release: {why}", self.site_name(holder))
             }
             SiteError::Disclosure(DisclosureError::Incomplete { holder, missing, received }) => {
                 incomplete(&self.site_name(holder), missing, *received)
             }
-            _ => format!("{error}{}", remedy(error)),
+            _ => message!("{}{}", Message::of(error).or_code(error.code()), remedy(error)),
         }
     }
 
-    fn refusal(&self, error: &SiteError) -> Option<HolderRefused> {
+    fn refusal(&self, error: &SiteError) -> Option<Error> {
         let SiteError::Disclosure(error) = error else { return None };
-        let with_advice = |reasons: Vec<String>, denials: &[BlockingDenial]| -> Vec<String> {
+        let with_advice = |reasons: Vec<Message>, denials: &[BlockingDenial]| -> Vec<Message> {
             reasons.into_iter().chain(denials.iter().map(|denial| self.how_to_lift(denial))).collect()
+        };
+        let refused = |code, by, why: &str, reasons| {
+            Error::refused_by(HolderRefused { code, by, why: why.to_owned(), reasons: Vec::new() }, reasons)
         };
         let here = |why: &str, reasons| {
             let by = self.site.base.config.site_or_default(self.caller().site.as_str()).legal_name.clone();
-            HolderRefused { code: RefusalCode::DENIED, by, why: why.to_owned(), reasons }
+            refused(RefusalCode::DENIED, by, why, reasons)
         };
         Some(match error {
-            DisclosureError::Refused { holder, code, reasons, denials } => HolderRefused {
-                code: *code,
-                by: self.site_name(holder),
-                why: match PinStage::of(reasons).is_some()
-                    || reasons.iter().any(|it| it.starts_with("holder-restored:"))
-                {
-                    true => "the images cannot be sent now".into(),
-                    false => code.advice().into(),
-                },
-                reasons: with_advice(reasons.clone(), denials),
-            },
+            DisclosureError::Refused { holder, code, reasons, denials } => {
+                let waits =
+                    PinStage::of(reasons).is_some() || reasons.iter().any(|it| it.starts_with("holder-restored:"));
+                let why = if waits { "the images cannot be sent now" } else { code.advice() };
+                let reasons = reasons.iter().map(|it| Message::of(it)).collect();
+                refused(*code, self.site_name(holder), why, with_advice(reasons, denials))
+            }
             DisclosureError::RevokedHere { denials, .. } => {
-                let reason = format!(
+                let reason = message!(
                     "{error}. To allow it again, the patient must give a new consent, with a new code from the holding \
                      hospital"
                 );
                 here("the holder was not contacted", with_advice(vec![reason], denials))
             }
             DisclosureError::OptedOut { denials } => {
-                here("the holder was not contacted", with_advice(vec![error.to_string()], denials))
+                here("the holder was not contacted", with_advice(vec![Message::of(error)], denials))
             }
-            DisclosureError::AccessEnded(why) => here("access ended during the transfer", vec![why.to_string()]),
+            DisclosureError::AccessEnded(why) => here("access ended during the transfer", vec![Message::of(why)]),
             _ => return None,
         })
     }

@@ -14,6 +14,8 @@ use tessera_site::features::history::{
     ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion, PatientHistory,
 };
 use tessera_site::features::identity::Hint;
+use tessera_site::message;
+use tessera_site::text::{English, Message};
 
 use super::catalogue::ItemNames;
 use super::patient_details::{compared, details_shown, stated_in};
@@ -22,19 +24,19 @@ use super::{Operations, joined, time_text};
 /// Days that a warning names.
 const DAYS_NAMED: usize = 5;
 
-fn restore_warning(gap: &AuditGap) -> String {
+fn restore_warning(gap: &AuditGap) -> Message {
     let until = rfc3339(gap.until.0);
     match gap.from.map(|it| rfc3339(it.0)) {
-        Some(from) => format!("a restore lost any audit records between {from} and {until}"),
-        None => format!("a restore may have lost audit records before {until}"),
+        Some(from) => message!("a restore lost any audit records between {from} and {until}"),
+        None => message!("a restore may have lost audit records before {until}"),
     }
 }
 
-fn hint_text(hint: &Hint) -> String {
+fn hint_text(hint: &Hint) -> Message {
     match hint {
-        Hint::Similar(other) => format!("did you mean {}?", other.reveal_command_form()),
+        Hint::Similar(other) => message!("did you mean {}?", other.reveal_command_form()),
         Hint::UpperCase(other) => {
-            format!("patient IDs are case-sensitive; did you mean {}?", other.reveal_command_form())
+            message!("patient IDs are case-sensitive; did you mean {}?", other.reveal_command_form())
         }
         Hint::Placeholder => {
             "this patient ID looks like a placeholder that strangers share, so its studies are listed \
@@ -42,7 +44,7 @@ fn hint_text(hint: &Hint) -> String {
                 .into()
         }
         Hint::AddSite(issuer) => {
-            format!("if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE")
+            message!("if another hospital's device supplied the issuer {issuer}, add that site: {issuer}@SITE")
         }
     }
 }
@@ -63,20 +65,20 @@ fn lookup_shown(lookup: Lookup) -> Option<LookupShown> {
 }
 
 /// A restore from backup is no tampering, but a patient who asks must hear of it.
-fn chain_warnings(check: &ChainCheck) -> Vec<String> {
+fn chain_warnings(check: &ChainCheck) -> Vec<Message> {
     let days = |days: &[UnixMillis]| {
         let named = days.iter().take(DAYS_NAMED).map(|day| rfc3339(day.0).chars().take(10).collect::<String>());
         let more = if days.len() > DAYS_NAMED { ", ..." } else { "" };
-        (!days.is_empty()).then(|| format!("{} days ({}{more})", days.len(), joined(named, ", ")))
+        (!days.is_empty()).then(|| message!("{} days ({}{more})", days.len(), joined(named, ", ")))
     };
     let missing = days(&check.days_missing).map(|days| {
-        format!(
+        message!(
             "this directory was restored from an older backup: the ledger shows that this node logged lookups on \
              {days}, but the local log has none of them; a newer backup has them"
         )
     });
     let differing = days(&check.days_differing).map(|days| {
-        format!(
+        message!(
             "on {days} the lookup log does not match this node's anchor in the ledger: either the node continued from \
              an older backup, or the records were altered"
         )
@@ -102,13 +104,16 @@ impl HistoryApi for Operations {
         let report = self.site.lookups.log.report(&self.caller(), call.id.as_deref()).await;
         let report = report.map_err(|error| self.failed(error))?;
         let gaps = self.site.users.audit.gaps().map_err(|error| self.failed(error))?;
+        let coded_warnings: Vec<_> =
+            chain_warnings(&report.chain).into_iter().chain(gaps.iter().map(restore_warning)).collect();
         Ok(LookupsDone {
             patient: report.patient.map(|patient| patient.to_string()).unwrap_or_default(),
             lookups: report.lookups.into_iter().filter_map(lookup_shown).collect(),
             more: report.has_more,
             checked: report.chain.records,
             days_confirmed: report.chain.days_confirmed,
-            warnings: chain_warnings(&report.chain).into_iter().chain(gaps.iter().map(restore_warning)).collect(),
+            warnings: coded_warnings.clone().english(),
+            coded_warnings,
         })
     }
 }
@@ -126,8 +131,11 @@ impl Operations {
         let catalogue = self.site.quality.standards.catalogue();
         let mut newer = catalogue.map(|it| history.newer_studies(&it.value)).unwrap_or_default().into_iter();
         let partial = history.is_partial();
-        let notice = partial.then(|| tessera_api::history::PARTIAL.to_owned());
+        let notice = partial.then(|| tessera_api::history::PARTIAL.into());
         let (items, decisions) = (self.item_names(), history.decisions.into_iter());
+        let coded_missing: Vec<_> =
+            notice.into_iter().chain(history.gaps.iter().map(|gap| self.gap_text(gap))).collect();
+        let coded_hints: Vec<_> = history.hints.iter().map(hint_text).collect();
         Ok(HistoryDone {
             decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),
             patient: history.patient.to_string(),
@@ -143,10 +151,12 @@ impl Operations {
                 .map(|entry| Self::study_shown(entry, own.as_ref(), &items, &mut name_of))
                 .map(|study| HistoryStudy { newer: newer.next().flatten().map(|it| it.to_string()), ..study })
                 .collect(),
-            missing: notice.into_iter().chain(history.gaps.iter().map(|gap| self.gap_text(gap))).collect(),
+            missing: coded_missing.clone().english(),
+            coded_missing,
             partial,
             names_disagree: history.names_disagree,
-            hints: history.hints.iter().map(hint_text).collect(),
+            hints: coded_hints.clone().english(),
+            coded_hints,
             encounter_access: history.has_encounter_access,
             encounter: history.encounter.map(Into::into),
         })
@@ -203,21 +213,21 @@ impl Operations {
         shown
     }
 
-    pub(super) fn gap_text(&self, gap: &Gap) -> String {
+    pub(super) fn gap_text(&self, gap: &Gap) -> Message {
         match gap {
-            Gap::Identifier { identifier, error } => format!("records under {identifier}: {}", self.describe(error)),
+            Gap::Identifier { identifier, error } => message!("records under {identifier}: {}", self.describe(error)),
             Gap::TooManyIdentifiers => {
-                format!("more than {IDENTIFIERS_MAX} identifiers are linked; the remaining links were not followed")
+                message!("more than {IDENTIFIERS_MAX} identifiers are linked; the remaining links were not followed")
             }
             Gap::Record(problem) => {
-                let site = problem.site.as_ref().map_or_else(|| "a site".to_owned(), ToString::to_string);
-                format!("a record of {site}: {}", problem.cause)
+                let site = problem.site.as_ref().map_or_else(|| Message::from("a site"), Message::verbatim);
+                message!("a record of {site}: {}", problem.cause)
             }
-            Gap::HiddenIdentifier(site) => format!(
+            Gap::HiddenIdentifier(site) => message!(
                 "{site} also knows the patient under another identifier, which a lookup by this one does not reveal: \
                  search by resident ID number, passport number or similar as well"
             ),
-            Gap::Unregistered { count, quiet_period_ms } => format!(
+            Gap::Unregistered { count, quiet_period_ms } => message!(
                 "{count} studies at this hospital are not registered yet, which happens {} s after their last image",
                 quiet_period_ms.div_ceil(1_000)
             ),
@@ -234,7 +244,7 @@ mod tests {
         let days = |days: std::ops::Range<u64>| days.map(|day| UnixMillis(day * 86_400_000)).collect();
         assert!(chain_warnings(&ChainCheck::default()).is_empty());
         let check = ChainCheck { days_missing: days(0..6), days_differing: days(9..10), ..ChainCheck::default() };
-        let [missing, differing] = &chain_warnings(&check)[..] else { panic!("two warnings") };
+        let [missing, differing] = &chain_warnings(&check).english()[..] else { panic!("two warnings") };
         assert!(missing.contains("older backup") && missing.contains("6 days (1970-01-01,"), "{missing}");
         assert!(missing.contains("1970-01-05, ...)"), "{missing}");
         assert!(differing.contains("1 days (1970-01-10)") && differing.contains("were altered"), "{differing}");

@@ -57,7 +57,8 @@ use tessera_policy::{Purpose, Role};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::transfers::Queue;
 use tessera_site::ports::{OnProgress, Stage};
-use tessera_site::{Caller, Site};
+use tessera_site::text::Message;
+use tessera_site::{Caller, Site, message};
 
 pub use consultation::{EvidenceFiles, file_reports, send_notices, send_sms, settlement_table};
 pub use indicators::{quality_table, recognition_table, recognition_table_of_all_sites};
@@ -85,7 +86,7 @@ pub(crate) fn users_role(config: &Config) -> anyhow::Result<Role> {
 }
 
 fn parse_purpose(text: &str) -> Result<Purpose> {
-    text.parse().map_err(|_| Error::refused(format!("unknown purpose {text}")))
+    text.parse().map_err(|_| Error::refused(message!("unknown purpose {text}")))
 }
 
 fn parse_field<T: FromStr<Err: ToString>>(field: &'static str, text: &str) -> Result<T, InvalidField> {
@@ -140,11 +141,15 @@ impl Operations {
 
     /// Adds what has happened to the audit trail.
     pub async fn record(&self, action: Action, about: Concerning, detail: String) {
+        self.log(action, about, detail.into()).await;
+    }
+
+    pub(crate) async fn log(&self, action: Action, about: Concerning, detail: Message) {
         self.record_for(&self.user, action, about, detail).await;
     }
 
-    async fn record_for(&self, user: &str, action: Action, about: Concerning, detail: String) {
-        self.site.users.audit.record_change(&self.caller_named(user), action, about, detail).await;
+    async fn record_for(&self, user: &str, action: Action, about: Concerning, detail: Message) {
+        self.site.users.audit.log_change(&self.caller_named(user), action, about, detail).await;
     }
 
     fn site_name(&self, site: &SiteId) -> String {

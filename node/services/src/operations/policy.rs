@@ -14,6 +14,8 @@ use tessera_policy::{Decision, Purpose, Role};
 use tessera_site::features::disclosure::SupposedUser;
 use tessera_site::features::governance::{DocumentError, Standing, short_id};
 use tessera_site::features::policy::{Change, Draft, PolicyDocument};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::sensitivity::classification;
 use super::{InvalidField, Operations, joined, parse_field};
@@ -248,15 +250,15 @@ impl Operations {
     }
 
     /// The status warnings about the policy and about break-glass reviews.
-    pub fn access_warnings(&self) -> anyhow::Result<Vec<String>> {
+    pub fn coded_access_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let base = &self.site.base;
         let faults = base.config.sites.iter().filter_map(|site| base.policy.in_force(&site.id).err());
-        let mut warnings: Vec<String> = faults.map(|error| format!("{error}; see `tessera policy list`")).collect();
+        let mut warnings: Vec<Message> = faults.map(|error| message!("{error}; see `tessera policy list`")).collect();
         warnings.dedup();
         let (cases, now) = (base.cases.unreviewed()?, base.clock.now());
         let overdue = cases.iter().filter(|case| case.is_overdue(now)).count();
         warnings.extend((!cases.is_empty()).then(|| {
-            format!(
+            message!(
                 "{} break-glass cases await review, {overdue} of them for more than 72 hours; see `tessera break-glass \
                  list` or the console",
                 cases.len()
@@ -264,4 +266,6 @@ impl Operations {
         }));
         Ok(warnings)
     }
+
+    in_english!(access_warnings(&self) -> anyhow::Result<Vec<String>> = coded_access_warnings);
 }

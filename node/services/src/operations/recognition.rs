@@ -11,12 +11,13 @@ use tessera_archive::export::export_objects;
 use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_clinical::recognition::Obstacle;
-use tessera_site::Caller;
 use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::recalls::{Cause, Notice};
 use tessera_site::features::recognition::{
     self, CheckGap, CheckedPart, Choice, NewestStudy, OrderedItem, PriorStudy, RecordedDecision,
 };
+use tessera_site::text::{English, Message};
+use tessera_site::{Caller, in_english, message};
 
 use super::catalogue::{ItemNames, item_name};
 use super::patient_details::details_shown;
@@ -50,6 +51,7 @@ fn whole_order(text: String, mut parts: Vec<OrderCheck>) -> OrderCheck {
         suggestions: parts.iter().flat_map(|it| it.item.iter().chain(&it.suggestions)).cloned().collect(),
         candidates: Vec::new(),
         missing: Vec::new(),
+        coded_missing: Vec::new(),
         as_of: parts.first().and_then(|it| it.as_of.clone()),
         starter_catalogue: parts.iter().any(|it| it.starter_catalogue),
         kidney: parts.iter().find_map(|it| it.kidney.clone()),
@@ -190,13 +192,15 @@ impl Operations {
         let names = self.item_names();
         let candidate =
             |it: &recognition::Candidate| self.candidate(&it.study, &it.obstacles, check.item.as_ref(), &names);
+        let coded_missing: Vec<_> = check.gaps.iter().map(|gap| self.check_gap_text(gap)).collect();
         let mut shown = OrderCheck {
             state: check.state().into(),
             patient: check.patient.to_string(),
             item: check.item.as_ref().map(ordered_name),
             suggestions: names.all(&check.suggestions),
             candidates: check.candidates.iter().map(candidate).collect(),
-            missing: check.gaps.iter().map(|gap| self.check_gap_text(gap)).collect(),
+            missing: coded_missing.clone().english(),
+            coded_missing,
             as_of: time_text(check.as_of),
             starter_catalogue: names.is_starter(),
             kidney,
@@ -226,22 +230,22 @@ impl Operations {
         self.site.recognition.checks.resolves(&self.caller(), text)
     }
 
-    fn check_gap_text(&self, gap: &CheckGap) -> String {
+    fn check_gap_text(&self, gap: &CheckGap) -> Message {
         match gap {
             CheckGap::History(gap) => self.gap_text(gap),
-            CheckGap::Failed(error) => format!("the check could not be made: {}", self.describe(error)),
+            CheckGap::Failed(error) => message!("the check could not be made: {}", self.describe(error)),
             CheckGap::TimedOut => "the check could not be made: the core did not answer in time".into(),
             CheckGap::Stale => {
                 "this node has not heard from the core recently, so it may miss new studies and withdrawals".into()
             }
             CheckGap::Restricted(site) => {
-                format!("{} has a restricted study, which is not described", self.site_name(site))
+                message!("{} has a restricted study, which is not described", self.site_name(site))
             }
             CheckGap::Unlinked => {
                 "other hospitals were not searched, because no resident ID number or similar is known for this patient ID".into()
             }
             CheckGap::NotActive => "hospitals publish assessments only once protocol 2 is active".into(),
-            CheckGap::PromptNotStored(error) => format!("no decision can be recorded: {}", self.describe(error)),
+            CheckGap::PromptNotStored(error) => message!("no decision can be recorded: {}", self.describe(error)),
         }
     }
 
@@ -368,24 +372,27 @@ impl Operations {
     }
 
     /// The status warnings about recognition, quality control and messages.
-    pub fn recognition_warnings(&self) -> anyhow::Result<Vec<String>> {
+    pub fn coded_recognition_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let site = &self.site;
         let mut warnings =
-            Vec::from_iter(site.quality.standards.fault().map(|it| format!("{it}; see `tessera policy list`")));
+            Vec::from_iter(site.quality.standards.fault().map(|it| message!("{it}; see `tessera policy list`")));
         let alerts = site.recognition.alerts.open_count()?;
         warnings.extend((alerts > 0).then(|| {
-            format!("{alerts} studies that this hospital accepted have changed since; see `tessera recognition alerts` or the console")
+            message!("{alerts} studies that this hospital accepted have changed since; see `tessera recognition alerts` or the console")
         }));
         let recalls = site.exchange.recall_notices.open_count()?;
         warnings.extend((recalls > 0).then(|| {
-            format!("other hospitals have corrected {recalls} studies that were fetched here; see `tessera recognition recalls` or the console")
+            message!("other hospitals have corrected {recalls} studies that were fetched here; see `tessera recognition recalls` or the console")
         }));
         let assignments =
-            site.base.assignments.all()?.into_iter().filter(|it| !it.is_incoming && it.awaits_rectification());
+            site.base.assignments.unfinished()?.into_iter().filter(|it| !it.is_incoming && it.awaits_rectification());
         let overdue = assignments.filter(|it| self.is_overdue(it)).count();
         warnings.extend(
-            (overdue > 0).then(|| format!("{overdue} rectification items are overdue; see `tessera peer-review list`")),
+            (overdue > 0)
+                .then(|| message!("{overdue} rectification items are overdue; see `tessera peer-review list`")),
         );
         Ok(warnings)
     }
+
+    in_english!(recognition_warnings(&self) -> anyhow::Result<Vec<String>> = coded_recognition_warnings);
 }

@@ -24,6 +24,7 @@ use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::reports::{DEFAULT_TITLE, Standing};
 use tessera_site::features::validity::OnScreen;
+use tessera_site::message;
 use tokio::task::spawn_blocking;
 
 use super::catalogue::{decode_file, invalid_file};
@@ -230,9 +231,9 @@ impl Operations {
             self.answer(self.site.disclosure.copies.stamp(&caller, study, OnScreen::Reports(&copy, disclosure, seen)))?;
         let (about, detail) = (
             Concerning::Reports(copy.clone(), request.patient),
-            format!("{study} from {} for {}", copy.holder, request.purpose),
+            message!("{study} from {} for {}", copy.holder, request.purpose),
         );
-        self.answer(self.site.users.audit.record_access(&caller, Action::ReportRead, about, detail).await)?;
+        self.answer(self.site.users.audit.log_access(&caller, Action::ReportRead, about, detail).await)?;
         let archive = self.archive.clone();
         spawn_blocking(move || {
             let objects = copies::objects(archive.catalogue().view(), &copy, None)?;

@@ -9,11 +9,11 @@ use tessera_api::transfers::{FetchApi, FetchCall, FetchDone};
 use tessera_api::{Error, Result};
 use tessera_archive::export::export;
 use tessera_policy::{Identifier, Uid};
-use tessera_site::Caller;
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
 use tessera_site::features::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError};
+use tessera_site::{Caller, message};
 
 use super::{InvalidField, Operations, parse_field, parse_purpose};
 
@@ -21,8 +21,8 @@ const REPORT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Adds that the transfer with this ID is retried.
 fn continuing(error: Error, id: &str) -> Error {
-    let note = format!("transfer {id} continues in the background");
-    let (message, text) = (format!("{}; {note}", error.message), format!("{note}: {error}"));
+    let note = message!("transfer {id} continues in the background");
+    let (message, text) = (message!("{}; {note}", error.coded(&error.message)), message!("{note}: {error}"));
     error.for_clients(message).for_operator(text)
 }
 
@@ -45,7 +45,7 @@ impl FetchApi for Operations {
         let (holder, purpose) = (parse_field("holder", &query.holder)?, parse_field("purpose", &query.purpose)?);
         let (caller, patient) = (self.caller(), self.patient(&query.patient));
         let offered = self.site.disclosure.retrieval.restricted_studies(&caller, &patient, holder, purpose).await;
-        Ok(self.answer(offered)?.into_iter().map(Into::into).collect())
+        Ok(OfferedStudy::list(self.answer(offered)?))
     }
 }
 

@@ -5,6 +5,8 @@ use tessera_base::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
 use tessera_site::features::history::UnreadableRecord;
 use tessera_site::submission::{CoreRefusal, Refused, Starved};
 use tessera_site::supervisor::Panics;
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::{Operations, joined};
 
@@ -19,17 +21,19 @@ fn recent_crashes(all: Vec<Panics>, now_ms: u64) -> impl Iterator<Item = Panics>
 }
 
 impl Operations {
-    pub fn clock_warnings(&self) -> Vec<String> {
+    pub fn coded_clock_warnings(&self) -> Vec<Message> {
         let clock = &self.site.base.clock;
         let ahead = clock.ahead_ms().map(|ms| {
-            format!("this machine's clock is {} s ahead of the federation's certified time{CLOCK_REMEDY}", ms / 1000)
+            message!("this machine's clock is {} s ahead of the federation's certified time{CLOCK_REMEDY}", ms / 1000)
         });
-        ahead.into_iter().chain(clock.trusted().err().map(|error| error.to_string())).collect()
+        ahead.into_iter().chain(clock.trusted().err().map(|error| Message::of(&error))).collect()
     }
 
-    pub fn worker_warnings(&self) -> Vec<String> {
+    in_english!(clock_warnings(&self) -> Vec<String> = coded_clock_warnings);
+
+    pub fn coded_worker_warnings(&self) -> Vec<Message> {
         let warnings = recent_crashes(self.site.supervisor.panics(), now_ms()).map(|panics| {
-            format!(
+            message!(
                 "the {} task has crashed and was restarted ({} times, last at {}): {}. This is a bug; report it with \
                  the node's log",
                 panics.worker,
@@ -41,16 +45,21 @@ impl Operations {
         warnings.collect()
     }
 
-    pub fn statistics_warning(&self) -> Option<String> {
+    in_english!(worker_warnings(&self) -> Vec<String> = coded_worker_warnings);
+
+    pub fn coded_statistics_warning(&self) -> Option<Message> {
         let count = self.site.statistics.unreadable();
-        (count > 0).then(|| format!("the statistics of {count} records are unreadable and excluded from the volumes"))
+        (count > 0).then(|| message!("the statistics of {count} records are unreadable and excluded from the volumes"))
     }
 
-    pub fn rejection_warning(&self) -> anyhow::Result<Option<String>> {
+    in_english!(statistics_warning(&self) -> Option<String> = coded_statistics_warning);
+
+    pub fn coded_rejection_warning(&self) -> anyhow::Result<Option<Message>> {
         let rejected = self.site.registration.registrations.rejected()?;
-        let named = joined(rejected.iter().take(NAMED_MAX).map(|one| format!("{}: {}", one.study, one.why)), "; ");
+        let named =
+            Message::join(rejected.iter().take(NAMED_MAX).map(|one| message!("{}: {}", one.study, one.why)), "; ");
         Ok((!rejected.is_empty()).then(|| {
-            format!(
+            message!(
                 "the ledger rejected the registration of {} studies, so other hospitals cannot find them or see only \
                  some of their images ({named}); each is retried when another of its images arrives",
                 rejected.len()
@@ -58,29 +67,33 @@ impl Operations {
         }))
     }
 
-    pub fn identity_warning(&self) -> anyhow::Result<Option<String>> {
+    in_english!(rejection_warning(&self) -> anyhow::Result<Option<String>> = coded_rejection_warning);
+
+    pub fn coded_identity_warning(&self) -> anyhow::Result<Option<Message>> {
         let open = self.site.identity.review.open_reviews()?;
         let kinds = [
             (open.resends, "studies resent under another patient ID or left by an undone merge"),
             (open.conflicts, "studies whose patient data conflict"),
             (open.invalid_identifiers, "crosswalk rows with invalid identifiers"),
         ];
-        let kinds = joined(kinds.into_iter().filter_map(|(is_open, kind)| is_open.then_some(kind)), ", ");
-        Ok((!kinds.is_empty())
-            .then(|| format!("patient identities need review ({kinds}); `tessera identity` lists them")))
+        let kinds = Message::join(kinds.into_iter().filter_map(|(is_open, kind)| is_open.then_some(kind)), ", ");
+        Ok((!kinds.as_str().is_empty())
+            .then(|| message!("patient identities need review ({kinds}); `tessera identity` lists them")))
     }
 
+    in_english!(identity_warning(&self) -> anyhow::Result<Option<String>> = coded_identity_warning);
+
     /// Why studies or commands do not reach the ledger.
-    pub fn submission_warnings(&self) -> Vec<String> {
+    pub fn coded_submission_warnings(&self) -> Vec<Message> {
         let waiting = self.site.base.commands.outbox().waiting();
         let stalled = self
             .site
             .registration
             .registrar
             .stalled_by()
-            .map(|error| format!("registration is paused; ingest and reads continue: {}", self.describe(&error)));
+            .map(|error| message!("registration is paused; ingest and reads continue: {}", self.describe(&error)));
         let refused = self.site.submitter.refused().map(|Refused { why, for_ms, retry_in_ms }| {
-            format!(
+            message!(
                 "the core has refused this node's commands for {} s: {why}{}. Nothing is lost: {waiting} commands stay \
                  in the outbox; next retry in {} s",
                 for_ms / 1_000,
@@ -89,7 +102,7 @@ impl Operations {
             )
         });
         let starved = self.site.submitter.starved().map(|Starved { for_ms, entries }| {
-            format!(
+            message!(
                 "the ledger has grown by {entries} entries in {} s without including any of this node's {waiting} \
                  pending commands: either no core node is reachable (check with `tessera doctor`), or the core is \
                  withholding them; notify its operators. The commands stay in the outbox and are retried",
@@ -99,9 +112,11 @@ impl Operations {
         [stalled, refused, starved].into_iter().flatten().collect()
     }
 
-    pub fn restore_warning(&self) -> anyhow::Result<Option<String>> {
+    in_english!(submission_warnings(&self) -> Vec<String> = coded_submission_warnings);
+
+    pub fn coded_restore_warning(&self) -> anyhow::Result<Option<Message>> {
         Ok(self.site.registration.restore.missing_studies()?.map(|missing| {
-            format!(
+            message!(
                 "{}{} studies that this hospital registered ({} to {}) are missing or incomplete in this archive: this \
                  directory was restored from an older backup. They remain in the ledger; resend their images, or \
                  restore a newer backup. `tessera restrictions status` names the lost corrections of reports",
@@ -113,23 +128,27 @@ impl Operations {
         }))
     }
 
-    pub fn unreadable_warning(&self) -> anyhow::Result<Option<String>> {
+    in_english!(restore_warning(&self) -> anyhow::Result<Option<String>> = coded_restore_warning);
+
+    pub fn coded_unreadable_warning(&self) -> anyhow::Result<Option<Message>> {
         let mut records = self.site.lookups.unreadable.all();
         records.retain(|record| monotonic().since(record.last_met) < FAULT_SHOWN_MS);
         let named = records.iter().take(NAMED_MAX).map(|UnreadableRecord { index, author, fault, .. }| {
             let sites = self.site.base.ledger.sites_of(author)?.into_iter().map(|site| site.legal_name);
-            anyhow::Ok(format!("entry {} by {} ({fault})", index.0, joined(sites, ", ")))
+            anyhow::Ok(message!("entry {} by {} ({fault})", index.0, joined(sites, ", ")))
         });
-        let named = named.collect::<Result<Vec<_>, _>>()?.join("; ");
+        let named = Message::join(named.collect::<Result<Vec<_>, _>>()?, "; ");
         let more = if records.len() > NAMED_MAX { ", ..." } else { "" };
         Ok((!records.is_empty()).then(|| {
-            format!(
+            message!(
                 "{} records of patients who were looked up are unreadable by any node and are ignored; contact their \
                  authors: {named}{more}",
                 records.len()
             )
         }))
     }
+
+    in_english!(unreadable_warning(&self) -> anyhow::Result<Option<String>> = coded_unreadable_warning);
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use tessera_api::contracts::{ContractAdminApi, ContractApi, ContractCall, ContractShown, ProposeCall};
 use tessera_api::{Error, Result};
+use tessera_site::message;
 
 use crate::node::Context;
 
@@ -14,7 +15,7 @@ impl ContractAdminApi for Context {
 
     async fn offer_contract(&self, body: ProposeCall) -> Result<ContractShown> {
         if !(1..=DAYS_MAX).contains(&body.days) {
-            return Err(Error::invalid("days", format!("must be between 1 and {DAYS_MAX}")));
+            return Err(Error::invalid("days", message!("must be between 1 and {DAYS_MAX}")));
         }
         self.operations.propose_contract(body).await
     }

@@ -19,12 +19,13 @@ use tessera_api::{Error, Kind, Result};
 use tessera_base::config::mobile_number;
 use tessera_base::{fallback, setup_link};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::message;
 
 use crate::node::{Context, Node};
 use crate::sms::SmsGateway;
 
 fn refused(code: &'static str, cause: impl Display) -> Error {
-    Error::new(Kind::Refused, code, format!("{cause:#}"))
+    Error::new(Kind::Refused, code, message!("{cause:#}"))
 }
 
 impl Context {

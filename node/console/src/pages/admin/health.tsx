@@ -39,7 +39,7 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
         <Notice key={device} type="warning" title={t('harvestPartial', { device, count: incomplete.length })} lines={[t('harvestDecideAt')]} />
       ))}
       {status.warnings.length
-        ? <Notice type="warning" title={t('warnings')} lines={status.warnings} />
+        ? <Notice type="warning" title={t('warnings')} lines={status.coded_warnings} />
         : isCurrent && <Notice type="success" title={t('healthy')} />}
       <Tiles
         figures={[

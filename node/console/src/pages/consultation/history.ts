@@ -47,7 +47,7 @@ export function useCaseHistory(of: Case) {
     retry: query.refetch,
     isUnknown: data?.known === false,
     isStale,
-    missing: data?.missing ?? [],
+    missing: data?.coded_missing ?? [],
     isComplete: !!data?.known && !data.missing.length && !isStale,
     assessmentOf: (study: string) => studies.find(it => it.study_uid === study)?.assessment,
     refusalOf: (study: string) => fetches[absent.indexOf(study)]?.error,

@@ -41,7 +41,7 @@ function Issues() {
         {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
       </div>
       {result && <Alert type="success" showIcon title={t('recorded')} description={<Details text={result.outcome} />} />}
-      {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.notes} />}
+      {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.coded_notes} />}
       {pages.query.isLoading && <Spin />}
       {pages.query.isSuccess && !pages.rows.length && <Notice type="info" title={t('noIssues')} />}
       {pages.rows.map((issue, index) => <Issue key={index} issue={issue} onTask={setTask} />)}

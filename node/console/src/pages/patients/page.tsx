@@ -139,7 +139,7 @@ function Workbench(props: Props & { query: UseQueryResult<History>; onEncounterC
 /** How far the history can be relied on. */
 function Warnings({ history }: { history: History }) {
   const { t } = useText();
-  const hints = history?.hints;
+  const hints = history?.coded_hints;
   return (
     <>
       {history.names_disagree && <Notice type="error" title={t('namesDisagree')} />}
@@ -147,7 +147,7 @@ function Warnings({ history }: { history: History }) {
         <Notice type="warning" title={t('outdated')} lines={[t('outdatedHelp', { time: formatTime(history.as_of) })]} />
       )}
       {history.partial && <Notice type="warning" title={t('partialHistory')} lines={[t('partialHistoryHelp')]} />}
-      {!history.partial && !!history.missing.length && <Notice type="warning" title={t('missing')} lines={history.missing} />}
+      {!history.partial && !!history.missing.length && <Notice type="warning" title={t('missing')} lines={history.coded_missing} />}
       {!!hints?.length && <Notice type="info" title={t('hints')} lines={hints} />}
     </>
   );

@@ -8,6 +8,7 @@ import { ActionForm, Field } from '../../components/form';
 import { StudyPicker } from '../../components/studies';
 import { halfWidth } from '../../format';
 import { type TextKey, useText } from '../../i18n';
+import { english } from '../../i18n/message';
 import { useSession } from '../../session/state';
 import { useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
@@ -37,14 +38,14 @@ export function RefusalNotice({ error }: { error: unknown }) {
   if (!refusal) return <Alert type="error" showIcon title={t('notOpened')} description={<Explanation error={error} />} />;
   // This node has refused by itself, and its first reason only repeats the error.
   if (['disclosure.opted_out', 'disclosure.revoked_here'].includes(problem.code)) {
-    return <Notice type="warning" title={explain(problem)} lines={refusal.reasons.slice(1).map(it => it.message)} />;
+    return <Notice type="warning" title={explain(problem)} lines={refusal.reasons.slice(1).map(it => it.coded_message ?? it.message)} />;
   }
   const lines = [
     ...(refusal.reasons.some(({ code }) => code) ? [] : [explain(problem)]),
-    ...refusal.reasons.map(({ code, message }) => term('reason', code ?? '', message)),
+    ...refusal.reasons.map(({ code, message, coded_message }) => term('reason', code ?? '', '') || (coded_message ?? message)),
     ...(refusal.retry_in_s ? [t('retryIn', { seconds: refusal.retry_in_s })] : []),
   ];
-  return <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={[...new Set(lines)]} />;
+  return <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
 }
 
 export function Refusal({ error, source, retry }: { error: unknown; source: Source; retry: (purpose: string) => void }) {

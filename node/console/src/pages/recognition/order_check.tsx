@@ -76,7 +76,7 @@ function Answer({ order, check, onPick, ...showing }: Showing & { order: string;
         : <Notice type="warning" title={t('checkUnknown', { item })} lines={[t('checkUnknownHelp')]} />}
       {!prompt && <NewerThanOffered candidates={others.filter(it => it.recognisable)} {...showing} />}
       {check.kidney && <Results results={check.kidney} title="labKidney" empty="labNoKidney" />}
-      {!!missing.length && <Notice type="warning" title={t('checkMissing')} lines={missing} />}
+      {!!missing.length && <Notice type="warning" title={t('checkMissing')} lines={check.coded_missing} />}
       {!!others.length && (
         <div className="stack tight">
           <h3>{t('relatedStudies')}</h3>

@@ -13,6 +13,7 @@ use tessera_dicom::dimse::{identifier, status};
 use tessera_services::devices::outgoing;
 use tessera_services::dimse::scu::Outgoing;
 use tessera_site::catalogue::{Description, ObjectRecord};
+use tessera_site::message;
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Outcome};
@@ -76,7 +77,7 @@ impl Selection {
     }
 
     /// `purpose` describes the transfer in the audit trail.
-    pub async fn plan(self, requester: Arc<Requester>, purpose: String) -> Result<Plan, End> {
+    pub async fn plan(self, requester: Arc<Requester>, destination: Option<String>) -> Result<Plan, End> {
         let studies = if self.studies.is_empty() { self.find_studies(&requester).await? } else { self.studies.clone() };
         let (selection, mut plan) = (Arc::new(self), Plan::default());
         let (mut opened, mut count) = (Vec::new(), 0);
@@ -100,10 +101,13 @@ impl Selection {
         }
         let Requester { node, access, caller, .. } = &*requester;
         for (proof, objects) in opened {
-            let detail = format!("{purpose}, {} objects", objects.len());
+            let detail = match &destination {
+                Some(title) => message!("C-MOVE to {title}, {} objects", objects.len()),
+                None => message!("C-GET, {} objects", objects.len()),
+            };
             match outgoing::prepare(&node.site, access, &proof, &caller.site, objects).await {
                 Ok(objects) => {
-                    node.site.users.audit.record_export(caller, &proof.concerning(), detail).await?;
+                    node.site.users.audit.log_export(caller, &proof.concerning(), detail).await?;
                     plan.objects.extend(objects);
                 }
                 Err(error) => plan.omission = Some(error.to_string()),

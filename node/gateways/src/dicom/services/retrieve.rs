@@ -26,8 +26,8 @@ pub(super) async fn answer(
     let selection = Selection::of(&request.data, model)?;
     let is_move = exchange.request.field == field::C_MOVE;
     let peer = is_move.then(|| destination(&requester, &exchange.request.move_destination)).transpose()?;
-    let purpose = peer.as_ref().map_or("C-GET".to_owned(), |peer| format!("C-MOVE to {}", peer.called));
-    let mut planning = std::pin::pin!(selection.plan(requester.clone(), purpose));
+    let title = peer.as_ref().map(|peer| peer.called.to_string());
+    let mut planning = std::pin::pin!(selection.plan(requester.clone(), title));
     let Plan { objects, omission } = loop {
         if let Ok(plan) = exchange.unless_cancelled(tokio::time::timeout(PENDING_INTERVAL, &mut planning)).await? {
             break plan?;

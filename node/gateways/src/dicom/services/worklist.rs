@@ -10,6 +10,7 @@ use tessera_dicom::dimse::identifier::{self, Identifier, sequence, text_element}
 use tessera_dicom::elements::vr_of;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders::{Order, worklist_accession};
+use tessera_site::message;
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
@@ -97,8 +98,11 @@ pub(super) async fn answer(
         Search { request, station, modalities: Vec::new(), rules: Vec::new(), terms: Vec::new(), ignores_keys: false };
     search.add_rules(&keys, &[])?;
     let (site, caller) = (&requester.node.site, &requester.caller);
-    let detail = format!("worklist {}", search.terms.join("; ")).trim_end().to_owned();
-    site.users.audit.record_access(caller, Action::Search, Concerning::Nobody, detail).await?;
+    let detail = match search.terms.join("; ").trim_end() {
+        "" => "worklist".into(),
+        terms => message!("worklist {terms}"),
+    };
+    site.users.audit.log_access(caller, Action::Search, Concerning::Nobody, detail).await?;
     let mut orders = site.orders.scheduled(&caller.site);
     orders.retain(|order| search.matches(order));
     let patients = orders.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();

@@ -8,6 +8,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use serde_json::Value;
 use tessera_policy::{Role, Uid};
 use tessera_site::features::audit::Concerning;
+use tessera_site::message;
 
 use super::Gate;
 
@@ -55,6 +56,9 @@ impl Gate {
         // Without what follows the study, so that a viewer's requests make one record.
         let path = in_path.and_then(|uid| uri.path().split(uid).next()).unwrap_or(uri.path());
         let access = self.service.access.for_caller(&caller);
-        access.record_refusal(Concerning::Requested { study, patient }, format!("auth.forbidden: {method} {path}"));
+        access.log_refusal(
+            Concerning::Requested { study, patient },
+            message!("auth.forbidden: {}", format_args!("{method} {path}")),
+        );
     }
 }

@@ -15,6 +15,8 @@ use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
 use tessera_site::ports::{self, PeerError, PeerReply};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::peer_faults::PeerFaults;
 use crate::member::Member;
@@ -92,12 +94,12 @@ impl Network {
     }
 
     /// The status warnings about members' recent faults. Suspending or removing a member ends its warning.
-    pub fn fault_warnings(&self) -> Vec<String> {
+    pub fn coded_fault_warnings(&self) -> Vec<Message> {
         let recent = locked(&self.faults).recent(now_ms());
         let is_dealt_with =
             |peer| kernel::node(self.replica.view(), &peer).is_ok_and(|it| it.is_some_and(|it| !it.is_active()));
         let warnings = recent.into_iter().filter(|(peer, _)| !is_dealt_with(*peer)).map(|(peer, fault)| {
-            format!(
+            message!(
                 "{} sent invalid data ({} times, last at {}): {}. It was rejected and had no effect here; notify its \
                  operator",
                 self.name_of(&peer),
@@ -108,6 +110,8 @@ impl Network {
         });
         warnings.collect()
     }
+
+    in_english!(fault_warnings(&self) -> Vec<String> = coded_fault_warnings);
 
     #[cfg(test)]
     pub fn clear_faults(&self) {

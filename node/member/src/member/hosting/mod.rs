@@ -25,6 +25,8 @@ use tessera_base::time::now_ms;
 use tessera_consensus::NodeId;
 use tessera_consensus::kernel::{self, NodeRecord};
 use tessera_federation::wire::v3::{StorageRefusal, StorageReply, StorageRequest};
+use tessera_site::text::Message;
+use tessera_site::{in_english, message};
 
 use super::Member;
 use super::following::active_peers;
@@ -192,17 +194,19 @@ pub(super) async fn answer(member: Arc<Member>, owner: NodeId, request: StorageR
     })
 }
 
-pub fn warnings(member: &Member) -> Vec<String> {
+pub fn coded_warnings(member: &Member) -> Vec<Message> {
     let warning = |grant: &Grant| {
         let error = holding(member, grant).check_present().err()?;
-        Some(format!(
+        Some(message!(
             "the off-site copy of {} is unavailable: cannot read {}: {error}",
             grant.name,
             grant.directory.display()
         ))
     };
-    grants(member).map_or_else(|error| vec![format!("{error:#}")], |all| all.values().filter_map(warning).collect())
+    grants(member).map_or_else(|error| vec![message!("{error:#}")], |all| all.values().filter_map(warning).collect())
 }
+
+in_english!(warnings(member: &Member) -> Vec<String> = coded_warnings);
 
 /// Frees the space of deleted objects once their delay is over.
 pub async fn expire(member: Arc<Member>) -> anyhow::Result<()> {

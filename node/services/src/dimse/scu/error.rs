@@ -4,28 +4,31 @@ use std::io;
 
 use dicom_ul::pdu::{AssociationRJ, AssociationRJResult, AssociationRJServiceUserReason, AssociationRJSource};
 use tessera_dicom::identifiers::AeTitle;
+use tessera_site::message;
 
 use super::Peer;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ScuError {
-    #[error("cannot reach {title} at {address}: {cause}; check that it is running, its address and the firewall")]
+    #[error("{}", message!(
+        "cannot reach {title} at {address}: {cause}; check that it is running, its address and the firewall"
+    ))]
     Unreachable { title: AeTitle, address: String, cause: String },
-    #[error(
+    #[error("{}", message!(
         "TLS with {title} failed: {cause}; check that its port uses TLS, that its certificate names its host, and that \
          each side trusts the other's certificate"
-    )]
+    ))]
     Tls { title: AeTitle, cause: String },
-    #[error("{title} rejected the association: {reason}")]
+    #[error("{}", message!("{title} rejected the association: {reason}"))]
     Rejected { title: AeTitle, reason: String, is_transient: bool },
-    #[error("{title} does not accept {service}; enable it there for this node's AE title")]
+    #[error("{}", message!("{title} does not accept {service}; enable it there for this node's AE title"))]
     NotSupported { title: AeTitle, service: &'static str },
-    #[error("{title} answered with status 0x{status:04X}; see its log")]
+    #[error("{}", message!("{title} answered with status 0x{status:04X}; see its log"))]
     Failed { title: AeTitle, status: u16 },
-    #[error("the association with {title} ended early: {cause}; retry, and see its log")]
+    #[error("{}", message!("the association with {title} ended early: {cause}; retry, and see its log"))]
     Interrupted { title: AeTitle, cause: String },
     /// An object could not be read here, or access to it has ended.
-    #[error("the transfer was stopped: {0}")]
+    #[error("{}", message!("the transfer was stopped: {_0}"))]
     Source(io::Error),
 }
 

@@ -8,6 +8,7 @@ use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
 use tessera_clinical::layout::{parts, with_bars};
 use tessera_hl7::Profile;
+use tessera_site::message;
 
 use crate::hl7::intake::digest;
 use crate::hl7::receipts::Digest;
@@ -62,7 +63,7 @@ fn optional(value: &Option<String>) -> String {
 }
 
 fn missing(field: &'static str) -> Error {
-    Error::invalid(field, format!("{field} must not be empty"))
+    Error::invalid(field, message!("{field} must not be empty"))
 }
 
 fn required(field: &'static str, value: &str) -> Result<String> {
@@ -86,7 +87,7 @@ impl<'a> Writer<'a> {
 
     fn local_time(&self, field: &'static str, text: &str) -> Result<String> {
         let time = Some(text.trim()).filter(|it| it.len() <= TIME_BYTES_MAX).and_then(|it| self.profile.local_time(it));
-        time.ok_or_else(|| Error::invalid(field, format!("{field} is not a time; write it like 2026-01-05 09:30:00")))
+        time.ok_or_else(|| Error::invalid(field, message!("{field} is not a time; write it like 2026-01-05 09:30:00")))
     }
 
     /// A row's `changed` in the local zone, with nine digits for the fraction of its second.

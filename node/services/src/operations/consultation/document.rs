@@ -15,6 +15,8 @@ use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::{self, ObjectRecord};
 use tessera_site::features::audit::Action;
 use tessera_site::features::consultation::{Case, SeenImage};
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::super::Operations;
 use crate::reporting::{FilmCode, Issued};
@@ -101,8 +103,8 @@ impl Operations {
             return Err(Error::refused("there is no current report to print; it was withdrawn or is not filed yet"));
         };
         let (audit, caller) = (&self.site.users.audit, self.caller());
-        let (issued, detail) = (self.issued(&case, version)?, format!("consultation {}", case.id()));
-        self.answer(audit.record_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
+        let (issued, detail) = (self.issued(&case, version)?, message!("consultation {}", case.id()));
+        self.answer(audit.log_access(&caller, Action::ConsultationRead, case.subject(), detail).await)?;
         self.document(&case, issued, true, Some(film)).await
     }
 
@@ -128,7 +130,7 @@ impl Operations {
         Ok(None)
     }
 
-    pub(super) fn filing_warning(&self) -> Option<String> {
+    pub(super) fn filing_warning(&self) -> Option<Message> {
         let (service, now) = (self.consultations(), self.site.base.clock.now());
         let filings = service.writer.filings.all().ok()?;
         let mut signed = filings.iter().filter_map(|it| {
@@ -136,6 +138,6 @@ impl Operations {
             case.state.version(it.version).map(|it| it.at)
         });
         let text = "signed reports wait for their PDF; check that fonts-wqy-microhei is installed, and see the log";
-        signed.any(|at| now.since(at) > FILING_DELAY_MS).then(|| text.to_owned())
+        signed.any(|at| now.since(at) > FILING_DELAY_MS).then(|| text.into())
     }
 }

@@ -26,7 +26,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consultation as service;
 use tessera_site::features::consultation::{
-    ATTACHMENT_BYTES_MAX, Alert, ConsultationError, Consultations, Draft, File, List, NewCase, Step, Submission, wire,
+    ATTACHMENT_BYTES_MAX, ConsultationError, Consultations, Draft, File, List, NewCase, Step, Submission, wire,
 };
 use tessera_site::text::Message;
 use tessera_site::{Caller, SiteError, in_english, message};
@@ -180,11 +180,8 @@ impl ConsultationApi for Operations {
         if after == Some(service.book.revision()) {
             _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
         }
-        let (revision, mut alerting) = (service.book.revision(), service.alerting(&caller));
-        let critical = alerting.partition_point(|it| service.alerts(&caller, it).first() <= Some(&Alert::Critical));
-        let unlisted = alerting.split_off(critical.max(ALERTS_MAX).min(alerting.len()));
-        let (requested, mut assigned): (Vec<_>, Vec<_>) = unlisted.iter().partition(|it| it.is_requested_by(&caller));
-        assigned.retain(|it| it.assignment_to(&caller).is_none_or(|it| !it.is_open()));
+        let revision = service.book.revision();
+        let (alerting, [more_requested, more_assigned]) = service.first_alerting(&caller, ALERTS_MAX);
         if !alerting.is_empty() {
             self.record_list(alerting.iter().map(|it| it.subject()).collect()).await?;
         }
@@ -194,8 +191,8 @@ impl ConsultationApi for Operations {
             revision,
             now: rfc3339(self.site.base.clock.now().0),
             worklist: worklist as u32,
-            more_requested: requested.len() as u32,
-            more_assigned: assigned.len() as u32,
+            more_requested,
+            more_assigned,
             // A roster that cannot be loaded must not hide the alerts.
             pool: service.pooled(&caller).map_or(0, |it| it.len() as u32),
             held: self.answer(service.held(&caller))?.len() as u32,

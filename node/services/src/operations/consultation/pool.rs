@@ -4,7 +4,7 @@ use tessera_api::consultation::CaseList;
 use tessera_api::pool::{CaseFilter, CaseSearch, NextCase, NextCaseRequest, PoolApi};
 use tessera_api::{Error, Result};
 use tessera_site::features::consultation::{self as service, Case, List};
-use tessera_site::{Caller, Site};
+use tessera_site::{Caller, Site, message};
 
 use super::super::Operations;
 
@@ -13,7 +13,7 @@ const FILTER_CHARS_MAX: usize = 64;
 fn parse_filter(filter: CaseFilter) -> Result<service::CaseFilter> {
     let CaseFilter { patient, site, modality, specialty, urgency, duty } = filter;
     if [&patient, &site, &modality, &specialty].iter().any(|it| it.chars().count() > FILTER_CHARS_MAX) {
-        return Err(Error::invalid("filter", format!("write at most {FILTER_CHARS_MAX} characters")));
+        return Err(Error::invalid("filter", message!("write at most {FILTER_CHARS_MAX} characters")));
     }
     let urgency = urgency.and_then(|it| <&str>::from(it).parse().ok());
     let duty = duty.and_then(|it| <&str>::from(it).parse().ok());

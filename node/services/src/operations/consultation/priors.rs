@@ -33,6 +33,7 @@ impl PriorApi for Operations {
             priors::CaseHistory::Listed(history) => {
                 let history = self.history_shown(*history)?;
                 (shown.known, shown.studies, shown.missing) = (true, history.studies, history.missing);
+                shown.coded_missing = history.coded_missing;
             }
             other => shown.known = matches!(other, priors::CaseHistory::Empty),
         }

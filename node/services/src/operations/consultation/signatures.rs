@@ -5,9 +5,10 @@ use std::io::{Cursor, Write};
 use tessera_api::signatures::{ReportSignature, SigningCertificate};
 use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
-use tessera_site::Caller;
 use tessera_site::features::consultation::signatures::SignatureKind;
 use tessera_site::features::consultation::{Case, IssuedReport};
+use tessera_site::text::Message;
+use tessera_site::{Caller, message};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -77,7 +78,7 @@ impl Operations {
         Ok((format!("{}-{version}-signature.zip", case.number()), zipped(files)?))
     }
 
-    pub(super) fn signature_warning(&self, caller: &Caller) -> Option<String> {
+    pub(super) fn signature_warning(&self, caller: &Caller) -> Option<Message> {
         if self.consultations().signing_awaits_protocol() {
             return Some(
                 "certificate signatures need protocol 3; until it is activated, reports have account signatures only"
@@ -85,6 +86,6 @@ impl Operations {
             );
         }
         let count = self.consultations().overdue_signatures(caller).ok().filter(|it| *it > 0)?;
-        Some(format!("{count} reports lack their certificate signature or time stamp; see the log for the cause"))
+        Some(message!("{count} reports lack their certificate signature or time stamp; see the log for the cause"))
     }
 }

@@ -5,8 +5,8 @@ use tessera_policy::{Confirmation, Role};
 use super::directory::key_of;
 use super::{AccountError, Accounts, Password, Principal, SignIn};
 use crate::features::audit::{Action, Concerning};
-use crate::features::break_glass::BreakGlassError;
-use crate::{Caller, Result, lock};
+use crate::features::emergencies::BreakGlassError;
+use crate::{Caller, Result, lock, message};
 
 const CONFIRMING_ROLES: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
@@ -46,8 +46,8 @@ impl SignIn {
             }
         };
         if let Err(error) = &confirmed {
-            let detail = format!("break-glass confirmation: {}", error.code());
-            self.accounts.audit.record_change(caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+            let detail = message!("break-glass confirmation: {}", error.code());
+            self.accounts.audit.log_change(caller, Action::SignInFailed, Concerning::Nobody, detail).await;
         }
         confirmed
     }

@@ -4,7 +4,7 @@ use super::directory::{DISPLAY_NAME_CHARS_MAX, key_of};
 use super::{AccountError, Accounts};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 tables! {
     /// User name in lower case: the department.
@@ -33,7 +33,7 @@ impl Accounts {
         if department.chars().count() > DISPLAY_NAME_CHARS_MAX || department.chars().any(char::is_control) {
             return Err(AccountError::InvalidDisplayName.into());
         }
-        let detail = format!("department of {key} set to {}", if department.is_empty() { "-" } else { &department });
+        let detail = message!("department of {key} set to {}", if department.is_empty() { "-" } else { &department });
         let mut batch = self.audit.batch(&caller.acting_for(&account.site), Action::AccountChanged, &detail)?;
         DEPARTMENTS.put(&self.store, &mut batch, &key, &department);
         self.audit.durable(self.store.submit(batch)?).await

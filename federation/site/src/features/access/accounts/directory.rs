@@ -19,7 +19,8 @@ use crate::features::audit::{Action, Audit};
 use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
-use crate::{Caller, Result, SiteConfig, lock};
+use crate::text::Message;
+use crate::{Caller, Result, SiteConfig, lock, message};
 
 pub(super) const DISPLAY_NAME_CHARS_MAX: usize = 100;
 pub(super) const ACCOUNTS_MAX: usize = 20_000;
@@ -122,7 +123,7 @@ pub(super) fn role_list(roles: &BTreeSet<Role>) -> String {
 }
 
 impl AccountChange {
-    fn summary(&self) -> String {
+    fn summary(&self) -> Message {
         let flags = [
             (self.display_name.is_some(), "display name"),
             (self.is_disabled == Some(true), "disabled"),
@@ -131,10 +132,10 @@ impl AccountChange {
             (self.remove_totp, "authenticator removed"),
             (self.unlock, "unlocked"),
         ];
-        let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, text)| text.to_owned());
-        let roles = self.roles.as_ref().map(|roles| format!("roles {}", role_list(roles)));
-        let title = self.title.map(|title| format!("title {}", title.map_or("none", Title::as_str)));
-        flags.chain(roles).chain(title).collect::<Vec<_>>().join("; ")
+        let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, text)| Message::from(text));
+        let roles = self.roles.as_ref().map(|roles| message!("roles {}", role_list(roles)));
+        let title = self.title.map(|title| title.map_or("title none".into(), |it| message!("title {}", it.as_str())));
+        Message::join(flags.chain(roles).chain(title), "; ")
     }
 
     fn removes_administration(&self, caller: &Caller) -> bool {
@@ -202,7 +203,7 @@ impl Accounts {
                 return Err(AccountError::NameTaken(stored.name.into()).into());
             }
             self.check_room()?;
-            let detail = format!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
+            let detail = message!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
             let batch = self.audit.batch(&caller.acting_for(&stored.site), Action::AccountAdded, &detail)?;
             self.submit(batch, &key, &stored)?
         };
@@ -225,7 +226,7 @@ impl Accounts {
         if found.is_external() && change.password.is_some() {
             return Err(AccountError::External.into());
         }
-        let detail = format!("{}: {}", found.name.as_str(), change.summary());
+        let detail = message!("{}: {}", Message::verbatim(found.name.as_str()), change.summary());
         let display_name = change.display_name.as_deref().map(checked_display_name).transpose()?;
         let roles = change.roles.map(checked_roles).transpose()?;
         let mut hash = None;

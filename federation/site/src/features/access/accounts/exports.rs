@@ -15,7 +15,8 @@ use super::tokens::USER_SUFFIX;
 use super::{AccountError, Accounts};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result, lock};
+use crate::text::Message;
+use crate::{Caller, DAY_MS, Result, lock, message};
 
 /// Studies that anybody may export within 24 hours.
 const STUDIES_FREE: u32 = 20;
@@ -95,20 +96,20 @@ impl BulkExport {
         is_officer && caller.is_confined && caller.site == self.site && key_of(&caller.user) != key_of(&self.user)
     }
 
-    fn detail(&self) -> String {
+    fn detail(&self) -> Message {
         let Self { id, user, of_user, studies, reason, .. } = self;
         let what = match self.kind {
-            ExportKind::Studies if self.state == ExportState::Approved => format!("{studies} studies a day"),
-            ExportKind::Studies => "DICOM objects".to_owned(),
-            ExportKind::AuditTrail => "audit trail".to_owned(),
-            ExportKind::Disclosures => "disclosures".to_owned(),
+            ExportKind::Studies if self.state == ExportState::Approved => message!("{studies} studies a day"),
+            ExportKind::Studies => Message::from("DICOM objects"),
+            ExportKind::AuditTrail => Message::from("audit trail"),
+            ExportKind::Disclosures => Message::from("disclosures"),
         };
-        let what = if of_user.is_empty() { what } else { format!("{what} of user {of_user}") };
+        let what = if of_user.is_empty() { what } else { message!("{what} of user {of_user}") };
         match self.state {
-            ExportState::Pending => format!("bulk export {id} requested: {what}"),
-            ExportState::Approved => format!("bulk export {id} by {user} approved ({what}): {reason}"),
-            ExportState::Refused => format!("bulk export {id} by {user} refused ({what}): {reason}"),
-            ExportState::Used => format!("bulk export {id} made: {what}"),
+            ExportState::Pending => message!("bulk export {id} requested: {what}"),
+            ExportState::Approved => message!("bulk export {id} by {user} approved ({what}): {reason}"),
+            ExportState::Refused => message!("bulk export {id} by {user} refused ({what}): {reason}"),
+            ExportState::Used => message!("bulk export {id} made: {what}"),
         }
     }
 }
@@ -172,7 +173,7 @@ impl Accounts {
                     ExportState::Pending | ExportState::Used => return Err(AccountError::ApprovalRequired.into()),
                 },
             };
-            (self.save_export(caller, &export, &export.detail())?, export)
+            (self.save_export(caller, &export, export.detail())?, export)
         };
         self.audit.durable(ticket).await?;
         if export.state == ExportState::Used { Ok(()) } else { Err(AccountError::ApprovalRequired.into()) }
@@ -196,7 +197,7 @@ impl Accounts {
     }
 
     /// The journal keeps a restore from reviving an approval that was used or withdrawn.
-    fn save_export(&self, caller: &Caller, export: &BulkExport, detail: &str) -> Result<Ticket> {
+    fn save_export(&self, caller: &Caller, export: &BulkExport, detail: impl Into<Message>) -> Result<Ticket> {
         let mut batch = self.audit.batch(caller, Action::ExportApproval, detail)?;
         let name = (export.site.clone(), export.user.clone(), export.kind);
         if export.state != ExportState::Pending {
@@ -234,7 +235,7 @@ impl Accounts {
                 return Err(AccountError::NotApprover.into());
             }
             let export = BulkExport { state, until, studies, decided_by: caller.user.clone(), reason, ..open };
-            let detail = format!("{}; decided for {days} days", export.detail());
+            let detail = message!("{}; decided for {days} days", export.detail());
             (self.save_export(caller, &export, &detail)?, export)
         };
         self.audit.durable(ticket).await.map(|()| export)

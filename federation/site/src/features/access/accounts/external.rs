@@ -11,7 +11,8 @@ use super::steps::Passed;
 use super::{AccountError, Accounts, Activity, SessionKey, SignIn, SignedIn, tokens};
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
-use crate::{Caller, Result, lock};
+use crate::text::Message;
+use crate::{Caller, Result, lock, message};
 
 /// For this long after the provider checked a user's credentials, the session stands in for a password.
 pub(super) const RECENT_MS: u64 = 5 * 60_000;
@@ -104,7 +105,7 @@ impl Accounts {
             let mut batch = Batch::new();
             if before.as_ref().map(terms) != Some(terms(&after)) {
                 let action = if before.is_some() { Action::AccountChanged } else { Action::AccountAdded };
-                let detail = format!("{}; set by the identity provider", terms(&after));
+                let detail = message!("{}; set by the identity provider", terms(&after));
                 batch = self.audit.batch(&self.account(after.clone()).principal.caller(), action, &detail)?;
             }
             EXTERNAL_ACCOUNTS.put(&self.store, &mut batch, user, &key);
@@ -117,25 +118,25 @@ impl Accounts {
 }
 
 /// What an account may do, as the audit trail states it.
-fn terms(stored: &Stored) -> String {
+fn terms(stored: &Stored) -> Message {
     let (roles, title) = (role_list(&stored.roles), stored.title.map_or("none", Title::as_str));
-    format!("{} at {}: roles {roles}; title {title}", stored.name.as_str(), stored.site)
+    message!("{} at {}: roles {roles}; title {title}", stored.name.as_str(), stored.site)
 }
 
 impl SignIn {
     /// Starts a session. The provider is responsible for lock-outs and passwords.
     pub async fn sign_in_external(&self, user: &ExternalUser, address: &str) -> Result<SignedIn> {
         let accounts = &self.accounts;
-        let origin = format!("from {address} as subject {:?} of {}", user.subject, user.issuer);
+        let origin = message!("from {address} as subject {:?} of {}", user.subject, user.issuer);
         let stored = match accounts.save_external(user).await {
             Ok(saved) => saved,
             Err(error) => {
-                self.refuse_external(user, format!("{} {origin}, named {:?}", error.code(), user.name)).await?;
+                self.refuse_external(user, message!("{} {origin}, named {:?}", error.code(), user.name)).await?;
                 return Err(error);
             }
         };
         let (key, caller) = (key_of(stored.name.as_str()), accounts.account(stored).principal.caller());
-        accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, origin).await?;
+        accounts.audit.log_access(&caller, Action::SignIn, Concerning::Nobody, origin).await?;
         let (session, now) = (SessionKey(hex::encode(accounts.runtime.random::<32>())), accounts.runtime.monotonic());
         let recent_ms = user.authenticated_ago_ms.map_or(0, |ago_ms| RECENT_MS.saturating_sub(ago_ms));
         {
@@ -149,11 +150,11 @@ impl SignIn {
 
     /// Records a sign-in that failed before the provider had named anybody.
     pub async fn record_external_failure(&self, code: &str, address: &str) {
-        self.record_failure(None, format!("{code} from {address}")).await;
+        self.record_failure(None, message!("{code} from {address}")).await;
     }
 
     /// A user who has lost all roles also loses the open sessions, and no program can act for them any more.
-    async fn refuse_external(&self, user: &ExternalUser, detail: String) -> Result<()> {
+    async fn refuse_external(&self, user: &ExternalUser, detail: Message) -> Result<()> {
         let (accounts, mut ticket) = (&self.accounts, None);
         let stored = {
             let _writing = lock(&accounts.writing);
@@ -175,13 +176,13 @@ impl SignIn {
         Ok(())
     }
 
-    async fn record_failure(&self, stored: Option<Stored>, detail: String) {
+    async fn record_failure(&self, stored: Option<Stored>, detail: Message) {
         let accounts = &self.accounts;
         let caller = stored.map_or_else(
             || Caller::anonymous(accounts.config.default_site().id.clone()),
             |stored| accounts.account(stored).principal.caller(),
         );
-        accounts.audit.record_change(&caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+        accounts.audit.log_change(&caller, Action::SignInFailed, Concerning::Nobody, detail).await;
     }
 
     pub(super) fn require_recent_sign_in(&self, session: &SignedIn) -> Result<()> {

@@ -9,7 +9,7 @@ use super::departments::DEPARTMENTS;
 use super::directory::{ACCOUNTS, ACCOUNTS_MAX, Stored, checked_display_name, key_of, role_list};
 use super::{AccountError, Accounts, initial, tokens};
 use crate::features::audit::Action;
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 #[derive(Clone)]
 pub struct Employee {
@@ -109,9 +109,11 @@ impl Run<'_> {
         let mut stored = before.map_or_else(|| self.new_account(it), Ok)?;
         let name = stored.name.as_str();
         let (action, detail) = match outcome {
-            Created => (Action::AccountAdded, format!("{name} at {}: roles {}", stored.site, role_list(&stored.roles))),
-            Reissued => (Action::AccountChanged, format!("{name}: new initial password")),
-            _ => (Action::AccountChanged, format!("{name}: department")),
+            Created => {
+                (Action::AccountAdded, message!("{name} at {}: roles {}", stored.site, role_list(&stored.roles)))
+            }
+            Reissued => (Action::AccountChanged, message!("{name}: new initial password")),
+            _ => (Action::AccountChanged, message!("{name}: department")),
         };
         let (mut batch, mut initial_password) = (accounts.audit.batch(self.caller, action, &detail)?, None);
         if matches!(outcome, Created | Reissued) {

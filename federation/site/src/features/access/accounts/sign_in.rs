@@ -10,7 +10,7 @@ use super::steps::Passed;
 use super::totp::SecondFactor;
 use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup};
 use crate::features::audit::{Action, Concerning};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 #[derive(Debug)]
 pub struct Credentials {
@@ -63,12 +63,12 @@ impl SignIn {
             if error.code() == "account.code_required" {
                 lock(&accounts.lockout).cancel(&key);
             } else {
-                let detail = format!("{} from {address}", error.code());
-                accounts.audit.record_change(&caller, Action::SignInFailed, Concerning::Nobody, detail).await;
+                let detail = message!("{} from {address}", error.code());
+                accounts.audit.log_change(&caller, Action::SignInFailed, Concerning::Nobody, detail).await;
             }
             return Err(error);
         }
-        accounts.audit.record_access(&caller, Action::SignIn, Concerning::Nobody, format!("from {address}")).await?;
+        accounts.audit.log_access(&caller, Action::SignIn, Concerning::Nobody, message!("from {address}")).await?;
         lock(&accounts.lockout).clear(&key);
         let session = SessionKey(hex::encode(accounts.runtime.random::<32>()));
         let passed = Passed {

@@ -13,7 +13,8 @@ use super::{AccountError, Accounts, Principal};
 use crate::clock::Clock;
 use crate::features::audit::Action;
 use crate::store::{Store, tables};
-use crate::{Caller, DAY_MS, Result, lock};
+use crate::text::Message;
+use crate::{Caller, DAY_MS, Result, lock, message};
 
 /// Follows a token's name wherever a user name is recorded, so that no program passes for a person.
 pub(super) const USER_SUFFIX: &str = "@token";
@@ -109,8 +110,8 @@ impl Tokens {
             created,
             expires: created.plus_ms(u64::from(request.days) * DAY_MS),
         };
-        let detail = format!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
-        let detail = if may_launch { format!("launch token {detail}") } else { detail };
+        let detail = message!("{} ({}) at {}: roles {}", token.name, token.id(), token.site, role_list(&token.roles));
+        let detail = if may_launch { message!("launch token {detail}") } else { detail };
         let ticket = {
             let _writing = lock(&self.writing);
             let all: Vec<Token> = TOKENS.all(&self.store)?;
@@ -143,7 +144,7 @@ impl Tokens {
         let by_name = || all.iter().find(|token| key_of(&token.name) == wanted);
         let token = all.iter().find(|token| token.id() == wanted).or_else(by_name);
         let token = token.ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?;
-        let detail = format!("{} ({})", token.name, token.id());
+        let detail = Message::verbatim(format!("{} ({})", token.name, token.id()));
         let mut batch = self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenRevoked, &detail)?;
         TOKENS.delete(&self.store, &mut batch, &token.hash);
         self.store.delete_owned(&mut batch, token)?;

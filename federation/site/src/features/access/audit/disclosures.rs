@@ -1,15 +1,16 @@
 //! The holder's side of the audit trail: what other sites received or were refused.
 
+use serde::{Deserialize, Serialize};
 use tessera_clinical::facts::is_report;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::DisclosureId;
 use tessera_federation::retrieve::wire::v1::{Challenge, Receipt, RetrievalRequest, SignedRequest};
-use tessera_policy::{Identifier, Purpose, UserAssertion};
+use tessera_federation::wire::v2::DocumentVersion;
+use tessera_policy::{BasisKind, Identifier, Level, Purpose, UserAssertion};
 
 use super::{Action, Audit, Concerning, Subject, accesses, log_failure};
-use crate::features::disclosure::Grounds;
 use crate::store::tables;
-use crate::{Caller, Result, catalogue};
+use crate::{Caller, Result, catalogue, message};
 
 /// How the detail of a holder's `report_read` begins.
 pub(super) const REPORTS_ONLY: &str = "only the reports were sent";
@@ -62,14 +63,14 @@ impl Audit {
             if !DISCLOSED_PATIENTS.contains(&self.store, &request.challenge)? {
                 DISCLOSED_PATIENTS.write(&self.store, &request.challenge, &self.present_patient(request)?)?;
             }
-            self.submit_sent(request, Action::Disclosed, &format!("{objects} objects"))
+            self.submit_sent(request, Action::Disclosed, message!("{objects} objects"))
         };
         log_failure(record(), &requester(request), Action::Disclosed);
     }
 
     pub fn record_denied(&self, request: &RetrievalRequest, reasons: &[String]) {
         let about = Concerning::Study(request.study.study_uid.to_string());
-        self.record_refusal(&requester(request), &about, &format!("for {}: {}", request.purpose, reasons.join("; ")));
+        self.log_refusal(&requester(request), &about, message!("for {}: {}", request.purpose, reasons.join("; ")));
     }
 
     /// Records that a disclosure ended with only the reports sent, if the holder's receipt shows it. A request is always
@@ -92,10 +93,15 @@ impl Audit {
         Ok(())
     }
 
-    pub(super) fn submit_sent(&self, request: &RetrievalRequest, action: Action, what: &str) -> Result<()> {
+    pub(super) fn submit_sent(
+        &self,
+        request: &RetrievalRequest,
+        action: Action,
+        what: impl std::fmt::Display,
+    ) -> Result<()> {
         let (site, study) = (request.study.site.clone(), Some(request.study.study_uid.to_string()));
         let subject = Subject { site, study, identifiers: self.disclosed_patient(request)? };
-        self.submit(&requester(request), action, subject, &format!("{what} for {}", request.purpose)).map(drop)
+        self.submit(&requester(request), action, subject, &message!("{what} for {}", request.purpose)).map(drop)
     }
 
     pub(super) fn present_patient(&self, request: &RetrievalRequest) -> Result<Vec<Identifier>> {
@@ -114,5 +120,21 @@ impl Audit {
         let nearest =
             records.into_iter().filter(|it| it.user == user).min_by_key(|it| it.time_ms.abs_diff(request.created.0));
         nearest.map_or_else(|| self.present_patient(request), |it| Ok(it.identifiers))
+    }
+}
+
+/// Stored with each disclosure.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Grounds {
+    /// The rules that allowed it, at every level.
+    pub basis: Vec<tessera_policy::Basis>,
+    pub versions: Vec<DocumentVersion>,
+}
+
+impl Grounds {
+    /// The main basis: an emergency if there was one, or else consent before anything else.
+    pub fn kind(&self) -> BasisKind {
+        let kinds = self.basis.iter().filter(|basis| basis.level == Level::Federation).map(|basis| basis.kind);
+        kinds.min_by_key(|kind| (*kind != BasisKind::BreakGlass, *kind)).unwrap_or(BasisKind::Agreed)
     }
 }

@@ -1,12 +1,17 @@
 //! The audit trail: who signed in, searched, viewed, exported or changed what. Events share the anchored hash chain of
-//! the [lookup log](crate::features::history::LookupLog).
+//! the [lookup log](LookupLog).
 
 mod accesses;
 mod disclosure_index;
 mod disclosures;
+mod error;
 mod event;
 mod export;
 mod gaps;
+mod log_digest;
+mod log_index;
+mod log_staging;
+mod lookup_log;
 mod search;
 mod subjects;
 mod unnamed;
@@ -20,22 +25,25 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
 pub use accesses::StudyAccessRecord;
-pub(crate) use accesses::{STUDY_ACCESSES, index_with};
-pub use disclosures::Disclosed;
 pub(crate) use disclosures::{DISCLOSURE_GROUNDS, DISCLOSURES};
+pub use disclosures::{Disclosed, Grounds};
+pub use error::LookupError;
 pub use event::{Action, Event};
 pub use gaps::AuditGap;
+#[cfg(test)]
+pub(crate) use lookup_log::Head;
+pub use lookup_log::{ChainCheck, Lookup, LookupLog, LookupReport, Occasion};
 pub use search::{AuditFilter, AuditPage, AuditRecord};
 pub use subjects::Concerning;
 pub use unnamed::inferred_patient;
 
 use self::subjects::Subject;
 use crate::catalogue::Catalogue;
-use crate::features::disclosure::CopyOrigins;
-use crate::features::history::LookupLog;
-use crate::features::identity::{Identities, PatientInput};
+use crate::features::patients::{Identities, PatientInput};
+use crate::features::provenance::Fetchers;
 use crate::ports::Runtime;
 use crate::store::Store;
+use crate::text::Message;
 use crate::{Caller, Result, SiteConfig, lock};
 
 /// A viewer sends hundreds of requests for a study, and the console polls its lists. Within this time, one
@@ -59,11 +67,11 @@ struct Fingerprint {
 }
 
 impl Fingerprint {
-    fn of(caller: &Caller, action: Action, subject: &Subject, detail: &str) -> Self {
+    fn of(caller: &Caller, action: Action, subject: &Subject, detail: &Message) -> Self {
         let patient = Hash::blake3(&[&encode(&subject.identifiers)]);
         // One refusal can concern several patients under one UID.
         let of_patient = (subject.study.is_none() || action == Action::AccessRefused).then_some(patient);
-        let access = (&caller.user, caller.role, action, &subject.site, &subject.study, of_patient, detail);
+        let access = (&caller.user, caller.role, action, &subject.site, &subject.study, of_patient, detail.as_str());
         Self { access: Hash::blake3(&[&encode(&access)]), patient }
     }
 }
@@ -73,7 +81,7 @@ pub struct Audit {
     pub(crate) log: Arc<LookupLog>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) identities: Arc<Identities>,
-    pub(crate) origins: Arc<CopyOrigins>,
+    pub(crate) fetchers: Arc<Fetchers>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
     pub(crate) runtime: Arc<dyn Runtime>,
@@ -84,17 +92,11 @@ pub struct Audit {
 impl Audit {
     /// Records an access durably, before it is granted. An error must refuse the access. A full disk is no error: care
     /// goes on with the images that are here, and the status reports the disk.
-    pub async fn record_access(
-        &self,
-        caller: &Caller,
-        action: Action,
-        about: Concerning,
-        detail: String,
-    ) -> Result<()> {
+    pub async fn log_access(&self, caller: &Caller, action: Action, about: Concerning, detail: Message) -> Result<()> {
         use Action::{AccessRefused, AlertList, BreakGlassQueue, ConsultationList, Listed, QualityList, TransferList};
         let about = match (action, about) {
             (AccessRefused, about) => return self.submit_refusal(caller, &about, &detail),
-            (Listed, Concerning::Each(shown)) => return self.record_listed(caller, &detail, shown).await,
+            (Listed, Concerning::Each(shown)) => return self.record_listed(caller, detail.as_str(), shown).await,
             (_, about) => about,
         };
         let is_polled = matches!(
@@ -117,7 +119,7 @@ impl Audit {
     pub(crate) async fn record_around<T>(
         &self,
         caller: &Caller,
-        (action, about, detail): (Action, Concerning, String),
+        (action, about, detail): (Action, Concerning, Message),
         work: impl Future<Output = Result<T>>,
     ) -> Result<T> {
         let mut last = None;
@@ -134,11 +136,12 @@ impl Audit {
 
     /// Like [`Self::record_access`], for the patients whom the search or list called `list` is about to show.
     pub async fn record_listed(&self, caller: &Caller, list: &str, shown: Vec<Concerning>) -> Result<()> {
+        let detail = Message::from(list);
         for batch in shown[..shown.len().min(LISTED_MAX)].chunks(LISTED_BATCH) {
             let (mut records, mut prints) = (Vec::<Subject>::new(), BTreeMap::new());
             for subject in self.subjects(caller, Action::Listed, &Concerning::Each(batch.to_vec()))? {
                 let subject = Subject { study: None, ..subject };
-                let print = Fingerprint::of(caller, Action::Listed, &subject, list);
+                let print = Fingerprint::of(caller, Action::Listed, &subject, &detail);
                 if subject.identifiers.is_empty()
                     || self.is_repeat(&print, LISTED_REPEAT_MS)
                     || prints.insert(print.access, print).is_some()
@@ -151,7 +154,7 @@ impl Audit {
                     None => records.push(subject),
                 }
             }
-            unless_disk_full(self.append(caller, Action::Listed, records, list).await, caller, Action::Listed)?;
+            unless_disk_full(self.append(caller, Action::Listed, records, &detail).await, caller, Action::Listed)?;
             self.remember(prints.into_values());
         }
         if shown.len() > LISTED_MAX {
@@ -161,11 +164,11 @@ impl Audit {
     }
 
     /// Records that the caller was refused. It does not wait for the disk, because nothing is disclosed.
-    pub fn record_refusal(&self, caller: &Caller, about: &Concerning, reason: &str) {
-        log_failure(self.submit_refusal(caller, about, reason), caller, Action::AccessRefused);
+    pub fn log_refusal(&self, caller: &Caller, about: &Concerning, reason: impl Into<Message>) {
+        log_failure(self.submit_refusal(caller, about, &reason.into()), caller, Action::AccessRefused);
     }
 
-    fn submit_refusal(&self, caller: &Caller, about: &Concerning, reason: &str) -> Result<()> {
+    fn submit_refusal(&self, caller: &Caller, about: &Concerning, reason: &Message) -> Result<()> {
         for subject in self.subjects(caller, Action::AccessRefused, about)? {
             let print = Fingerprint::of(caller, Action::AccessRefused, &subject, reason);
             if !self.is_repeat(&print, REPEAT_MS) {
@@ -178,7 +181,7 @@ impl Audit {
 
     /// Records an export to a device durably, before it begins. Repeats are not merged, since each has its own
     /// destination. An error must refuse the export.
-    pub async fn record_export(&self, caller: &Caller, about: &Concerning, detail: String) -> Result<()> {
+    pub async fn log_export(&self, caller: &Caller, about: &Concerning, detail: Message) -> Result<()> {
         self.append(caller, Action::Export, self.subjects(caller, Action::Export, about)?, &detail).await
     }
 
@@ -190,8 +193,9 @@ impl Audit {
         caller: &Caller,
         action: Action,
         about: &Concerning,
-        detail: &str,
+        detail: impl Into<Message>,
     ) -> Result<()> {
+        let detail = &detail.into();
         for subject in self.subjects(caller, action, about)? {
             let (event, identifiers) = event_of(caller, action, subject, detail);
             self.log.stage(batch, caller, event, identifiers);
@@ -200,7 +204,7 @@ impl Audit {
     }
 
     /// A new batch with the staged record of a change that concerns no patient.
-    pub(crate) fn batch(&self, caller: &Caller, action: Action, detail: &str) -> Result<Batch> {
+    pub(crate) fn batch(&self, caller: &Caller, action: Action, detail: impl Into<Message>) -> Result<Batch> {
         let mut batch = Batch::new();
         self.stage(&mut batch, caller, action, &Concerning::Nobody, detail).map(|()| batch)
     }
@@ -211,7 +215,7 @@ impl Audit {
         caller: &Caller,
         action: Action,
         about: &Concerning,
-        detail: &str,
+        detail: impl Into<Message>,
     ) -> Result<Batch> {
         let mut batch = Batch::new();
         self.stage(&mut batch, caller, action, about, detail).map(|()| batch)
@@ -228,12 +232,38 @@ impl Audit {
     }
 
     /// Records what has happened outside this node's database, and so cannot be refused any more.
-    pub async fn record_change(&self, caller: &Caller, action: Action, about: Concerning, detail: String) {
+    pub async fn log_change(&self, caller: &Caller, action: Action, about: Concerning, detail: Message) {
         let append = async { self.append(caller, action, self.subjects(caller, action, &about)?, &detail).await };
         log_failure(append.await, caller, action);
     }
 
-    async fn append(&self, caller: &Caller, action: Action, subjects: Vec<Subject>, detail: &str) -> Result<()> {
+    /// [`Self::log_access`] for a plain text.
+    pub async fn record_access(
+        &self,
+        caller: &Caller,
+        action: Action,
+        about: Concerning,
+        detail: String,
+    ) -> Result<()> {
+        self.log_access(caller, action, about, detail.into()).await
+    }
+
+    /// [`Self::log_refusal`] for a plain text.
+    pub fn record_refusal(&self, caller: &Caller, about: &Concerning, reason: &str) {
+        self.log_refusal(caller, about, reason);
+    }
+
+    /// [`Self::log_export`] for a plain text.
+    pub async fn record_export(&self, caller: &Caller, about: &Concerning, detail: String) -> Result<()> {
+        self.log_export(caller, about, detail.into()).await
+    }
+
+    /// [`Self::log_change`] for a plain text.
+    pub async fn record_change(&self, caller: &Caller, action: Action, about: Concerning, detail: String) {
+        self.log_change(caller, action, about, detail.into()).await;
+    }
+
+    async fn append(&self, caller: &Caller, action: Action, subjects: Vec<Subject>, detail: &Message) -> Result<()> {
         let mut last = None;
         for subject in subjects {
             last = Some(self.submit(caller, action, subject, detail)?);
@@ -242,7 +272,7 @@ impl Audit {
         self.store.durable(ticket).await
     }
 
-    fn submit(&self, caller: &Caller, action: Action, subject: Subject, detail: &str) -> Result<Ticket> {
+    fn submit(&self, caller: &Caller, action: Action, subject: Subject, detail: &Message) -> Result<Ticket> {
         let (event, identifiers) = event_of(caller, action, subject, detail);
         self.log.submit_event(caller, event, identifiers)
     }
@@ -261,9 +291,15 @@ impl Audit {
     }
 }
 
-fn event_of(caller: &Caller, action: Action, subject: Subject, detail: &str) -> (Event, Vec<Identifier>) {
-    let (Subject { site, study, identifiers }, detail) = (subject, detail.chars().take(DETAIL_CHARS_MAX).collect());
-    (Event { site, study, detail, ..Event::by(caller, action) }, identifiers)
+fn event_of(
+    caller: &Caller,
+    action: Action,
+    subject: Subject,
+    detail: &Message,
+) -> ((Event, Message), Vec<Identifier>) {
+    let (Subject { site, study, identifiers }, text) = (subject, detail.as_str());
+    let detail = text.char_indices().nth(DETAIL_CHARS_MAX).map_or_else(|| detail.clone(), |it| text[..it.0].into());
+    ((Event { site, study, ..Event::by(caller, action) }, detail), identifiers)
 }
 
 fn unless_disk_full(written: Result<()>, caller: &Caller, action: Action) -> Result<()> {

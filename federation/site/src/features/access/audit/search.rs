@@ -1,12 +1,14 @@
 //! Searches the audit trail by patient or user.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tessera_consensus::UnixMillis;
 use tessera_policy::Identifier;
 
+use super::log_index::LogTerm;
 use super::{Action, Audit, Event};
-use crate::features::history::LogTerm;
+use crate::text::Message;
 use crate::{Caller, Result};
 
 /// Records that one call reads.
@@ -37,6 +39,8 @@ pub struct AuditRecord {
 pub struct AuditPage {
     /// Newest first. It may be short or empty although older records remain.
     pub records: Vec<AuditRecord>,
+    /// The details that were stored with a code, by record number.
+    pub details: BTreeMap<u64, Message>,
     /// The `before` of the next page, if older records remain.
     pub next: Option<u64>,
     /// Records under the patient's IDs at other hospitals may be missing, because those could not be looked up.
@@ -81,12 +85,13 @@ impl Audit {
         for site in self.config.sites.iter().filter(|it| patient.is_some() && caller.may_see(it.id.as_str())) {
             is_incomplete |= self.log.names_outside_patients(&site.id)?;
         }
+        let mut details = BTreeMap::new();
         for (number, scanned) in candidates.zip(0_u64..) {
             let number = number?;
             let stored = self.log.record(number);
             // An unreadable record fails only the page that begins with it.
             if scanned == SCANNED_MAX || records.len() >= filter.limit || (stored.is_err() && !records.is_empty()) {
-                return Ok(AuditPage { records, next: Some(number + 1), is_incomplete });
+                return Ok(AuditPage { records, details, next: Some(number + 1), is_incomplete });
             }
             let stored = stored?;
             let (event, mut named) = (stored.event(&self.config.default_site().id), self.log.named_in(&stored)?);
@@ -98,11 +103,12 @@ impl Audit {
             if patient.is_none() || named.iter().any(is_wanted) || (is_list && named.is_empty()) {
                 named.retain(|it| !is_list || is_wanted(it));
                 let time = UnixMillis(stored.time_ms);
+                details.extend(stored.coded_detail().map(|it| (number, it.clone())));
                 records.push(AuditRecord { number, time, user: stored.user, patient: named, event });
             } else if !is_incomplete && (is_list || named.len() == 1) {
                 is_incomplete = named.iter().any(|it| self.input.may_be_outside(it));
             }
         }
-        Ok(AuditPage { records, next: None, is_incomplete })
+        Ok(AuditPage { records, details, next: None, is_incomplete })
     }
 }

@@ -9,42 +9,8 @@
 //! [`Cases`] stores the cases, and [`BreakGlass`] has the operations. Step 2 is in
 //! [`Offers`](crate::features::disclosure::Offers).
 
-mod cases;
 mod service;
 
-use strum::{IntoStaticStr, VariantNames};
-use tessera_policy::BreakGlassReasonError;
-
-use crate::message;
-
-pub use cases::{Answer, Case, Cases, Review};
 pub use service::{BreakGlass, OpenCase};
 
-#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
-#[strum(prefix = "break_glass.", serialize_all = "snake_case")]
-pub enum BreakGlassError {
-    #[error("only a physician or radiologist who has signed in can use break-glass access")]
-    NotAClinician,
-    #[error(transparent)]
-    InvalidReason(BreakGlassReasonError),
-    #[error("you have not set up an authenticator; ask a colleague to confirm instead")]
-    NoAuthenticator,
-    #[error("the second person's user name or password is wrong")]
-    WrongSecondPerson,
-    #[error("the second person has an authenticator: enter its current code")]
-    SecondPersonCode,
-    #[error("the second person must be another clinician of this site")]
-    InvalidSecondPerson,
-    #[error("no such break-glass case")]
-    NotFound,
-    #[error("the break-glass case has ended; open a new one if the emergency continues")]
-    Ended,
-    #[error("the holder did not offer this study in this case")]
-    StudyNotOffered,
-    #[error("you cannot review a case that you opened or confirmed")]
-    OwnCase,
-    #[error("{}", message!("{_0} has already reviewed the case"))]
-    AlreadyReviewed(String),
-    #[error("the note has at most {} characters, and is required for an unjustified case", service::NOTE_CHARS_MAX)]
-    InvalidNote,
-}
+pub use crate::features::emergencies::{Answer, BreakGlassError, Case, Cases, Review};

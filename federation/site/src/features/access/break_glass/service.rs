@@ -12,18 +12,17 @@ use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, Emergency};
 use tessera_policy::{BreakGlassReason, Confirmation, Purpose, ReasonCode, Role};
 use tessera_storage::engine::Batch;
 
-use super::{Answer, BreakGlassError, Case, Cases, Review};
 use crate::catalogue::StudyGuard;
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{DirectLookups, DisclosureError, Fetched, PinStage, Question, Retrieval};
+use crate::features::disclosure::{DirectLookups, Fetched, PinStage, Question, Retrieval};
+use crate::features::emergencies::{Answer, BreakGlassError, Case, Cases, NOTE_CHARS_MAX, Review};
+use crate::features::provenance::DisclosureError;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{OnProgress, Runtime};
 use crate::store::{Page, Paging};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, InputError, Result, SiteError, message};
-
-pub(super) const NOTE_CHARS_MAX: usize = 500;
 
 /// Two Chinese characters, such as 昏迷, are a reason. The released wire format needs four, so they are quoted.
 fn parse_reason(text: &str) -> Result<BreakGlassReason, BreakGlassError> {

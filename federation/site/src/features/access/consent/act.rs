@@ -7,7 +7,8 @@ use tessera_storage::engine::Batch;
 
 use super::Consents;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::{Caller, Result, message};
 
 pub(crate) struct Act<'a> {
     audit: &'a Audit,
@@ -15,13 +16,13 @@ pub(crate) struct Act<'a> {
     action: Action,
     about: Concerning,
     /// What follows the consent's ID in the detail.
-    suffix: String,
+    suffix: Message,
     is_staged: AtomicBool,
 }
 
 impl Consents {
     /// `patient` is an identifier as it was typed.
-    pub(super) fn act(&self, caller: &Caller, action: Action, patient: Option<&str>, suffix: String) -> Act<'_> {
+    pub(super) fn act(&self, caller: &Caller, action: Action, patient: Option<&str>, suffix: Message) -> Act<'_> {
         // The portal acts unconfined, but its records must not show what the node's other sites know of the patient.
         let caller = Caller { is_confined: caller.is_confined || caller.role == Role::Patient, ..caller.clone() };
         let about = patient.map_or(Concerning::Nobody, |typed| Concerning::Patient(typed.to_owned()));
@@ -33,21 +34,21 @@ impl Consents {
 pub(super) fn audited(act: Option<&Act<'_>>, consent: &ConsentId) -> Result<Batch> {
     let mut batch = Batch::new();
     if let Some(act) = act {
-        act.audit.stage(&mut batch, &act.caller, act.action, &act.about, &act.detail(consent))?;
+        act.audit.stage(&mut batch, &act.caller, act.action, &act.about, act.detail(consent))?;
         act.is_staged.store(true, Ordering::Relaxed);
     }
     Ok(batch)
 }
 
 impl Act<'_> {
-    fn detail(&self, consent: &ConsentId) -> String {
-        format!("{consent}{}", self.suffix)
+    fn detail(&self, consent: &ConsentId) -> Message {
+        message!("{consent}{}", self.suffix)
     }
 
     /// Records a request that no write has carried, such as a repeated one.
     pub(super) async fn finish(&self, consent: &ConsentId) {
         if !self.is_staged.load(Ordering::Relaxed) {
-            self.audit.record_change(&self.caller, self.action, self.about.clone(), self.detail(consent)).await;
+            self.audit.log_change(&self.caller, self.action, self.about.clone(), self.detail(consent)).await;
         }
     }
 }

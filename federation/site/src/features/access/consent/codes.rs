@@ -18,11 +18,11 @@ use super::terms::validity_start;
 use super::{ConsentError, GrantScope};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
-use crate::{Caller, DAY_MS, Result, SiteConfig};
+use crate::{Caller, DAY_MS, Result, SiteConfig, message};
 
 /// Unexpired codes of one patient. It bounds the work of a decision.
 pub(super) const CODES_MAX: usize = 64;
@@ -77,7 +77,7 @@ impl Codes {
     /// Issues a code for a patient of the caller's site.
     pub async fn issue(&self, caller: &Caller, request: IssueCode) -> Result<IssuedCode> {
         let (mut batch, about) = (Batch::new(), Concerning::Patient(request.patient.clone()));
-        let detail = format!("to {} for {}", request.scope.to_site, request.scope.purpose);
+        let detail = message!("to {} for {}", request.scope.to_site, request.scope.purpose);
         self.audit.stage(&mut batch, caller, Action::ConsentCodeIssued, &about, &detail)?;
         self.issue_in(batch, caller, request).await
     }

@@ -14,7 +14,7 @@ use super::{ConsentError, Consents, GrantScope, Submitted};
 use crate::features::audit::Action;
 use crate::patient_keys::{Caching, Priority};
 use crate::store::tables;
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, Result, SiteError, message};
 
 pub(super) const FORM_CHARS_MAX: usize = 100;
 
@@ -55,7 +55,7 @@ impl Consents {
         self.ledger.require_site(&scope.to_site)?;
         let terms = scope.terms(scope.end(validity_start(&self.clock)?)?)?;
         let hash = Hash::blake3(&[b"tessera/v1/consent-form\0", site.as_str().as_bytes(), b"\0", form.as_bytes()]);
-        let suffix = format!(" to {} for {}, signed form {form}", scope.to_site, scope.purpose);
+        let suffix = message!(" to {} for {}, signed form {form}", scope.to_site, scope.purpose);
         let act = self.act(caller, Action::ConsentGranted, Some(patient), suffix);
         let consent =
             self.recorder.record(Some(&act), site, identifier, terms, |_, _| EvidenceProof::Form(hash)).await?;
@@ -67,7 +67,7 @@ impl Consents {
     pub async fn opt_out(&self, caller: &Caller, patient: &str, against: Option<SiteId>) -> Result<OptedOut> {
         let (site, typed) = (self.config.site_of(caller)?, self.input.for_consent(caller, patient).await?);
         against.iter().try_for_each(|against| self.ledger.require_site(against))?;
-        let suffix = format!(" against {}", against.as_ref().map_or("all sites", SiteId::as_str));
+        let suffix = message!(" against {}", against.as_ref().map_or("all sites", SiteId::as_str));
         let act = self.act(caller, Action::OptedOut, Some(patient), suffix);
         let grantee = against.map_or(Grantee::AllTreatingSites, |against| Grantee::Site(policy_site(&against)));
         let terms = ConsentTerms::new(ConsentDecision::Deny, grantee, StudyScope::All, PurposeScope::Any, None)?;

@@ -15,7 +15,7 @@ use super::terms::validity_start;
 use super::{CodeError, ConsentError, Consents, GrantScope, RevocationTimes, code_text};
 use crate::features::audit::Action;
 use crate::patient_keys::Caching;
-use crate::{Caller, InputError, Result};
+use crate::{Caller, InputError, Result, message};
 
 /// How long an operation waits for certification before it answers that the command is pending.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(15);
@@ -61,7 +61,7 @@ impl Consents {
             return Err(InputError::ForeignCaller(scope.to_site).into());
         }
         let terms = scope.terms(end)?;
-        let suffix = format!(" to {} for {}", scope.to_site, scope.purpose);
+        let suffix = message!(" to {} for {}", scope.to_site, scope.purpose);
         let act = self.act(caller, Action::ConsentGranted, Some(&patient), suffix);
         let consent = match code {
             None => {

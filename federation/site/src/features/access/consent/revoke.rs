@@ -18,8 +18,8 @@ use super::grant::Awaited;
 use super::recorder::revocation_draft;
 use super::terms::{denial_of, is_denial};
 use super::{AccessAfterLifting, ConsentError, Consents, Submitted};
-use crate::features::audit::Action;
-use crate::features::history::{Occasion, Person};
+use crate::features::audit::{Action, Occasion};
+use crate::features::persons::Person;
 use crate::{Caller, InputError, Result, SiteError};
 
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Consents {
         self.config.site_of(caller)?;
         self.refuse_siblings_consent(caller, &request).await?;
         let consent = request.consent;
-        let act = self.act(caller, Action::ConsentRevoked, request.patient.as_deref(), String::new());
+        let act = self.act(caller, Action::ConsentRevoked, request.patient.as_deref(), "".into());
         match machine::consent(self.ledger.state(), &consent)? {
             Some(known) if known.revoked.is_some() => act.finish(&consent).await,
             Some(known) if self.ledger.may_change(&known.node)? => {

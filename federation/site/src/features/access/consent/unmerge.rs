@@ -15,7 +15,7 @@ use super::records::PendingState;
 use super::terms::is_denial;
 use super::{Codes, Consents};
 use crate::features::audit::{Action, Concerning};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// How the audit details of an undo end.
 const UNDONE: &str = ": a merge was undone";
@@ -147,8 +147,8 @@ impl Consents {
             }
             let (mut batch, about) = (Batch::new(), Concerning::Patient(identifier.reveal_command_form()));
             for code in ended {
-                let what = code.spent().map_or("a consent code".to_owned(), |grant| format!("the code of {grant}"));
-                let detail = format!("{what}{UNDONE}");
+                let what = code.spent().map_or("a consent code".into(), |grant| message!("the code of {grant}"));
+                let detail = message!("{what}: a merge was undone");
                 self.audit.stage(&mut batch, period.caller, Action::ConsentRevoked, &about, &detail)?;
                 count += 1;
             }

@@ -10,7 +10,7 @@ use tessera_policy::Purpose;
 use super::{EXPORT_PURPOSES, WorkingCopies};
 use crate::catalogue::copies::{self, Closed, CopyRecord};
 use crate::catalogue::{self, Description, LocalPatient};
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
 use crate::features::validity::Viewer;
 use crate::{Caller, Result, message};
 

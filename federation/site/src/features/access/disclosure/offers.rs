@@ -22,7 +22,7 @@ use super::{AccessRequest, Authoriser, Claim};
 use crate::catalogue::StudyRecord;
 use crate::clock::Clock;
 use crate::features::audit::{self, Audit, Concerning};
-use crate::features::break_glass::{Answer, Case, Cases};
+use crate::features::emergencies::{Answer, Case, Cases};
 use crate::features::registration::modalities;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -223,6 +223,7 @@ impl Offers {
             let is_secret = |code| matches!(code, ReasonCode::Hidden | ReasonCode::Withdrawn | ReasonCode::Sensitive);
             match authoriser.evaluate(request, &evidence)?.decision {
                 Decision::Allow { .. } if offered.len() < OFFERED_MAX => offered.push(self.offer(study)?),
+                Decision::Allow { .. } => withheld += 1,
                 Decision::Deny { reasons } if reasons.iter().any(|reason| is_secret(reason.code)) => {}
                 _ => withheld += u32::from(evidence.facts.visibility != VisibilityClass::Hidden),
             }

@@ -5,21 +5,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tessera_policy::Identifier;
 
-use super::book::is_clinician;
-use super::{Encounter, EncounterBook, EncounterError, EncounterId};
 use crate::clock::Clock;
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consent::validity_start;
-use crate::features::identity::PatientInput;
+use crate::features::encounter_book::{
+    Encounter, EncounterBook, EncounterError, EncounterId, REFERENCE_CHARS_MAX, is_clinician,
+};
+use crate::features::patients::PatientInput;
 use crate::features::policy::Policy;
 use crate::ports::Runtime;
 use crate::store::Store;
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::text::wording;
+use crate::{Caller, Result, message};
 
 const DEFAULT_HOURS: u32 = 24;
 const HOUR_MS: u64 = 3_600_000;
-pub(super) const REFERENCE_CHARS_MAX: usize = 64;
 
 #[derive(Clone, Debug, Default)]
 pub struct OpenEncounter {
@@ -85,9 +87,13 @@ impl Encounters {
         };
         let (encounter, ticket) = self.book.put(new, &aliases, |batch, encounter| {
             let notice = if encounter.notice.is_some() { "patient notified" } else { "no patient notice" };
-            let detail = format!("{} for {}, {hours} h, {notice} {reference}", encounter.id, encounter.clinician);
+            let notice = match reference.trim_end() {
+                "" => notice.into(),
+                reference => message!("{} {reference}", wording(notice)),
+            };
+            let detail = message!("{} for {}, {hours} h, {notice}", encounter.id, encounter.clinician);
             let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
-            self.audit.stage(batch, &recorder, Action::EncounterOpened, &about(encounter), detail.trim())
+            self.audit.stage(batch, &recorder, Action::EncounterOpened, &about(encounter), detail)
         })?;
         self.audit.durable(ticket).await.map(|()| encounter)
     }
@@ -147,7 +153,7 @@ impl Encounters {
     ) -> Result<u32> {
         let mut count = 0;
         for encounter in self.book.list(Some(identifiers)).iter().filter(|it| !kept.contains(&it.id)) {
-            self.remove(caller, encounter, format!("{}: {why}", encounter.id), true).await?;
+            self.remove(caller, encounter, message!("{}: {why}", encounter.id), true).await?;
             count += 1;
         }
         Ok(count)
@@ -157,12 +163,19 @@ impl Encounters {
         &self,
         caller: &Caller,
         encounter: &Encounter,
-        detail: String,
+        detail: impl Into<Message>,
         is_restriction: bool,
     ) -> Result<()> {
         let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
-        let batch = self.audit.batch_about(&recorder, Action::EncounterClosed, &about(encounter), &detail)?;
-        self.audit.durable(self.book.remove(&encounter.id, is_restriction || !encounter.is_reported(), batch)?).await
+        let batch = self.audit.batch_about(&recorder, Action::EncounterClosed, &about(encounter), detail)?;
+        let remove = |batch| self.book.remove(&encounter.id, is_restriction || !encounter.is_reported(), batch);
+        let ticket = match remove(batch) {
+            // A discharge ends the access even if there is no room for its record.
+            Err(error) if error.is_disk_full() => remove(Default::default())
+                .inspect(|_| tracing::error!(user = caller.user, %error, "failed to write to the audit log")),
+            removed => removed,
+        };
+        self.audit.durable(ticket?).await
     }
 
     /// The clinician in whose name a program looks up or fetches for the patient of an open encounter.
@@ -175,8 +188,8 @@ impl Encounters {
             return Err(EncounterError::OtherPatient.into());
         }
         let clinician = self.clinician_named(program, &encounter.clinician)?;
-        let detail = format!("for {} in encounter {}", clinician.user, encounter.id);
-        self.audit.record_access(program, Action::ActedForClinician, about(&encounter), detail).await?;
+        let detail = message!("for {} in encounter {}", clinician.user, encounter.id);
+        self.audit.log_access(program, Action::ActedForClinician, about(&encounter), detail).await?;
         Ok(clinician)
     }
 
@@ -211,7 +224,7 @@ impl Encounters {
         if is_signed_in_clinician(program) {
             return work(clinician).await;
         }
-        let (about, detail) = (Concerning::Patient(patient.to_owned()), format!("for {}'s order", clinician.user));
+        let (about, detail) = (Concerning::Patient(patient.to_owned()), message!("for {}'s order", clinician.user));
         self.audit.record_around(program, (Action::ActedForClinician, about, detail), work(clinician)).await
     }
 

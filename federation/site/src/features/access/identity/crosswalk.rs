@@ -10,18 +10,17 @@ use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
 use tessera_storage::engine::{Batch, Ticket};
 
 pub(super) use self::amend::Amendment;
-use super::links::Unlinked;
 use super::lookalikes::Lookalikes;
-use super::resolve::links_for;
-use super::rows::{Row, crosswalk_from};
-use super::{Identities, IdentityError, Links, Merges, Reconciler};
+use super::{Merges, Reconciler};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::patients::{Identities, IdentityError, Links, Row, Unlinked, crosswalk_from, links_for};
 use crate::features::registration::Registrations;
 use crate::ledger::AccessChanges;
 use crate::patient_keys::Priority;
 use crate::ports::Runtime;
-use crate::{Caller, Result, SiteConfig, SiteError};
+use crate::text::Message;
+use crate::{Caller, Result, SiteConfig, SiteError, message};
 
 #[derive(Debug, Default)]
 pub struct LoadCrosswalk {
@@ -89,10 +88,10 @@ pub(super) enum Source {
 }
 
 impl Source {
-    fn audit_detail(self, CrosswalkReport { new, removed, .. }: &CrosswalkReport) -> Option<String> {
+    fn audit_detail(self, CrosswalkReport { new, removed, .. }: &CrosswalkReport) -> Option<Message> {
         match self {
-            Self::Request => (new + removed > 0).then(|| format!("{new} rows added, {removed} removed")),
-            Self::Upload => Some(format!("{new} rows added, {removed} removed (upload)")),
+            Self::Request => (new + removed > 0).then(|| message!("{new} rows added, {removed} removed")),
+            Self::Upload => Some(message!("{new} rows added, {removed} removed ({})", "upload")),
             Self::Decision => None,
         }
     }

@@ -6,22 +6,20 @@ use std::sync::Arc;
 use tessera_policy::{BirthDate, Demographics, Identifier, Issuer, Sex};
 use tessera_storage::engine::Batch;
 
-use super::conflicts::Statement;
 use super::crosswalk::Source;
-use super::rows::Row;
-use super::{CrosswalkReport, IdentityError, IdentityReview, LoadCrosswalk};
+use super::{CrosswalkReport, IdentityReview, LoadCrosswalk};
 use crate::catalogue::corrections::{Corrected, log, patient_line};
 use crate::catalogue::moves::{MovedReports, is_document};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, Description, LocalPatient, ObjectRecord, StudyRecord, holds, summary};
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::patients::{IdentityError, Row, Statement, TEXT_CHARS_MAX};
 use crate::features::reports::ReportError;
 pub use crate::ports::Attributes;
 use crate::ports::{OnProgress, Progress, Stage, StudyCorrection};
-use crate::{Caller, Result, SiteError};
-
-/// DICOM's limit for a patient ID and for each group of a name (PS3.5 table 6.2-1).
-pub(super) const TEXT_CHARS_MAX: usize = 64;
+use crate::text::Message;
+use crate::text::wording;
+use crate::{Caller, Result, SiteError, message};
 
 #[derive(Debug)]
 pub struct IdentityDecision {
@@ -84,7 +82,7 @@ pub enum Decided {
 struct Decider {
     caller: Caller,
     why: Justification,
-    detail: String,
+    detail: Message,
     audit: Arc<Audit>,
 }
 
@@ -163,7 +161,7 @@ impl IdentityReview {
             IdentityAction::Keep { .. } => "keep",
             IdentityAction::Confirm { .. } => "confirm",
         };
-        let detail = format!("{verb}: {}", decision.reason);
+        let detail = message!("{}: {}", wording(verb), decision.reason);
         self.decide_as(caller, (decision, detail), keep, progress).await
     }
 
@@ -171,7 +169,7 @@ impl IdentityReview {
     pub(super) async fn decide_as(
         self: &Arc<Self>,
         caller: &Caller,
-        (decision, detail): (IdentityDecision, String),
+        (decision, detail): (IdentityDecision, Message),
         keep: Option<Vec<String>>,
         progress: OnProgress,
     ) -> Result<(Decided, MovedReports)> {
@@ -276,7 +274,13 @@ impl IdentityReview {
             [(&kept, Action::ReportAttached, "kept"), (&left, Action::ReportWithdrawn, "not kept")]
         {
             for it in all {
-                by.audit.stage(&mut batch, &by.caller, action, &about, &format!("{}: {verb} in a move", sop(it)))?;
+                by.audit.stage(
+                    &mut batch,
+                    &by.caller,
+                    action,
+                    &about,
+                    message!("{}: {} in a move", sop(it), wording(verb)),
+                )?;
             }
         }
         self.store.submit(batch)?;
@@ -418,7 +422,7 @@ impl IdentityReview {
             written.split_once(':').ok_or_else(|| SiteError::inconsistent("an identifier has no kind"))?;
         let fields = [local.issuer().as_str(), local.reveal(), kind, value, "", "", ""].map(str::to_owned).to_vec();
         let row = Row::parse(fields.clone(), &self.identities.issuers)?.parsed;
-        let mut batch = by.record(&Concerning::Patient(patient.to_owned()))?;
+        let mut batch = by.record(&Concerning::Identifiers(vec![local.clone(), identifier.clone()]))?;
         self.identities.rows.confirm(&mut batch, &row);
         self.log_and_submit(batch, &by.why, row.local(), format!("confirmed {written} although {defect}"))?;
         let report = self

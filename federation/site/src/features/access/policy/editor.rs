@@ -18,7 +18,7 @@ use super::{AccessSettings, PolicyDocument};
 use crate::features::audit::{Action, Audit};
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
-use crate::{Caller, Result, SiteConfig};
+use crate::{Caller, Result, SiteConfig, message};
 
 /// The prohibition that every federation rule base must keep.
 const NO_UNATTENDED_ACCESS: &str = "no-unattended-access";
@@ -203,7 +203,7 @@ impl PolicyEditor {
     }
 
     fn audited(&self, caller: &Caller, verb: &str, change: &Change, id: &Hash) -> Result<Batch> {
-        let detail = format!("{verb} {} version {} ({})", change.document.name(), change.replaces + 1, short_id(id));
+        let detail = message!("{verb} {} version {} ({})", change.document.name(), change.replaces + 1, short_id(id));
         self.audit.batch(caller, Action::PolicyChanged, &detail)
     }
 

@@ -13,11 +13,11 @@ use tessera_policy::{
 
 use super::{Policy, PolicyError};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Event};
-use crate::features::encounters::EncounterBook;
-use crate::features::history::LookupLog;
-use crate::features::identity::PatientInput;
+use crate::features::audit::{Action, Event, LookupLog};
+use crate::features::encounter_book::EncounterBook;
+use crate::features::patients::PatientInput;
 use crate::ledger::Ledger;
+use crate::text::Message;
 use crate::{Caller, Result};
 
 pub struct LookupGate {
@@ -33,7 +33,7 @@ impl LookupGate {
     /// A refusal is added to the audit trail.
     pub(crate) async fn admit(&self, caller: &Caller, typed: &Identifier) -> Result<()> {
         let Some(refusal) = self.refusal(caller, typed)? else { return Ok(()) };
-        let event = Event { detail: refusal.to_string(), ..Event::by(caller, Action::LookupDenied) };
+        let event = (Event::by(caller, Action::LookupDenied), Message::of(&refusal));
         self.log.append_event(caller, event, vec![typed.clone()]).await?;
         Err(refusal.into())
     }

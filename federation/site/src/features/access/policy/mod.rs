@@ -9,6 +9,7 @@ mod editor;
 mod in_force;
 mod lookup_gate;
 mod settings;
+pub(crate) mod trust;
 
 use strum::{EnumIter, EnumString, FromRepr, IntoStaticStr, VariantNames};
 use tessera_clinical::{accreditation, catalogue, consultation, quality, settings as recognition};
@@ -21,13 +22,14 @@ pub use in_force::{InForce, Policy};
 pub use lookup_gate::LookupGate;
 pub use settings::AccessSettings;
 
-use crate::features::consultation::signatures::Trust;
+use self::trust::Trust;
+use crate::message;
 use crate::patient_keys::LookupAllowances;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "policy.", serialize_all = "snake_case")]
 pub enum PolicyError {
-    #[error("access is refused, because this node cannot load the access policy in force: {0}")]
+    #[error("{}", message!("access is refused, because this node cannot load the access policy in force: {_0}"))]
     Unloadable(String),
     #[error("the access rules do not allow this lookup{}", rules_named(.0))]
     LookupDenied(Vec<Reason>),
@@ -57,7 +59,7 @@ pub enum PolicyDocument {
     ExpertRoster = 12,
     ConsultationSettings = 13,
     Hosting = 14,
-    LookupAllowances = 15,
+    LookupAllowances = LookupAllowances::DOCUMENT_TYPE,
     SignatureTrust = 16,
 }
 

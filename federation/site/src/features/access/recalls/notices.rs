@@ -12,15 +12,16 @@ use tessera_federation::wire::v2::Message;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use super::{Cause, Recall};
 use crate::catalogue::copies::{self, CopyId};
 use crate::catalogue::{Catalogue, outside};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{COPY_RECALLS, CopyOrigins, SIGNED_RECEIPTS};
+use crate::features::disclosure::{Received, SIGNED_RECEIPTS};
 use crate::features::messages::MessageHandler;
+use crate::features::provenance::{Cause, Recall};
+use crate::features::validity::{COPY_RECALLS, CopyOrigins};
 use crate::store::{Store, tables};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// Recalled disclosures of one copy, and users of one notice.
 const OF_STUDY_MAX: usize = 4_096;
@@ -88,7 +89,7 @@ impl RecallNotices {
             return Ok(());
         };
         let detail =
-            format!("recall of {} by {}: {}", recall.study.study_uid, recall.study.site, <&str>::from(recall.cause));
+            message!("recall of {} by {}: {}", recall.study.study_uid, recall.study.site, <&str>::from(recall.cause));
         let (caller, about) = (Caller { site, ..caller.clone() }, Concerning::Identifiers(patient));
         let mut batch = self.audit.batch_about(&caller, Action::AlertAcknowledged, &about, &detail)?;
         RECALL_NOTICES.delete(&self.store, &mut batch, &id);
@@ -145,7 +146,7 @@ impl MessageHandler for RecallNotices {
             || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);
         if recall.cause == Cause::Restricted && recall.only_for.is_empty() {
             self.remove_names(&mut batch, &recall)?;
-            super::Received::remove_name(&self.store, &mut batch, &recall)?;
+            Received::remove_name(&self.store, &mut batch, &recall)?;
         }
         // A doubt or a withdrawal may be all that is told of a wrong link.
         if was_received && matches!(recall.cause, Cause::Unlinked | Cause::InDoubt | Cause::Withdrawn) {
@@ -153,7 +154,7 @@ impl MessageHandler for RecallNotices {
         }
         // That warning is sent with the disclosure, and may overtake it.
         if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted {
-            self.put_notice(&mut batch, &message.to, recall, self.origins.identifiers(&copy)?)?;
+            self.put_notice(&mut batch, &message.to, recall, self.origins.fetchers.identifiers(&copy)?)?;
         }
         self.store.submit(batch).map(|_| true)
     }

@@ -13,18 +13,17 @@ use tessera_federation::wire::v2::Topic;
 use tessera_policy::{Decision, Level, Role, Title};
 use tessera_storage::engine::Batch;
 
-use super::watch_list::Watch;
-use super::{Cause, Disclosed, Position, Recall};
 use crate::catalogue::copies::Closed;
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning, DISCLOSURES};
-use crate::features::disclosure::{Holder, SIGNED_RECEIPTS};
+use crate::features::disclosure::{Disclosed, Holder, SIGNED_RECEIPTS, Watch};
 use crate::features::messages::Messages;
+use crate::features::provenance::{Cause, Position, Recall};
 use crate::features::validity::Viewer;
 use crate::retry::{ROUND_PAUSE, retry_on_error};
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 /// The longest lifetime that a node can give its working copies.
 pub(crate) const WATCHED_MS: u64 = 366 * DAY_MS;
@@ -82,10 +81,14 @@ impl Recalls {
             let versions = validity.policy.in_force(&site).ok().map(|it| it.versions.clone());
             basis.extend(encode(&(versions, &*validity.classifier.rules(site.as_str())?)));
         }
-        if std::mem::replace(&mut *crate::lock(&self.swept), basis.clone()) == basis {
+        if *crate::lock(&self.swept) == basis {
             return Ok(Vec::new());
         }
-        Ok(self.watched_studies()?.into_iter().map(Change::Study).collect())
+        let studies = self.watched_studies()?;
+        if OLDER_DISCLOSURES_WATCHED.contains(store, &())? {
+            *crate::lock(&self.swept) = basis;
+        }
+        Ok(studies.into_iter().map(Change::Study).collect())
     }
 
     pub(crate) fn watched_studies(&self) -> Result<Vec<String>> {
@@ -237,7 +240,7 @@ impl Recalls {
             let recall = Recall { disclosure: *id, study: study.clone(), user, cause, label, only_for };
             self.messages.put(&mut batch, (study.site.clone(), to.clone(), Topic::RECALL), *id.as_bytes(), &recall)?;
             let about = Concerning::Identifiers(then.patient.clone());
-            let detail = format!("{} from {to}: {}", study.study_uid, <&str>::from(cause));
+            let detail = message!("{} from {to}: {}", study.study_uid, <&str>::from(cause));
             self.audit.stage(&mut batch, &Caller::anonymous(study.site.clone()), Action::Recalled, &about, &detail)?;
         }
         let has_ended = self.is_outdated(watch.at) || watch.told.contains(&ENDED);

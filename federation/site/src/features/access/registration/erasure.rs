@@ -24,6 +24,7 @@ use crate::ledger::{AccessChanges, ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
+use crate::text::Message;
 use crate::{Caller, Result};
 
 pub(super) const TEXT_CHARS_MAX: usize = 1_000;
@@ -82,7 +83,7 @@ impl Erasure {
             let (_writing, mut batch) = (self.registrations.catalogue.lock(), Batch::new());
             ERASURES.put(&self.store, &mut batch, &study, &decision);
             let about = Concerning::Study(study.clone());
-            self.audit.stage(&mut batch, caller, Action::StudyErased, &about, &decision.reason)?;
+            self.audit.stage(&mut batch, caller, Action::StudyErased, &about, Message::verbatim(&decision.reason))?;
             crate::catalogue::mark_changed(&mut batch, &study);
             if self.store.restored().is_some()
                 && let Some(mut it) = crate::catalogue::study(self.registrations.catalogue.view(), &study)?

@@ -19,9 +19,7 @@ mod withdrawal;
 mod worker;
 
 use strum::{IntoStaticStr, VariantNames};
-use tessera_consensus::kernel::Rejection;
 use tessera_federation::history::Cause;
-use tessera_federation::machine::rejections;
 
 pub use backfill::BackfillPause;
 pub use erasure::{EraseStudy, Erased, Erasure};
@@ -68,10 +66,4 @@ pub enum RegistrationError {
          reachable, or confirm with --without-ledger"
     )]
     LedgerUnread,
-}
-
-/// Whether a command was rejected because another record took its slot or ended its predecessor first. Such a command
-/// is rebuilt and submitted again.
-pub(crate) fn is_conflict(rejection: Rejection) -> bool {
-    matches!(rejection, rejections::TAG_TAKEN | rejections::PRESENCE_TAKEN | rejections::ENDED_BEFORE)
 }

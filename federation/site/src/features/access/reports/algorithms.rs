@@ -9,7 +9,7 @@ use tessera_storage::engine::{Batch, View};
 use super::{ReportError, Reports};
 use crate::catalogue::{self, Catalogue, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// In the catalogue, where the archive reads it.
 const KEY: &[u8] = b"Z\x01";
@@ -67,7 +67,7 @@ impl Reports {
                 return Err(ReportError::InvalidAlgorithm.into());
             }
             catalogue::store(&mut batch, KEY.to_vec(), &all);
-            let detail = format!("algorithms: {all:?}");
+            let detail = message!("algorithms: {all:?}");
             self.audit.stage(&mut batch, caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
             self.catalogue.submit(batch).map(|_| all)?
         };

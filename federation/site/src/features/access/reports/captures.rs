@@ -8,6 +8,7 @@ use super::Reports;
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{self, ObjectRecord, retired};
 use crate::features::audit::{Action, Concerning};
+use crate::text::Message;
 use crate::{Caller, Result};
 
 #[derive(Debug, thiserror::Error)]
@@ -59,7 +60,8 @@ impl Reports {
         }
         let mut batch = Batch::new();
         if catalogue::object(self.catalogue.view(), sop)?.is_some() {
-            let (about, detail) = (Concerning::Study(study.to_owned()), format!("{sop}: {}", why.reason));
+            let (about, detail) =
+                (Concerning::Study(study.to_owned()), Message::verbatim(format!("{sop}: {}", why.reason)));
             self.audit.stage(&mut batch, caller, Action::CaptureWithdrawn, &about, &detail)?;
         }
         self.retire_durably(batch, study, vec![sop.to_owned()]).await.map(Ok)

@@ -19,8 +19,20 @@ tables! {
     REPORT_FEED: Table<StudyRecord, Vec<FeedMessage>> {
         number: Prefix::ReportFeed, scope: Node, key: By(name), format: Frozen, indexes: [], owner: Study,
         restore: Backup, correction: Checked,
-        deletion: With(|store, study: &OwnStudy| catalogue::study(&**store.engine(), &study.0)?),
+        deletion: With(|store, study: &OwnStudy| under_each_patient(&**store.engine(), &study.0)?),
     }
+}
+
+/// A study as it is filed, and as it was before each move.
+fn under_each_patient(view: &dyn tessera_storage::engine::View, uid: &str) -> Result<Vec<StudyRecord>> {
+    let mut all = Vec::from_iter(catalogue::study(view, uid)?);
+    for (_, original) in catalogue::removal::other_versions(view, uid)? {
+        let patient = catalogue::patient_of(&original.description);
+        if all.iter().all(|it| it.patient != patient) {
+            all.extend(all.first().cloned().map(|it| StudyRecord { patient, ..it }));
+        }
+    }
+    Ok(all)
 }
 
 /// The order of variants is part of the disk format.
@@ -288,7 +300,7 @@ impl Reports {
         meant.retain(|it| it.kind != FeedKind::Withdrawal && it.is_same_order(&withdrawal) && it.precedes(&withdrawal));
         self.note(study, withdrawal)?;
         let sops = meant.iter().flat_map(|it| it.objects.clone()).collect();
-        self.retire(caller, uid, sops, "withdrawn by the reporting system").await?;
+        self.retire(caller, uid, sops, "withdrawn by the reporting system".into()).await?;
         let (objects, images) = (catalogue::objects_of(self.catalogue.view(), uid, None)?, self.images.clone());
         let remains =
             move || Ok(current(&*images, &objects)?.iter().any(|it| meant.is_empty() || !is_written_here(it)));

@@ -21,10 +21,11 @@ use crate::catalogue::replaced::Replacement;
 use crate::catalogue::retired::{self, Retirement};
 use crate::catalogue::{self, Catalogue, ObjectRecord};
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::identity::IdentityError;
+use crate::features::patients::IdentityError;
 use crate::ledger::AccessChanges;
 use crate::ports::{Images, ReportFacts, Runtime};
 use crate::store::Store;
+use crate::text::Message;
 use crate::{Caller, Result, message};
 
 #[derive(Clone, Debug, thiserror::Error, strum::IntoStaticStr, strum::VariantNames)]
@@ -135,7 +136,7 @@ impl Reports {
         let object = catalogue::object(view, report)?.or(retired::get(view, study, report)?.map(|it| it.object));
         let object = object.filter(|it| it.description.study == study && catalogue::moves::is_document(it));
         let object = object.ok_or_else(|| ReportError::NotFound(report.to_owned()))?;
-        self.retire(caller, study, self.sent_with(&own, &object)?, &why.reason).await
+        self.retire(caller, study, self.sent_with(&own, &object)?, Message::verbatim(&why.reason)).await
     }
 
     /// Durably records what these newly stored reports replace. Otherwise their study's next assessment does.
@@ -147,12 +148,12 @@ impl Reports {
         self.store.sync().await
     }
 
-    async fn retire(&self, caller: &Caller, study: &str, sops: Vec<String>, reason: &str) -> Result<Vec<String>> {
+    async fn retire(&self, caller: &Caller, study: &str, sops: Vec<String>, reason: Message) -> Result<Vec<String>> {
         let (catalogue, images, uid) = (self.catalogue.clone(), self.images.clone(), study.to_owned());
         let (all, present) = self.runtime.offload(move || versions(&catalogue, &*images, &uid, sops)).await?;
         let (mut batch, about) = (Batch::new(), Concerning::Study(study.to_owned()));
         for sop in &present {
-            self.audit.stage(&mut batch, caller, Action::ReportWithdrawn, &about, &format!("{sop}: {reason}"))?;
+            self.audit.stage(&mut batch, caller, Action::ReportWithdrawn, &about, message!("{sop}: {reason}"))?;
         }
         self.retire_durably(batch, study, all).await.map(|()| present)
     }

@@ -5,21 +5,22 @@ use std::sync::Arc;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::classifier::{SENSITIVITY_OVERRIDES, SENSITIVITY_RULES};
-use super::{Class, Classification, Classifier, Override, Rule, SensitivityError};
 use crate::catalogue::{self, Catalogue, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::identity::{Identities, PatientInput};
+use crate::features::classification::{
+    Class, Classification, Classifier, Override, REASON_CHARS_MAX, RULES_MAX, Rule, SENSITIVITY_OVERRIDES,
+    SENSITIVITY_RULES, SensitivityError,
+};
+use crate::features::patients::{Identities, PatientInput};
 use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, run_rounds};
 use crate::store::journal::wire::Kind;
 use crate::store::{Store, tables};
-use crate::{Caller, Result, SiteConfig, lock};
+use crate::text::Message;
+use crate::{Caller, Result, SiteConfig, lock, message};
 
-pub(super) const RULES_MAX: usize = 100;
-pub(super) const REASON_CHARS_MAX: usize = 500;
 /// Studies that are checked under one hold of the catalogue's lock.
 const SCAN_PAGE: usize = 50;
 
@@ -73,7 +74,7 @@ impl Sensitivity {
     pub async fn put_rule(&self, caller: &Caller, site: Option<SiteId>, mut rule: Rule) -> Result<()> {
         rule.name = rule.name.trim().to_owned();
         rule.validate()?;
-        let detail = format!("rule {}: {}", rule.name, class_text(&rule.class));
+        let detail = message!("rule {}: {}", rule.name, class_text(&rule.class));
         let batch = self.audit.batch(caller, Action::SensitivityChanged, &detail)?;
         let ticket = self.change_rules(batch, &self.config.site_managed_by(caller, site)?, |rules| {
             rules.retain(|other| other.name != rule.name);
@@ -84,7 +85,7 @@ impl Sensitivity {
     }
 
     pub async fn remove_rule(&self, caller: &Caller, site: Option<SiteId>, name: &str) -> Result<()> {
-        let batch = self.audit.batch(caller, Action::SensitivityChanged, &format!("rule {name} removed"))?;
+        let batch = self.audit.batch(caller, Action::SensitivityChanged, message!("rule {name} removed"))?;
         let ticket = self.change_rules(batch, &self.config.site_managed_by(caller, site)?, |rules| {
             let place = rules.iter().position(|rule| rule.name == name.trim());
             rules.remove(place.ok_or_else(|| SensitivityError::RuleNotFound(name.to_owned()))?);
@@ -155,7 +156,11 @@ impl Sensitivity {
         if !(1..=REASON_CHARS_MAX).contains(&reason.chars().count()) {
             return Err(SensitivityError::InvalidReason.into());
         }
-        let detail = format!("{}: {reason}", class.as_ref().map_or_else(|| "override removed".into(), class_text));
+        let detail = message!(
+            "{}: {}",
+            class.as_ref().map_or_else(|| "override removed".into(), class_text),
+            Message::verbatim(&reason)
+        );
         let (uid, ticket) = {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
             let mut study = self.own_study(caller, uid)?;

@@ -22,12 +22,13 @@ mod worker;
 
 use strum::{IntoStaticStr, VariantNames};
 
+use crate::message;
+
 pub use assessor::Assessor;
 #[cfg(test)]
 pub(crate) use extents::EXTENTS;
 pub use mappings::{LocalMapping, Mappings, ReviewList, Unmapped};
 pub use published::Published;
-pub(crate) use publishing::{open_statistics, two_part_body};
 pub use record::{Assessment, Checked, GivenGrade, Inspection};
 pub use review::{MappingChange, MappingTarget, QualityReview, Reviewed};
 pub use standards::{Standards, Versioned};
@@ -35,7 +36,7 @@ pub use standards::{Standards, Versioned};
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "assessment.", serialize_all = "snake_case")]
 pub enum AssessmentError {
-    #[error("this node cannot load the {document} in force: {why}")]
+    #[error("{}", message!("this node cannot load the {document} in force: {why}"))]
     Unloadable { document: &'static str, why: String },
     #[error("this hospital holds no study with this UID")]
     StudyNotFound,
@@ -49,7 +50,7 @@ pub enum AssessmentError {
     InvalidNote,
     #[error("the study has been graded {} times, which is the limit", review::GRADES_MAX)]
     TooManyGrades,
-    #[error("{0} is not the code or name of one catalogue item")]
+    #[error("{}", message!("{_0} is not the code or name of one catalogue item"))]
     UnknownItem(String),
     #[error("a mapping needs a text of 1 to {} characters, and at most 8 items", mappings::TEXT_CHARS_MAX)]
     InvalidMapping,

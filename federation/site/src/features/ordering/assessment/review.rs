@@ -13,7 +13,9 @@ use super::mappings::{LOCAL_MAPPINGS, TEXT_CHARS_MAX, name};
 use super::{Assessment, AssessmentError, Assessor, GivenGrade, LocalMapping, ReviewList};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::{Caller, InputError, Result, SiteConfig};
+use crate::store::{Cursor, Page, Paging};
+use crate::text::Message;
+use crate::{Caller, InputError, Result, SiteConfig, message};
 
 pub(super) const NOTE_CHARS_MAX: usize = 500;
 pub(super) const GRADES_MAX: usize = 50;
@@ -58,11 +60,28 @@ impl QualityReview {
 
     /// The studies that were checked last, or those of one day. The newest check comes first.
     pub async fn list(self: &Arc<Self>, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
+        Ok(self.page(caller, day, |_| true, Paging::ALL).await?.items)
+    }
+
+    /// A page of those in [`Self::list`] whose technical result is wanted.
+    pub async fn page(
+        self: &Arc<Self>,
+        caller: &Caller,
+        day: Option<Day>,
+        is_wanted: impl Fn(Option<Outcome>) -> bool,
+        paging: Paging,
+    ) -> Result<Page<Reviewed>> {
         self.audit.record_access(caller, Action::QualityList, Concerning::Nobody, String::new()).await?;
         let (this, reader) = (self.clone(), caller.clone());
         let listed = self.assessor.runtime.offload(move || this.read_list(&reader, day)).await?;
-        self.audit.record_listed(caller, "quality", listed.iter().map(|it| Concerning::filed(&it.0)).collect()).await?;
-        Ok(listed)
+        let cursor = |(study, it): &Reviewed| {
+            Cursor::of(!it.inspection.checked.as_ref().map_or(0, |checked| checked.at.0), &study.description.study)
+        };
+        let wanted = listed.into_iter().filter(|it| is_wanted(it.1.result()));
+        let page = paging.take(Cursor::sorted(wanted.map(|it| (cursor(&it), it))))?;
+        let patients = page.items.iter().map(|it| Concerning::filed(&it.0)).collect();
+        self.audit.record_listed(caller, "quality", patients).await?;
+        Ok(page)
     }
 
     fn read_list(&self, caller: &Caller, day: Option<Day>) -> Result<Vec<Reviewed>> {
@@ -81,7 +100,6 @@ impl QualityReview {
             let study = catalogue::study(view, &uid)?.filter(|study| caller.may_see(&study.site));
             listed.extend(study.zip(self.assessor.get(&uid)?));
         }
-        listed.sort_by_key(|(_, it)| std::cmp::Reverse(it.inspection.checked.as_ref().map(|checked| checked.at)));
         Ok(listed)
     }
 
@@ -115,7 +133,7 @@ impl QualityReview {
             it.grades.push(given);
             Ok(())
         };
-        let audited = (Action::StudyGraded, Concerning::Study(uid.trim().into()), detail.trim().into());
+        let audited = (Action::StudyGraded, Concerning::Study(uid.trim().into()), Message::verbatim(detail.trim()));
         self.update(caller, uid, Cause::Scan, Some(audited), give).await
     }
 
@@ -124,7 +142,7 @@ impl QualityReview {
         caller: &Caller,
         uid: &str,
         cause: Cause,
-        audited: Option<(Action, Concerning, String)>,
+        audited: Option<(Action, Concerning, Message)>,
         edit: impl Fn(&mut Assessment) -> Result<()> + Send + 'static,
     ) -> Result<Reviewed> {
         let (this, caller, uid) = (self.clone(), caller.clone(), uid.to_owned());
@@ -173,9 +191,13 @@ impl QualityReview {
         let (site, store) = (self.config.site_managed_by(caller, site)?, &self.assessor.store);
         let (mut batch, mut texts, mut studies) = (Batch::new(), BTreeSet::new(), Vec::new());
         let detail = match &changes[..] {
-            [MappingChange { target: MappingTarget::Text { text, .. }, items }] => format!("{text}: {items:?}"),
-            [MappingChange { target: MappingTarget::Study(uid), items }] => format!("{uid}: {items:?}"),
-            all => format!("{} codes", all.len()),
+            [MappingChange { target: MappingTarget::Text { text, .. }, items }] => {
+                Message::verbatim(format!("{text}: {items:?}"))
+            }
+            [MappingChange { target: MappingTarget::Study(uid), items }] => {
+                Message::verbatim(format!("{uid}: {items:?}"))
+            }
+            all => message!("{} codes", all.len()),
         };
         for MappingChange { target, items } in changes {
             let (modality, text) = match target {

@@ -9,7 +9,7 @@ use super::{Kind, LabResult, Laboratory, Status};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::store::{OwnStudy, tables};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -55,7 +55,7 @@ impl Laboratory {
             at: self.clock.now(),
             is_outdated: false,
         };
-        let (mut batch, detail) = (Batch::new(), format!("pathology {}", <&str>::from(verdict)));
+        let (mut batch, detail) = (Batch::new(), message!("pathology {}", crate::text::wording(<&str>::from(verdict))));
         self.orders.audit.stage(&mut batch, caller, Action::StudyGraded, &Concerning::filed(study), &detail)?;
         PATHOLOGY_REVIEWS.put(&self.store, &mut batch, &review.study, &review);
         let ticket = {

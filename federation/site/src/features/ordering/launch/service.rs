@@ -13,7 +13,7 @@ use crate::features::accounts::{Account, AccountError, Activity, SessionKey, Sig
 use crate::features::audit::{Action, Concerning};
 use crate::features::encounters::{Encounters, OpenEncounter};
 use crate::features::recognition::PromptBook;
-use crate::{Result, lock};
+use crate::{Result, lock, message};
 
 /// A session ends after this long however much it is used.
 const LIFETIME_MS: u64 = 4 * 3_600_000;
@@ -91,13 +91,13 @@ impl Launches {
         let (program, token) = (self.tokens.authenticate(secret)?.caller(), self.tokens.with_secret(secret)?);
         let typed = input.qualify(&program, &request.patient);
         if !self.tokens.may_launch(&token)? {
-            let (about, detail) = (Concerning::Patient(typed), "launch without the permission".to_owned());
-            audit.record_access(&program, Action::AccessRefused, about, detail).await?;
+            let (about, detail) = (Concerning::Patient(typed), "launch without the permission".into());
+            audit.log_access(&program, Action::AccessRefused, about, detail).await?;
             return Err(AccountError::LaunchNotPermitted.into());
         }
         if accounts.is_level_3() && !request.has_second_factor {
-            let (about, detail) = (Concerning::Patient(typed), "launch without a second factor".to_owned());
-            audit.record_access(&program, Action::AccessRefused, about, detail).await?;
+            let (about, detail) = (Concerning::Patient(typed), "launch without a second factor".into());
+            audit.log_access(&program, Action::AccessRefused, about, detail).await?;
             return Err(AccountError::SecondFactorNotAsserted.into());
         }
         let doctor = self.encounters.clinician_named(&program, &request.clinician)?;
@@ -112,8 +112,8 @@ impl Launches {
             let encounter = OpenEncounter { patient: typed, clinician, is_notice_given: true, hours: None, reference };
             self.encounters.open(&program, encounter).await?;
         }
-        let detail = format!("launch link for {}", launch.doctor.user);
-        audit.record_access(&program, Action::ActedForClinician, about(&launch), detail).await?;
+        let detail = message!("launch link for {}", launch.doctor.user);
+        audit.log_access(&program, Action::ActedForClinician, about(&launch), detail).await?;
         let code = hex::encode(runtime.random::<32>());
         lock(&self.links).add(launch.clone(), &code, runtime.monotonic(), LINK_MS);
         Ok(LaunchLink { launch, code })
@@ -124,8 +124,8 @@ impl Launches {
         let Encounters { input, audit, runtime, .. } = &self.encounters;
         let launch = lock(&self.links).take(id, code, runtime.monotonic()).ok_or(AccountError::InvalidLaunchLink)?;
         self.account_while_valid(&launch)?.ok_or(AccountError::InvalidLaunchLink)?;
-        let detail = format!("launched by {} from {address}", launch.token.name);
-        audit.record_access(&launch.doctor, Action::SignIn, about(&launch), detail).await?;
+        let detail = message!("launched by {} from {address}", launch.token.name);
+        audit.log_access(&launch.doctor, Action::SignIn, about(&launch), detail).await?;
         let key = SessionKey(hex::encode(runtime.random::<32>()));
         lock(&self.sessions).add(launch, &key.0, runtime.monotonic(), input.config.session_idle_ms);
         self.resume(id, key, Activity::User)

@@ -11,7 +11,7 @@ use tessera_policy::{Purpose, Role, VisibilityClass};
 
 use super::OrderError;
 use super::service::is_open;
-use super::{Order, OrderId, Orders, Step};
+use super::{Order, Orders, Step};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::feed;
 use crate::features::audit::{Action, Concerning};
@@ -20,9 +20,10 @@ use crate::features::history::{History, HistoryEntry};
 use crate::features::prefetch::{Prefetch, PrefetchQueue};
 use crate::features::recognition::{CheckGap, OrderChecks, Prompt, StudyChanges};
 use crate::features::validity::Viewer;
+use crate::features::work_items::OrderId;
 use crate::ports::{OnProgress, Priority};
 use crate::retry::{ROUND_PAUSE, retry_on_error};
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, Result, SiteError, message};
 
 /// Orders at a time.
 const CHECKS_MAX: usize = 8;
@@ -207,8 +208,8 @@ impl OrderFollowUp {
             return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician, queue).await };
         }
         let about = Concerning::Patient(order.patient.reveal_command_form());
-        let detail = format!("for {}'s order", clinician.user);
-        self.orders.audit.record_access(&program, Action::ActedForClinician, about, detail).await?;
+        let detail = message!("for {}'s order", clinician.user);
+        self.orders.audit.log_access(&program, Action::ActedForClinician, about, detail).await?;
         self.check(order, &clinician).await
     }
 

@@ -28,12 +28,13 @@ use strum::{IntoStaticStr, VariantNames};
 use crate::message;
 
 pub use crate::features::reports::CaptureRefusal;
+pub use crate::features::work_items::OrderId;
 pub use accessions::{AccessionCache, worklist_accession};
 pub(crate) use book::OrderBook;
 pub use captures::{CaptureTargets, NewCapture};
 pub use contacts::{Contacts, Referral};
 pub use follow_up::OrderFollowUp;
-pub use order::{Order, OrderDetails, OrderId, OrderState, Step};
+pub use order::{Order, OrderDetails, OrderState, Step};
 pub use patients::TodaysPatient;
 pub use reception::{Booking, NewBooking, Prompted, Reception, StatedPatient};
 pub(crate) use repeats::Repeats;

@@ -13,7 +13,7 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::encounters::Encounters;
 use crate::features::identity::{PatientInput, PatientRecord};
 use crate::ports::Runtime;
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, Result, SiteError, message};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OrderChange {
@@ -110,9 +110,12 @@ impl Orders {
         names.extend(self.encounters.clinicians_of(device, &aliases).into_iter().map(|name| (name, "encounter")));
         for (name, ground) in names {
             if let Some(clinician) = self.encounters.clinician_of_site(device, &name)? {
-                let (patient, detail) = (local.reveal_command_form(), format!("for {}'s {ground}", clinician.user));
+                let (patient, detail) = (
+                    local.reveal_command_form(),
+                    message!("for {}'s {}", clinician.user, crate::text::wording(ground)),
+                );
                 let about = Concerning::Patient(patient.clone());
-                self.audit.record_access(device, Action::ActedForClinician, about, detail).await?;
+                self.audit.log_access(device, Action::ActedForClinician, about, detail).await?;
                 return Ok(Some(Treating { clinician, patient }));
             }
         }

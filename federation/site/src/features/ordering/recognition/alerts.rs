@@ -23,12 +23,12 @@ use super::decisions::about;
 use super::{Alert, AlertKind, PriorStudy, Prompt, PromptBook, StudyChanges};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::results::ResultQueue;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
 use crate::store::{Store, tables};
+use crate::text::Message;
 use crate::{Caller, InputError, Result, lock};
 
 /// Alerts that one prompt keeps; the oldest makes room.
@@ -65,7 +65,7 @@ pub(crate) struct Progress {
 pub struct Alerts {
     pub(crate) book: Arc<PromptBook>,
     pub(crate) changes: Arc<StudyChanges>,
-    pub(crate) results: Arc<ResultQueue>,
+    pub(crate) results: Arc<dyn super::DecisionOutlet>,
     pub(crate) keys: Arc<PatientKeys>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) store: Arc<Store>,
@@ -114,7 +114,13 @@ impl Alerts {
             let (_updating, mut batch) = (self.book.lock(), Batch::new());
             let mut prompt = self.book.find(caller, id)?;
             prompt.alerts.iter_mut().for_each(|alert| _ = alert.acknowledged_by.get_or_insert(caller.user.clone()));
-            self.audit.stage(&mut batch, caller, Action::AlertAcknowledged, &about(&prompt), &prompt.id.to_string())?;
+            self.audit.stage(
+                &mut batch,
+                caller,
+                Action::AlertAcknowledged,
+                &about(&prompt),
+                Message::verbatim(prompt.id),
+            )?;
             let ticket = self.book.submit(&prompt, &[], batch)?;
             (prompt, ticket)
         };

@@ -20,8 +20,7 @@ use crate::features::accounts::Accounts;
 use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::disclosure::{Retrieval, WorkingCopies};
-use crate::features::results::ResultQueue;
-use crate::{Caller, InputError, Result};
+use crate::{Caller, InputError, Result, message};
 
 pub(super) const NOTE_CHARS_MAX: usize = 500;
 /// The code under which a repeat is counted if an order entry system reports no reason.
@@ -43,7 +42,7 @@ pub struct Choice {
 pub struct Decisions {
     pub(crate) book: Arc<PromptBook>,
     pub(crate) alerts: Arc<Alerts>,
-    pub(crate) results: Arc<ResultQueue>,
+    pub(crate) results: Arc<dyn super::DecisionOutlet>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) retrieval: Arc<Retrieval>,
@@ -65,7 +64,7 @@ fn is_named(study: &PriorStudy, name: Option<&str>) -> bool {
 impl Decisions {
     pub async fn prompt(&self, caller: &Caller, id: &str) -> Result<Prompt> {
         let prompt = self.book.find(caller, id)?;
-        self.audit.record_access(caller, Action::Search, about(&prompt), format!("prompt {}", prompt.id)).await?;
+        self.audit.log_access(caller, Action::Search, about(&prompt), message!("prompt {}", prompt.id)).await?;
         Ok(prompt)
     }
 
@@ -160,9 +159,12 @@ impl Decisions {
 
     /// `before` is the prompt without this decision.
     fn stage_audit(&self, batch: &mut Batch, caller: &Caller, before: &Prompt, decision: &Decision) -> Result<()> {
-        let verb = decision.reason.as_ref().map_or("accepted".into(), |reason| format!("repeated (reason {reason})"));
-        let detail = format!("{} {verb}: {} of {}", before.item.code, decision.study.uid, decision.study.site);
-        let detail = if before.decision.is_some() { format!("corrected decision: {detail}") } else { detail };
+        let (item, uid, site) = (&before.item.code, &decision.study.uid, &decision.study.site);
+        let detail = match &decision.reason {
+            None => message!("{item} accepted: {uid} of {site}"),
+            Some(reason) => message!("{item} repeated (reason {reason}): {uid} of {site}"),
+        };
+        let detail = if before.decision.is_some() { message!("corrected decision: {detail}") } else { detail };
         let decider = Caller { site: before.site.clone(), ..caller.clone() };
         self.audit.stage(batch, &decider, Action::RecognitionDecided, &about(before), &detail)
     }
@@ -266,8 +268,8 @@ impl Decisions {
         let prompt = self.book.find(caller, id)?;
         let mut decisions = self.book.all_decisions(&prompt.id)?.into_iter();
         let decision = decisions.rfind(|it| it.evidence.is_some()).ok_or(RecognitionError::EvidenceNotFound)?;
-        let detail = format!("evidence copy of {} for prompt {}", decision.study.uid, prompt.id);
-        self.audit.record_access(caller, Action::Export, about(&prompt), detail).await?;
+        let detail = message!("evidence copy of {} for prompt {}", decision.study.uid, prompt.id);
+        self.audit.log_access(caller, Action::Export, about(&prompt), detail).await?;
         let objects = evidence::objects(self.catalogue.view(), decision.study.uid.as_str(), &decision.study.copy())?;
         if objects.is_empty() { Err(RecognitionError::EvidenceNotFound.into()) } else { Ok(objects) }
     }

@@ -8,8 +8,8 @@ use super::sessions::Session;
 use super::{FilmError, MINUTE_MS, Portal};
 use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
-use crate::features::harvest::{self, Confirmation};
-use crate::{Caller, Result, SiteError};
+use crate::features::pacs::{self, Confirmation};
+use crate::{Caller, Result, SiteError, message};
 
 /// How the audit trail's name for an expert begins.
 pub(super) const EXPERT_USER: &str = "expert:";
@@ -113,7 +113,7 @@ impl Portal {
         let (link, caller) = (self.links.update(&link.id, count).await?, holder_of(&link, None));
         if !link.code.is(&token.code_digest(code)) {
             let attempts_left = WRONG_CODES_MAX - link.wrong_codes;
-            let detail = format!("wrong code from {from}{}", if link.is_locked() { "; now locked" } else { "" });
+            let detail = message!("wrong code from {from}{}", if link.is_locked() { "; now locked" } else { "" });
             self.links.record(&caller, &link, Action::SignInFailed, detail).await;
             let error = if link.is_locked() { FilmError::Locked } else { FilmError::WrongCode { attempts_left } };
             return Err(error.into());
@@ -131,7 +131,7 @@ impl Portal {
         let catalogue = &self.links.catalogue;
         if let Some(uid) = link.subject.study()
             && !declared::is_declared(catalogue.view(), uid)?
-            && harvest::confirm(catalogue, &self.links.runtime, uid).await? != Confirmation::Current
+            && pacs::confirm(catalogue, &self.links.runtime, uid).await? != Confirmation::Current
         {
             self.links.record_refusal(&link.id, expert);
             return self.links.in_force(&link.id).and(Err(FilmError::Unconfirmed.into()));
@@ -142,7 +142,7 @@ impl Portal {
     pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
         let visit = self.check(session)?;
         let key = self.sessions.begin(visit.session.clone(), self.links.runtime.random(), self.links.now_ms())?;
-        self.links.record(&visit.caller(), &visit.link, Action::SignIn, format!("from {from}")).await;
+        self.links.record(&visit.caller(), &visit.link, Action::SignIn, message!("from {from}")).await;
         Ok((visit, key))
     }
 

@@ -17,7 +17,9 @@ use crate::features::consultation::CaseBook;
 use crate::features::identity::PatientInput;
 use crate::features::sensitivity::{Class, Sensitivity, SensitivityError};
 use crate::supervisor::Supervisor;
-use crate::{Caller, DAY_MS, Result, SiteError};
+use crate::text::Message;
+use crate::text::wording;
+use crate::{Caller, DAY_MS, Result, SiteError, message};
 
 const NOTE_CHARS_MAX: usize = 500;
 
@@ -225,9 +227,9 @@ impl Desk {
             is_revoked: false,
             experts: Vec::new(),
         };
-        let replacing: String = replaced.iter().map(|id| format!(", replacing {id}")).collect();
-        let note = link.note.as_ref().map(|note| format!("; {note}")).unwrap_or_default();
-        let mut batch = self.audited(caller, &link, &format!("issued {} for {days} days{replacing}{note}", link.id))?;
+        let replacing = Message::join(replaced.iter().map(|id| message!(", replacing {id}")), "");
+        let note = link.note.as_ref().map(|note| message!("; {}", Message::verbatim(note))).unwrap_or_default();
+        let mut batch = self.audited(caller, &link, message!("issued {} for {days} days{replacing}{note}", link.id))?;
         if let Some(holder) = holder(link.id.clone()) {
             ARCHIVE_HOLDERS.put(&self.links.store, &mut batch, &link.id, &holder);
         }
@@ -280,23 +282,23 @@ impl Desk {
             link.is_revoked |= link.id == id;
             if link.id == id { Ok(()) } else { experts::revoke(link, id) }
         };
-        let batch = self.audited(caller, &link, &format!("revoked {id}"))?;
+        let batch = self.audited(caller, &link, message!("revoked {id}"))?;
         self.status(self.links.update_with(&link.id, batch, revoke).await.map_err(FilmError::UnknownId.if_not_found())?)
     }
 
     pub async fn unlock(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
         let link = self.managed(caller, id, kind)?;
-        let batch = self.audited(caller, &link, &format!("unlocked {}", link.id))?;
+        let batch = self.audited(caller, &link, message!("unlocked {}", link.id))?;
         self.status(self.links.clear_wrong_codes(&link.id, batch).await?)
     }
 
-    fn audited(&self, caller: &Caller, link: &Link, change: &str) -> Result<Batch> {
+    fn audited(&self, caller: &Caller, link: &Link, change: Message) -> Result<Batch> {
         let kind = match link.kind() {
             LinkKind::Film => "film",
             LinkKind::Consent => "consent credential",
             LinkKind::Archive => "patient archive",
         };
-        self.links.audited(caller, link, &format!("{kind}: {change}"))
+        self.links.audited(caller, link, message!("{}: {change}", wording(kind)))
     }
 
     pub(super) fn status(&self, link: Link) -> Result<LinkStatus> {

@@ -3,7 +3,7 @@
 use super::record::{Expert, Link, LinkKind, Token};
 use super::sessions::Session;
 use super::{FilmError, MINUTE_MS, Portal, Visit};
-use crate::Result;
+use crate::{Result, message};
 
 /// Expert links that are kept with a film. Those that have ended make room.
 const EXPERTS_MAX: usize = 10;
@@ -68,7 +68,7 @@ impl Portal {
             film.experts.push(expert);
             Ok(())
         };
-        let batch = self.links.audited(&visit.caller(), &visit.link, &format!("film: issued {id}"))?;
+        let batch = self.links.audited(&visit.caller(), &visit.link, message!("film: issued {id}"))?;
         self.links.update_with(film, batch, add).await?;
         Ok((ExpertStatus { id, created_ms, expires_ms, state: ExpertState::Waiting }, token))
     }
@@ -89,7 +89,7 @@ impl Portal {
         if visit.link.experts.iter().any(|expert| expert.id == id && expert.is_revoked) {
             return Ok(());
         }
-        let batch = self.links.audited(&visit.caller(), &visit.link, &format!("film: revoked {id}"))?;
+        let batch = self.links.audited(&visit.caller(), &visit.link, message!("film: revoked {id}"))?;
         self.links.update_with(&visit.link.id, batch, |film| revoke(film, id)).await?;
         Ok(())
     }

@@ -7,7 +7,7 @@ use super::texts::{Text, checked_phone};
 use super::{FilmError, Link, Links, Portal, Visit};
 use crate::features::audit::Action;
 use crate::store::tables;
-use crate::{DAY_MS, Result, lock};
+use crate::{DAY_MS, Result, lock, message};
 
 tables! {
     /// Cloud film or archive credential: the studies and codes of its recent expert links.
@@ -103,7 +103,7 @@ impl Portal {
             return Ok(());
         }
         let caller = super::admission::holder_of(film, Some(&invitation.expert));
-        self.links.record(&caller, film, Action::SignInFailed, format!("wrong code from {from}")).await;
+        self.links.record(&caller, film, Action::SignInFailed, message!("wrong code from {from}")).await;
         if attempts_left > 0 {
             return Err(FilmError::WrongCode { attempts_left }.into());
         }

@@ -16,6 +16,7 @@ use crate::features::sensitivity::Classifier;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::ports::{Images, Runtime};
 use crate::store::{Store, tables};
+use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
 
 tables! {
@@ -272,15 +273,15 @@ impl Links {
     }
 
     /// A batch with the audit record of a link's change.
-    pub(super) fn audited(&self, caller: &Caller, link: &Link, detail: &str) -> Result<Batch> {
+    pub(super) fn audited(&self, caller: &Caller, link: &Link, detail: impl Into<Message>) -> Result<Batch> {
         let (caller, mut batch) = (Caller { site: link.site.clone(), ..caller.clone() }, Batch::new());
         self.audit.stage(&mut batch, &caller, Action::PortalLinkChanged, &concerning(link), detail).map(|()| batch)
     }
 
     /// Records what has happened, for the auditors of the link's site.
-    pub(super) async fn record(&self, caller: &Caller, link: &Link, action: Action, detail: String) {
+    pub(super) async fn record(&self, caller: &Caller, link: &Link, action: Action, detail: Message) {
         let caller = Caller { site: link.site.clone(), ..caller.clone() };
-        self.audit.record_change(&caller, action, concerning(link), detail).await;
+        self.audit.log_change(&caller, action, concerning(link), detail).await;
     }
 
     /// Deletes the links that expired long ago, the films of erased studies, and the archives of deleted ones.

@@ -7,7 +7,8 @@ use super::{Desk, FilmError, Link, Links, Portal, Visit};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::Concerning;
 use crate::store::{OwnStudy, tables};
-use crate::{Caller, DAY_MS, Result, SiteError, lock};
+use crate::text::Message;
+use crate::{Caller, DAY_MS, Result, SiteError, lock, message};
 
 tables! {
     /// Study UID: its patient's newest request for an expert's reading, for a year or while it waits.
@@ -141,18 +142,18 @@ impl Desk {
     }
 
     /// With its text for the audit trail.
-    fn checked_answer(&self, study: &str, answer: ReadingAnswer) -> Result<(ReadingAnswer, String)> {
+    fn checked_answer(&self, study: &str, answer: ReadingAnswer) -> Result<(ReadingAnswer, Message)> {
         match answer {
             ReadingAnswer::Declined(reason) => {
                 let reason = required_line("reason", &reason)?;
-                let detail = format!("declined the patient's request: {reason}");
+                let detail = message!("declined the patient's request: {reason}");
                 Ok((ReadingAnswer::Declined(reason), detail))
             }
             ReadingAnswer::Confirmed(id) => {
                 if !self.cases.with_study(study)?.iter().any(|it| it.is_own() && it.id().to_string() == id) {
                     return Err(FilmError::invalid("case", "request a consultation on this study first").into());
                 }
-                let detail = format!("confirmed the patient's request with {id}");
+                let detail = message!("confirmed the patient's request with {id}");
                 Ok((ReadingAnswer::Confirmed(id), detail))
             }
         }

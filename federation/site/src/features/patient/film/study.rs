@@ -6,10 +6,10 @@ use std::convert::Infallible;
 use tessera_consensus::UnixMillis;
 
 use super::{FilmError, Portal, Visit};
-use crate::Result;
 use crate::catalogue::{ObjectRecord, StudyRecord};
 use crate::features::reports::{Standing, standings};
 use crate::ports::ReportFacts;
+use crate::{Result, message};
 
 /// Leaves out the reports that are preliminary, replaced or unreadable. For a final report, `predecessors` returns the
 /// SOP Instance UIDs of those that it replaces; for any other, `None`.
@@ -39,8 +39,8 @@ impl Portal {
     pub async fn record_download(&self, visit: &Visit, objects: usize) -> Result<UnixMillis> {
         // An expert must not use up the allowance with which the patient signs in to revoke the link.
         self.admit_costly(visit.sharing_id())?;
-        let detail = format!("cloud film download: {objects} objects");
-        self.links.audit.record_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
+        let detail = message!("cloud film download: {objects} objects");
+        self.links.audit.log_export(&visit.caller(), &visit.link.subject.concerning(), detail).await?;
         Ok(UnixMillis(self.links.now_ms()))
     }
 }

@@ -62,6 +62,7 @@ pub(super) fn queue(deliveries: &Arc<Deliveries>) -> Arc<Queue<Job>> {
         key: None,
         rank: (0, !job.created_ms),
         since: Some(UnixMillis(job.created_ms)),
+        ..Place::default()
     })
 }
 

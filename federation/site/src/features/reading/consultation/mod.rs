@@ -25,6 +25,7 @@ pub mod priors;
 pub mod referrals;
 mod reports;
 mod requests;
+pub(crate) mod result_queue;
 mod routing;
 pub mod signatures;
 mod steps;

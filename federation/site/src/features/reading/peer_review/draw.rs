@@ -21,7 +21,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::DisclosureError;
 use crate::features::registration::modalities;
 use crate::features::validity::{Derived, Ground};
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 const DRAWN_MAX: u32 = 200;
 const REVIEWERS_MAX: usize = 100;
@@ -89,7 +89,7 @@ impl PeerReview {
         let (this, is_dry_run) = (self.clone(), request.is_dry_run);
         let mut draw = self.runtime.offload(move || this.select(&site, &request)).await?;
         let verb = if is_dry_run { "previewed" } else { "assigned" };
-        let detail = format!("{verb} {} of {} studies, seed {}", draw.assignments.len(), draw.population, draw.seed);
+        let detail = message!("{verb} {} of {} studies, seed {}", draw.assignments.len(), draw.population, draw.seed);
         let mut batch = Batch::new();
         self.audit.stage(&mut batch, caller, Action::PeerReview, &Concerning::Nobody, &detail)?;
         self.audit.durable(self.assign(batch, &mut draw, is_dry_run)?).await.map(|()| draw)

@@ -14,6 +14,8 @@ mod watch;
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::SiteId;
 
+use crate::message;
+
 pub use assignments::{Assignment, AssignmentState, Assignments};
 pub use draw::{Draw, DrawRequest};
 pub use service::PeerReview;
@@ -21,9 +23,9 @@ pub use service::PeerReview;
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "peer_review.", serialize_all = "snake_case")]
 pub enum PeerReviewError {
-    #[error("cannot draw: {0}")]
+    #[error("{}", message!("cannot draw: {_0}"))]
     InvalidDraw(&'static str),
-    #[error("no contract for quality-review with {0} is in force")]
+    #[error("{}", message!("no contract for quality-review with {_0} is in force"))]
     NoContract(SiteId),
     #[error("no study of this period can be reviewed; only registered, open studies without a sensitive mark can")]
     NothingToDraw,

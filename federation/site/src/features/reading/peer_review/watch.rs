@@ -9,23 +9,28 @@ use tessera_policy::{Role, Title, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use super::{Assignment, AssignmentState, PeerReview};
+use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::retry::{retry_on_error, run_checks};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 /// The open assignments, each with its study as it was last checked. `None` once one was added.
 pub(super) type Watched = Option<BTreeMap<AssignmentId, Option<StudyRecord>>>;
 
 impl PeerReview {
     pub(crate) async fn run_access(self: Arc<Self>) -> Result<()> {
-        let wake = |is_idle: bool| {
-            [self.changes.on_change()]
-                .into_iter()
-                .chain((!is_idle).then(|| self.catalogue.on_study_changed()))
-                .collect()
-        };
-        run_checks(&*self.runtime, wake, || self.check_all()).await
+        let studies = self.catalogue.feed.follow(Follower::PeerReviews, &*self.runtime, |it| self.check_study(it));
+        let access = run_checks(&*self.runtime, |_| vec![self.changes.on_change()], || self.check_all());
+        futures::future::try_join(studies, access).await.map(drop)
+    }
+
+    pub(crate) async fn check_study(&self, change: Change) -> Result<()> {
+        let Change::Study(uid) = change else { return Ok(()) };
+        for it in self.assignments.open_with_study(&uid)? {
+            self.check(&it).await?;
+        }
+        Ok(())
     }
 
     /// Returns whether any assignment was open.
@@ -58,7 +63,7 @@ impl PeerReview {
         };
         let subject =
             if it.is_incoming { Concerning::Nobody } else { Concerning::Study(it.terms.study.study_uid.to_string()) };
-        let detail = format!("{} assignment {id}, whose grounds are gone", <&str>::from(state));
+        let detail = message!("{} assignment {id}, whose grounds are gone", <&str>::from(state));
         let ticket = {
             let (_updating, mut batch) = (self.assignments.lock(), Batch::new());
             let present = self.assignments.side(&id, it.is_incoming)?;

@@ -6,12 +6,12 @@ use std::time::Duration;
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
+use super::Results;
 use super::content::Prepared;
-use super::queue::Subject;
-use super::{Cause, Destination, Failure, Outgoing, Queued, ResultKind, Results};
 use crate::catalogue::LocalPatient;
 use crate::delivery::{Blocks, Outcome};
 use crate::features::audit::{Action, Concerning};
+use crate::features::consultation::result_queue::{Cause, Destination, Failure, Outgoing, Queued, ResultKind, Subject};
 use crate::{Caller, Result, lock, message};
 
 /// The time between two attempts with a result that was refused or not answered.

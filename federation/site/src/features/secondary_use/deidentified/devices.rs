@@ -9,7 +9,7 @@ use super::review::is_reviewer;
 use super::{Cause, Copies, CopyError, Group, Origin};
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 tables! {
     /// Device and image size: the masks with which a person released it from review.
@@ -74,7 +74,7 @@ impl Copies {
     pub async fn withdraw_device(&self, caller: &Caller, id: &str) -> Result<()> {
         let device = self.released_devices(caller)?.into_iter().find(|it| hex::encode(it.id) == id);
         let device = device.filter(|_| is_reviewer(caller)).ok_or(CopyError::NotFound)?;
-        let (detail, mut batch) = (format!("withdrew the release of the device {}", device.name), Batch::new());
+        let (detail, mut batch) = (message!("withdrew the release of the device {}", device.name), Batch::new());
         self.holder.audit.stage(&mut batch, caller, Action::CopyReviewed, &Concerning::Nobody, &detail)?;
         RELEASED_DEVICES.delete(&self.store, &mut batch, &device.id);
         let ticket = self.store.submit(batch)?;

@@ -20,7 +20,7 @@ use crate::catalogue::Phase;
 use crate::features::consent::RESEARCH_PATIENTS;
 use crate::features::deidentified::{Cause, CopyKey, NewCopy, State};
 use crate::retry::{Round, retry_on_error, run_checks};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
 const CERTIFICATE_WAIT: Duration = Duration::from_secs(5);
 
@@ -43,9 +43,9 @@ impl Research {
         }
         let (stage, detail) = match self.stage(&project, &caller.site) {
             Stage::Declined | Stage::Ended => return Err(ResearchError::Ended.into()),
-            _ if approves => (Stage::Approved, format!("approved the research project {id}")),
-            Stage::Approved => (Stage::Ended, format!("ended the research project {id}")),
-            _ => (Stage::Declined, format!("declined the research project {id}")),
+            _ if approves => (Stage::Approved, message!("approved the research project {id}")),
+            Stage::Approved => (Stage::Ended, message!("ended the research project {id}")),
+            _ => (Stage::Declined, message!("declined the research project {id}")),
         };
         let batch = self.audited(caller, &detail)?;
         self.set_standing(&project, &caller.site, Standing { note, ..Standing::at(stage) }, batch)?;

@@ -278,7 +278,7 @@ impl Research {
     }
 
     /// A batch with the audit record of a project's change.
-    fn audited(&self, caller: &Caller, detail: &str) -> Result<Batch> {
+    fn audited(&self, caller: &Caller, detail: impl Into<crate::text::Message>) -> Result<Batch> {
         let mut batch = Batch::new();
         self.holder.audit.stage(&mut batch, caller, Action::Research, &Concerning::Nobody, detail).map(|()| batch)
     }

@@ -12,7 +12,7 @@ use super::wire::{Answer, Question, RESEARCH};
 use super::{Criteria, Project, Research, ResearchError, Stage, Standing, Terms};
 use crate::features::messages::Unanswered;
 use crate::retry::{Round, retry_on_error};
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 #[derive(Clone)]
 pub struct NewProject {
@@ -49,7 +49,7 @@ impl Research {
                 return Err(ResearchError::UnknownResearcher.into());
             }
         }
-        let batch = self.audited(caller, &format!("applied for the research project {}", hex::encode(id)))?;
+        let batch = self.audited(caller, message!("applied for the research project {}", hex::encode(id)))?;
         let project = self.add(&caller.site, terms, &holders, batch)?;
         self.copies.sync().await?;
         self.to_ask.fire();
@@ -67,7 +67,7 @@ impl Research {
 
     /// Ends a project. Its copies can no longer be read, and are deleted everywhere.
     pub async fn end(&self, caller: &Caller, id: &[u8; 16]) -> Result<()> {
-        let batch = self.audited(caller, &format!("ended the research project {}", hex::encode(id)))?;
+        let batch = self.audited(caller, message!("ended the research project {}", hex::encode(id)))?;
         self.update(&self.project(caller, id)?, batch, |it| it.is_ended = true)?;
         self.to_ask.fire();
         self.copies.sync().await
@@ -77,7 +77,7 @@ impl Research {
     pub async fn acknowledge(&self, caller: &Caller, id: &[u8; 16], until: UnixMillis) -> Result<()> {
         let until = until.min(self.holder.clock.now());
         let batch =
-            self.audited(caller, &format!("confirmed the recalls of the research project {}", hex::encode(id)))?;
+            self.audited(caller, message!("confirmed the recalls of the research project {}", hex::encode(id)))?;
         self.update(&self.project(caller, id)?, batch, |it| it.acknowledged = it.acknowledged.max(until))?;
         self.copies.sync().await
     }

@@ -19,7 +19,8 @@ use crate::features::consultation::{Case, IssuedReport};
 use crate::features::deidentified::{Cause, CopyError, CopyKey, NewCopy, State};
 use crate::features::reports::is_from_algorithm;
 use crate::store::tables;
-use crate::{Caller, Result, lock};
+use crate::text::Message;
+use crate::{Caller, Result, lock, message};
 
 tables! {
     /// Teaching case: its author, and its text and check until its de-identified copy closes.
@@ -297,7 +298,7 @@ impl Teaching {
     }
 
     /// A batch with the audit record of a case's change.
-    fn audited(&self, caller: &Caller, study: String, detail: &str) -> Result<Batch> {
+    fn audited(&self, caller: &Caller, study: String, detail: impl Into<Message>) -> Result<Batch> {
         let (audit, mut batch) = (&self.copies.holder.audit, Batch::new());
         audit.stage(&mut batch, caller, Action::Teaching, &Concerning::Study(study), detail).map(|()| batch)
     }
@@ -308,7 +309,7 @@ impl Teaching {
         caller: &Caller,
         key: &Key,
         revision: u32,
-        detail: &str,
+        detail: impl Into<Message>,
         change: impl FnOnce(&mut Record) -> Result<()>,
     ) -> Result<()> {
         let _updating = lock(&self.updating);
@@ -342,7 +343,7 @@ impl Teaching {
     /// The second person's check of text and pixels. `basis` is what lets the hospital teach with the study.
     pub async fn publish(&self, caller: &Caller, key: &Key, revision: u32, basis: &str) -> Result<()> {
         require(is_filled(basis, 200), TeachingError::Invalid)?;
-        self.update(caller, key, revision, &format!("published a teaching case: {basis}"), |record| {
+        self.update(caller, key, revision, message!("published a teaching case: {basis}"), |record| {
             require(self.may_publish(caller, record), TeachingError::NotAllowed)?;
             require(self.copies.get(&record.copy)?.is_some_and(|it| it.state == State::Ready), TeachingError::Changed)?;
             let restore = self.store.restored().map(|it| it.at);

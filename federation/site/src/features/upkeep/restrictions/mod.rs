@@ -28,7 +28,7 @@ use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, retry_on_error};
 use crate::store::{JournalFiles, Restore, Store};
 use crate::submission::Commands;
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 /// How long the gateways and a confirmation wait for a restored node to catch up.
 const LEDGER_WAIT: Duration = Duration::from_secs(15);
@@ -130,8 +130,8 @@ impl Restrictions {
         self.runtime.offload(move || this.replay()).await?;
         let Some(restore) = self.store.restored().filter(|it| it.is_waiting) else { return Ok(()) };
         let unread = if restore.awaits_ledger { " (ledger not read)" } else { "" };
-        let detail = format!("{} restrictions replayed: {}{unread}", restore.replayed, why.reason);
-        self.audit.record_change(caller, Action::RestoreConfirmed, Concerning::Nobody, detail).await;
+        let detail = message!("{} restrictions replayed: {}{unread}", restore.replayed, why.reason);
+        self.audit.log_change(caller, Action::RestoreConfirmed, Concerning::Nobody, detail).await;
         self.store.set_restore(Restore { is_waiting: false, ..restore })?;
         self.changes.local_change();
         self.store.sync().await?;

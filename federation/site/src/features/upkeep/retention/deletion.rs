@@ -17,7 +17,8 @@ use crate::features::audit::Action;
 use crate::features::deletions::{DELETIONS, Deletion};
 use crate::retry::{Round, run_rounds};
 use crate::store::OwnStudy;
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::{Caller, Result, message};
 
 impl Retention {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -63,12 +64,15 @@ impl Retention {
         let (survey, approved, item) = (survey.clone(), plan.clone(), listed.clone());
         if let Some(changed_ms) = self.offload(move |this| this.recheck(&survey, &approved, &item)).await? {
             let what = match &listed.item {
-                Item::Evidence(uid, _) => format!("evidence copy of {uid}"),
-                Item::Case(id) => format!("consultation {id}"),
-                Item::Study(uid) => format!("study {uid}"),
-                Item::Referral(id) => format!("referral {id}"),
+                Item::Evidence(uid, _) => message!("evidence copy of {uid}"),
+                Item::Case(id) => message!("consultation {id}"),
+                Item::Study(uid) => message!("study {uid}"),
+                Item::Referral(id) => message!("referral {id}"),
             };
-            let detail = format!("{what} by plan {id}, approved by {}", plan.approvers.join(" and "));
+            let detail = message!(
+                "{what} by plan {id}, approved by {}",
+                Message::join(plan.approvers.iter().map(Message::verbatim), " and ")
+            );
             let (deletion, mut batch) =
                 (Deletion { item: listed.item.clone(), plan: id.to_owned(), changed_ms }, Batch::new());
             self.audit.stage(&mut batch, caller, Action::Deleted, &listed.about(), &detail)?;

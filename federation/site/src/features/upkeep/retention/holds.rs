@@ -16,7 +16,9 @@ use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::{DISPUTES, Dispute};
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::text::Message;
+use crate::text::wording;
+use crate::{Caller, Result, message};
 
 tables! {
     /// Legal hold: its target, patient and reason.
@@ -59,11 +61,12 @@ impl Hold {
         Concerning::Identifiers(self.identifiers.iter().cloned().collect())
     }
 
-    fn detail(&self, verb: &str, reason: &str) -> String {
+    fn detail(&self, verb: &str, reason: &str) -> Message {
+        let verb = wording(verb);
         match &self.target {
-            Target::Patient(_) => format!("{verb} {} on the patient: {reason}", self.id),
-            Target::Study(uid) => format!("{verb} {} on study {uid}: {reason}", self.id),
-            Target::Case(id) => format!("{verb} {} on consultation {id}: {reason}", self.id),
+            Target::Patient(_) => message!("{verb} {} on the patient: {reason}", self.id),
+            Target::Study(uid) => message!("{verb} {} on study {uid}: {reason}", self.id),
+            Target::Case(id) => message!("{verb} {} on consultation {id}: {reason}", self.id),
         }
     }
 }

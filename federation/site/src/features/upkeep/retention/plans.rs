@@ -14,7 +14,8 @@ use crate::catalogue::quarantine::Justification;
 use crate::catalogue::removal;
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::text::wording;
+use crate::{Caller, DAY_MS, Result, message};
 
 tables! {
     /// Deletion plan: itself, with its approvals and progress.
@@ -138,9 +139,13 @@ impl Retention {
     }
 
     async fn save(&self, caller: &Caller, verb: &str, plan: Plan, mut batch: Batch) -> Result<Plan> {
-        let detail = format!(
-            "{verb} {}: {} items after {} years: {}",
-            plan.id, plan.items, plan.years, plan.justification.reason
+        let detail = message!(
+            "{} {}: {} items after {} years: {}",
+            wording(verb),
+            plan.id,
+            plan.items,
+            plan.years,
+            plan.justification.reason
         );
         self.audit.stage(&mut batch, caller, Action::DeletionPlan, &Concerning::Nobody, &detail)?;
         DELETION_PLANS.put(&self.store, &mut batch, &plan.id, &plan);

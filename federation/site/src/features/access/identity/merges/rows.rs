@@ -8,8 +8,7 @@ use tessera_storage::engine::Batch;
 use super::record::{Merge, Side, Undo, Undone};
 use super::{MERGES, Merges, UNDONE_MERGES};
 use crate::features::audit::{Action, Concerning};
-use crate::features::identity::feed::compete;
-use crate::features::identity::rows::Row;
+use crate::features::patients::{Row, compete};
 use crate::{Caller, Result};
 
 /// Patient IDs of one person that are followed; the same bound as that of a holder's decision.
@@ -122,7 +121,13 @@ impl Merges {
         edit.replace(&before, &after);
         for (party, side) in [&merge.retired, &merge.survivor].into_iter().zip(&sides) {
             let about = self.concerning_only(caller, &party.id, side)?;
-            self.audit.stage(edit.batch(), caller, Action::MergeUndone, &about, &report.reason)?;
+            self.audit.stage(
+                edit.batch(),
+                caller,
+                Action::MergeUndone,
+                &about,
+                super::undo::reason_message(&report.reason),
+            )?;
         }
         others.into_iter().for_each(|other| self.forget_other_side(edit.batch(), other, &sides));
         let removed_documents = &documents_in(&present) - &documents_in(&after);

@@ -54,7 +54,12 @@ tables! {
 pub(crate) type Signings = Arc<Queue<Job>>;
 
 pub(crate) fn signings(deliveries: &Arc<Deliveries>) -> Signings {
-    let place = |it: &Job| Place { rank: (0, it.queued.0), since: Some(it.queued), ..Place::default() };
+    let place = |it: &Job| Place {
+        rank: (0, it.queued.0),
+        since: Some(it.queued),
+        is_stopped: it.fault.is_some(),
+        ..Place::default()
+    };
     Queue::new(deliveries, POLICY, InTable(&SIGNINGS, |it| (it.case, it.version)), place)
 }
 

@@ -1,0 +1,89 @@
+//! `tessera status`, in the language of the locale.
+
+use tessera_api::status::RelayState;
+use tessera_base::say::say;
+use tessera_site::message;
+use tessera_site::text::Message;
+
+use super::{allowance, call, harvest, json, off_site};
+use crate::cli;
+use crate::locale::{column, localised, localised_error};
+
+fn row(label: &str, text: impl Into<Message>) {
+    say!("{} {}", column(label, 11), localised(&text.into()));
+}
+
+pub async fn run(options: cli::Status) -> anyhow::Result<()> {
+    let status = call(&options.dir, tessera_api::status::status()).await;
+    if options.json {
+        return json(&status?);
+    }
+    let status = status.map_err(localised_error)?;
+    say!("{}", localised(&message!("{} ({}) for {}", status.name, status.role, status.sites.join(", "))));
+    row("federation", format!("{} {}", status.federation, status.federation_id));
+    row("ledger", message!("{} entries, {} certified", status.ledger_size, status.certified_size));
+    if status.kept_from > 0 {
+        row(
+            "kept",
+            message!("entries from {} on; older entries are fetched from other nodes on demand", status.kept_from),
+        );
+    }
+    row("as of", status.certified_at.as_deref().unwrap_or("not certified yet"));
+    row("freshness", status.freshness_ms.map_or("unknown".into(), |ms| message!("{:.1} s", ms as f64 / 1e3)));
+    row("state", status.state_digest.as_str());
+    row(
+        "archive",
+        message!("{} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6),
+    );
+    row("copies", message!("{} working copies from other sites", status.copies));
+    row(
+        "in progress",
+        message!("{} studies being received, {} commands pending", status.receiving, status.outbox_pending),
+    );
+    for (queue, oldest) in status.queues.iter().filter_map(|it| Some((it, it.oldest.as_ref()?))) {
+        row(
+            "delivery",
+            message!("{} items wait in the queue {}, the oldest since {}", queue.waiting, queue.name, oldest),
+        );
+        queue.last_error.iter().for_each(|error| row("last error", error.as_str()));
+    }
+    status.off_site.iter().for_each(|it| row("off-site", off_site::summary(it)));
+    status.harvests.iter().for_each(|it| row("harvest", harvest::summary(it)));
+    status.lookup_budget.iter().for_each(|budget| row("budget", allowance::budget_text(budget)));
+    status.index_keys.iter().for_each(|keys| row("index keys", keys.coded_summary()));
+    for peer in &status.peers {
+        let state = if peer.connected { "connected" } else { "not connected" };
+        let sites: Vec<String> =
+            peer.sites.iter().zip(&peer.site_ids).map(|(name, id)| format!("{name} ({id})")).collect();
+        let (role, state) = (column(peer.role.into(), 9), column(state, 14));
+        row("node", format!("{:<20} {role} {state} {}", peer.name, sites.join(", ")));
+    }
+    for relay in &status.relays {
+        let state = match relay.state {
+            RelayState::Held => "active: other nodes reach this node through it",
+            RelayState::Spare => "standby: used if another relay fails",
+            RelayState::Failed => relay.why.as_str(),
+        };
+        row("relay", message!("{:<20} {state}", Message::verbatim(&relay.name)));
+    }
+    if let Some(carried) = &status.carried {
+        row("relaying", message!("{} connections for {} members", carried.circuits, carried.members));
+    }
+    for volume in &status.volumes {
+        row(
+            "volume",
+            message!(
+                "{} {:<28} {:>7} studies, {:>9} objects, {:>10.1} MB",
+                volume.month,
+                volume.site_name,
+                volume.examinations,
+                volume.objects,
+                volume.bytes as f64 / 1e6
+            ),
+        );
+    }
+    for warning in status.warning_messages() {
+        row("attention", warning);
+    }
+    Ok(())
+}
