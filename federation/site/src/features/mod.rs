@@ -5,6 +5,9 @@
 mod base;
 pub use base::*;
 
+mod facts;
+pub(crate) use facts::*;
+
 mod access;
 pub use access::*;
 

@@ -6,11 +6,11 @@ use super::{Base, ConsentServices, IdentityServices, LookupServices, UserService
 use crate::features::audit::Audit;
 use crate::features::break_glass::BreakGlass;
 use crate::features::disclosure::{
-    Authoriser, CopyOrigins, DirectLookups, Holder, Offers, Receipts, Retrieval, WorkingCopies,
+    Authoriser, CopyOrigins, DirectLookups, Holder, Offers, Receipts, Retrieval, WatchList, WorkingCopies,
 };
 use crate::features::encounters::Encounters;
 use crate::features::policy::PolicyEditor;
-use crate::features::recalls::WatchList;
+use crate::features::provenance::Fetchers;
 use crate::features::registration::Registrations;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::validity::Validity;
@@ -103,22 +103,12 @@ impl DisclosureServices {
 }
 
 pub(super) fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupServices) -> Arc<Audit> {
-    let origins = Arc::new(CopyOrigins {
-        config: base.config.clone(),
-        encounters: base.encounters.clone(),
-        cases: base.cases.clone(),
-        assignments: base.assignments.clone(),
-        consultations: base.consultations.clone(),
-        policy: base.policy.clone(),
-        store: base.store.clone(),
-        listing: Default::default(),
-    });
     Arc::new(Audit {
         config: base.config.clone(),
         log: lookups.log.clone(),
         input: identity.input.clone(),
         identities: identity.identities.clone(),
-        origins,
+        fetchers: Arc::new(Fetchers { config: base.config.clone(), store: base.store.clone() }),
         catalogue: base.catalogue.clone(),
         store: base.store.clone(),
         runtime: base.ports.runtime.clone(),
@@ -132,7 +122,16 @@ fn working_copies(
     registrations: &Arc<Registrations>,
     consent: &ConsentServices,
 ) -> Arc<WorkingCopies> {
-    let origins = consent.consents.audit.origins.clone();
+    let origins = Arc::new(CopyOrigins {
+        fetchers: consent.consents.audit.fetchers.clone(),
+        encounters: base.encounters.clone(),
+        cases: base.cases.clone(),
+        assignments: base.assignments.clone(),
+        consultations: base.consultations.clone(),
+        policy: base.policy.clone(),
+        store: base.store.clone(),
+        listing: Default::default(),
+    });
     let validity = Arc::new(Validity {
         clock: base.clock.clone(),
         config: base.config.clone(),

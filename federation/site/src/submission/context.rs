@@ -2,8 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::Lane;
+use tessera_consensus::kernel::Rejection;
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::wire::{DecodeError, decode, encode};
+use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Draft, MATTER_BYTES_MAX, Settled};
 use tessera_federation::wire::v1::Tag;
 use tessera_policy::{ConsentId, Identifier};
@@ -57,4 +59,10 @@ pub trait OutcomeHandler: Send + Sync + 'static {
     /// Called for every command of this node once its entry is certified, and again after a crash or an error. Writes
     /// need not be awaited: the outbox deletes the command in a later write to the same engine.
     fn on_outcome(&self, context: &CommandContext, settled: &Settled) -> Result<()>;
+}
+
+/// Whether a command was rejected because another record took its slot or ended its predecessor first. Such a command
+/// is rebuilt and submitted again.
+pub(crate) fn is_conflict(rejection: Rejection) -> bool {
+    matches!(rejection, rejections::TAG_TAKEN | rejections::PRESENCE_TAKEN | rejections::ENDED_BEFORE)
 }

@@ -7,6 +7,7 @@ mod pacing;
 mod submitter;
 
 pub use commands::{Commands, SlotAllocator};
+pub(crate) use context::is_conflict;
 pub use context::{CommandContext, OutcomeHandler};
 pub use pacing::{CoreRefusal, Refused, Starved};
 pub use submitter::Submitter;

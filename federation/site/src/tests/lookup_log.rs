@@ -5,7 +5,8 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::AuditAnchorPublic;
 
 use super::harness::{A, Node, World, ok, patient};
-use crate::features::history::{ChainCheck, Head, Lookup, LookupError, LookupReport};
+use crate::features::audit::Head;
+use crate::features::history::{ChainCheck, Lookup, LookupError, LookupReport};
 use crate::store::Prefix;
 use crate::{DAY_MS, Result, SiteError};
 

@@ -3,19 +3,21 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::BreakGlassId;
 use tessera_federation::wire::v2::{Emergency, OfferedStudy};
-use tessera_policy::{Identifier, ReasonCode, UserAssertion};
+use tessera_policy::{BreakGlassReasonError, Identifier, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
-use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
+use crate::{Caller, DAY_MS, Result, SiteConfig, lock, message};
 
 /// How long a case opens images.
 const LIFETIME_MS: u64 = DAY_MS;
 const REVIEW_WITHIN_MS: u64 = 3 * DAY_MS;
+pub(crate) const NOTE_CHARS_MAX: usize = 500;
 
 /// A case, and whether this is the holder's record of a case between two sites of this node.
 type Side = (BreakGlassId, bool);
@@ -133,7 +135,7 @@ impl Cases {
     }
 
     /// The record of each party at this node.
-    pub(super) fn sides(&self, id: &BreakGlassId) -> Result<Vec<Case>> {
+    pub(crate) fn sides(&self, id: &BreakGlassId) -> Result<Vec<Case>> {
         Ok(self.get(id)?.into_iter().chain(self.named(&(*id, true))?).collect())
     }
 
@@ -158,7 +160,7 @@ impl Cases {
         UNREVIEWED_CASES.all(&self.store)
     }
 
-    pub(super) fn page(&self, caller: &crate::Caller, with_reviewed: bool, paging: Paging) -> Result<Page<Case>> {
+    pub(crate) fn page(&self, caller: &crate::Caller, with_reviewed: bool, paging: Paging) -> Result<Page<Case>> {
         let waiting =
             self.unreviewed()?.into_iter().map(|it| (Cursor::of(it.opened.0, &(it.id(), it.is_incoming)), it));
         let reviewed =
@@ -168,7 +170,7 @@ impl Cases {
     }
 
     /// Newest first.
-    pub(super) fn reviewed(&self) -> Result<impl Iterator<Item = Result<Case>>> {
+    pub(crate) fn reviewed(&self) -> Result<impl Iterator<Item = Result<Case>>> {
         Ok(REVIEWED_CASES.ordered(&self.store, &NEWEST, vec![Vec::new()], None)?.map(|found| Ok(found?.1)))
     }
 
@@ -185,10 +187,39 @@ impl Cases {
     pub(crate) async fn set_answer(&self, of: &Case, answer: Answer) -> Result<Case> {
         let (case, ticket) = {
             let (_updating, mut batch) = (self.lock(), Batch::new());
-            let case = Case { answer, ..self.named(&self.name_of(of))?.ok_or(super::BreakGlassError::NotFound)? };
+            let case = Case { answer, ..self.named(&self.name_of(of))?.ok_or(BreakGlassError::NotFound)? };
             self.put(&mut batch, &case);
             (case, self.store.submit(batch)?)
         };
         self.store.durable(ticket).await.map(|()| case)
     }
+}
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "break_glass.", serialize_all = "snake_case")]
+pub enum BreakGlassError {
+    #[error("only a physician or radiologist who has signed in can use break-glass access")]
+    NotAClinician,
+    #[error(transparent)]
+    InvalidReason(BreakGlassReasonError),
+    #[error("you have not set up an authenticator; ask a colleague to confirm instead")]
+    NoAuthenticator,
+    #[error("the second person's user name or password is wrong")]
+    WrongSecondPerson,
+    #[error("the second person has an authenticator: enter its current code")]
+    SecondPersonCode,
+    #[error("the second person must be another clinician of this site")]
+    InvalidSecondPerson,
+    #[error("no such break-glass case")]
+    NotFound,
+    #[error("the break-glass case has ended; open a new one if the emergency continues")]
+    Ended,
+    #[error("the holder did not offer this study in this case")]
+    StudyNotOffered,
+    #[error("you cannot review a case that you opened or confirmed")]
+    OwnCase,
+    #[error("{}", message!("{_0} has already reviewed the case"))]
+    AlreadyReviewed(String),
+    #[error("the note has at most {} characters, and is required for an unjustified case", NOTE_CHARS_MAX)]
+    InvalidNote,
 }

@@ -5,17 +5,18 @@ use std::fmt;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
+use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Identifier, Role};
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::EncounterError;
 use crate::clock::Clock;
 use crate::store::journal::wire::Kind;
 use crate::store::{Store, tables};
-use crate::{Caller, Result, lock};
+use crate::{Caller, Result, lock, message};
 
-pub(super) const OPEN_MAX: usize = 200_000;
+const OPEN_MAX: usize = 200_000;
+pub(crate) const REFERENCE_CHARS_MAX: usize = 64;
 
 tables! {
     /// Encounter: its patient, clinician and period.
@@ -31,10 +32,10 @@ tables! {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct EncounterId(pub(super) [u8; 16]);
+pub struct EncounterId(pub(crate) [u8; 16]);
 
 impl EncounterId {
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         hex::decode(text.trim()).ok()?.try_into().ok().map(Self)
     }
 }
@@ -63,7 +64,7 @@ pub struct Encounter {
 
 impl Encounter {
     /// Whether it was opened for its clinician, usually by the hospital information system.
-    pub(super) fn is_reported(&self) -> bool {
+    pub(crate) fn is_reported(&self) -> bool {
         self.opened_by != self.clinician
     }
 }
@@ -102,7 +103,7 @@ pub struct EncounterBook {
     index: Mutex<Index>,
 }
 
-pub(super) const fn is_clinician(role: Role) -> bool {
+pub(crate) const fn is_clinician(role: Role) -> bool {
     matches!(role, Role::Physician | Role::Radiologist)
 }
 
@@ -136,7 +137,7 @@ impl EncounterBook {
     }
 
     /// The open encounters, of one patient or of all.
-    pub(super) fn list(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
+    pub(crate) fn list(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
         let (now, index) = (self.now(), lock(&self.index));
         let is_open = |encounter: &&Encounter| now < encounter.expires;
         match aliases {
@@ -146,7 +147,7 @@ impl EncounterBook {
     }
 
     /// Remembers a visit beyond its encounter, because retention periods run from the last one.
-    pub(super) fn note_visit(&self, patient: &Identifier, is_inpatient: bool) -> Result<()> {
+    pub(crate) fn note_visit(&self, patient: &Identifier, is_inpatient: bool) -> Result<()> {
         let mut batch = Batch::new();
         self.put_visit(&mut batch, patient, is_inpatient);
         self.store.submit(batch).map(drop)
@@ -157,7 +158,7 @@ impl EncounterBook {
     }
 
     /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
-    pub(super) fn put(
+    pub(crate) fn put(
         &self,
         mut new: Encounter,
         aliases: &[Identifier],
@@ -205,4 +206,27 @@ impl EncounterBook {
         index.remove(id);
         Ok(ticket)
     }
+}
+
+#[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
+#[strum(prefix = "encounter.", serialize_all = "snake_case")]
+pub enum EncounterError {
+    #[error("name the account of the physician or radiologist who treats the patient")]
+    ClinicianRequired,
+    #[error("{}", message!("{_0} is not an enabled physician or radiologist account of this site"))]
+    InvalidClinician(String),
+    #[error("a clinician can open only their own encounters")]
+    OtherClinician,
+    #[error("{}", message!("an encounter must last 1 to {_0} hours"))]
+    InvalidHours(u32),
+    #[error("the visit number must have at most {} characters, on one line", REFERENCE_CHARS_MAX)]
+    InvalidReference,
+    #[error("this node has {} open encounters, which is the limit", OPEN_MAX)]
+    TooMany,
+    #[error("no such encounter is open; it may have expired")]
+    NotFound,
+    #[error("the encounter is another patient's")]
+    OtherPatient,
+    #[error("only a program can act for an encounter's clinician")]
+    NotAProgram,
 }

@@ -3,9 +3,8 @@
 use futures::future::BoxFuture;
 use tessera_federation::ConsultationId;
 
-use crate::features::consultation::wire::Study;
 use crate::features::disclosure::FetchStudy;
-use crate::features::orders::OrderId;
+use crate::features::work_items::{OrderId, Study};
 use crate::{Caller, Result};
 
 pub enum Prefetch {

@@ -1,5 +1,6 @@
-//! Work across all features: restores, deletion and the transfer queue.
+//! Work across all features: restores, deletion, harvesting a PACS and the transfer queue.
 
+pub mod harvest;
 pub mod reconciliation;
 pub mod restrictions;
 pub mod retention;

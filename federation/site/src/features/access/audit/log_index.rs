@@ -8,9 +8,8 @@ use tessera_consensus::SiteId;
 use tessera_policy::{Identifier, Issuer};
 use tessera_storage::engine::Batch;
 
-use super::{Lookup, LookupLog};
+use super::{Action, Lookup, LookupLog, inferred_patient};
 use crate::catalogue::LocalPatient;
-use crate::features::audit::{Action, inferred_patient};
 use crate::store::{Entry, Index, tables};
 use crate::{Result, lock};
 

@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::LookupLog;
-use crate::features::audit::Event;
+use super::{Event, LookupLog};
 use crate::store::tables;
+use crate::text::Message;
 use crate::{Caller, Result, lock};
 
 const USER_CHARS_MAX: usize = 200;
@@ -29,18 +29,30 @@ tables! {
 pub(super) struct Unchained {
     pub time_ms: u64,
     pub user: String,
-    pub event: Event,
+    /// With its detail.
+    pub event: (Event, Message),
     pub identifiers: Vec<Identifier>,
 }
 
 impl LookupLog {
-    pub(super) fn unchained(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Unchained {
+    pub(super) fn unchained(
+        &self,
+        caller: &Caller,
+        event: (Event, Message),
+        identifiers: Vec<Identifier>,
+    ) -> Unchained {
         let user = caller.user.trim().chars().take(USER_CHARS_MAX).collect();
         Unchained { time_ms: self.clock.now().0, user, event, identifiers }
     }
 
     /// Adds an event to the batch of its change.
-    pub(crate) fn stage(&self, batch: &mut Batch, caller: &Caller, event: Event, identifiers: Vec<Identifier>) {
+    pub(crate) fn stage(
+        &self,
+        batch: &mut Batch,
+        caller: &Caller,
+        event: (Event, Message),
+        identifiers: Vec<Identifier>,
+    ) {
         let (number, record) = (self.staged.fetch_add(1, Ordering::SeqCst), self.unchained(caller, event, identifiers));
         STAGED_AUDIT_RECORDS.put(&self.store, batch, &(record.time_ms, number), &(number, record));
         self.appended.fire();

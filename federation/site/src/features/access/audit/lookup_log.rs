@@ -22,17 +22,19 @@ use tessera_federation::wire::v1::{self, AuditAnchorPublic};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::accesses::{STUDY_ACCESSES, index_with};
 use super::log_digest::Running;
+use super::log_index::LogTerm;
 use super::log_staging::Unchained;
-use super::{LogTerm, LookupError, Person};
+use super::{Action, Event, LookupError};
 use crate::clock::Clock;
-use crate::features::audit::{Action, Event, STUDY_ACCESSES, index_with};
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::Trigger;
 use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands};
+use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError, lock};
 
 /// How often the end of the day is checked while records await their anchor. Trusted time can jump forward.
@@ -81,6 +83,8 @@ enum Subject {
     Revocation,
     Fetch,
     Event(Event),
+    /// An event whose detail is the message, and is left empty itself.
+    Coded(Event, Message),
 }
 
 /// One record of the chain.
@@ -100,9 +104,9 @@ pub struct Lookup {
 }
 
 impl Lookup {
-    pub(super) fn site(&self) -> Option<&SiteId> {
+    pub(crate) fn site(&self) -> Option<&SiteId> {
         match &self.subject {
-            Subject::Event(event) => Some(&event.site),
+            Subject::Event(event) | Subject::Coded(event, _) => Some(&event.site),
             _ => None,
         }
     }
@@ -113,7 +117,7 @@ impl Lookup {
             Subject::Consents => Action::ConsentLookup,
             Subject::Revocation => Action::RevocationLookup,
             Subject::Fetch => Action::FetchLookup,
-            Subject::Event(event) => event.action,
+            Subject::Event(event) | Subject::Coded(event, _) => event.action,
         }
     }
 
@@ -122,9 +126,14 @@ impl Lookup {
         OCCASIONS.into_iter().find(|(_, action)| *action == self.action()).map(|(occasion, _)| occasion)
     }
 
+    pub(crate) fn coded_detail(&self) -> Option<&Message> {
+        if let Subject::Coded(_, detail) = &self.subject { Some(detail) } else { None }
+    }
+
     pub(crate) fn event(&self, default_site: &SiteId) -> Event {
         match &self.subject {
             Subject::Event(event) => event.clone(),
+            Subject::Coded(event, detail) => Event { detail: detail.to_string(), ..event.clone() },
             _ => Event::by(&Caller::anonymous(default_site.clone()), self.action()),
         }
     }
@@ -227,10 +236,16 @@ impl LookupLog {
     }
 
     /// Logs a lookup. Its answer must wait for [`Self::durable`].
-    pub(super) fn submit_lookup(&self, caller: &Caller, occasion: Occasion, person: &Person) -> Result<Ticket> {
+    pub(crate) fn submit_lookup(
+        &self,
+        caller: &Caller,
+        occasion: Occasion,
+        patient: &[Identifier],
+        studies: usize,
+    ) -> Result<Ticket> {
         let action = OCCASIONS.into_iter().find(|(known, _)| *known == occasion).map_or(Action::Search, |it| it.1);
-        let studies = u32::try_from(person.found.current().len()).unwrap_or(u32::MAX);
-        let ticket = self.write(caller, Event::by(caller, action), person.identifiers.clone(), studies)?;
+        let studies = u32::try_from(studies).unwrap_or(u32::MAX);
+        let ticket = self.write(caller, (Event::by(caller, action), Message::default()), patient.to_vec(), studies)?;
         self.appended.fire();
         Ok(ticket)
     }
@@ -240,12 +255,22 @@ impl LookupLog {
     }
 
     /// Logs any other event durably.
-    pub(crate) async fn append_event(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Result<()> {
+    pub(crate) async fn append_event(
+        &self,
+        caller: &Caller,
+        event: (Event, Message),
+        identifiers: Vec<Identifier>,
+    ) -> Result<()> {
         self.store.durable(self.submit_event(caller, event, identifiers)?).await
     }
 
     /// The same without waiting for the disk.
-    pub(crate) fn submit_event(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>) -> Result<Ticket> {
+    pub(crate) fn submit_event(
+        &self,
+        caller: &Caller,
+        event: (Event, Message),
+        identifiers: Vec<Identifier>,
+    ) -> Result<Ticket> {
         self.write(caller, event, identifiers, 0).inspect(|_| self.appended.fire())
     }
 
@@ -253,20 +278,27 @@ impl LookupLog {
         Ok(LOOKUPS.get(&self.store, &number)?.ok_or(LookupError::RecordMissing(number))?)
     }
 
-    fn write(&self, caller: &Caller, event: Event, identifiers: Vec<Identifier>, studies: u32) -> Result<Ticket> {
+    fn write(
+        &self,
+        caller: &Caller,
+        event: (Event, Message),
+        identifiers: Vec<Identifier>,
+        studies: u32,
+    ) -> Result<Ticket> {
         let _appending = lock(&self.appending);
         self.append(self.unchained(caller, event, identifiers), studies, Batch::new())
     }
 
     /// Writes a record together with `entries`. Hold the append lock.
     pub(super) fn append(&self, record: Unchained, studies: u32, mut entries: Batch) -> Result<Ticket> {
-        let (head, Unchained { time_ms, user, event, identifiers }) = (self.head()?, record);
-        let accesses = index_with(&self.store, &event, head.count)?;
+        let (head, Unchained { time_ms, user, event: (event, detail), identifiers }) = (self.head()?, record);
+        let plain = Event { detail: detail.to_string(), ..event.clone() };
+        let accesses = index_with(&self.store, &plain, head.count)?;
         let lookup = Lookup {
             previous: head.hash,
             time_ms,
             chain_ms: self.clock.lower_bound().0.max(head.chain_ms),
-            subject: Subject::Event(event),
+            subject: if detail.is_coded() { Subject::Coded(event, detail) } else { Subject::Event(plain) },
             user,
             identifiers,
             studies,

@@ -142,8 +142,8 @@ impl Audit {
 
     /// An expert, a reviewer or an emergency looks up no patient, so only the images name the holder's.
     fn of_copy(&self, id: &CopyId) -> Result<Vec<Identifier>> {
-        let identifiers = self.origins.identifiers(id)?;
-        let is_emergency = self.origins.was_fetched_for(id, Purpose::Emergency)?;
+        let identifiers = self.fetchers.identifiers(id)?;
+        let is_emergency = self.fetchers.was_fetched_for(id, Purpose::Emergency)?;
         if identifiers.is_empty() || is_emergency { self.with_holders_id(id, identifiers) } else { Ok(identifiers) }
     }
 
@@ -163,7 +163,7 @@ impl Audit {
     fn fetcher_of(&self, id: &CopyId, caller: &Caller) -> Result<Option<SiteId>> {
         let authorisations = copies::copy(self.catalogue.view(), id)?.into_iter().flat_map(|it| it.authorisations);
         let sites =
-            authorisations.map(|it| self.origins.fetcher_of(id, &it).map(|by| by.site)).collect::<Result<Vec<_>>>()?;
+            authorisations.map(|it| self.fetchers.fetcher_of(id, &it).map(|by| by.site)).collect::<Result<Vec<_>>>()?;
         Ok(sites.first().filter(|_| !sites.contains(&caller.site)).cloned())
     }
 }

@@ -11,25 +11,11 @@ use tessera_policy::{ConsentId, ConsentTerms, Grantee, Purpose, Uid};
 use super::records::CONSENTS;
 use super::terms::{includes, is_denial, overlap};
 use super::{ConsentError, Consents, RevokeConsent};
-use crate::features::history::{Occasion, Person};
+use crate::features::audit::Occasion;
+use crate::features::persons::Person;
+use crate::features::provenance::BlockingDenial;
 use crate::ledger::Ledger;
 use crate::{Caller, Result};
-
-/// A denial in force. Only its author can lift it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BlockingDenial {
-    pub denial: ConsentId,
-    pub author: SiteId,
-    /// Its revocation is in the ledger, and not certified yet.
-    pub is_being_lifted: bool,
-}
-
-impl BlockingDenial {
-    pub(super) fn of(found: &FoundConsent) -> Self {
-        let ConsentDetails { consent, author, .. } = &found.details;
-        Self { denial: *consent, author: author.clone(), is_being_lifted: found.revoked.is_some() }
-    }
-}
 
 /// The access within the scope of a lifted denial.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,8 +9,10 @@ use tessera_policy::{Grantee, PurposeScope};
 
 use super::records::{PendingConsent, PendingState};
 use super::terms::is_denial;
-use super::{BlockingDenial, Consents, RevocationTimes};
-use crate::features::history::{Occasion, Person};
+use super::{Consents, RevocationTimes};
+use crate::features::audit::Occasion;
+use crate::features::persons::Person;
+use crate::features::provenance::BlockingDenial;
 use crate::{Caller, Result};
 
 #[derive(Debug)]

@@ -18,15 +18,16 @@ use tessera_policy::{
     StudyFacts, StudyScope, Uid, UserAssertion,
 };
 
-use super::{CaseClaim, DisclosureError};
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
 use crate::clock::Clock;
+use crate::features::classification::Classifier;
 use crate::features::consent::{Codes, ConsentRecords};
-use crate::features::history::UnreadableRecords;
-use crate::features::identity::{Identities, Links};
+use crate::features::patients::{Identities, Links};
+use crate::features::persons::UnreadableRecords;
 use crate::features::policy::Policy;
+use crate::features::provenance::DisclosureError;
 use crate::features::registration::{Registration, Registrations};
-use crate::features::sensitivity::Classifier;
+use crate::features::validity::CaseClaim;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;

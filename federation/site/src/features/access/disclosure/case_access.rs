@@ -6,19 +6,10 @@ use tessera_policy::{Action, Decision, Purpose, ReasonCode, Uid, UserAssertion};
 use super::authoriser::{ConsentCache, Evidence, Need};
 use super::{AccessRequest, Authoriser, Claim, Verdict};
 use crate::catalogue;
+use crate::features::validity::CaseClaim;
 use crate::{Result, SiteError};
 
 const UNDER_REVIEW: &str = "the patient's identity in a study is in conflict or being corrected; resolve that first";
-
-/// What the holder's own record of a consultation says.
-#[derive(Clone, Copy, Debug)]
-pub struct CaseClaim {
-    /// The patient agreed to it on a signed form.
-    pub has_signed_form: bool,
-    pub is_emergency: bool,
-    /// A clinician has confirmed the patient of a study whose identity is under review.
-    pub is_patient_confirmed: bool,
-}
 
 pub(crate) struct CaseEvidence(Vec<Evidence>, CaseClaim);
 

@@ -12,17 +12,16 @@ use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
-use super::CopyOrigins;
 use super::grants::FetchScope;
 use super::running::RunningTransfers;
 use crate::catalogue::copies::{self, Authorisation, COPIES, Closed, CopyId, CopyRecord, CopyState};
 use crate::catalogue::{Catalogue, StudyRecord};
 use crate::clock::Clock;
-use crate::features::break_glass::Case;
 use crate::features::consent::ConsentRecords;
-use crate::features::history::Person;
-use crate::features::identity::Identities;
-use crate::features::validity::{Validity, Viewer, WITHOUT_CONSENTS};
+use crate::features::emergencies::Case;
+use crate::features::patients::Identities;
+use crate::features::persons::Person;
+use crate::features::validity::{CopyOrigins, Validity, Viewer, WITHOUT_CONSENTS};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::patient_keys::PatientKeys;
 use crate::ports::{Images, Runtime};
@@ -117,7 +116,7 @@ impl WorkingCopies {
     ) -> Result<Option<Closed>> {
         let now = self.clock.wall().max(self.clock.lower_bound());
         copy.closed(purpose, now.0, |authorisation| {
-            let fetcher = self.origins.fetcher_of(&copy.id, authorisation)?;
+            let fetcher = self.origins.fetchers.fetcher_of(&copy.id, authorisation)?;
             self.validity.check_for(Some(&fetcher), viewer, &self.grounds(copy, authorisation, &fetcher)?)
         })
     }
@@ -150,7 +149,7 @@ impl WorkingCopies {
         let Some(copy) = copies::copy(self.catalogue.view(), id)? else { return Ok(false) };
         let colleague = Caller { user: String::new(), ..caller.clone() };
         let (fetcher, copy) =
-            (self.origins.fetcher_at(&caller.site, id, purpose)?, self.origins.at_site(&caller.site, copy));
+            (self.origins.fetchers.fetcher_at(&caller.site, id, purpose)?, self.origins.at_site(&caller.site, copy));
         Ok(self.origins.is_entitled(&colleague, &fetcher, id, purpose)?
             && matches!(self.why_preview_closed(&copy, Some(purpose)), Ok(None)))
     }
@@ -158,7 +157,8 @@ impl WorkingCopies {
     /// Whether two copies were fetched for one patient.
     pub fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> Result<bool> {
         // A copy from an emergency or a case may have no keys.
-        let (ours, theirs) = (self.origins.identifiers(&one.id)?, self.origins.identifiers(&other.id)?);
+        let (ours, theirs) =
+            (self.origins.fetchers.identifiers(&one.id)?, self.origins.fetchers.identifiers(&other.id)?);
         Ok(ours.iter().any(|it| theirs.contains(it))
             || copies::are_versions(self.catalogue.view(), &one.id, &other.id)?
             || share_a_key(&self.validity.keys_of(&one.id)?, &self.validity.keys_of(&other.id)?))
@@ -256,7 +256,7 @@ impl WorkingCopies {
     ) -> Result<CopyRecord> {
         let (catalogue, id) = (self.catalogue.clone(), copy.clone());
         let authorisation = Authorisation { purpose, disclosure, seen, fetched_ms, expires_ms };
-        let (origins, site) = (self.origins.clone(), self.origins.fetcher_of(copy, &authorisation)?.site);
+        let (origins, site) = (self.origins.clone(), self.origins.fetchers.fetcher_of(copy, &authorisation)?.site);
         let is_siblings = move |copy: &CopyId, it: &Authorisation| origins.is_siblings(&site, copy, it);
         let open = move || match is_complete {
             true => catalogue.complete_copy_beside(batch, &id, authorisation, &is_siblings),

@@ -7,13 +7,14 @@ use tessera_federation::history::{self, FoundLink};
 use tessera_federation::retrieve::Intent;
 use tessera_policy::{Duty, Modality, Purpose, ReleaseState, Uid};
 
+use super::WorkingCopies;
 use super::download::Entitlement;
-use super::{EvictedCopy, Fetcher, WorkingCopies};
 use crate::Result;
 use crate::catalogue::copies::{self, Authorisation, CopyId, CopyRecord};
-use crate::features::history::Person;
+use crate::features::persons::Person;
+use crate::features::provenance::{Derived, EvictedCopy, Fetcher, Ground, Permission};
 use crate::features::registration::modalities;
-use crate::features::validity::{Derived, Ground, Permission, WITHOUT_CONSENTS};
+use crate::features::validity::WITHOUT_CONSENTS;
 use crate::store::tables;
 
 tables! {
@@ -100,7 +101,7 @@ impl WorkingCopies {
             }
             Entitlement::Assigned(limit) => vec![rules(limit.duty(), BTreeSet::new())?],
         };
-        let fetcher = self.origins.fetcher_at(&intent.site, copy, intent.purpose)?;
+        let fetcher = self.origins.fetchers.fetcher_at(&intent.site, copy, intent.purpose)?;
         COPY_GROUNDS.write(&self.store, &fetcher.name(name(copy, intent.purpose)), &grounds).map(drop)
     }
 
@@ -119,7 +120,7 @@ impl WorkingCopies {
         let used = named().filter(was_used).filter(|it| !is_replaced(it));
         let mut grounds = Vec::from_iter(used.map(|it| Ground::Link(it.place.tag)));
         // Only this node's crosswalk leads from a patient ID to a person-wide number.
-        if let [typed, number, ..] = &self.origins.identifiers(&copy.id)?[..]
+        if let [typed, number, ..] = &self.origins.fetchers.identifiers(&copy.id)?[..]
             && !typed.kind().is_person_wide()
             && number.kind().is_person_wide()
         {

@@ -11,9 +11,9 @@ use tessera_federation::wire::v2::{
 };
 use tessera_policy::{Identifier, Purpose, Reason, ReasonCode, UserAssertion};
 
-use super::DisclosureError;
 use crate::Result;
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
+use crate::features::provenance::DisclosureError;
 use crate::ledger::Ledger;
 use crate::ports::{PeerError, Peers};
 

@@ -11,7 +11,7 @@ use super::authoriser::{ConsentCache, Need};
 use super::{AccessRequest, Claim, Offers};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::{self, Concerning};
-use crate::features::break_glass::BreakGlassError;
+use crate::features::emergencies::BreakGlassError;
 use crate::{Caller, Result};
 
 /// The user that each site is supposed to ask for.

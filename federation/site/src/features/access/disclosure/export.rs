@@ -9,7 +9,7 @@ use super::WorkingCopies;
 use crate::Result;
 use crate::catalogue::LocalPatient;
 use crate::catalogue::copies::{self, CopyRecord};
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
 
 /// A PACS is the record of the patient's care, and keeps what it gets. A copy for any other purpose must end with it.
 pub const EXPORT_PURPOSES: [Purpose; 3] = [Purpose::Treatment, Purpose::Recognition, Purpose::Emergency];
@@ -34,7 +34,7 @@ impl WorkingCopies {
         site: &SiteId,
         typed: Option<&str>,
     ) -> Result<Vec<LocalPatient>> {
-        input.local_patients(site, &self.origins.identifiers(&copy.id)?, typed)
+        input.local_patients(site, &self.origins.fetchers.identifiers(&copy.id)?, typed)
     }
 
     /// The copies for which [`Self::local_patients`] can give this patient ID. It is far cheaper than asking that of each.
@@ -48,7 +48,7 @@ impl WorkingCopies {
         let (person, mut found) = (input.leading_to(site, issuers, patient_id)?, Vec::new());
         if !person.is_empty() {
             for copy in copies::all(self.catalogue.view())? {
-                if self.origins.identifiers(&copy.id)?.iter().any(|it| person.contains(&it.unified())) {
+                if self.origins.fetchers.identifiers(&copy.id)?.iter().any(|it| person.contains(&it.unified())) {
                     found.push(copy);
                 }
             }

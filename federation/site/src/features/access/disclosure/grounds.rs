@@ -1,12 +1,9 @@
-//! What a retrieval rests on: the requester's reference in the request, and the holder's record of its decision.
+//! What a retrieval rests on: the requester's reference to an encounter, a case or an assignment.
 
-use serde::{Deserialize, Serialize};
 use tessera_federation::retrieve::wire::v1::Basis;
-use tessera_federation::wire::v2::DocumentVersion;
 use tessera_federation::{AssignmentId, BreakGlassId, ConsultationId};
-use tessera_policy::{BasisKind, Level};
 
-use crate::features::encounters::EncounterId;
+use crate::features::encounter_book::EncounterId;
 
 const ENCOUNTER: &str = "encounter:";
 const CASE: &str = "break-glass:";
@@ -43,20 +40,4 @@ pub(super) fn names_encounter(basis: &Basis) -> bool {
 
 pub(super) fn named_case(basis: &Basis) -> Option<BreakGlassId> {
     basis.encounter.as_ref()?.strip_prefix(CASE)?.parse().ok()
-}
-
-/// Stored with each disclosure.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Grounds {
-    /// The rules that allowed it, at every level.
-    pub basis: Vec<tessera_policy::Basis>,
-    pub versions: Vec<DocumentVersion>,
-}
-
-impl Grounds {
-    /// The main basis: an emergency if there was one, or else consent before anything else.
-    pub fn kind(&self) -> BasisKind {
-        let kinds = self.basis.iter().filter(|basis| basis.level == Level::Federation).map(|basis| basis.kind);
-        kinds.min_by_key(|kind| (*kind != BasisKind::BreakGlass, *kind)).unwrap_or(BasisKind::Agreed)
-    }
 }

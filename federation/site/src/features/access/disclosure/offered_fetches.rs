@@ -9,10 +9,10 @@ use tessera_policy::{Purpose, UserAssertion};
 
 use super::download::{Download, Entitlement, Fetching};
 use super::grounds::{in_assignment, in_case, in_consultation};
-use super::origins::Limit;
 use super::{Fetched, Retrieval};
 use crate::catalogue::StudyGuard;
-use crate::features::break_glass::{BreakGlassError, Case};
+use crate::features::emergencies::{BreakGlassError, Case};
+use crate::features::validity::Limit;
 use crate::ports::{OnProgress, Priority};
 use crate::{Caller, Result, SiteError};
 

@@ -10,22 +10,13 @@ use tessera_consensus::wire::{DecodeError, encode};
 use tessera_federation::DisclosureId;
 use tessera_federation::wire::Format;
 
-use super::{Ground, Viewer};
+use super::WorkingCopies;
 use crate::catalogue::copies::{self, Closed, CopyId};
 use crate::catalogue::retired;
-use crate::catalogue::{self, LocalPatient, declared, replaced};
-use crate::features::disclosure::WorkingCopies;
+use crate::catalogue::{self, declared, replaced};
+use crate::features::provenance::Ground;
+use crate::features::validity::{OnScreen, Viewer};
 use crate::{Caller, Result};
-
-/// What a page is given of a study.
-#[derive(Clone, Copy)]
-pub enum OnScreen<'a> {
-    /// An own study, as this patient's.
-    Own(&'a LocalPatient),
-    Copy(&'a CopyId),
-    /// Another site's reports without their images, and the size of the certified ledger before their transfer.
-    Reports(&'a CopyId, DisclosureId, u64),
-}
 
 /// Personal data is in keyed hashes.
 #[derive(Default, Serialize, Deserialize)]

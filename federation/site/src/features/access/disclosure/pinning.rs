@@ -18,11 +18,12 @@ use tessera_federation::retrieve::{Ruling, SESSIONS_MAX};
 use tessera_federation::wire::v2::{DirectLookup, OFFERED_TEXT_CHARS_MAX, OfferedStudy};
 use tessera_policy::Purpose;
 
-use super::{AccessRequest, DisclosureError, Holder, Offers, Retrieval};
+use super::{AccessRequest, Holder, Offers, Retrieval};
 use crate::catalogue::holds;
 use crate::catalogue::pins::PinError;
-use crate::features::harvest::{self, Confirmation, UNCONFIRMED_MARK};
-use crate::features::history::Person;
+use crate::features::pacs::{self, Confirmation, UNCONFIRMED_MARK};
+use crate::features::persons::Person;
+use crate::features::provenance::DisclosureError;
 use crate::{Result, SiteError, lock};
 
 /// How long one decision waits for the PACS, and then for the registration. The requester waits 30 s for it.
@@ -110,14 +111,13 @@ impl Offers {
         request: &AccessRequest,
     ) -> Result<(Vec<OfferedStudy>, u32)> {
         let (catalogue, described) = (&self.authoriser.catalogue, self.describe(lookup, request).await?);
-        let is_old = |uid: &&str| !harvest::is_confirmed(catalogue.view(), uid, self.clock.wall().0).unwrap_or(false);
+        let is_old = |uid: &&str| !pacs::is_confirmed(catalogue.view(), uid, self.clock.wall().0).unwrap_or(false);
         let old = Vec::from_iter(described.0.iter().map(|it| it.study.study_uid.as_str()).filter(is_old));
         if old.is_empty() {
             return Ok(described);
         }
         let answers =
-            future::join_all(Vec::from_iter(old.iter().map(|uid| harvest::confirm(catalogue, &self.runtime, uid))))
-                .await;
+            future::join_all(Vec::from_iter(old.iter().map(|uid| pacs::confirm(catalogue, &self.runtime, uid)))).await;
         let unconfirmed = BTreeSet::from_iter(
             old.into_iter().zip(answers).filter(|(_, it)| !matches!(it, Ok(Confirmation::Current))).map(|(uid, _)| uid),
         );
@@ -133,7 +133,7 @@ impl Offers {
 impl Holder {
     /// Whether the PACS must still be asked for the study of an allowed request.
     pub(super) fn needs_confirmation(&self, request: &RetrievalRequest) -> Result<bool> {
-        Ok(harvest::is_followed(self.catalogue.view(), request.study.study_uid.as_str())?
+        Ok(pacs::is_followed(self.catalogue.view(), request.study.study_uid.as_str())?
             && self.pacs_checks.get(request).is_none())
     }
 
@@ -142,7 +142,7 @@ impl Holder {
         let uid = request.study.study_uid.as_str();
         // Only an emergency is allowed a study whose correction is not in the ledger yet.
         let was_corrected = holds::is_corrected(self.catalogue.view(), uid)?;
-        let confirmation = harvest::confirm(&self.catalogue, &self.runtime, uid).await?;
+        let confirmation = pacs::confirm(&self.catalogue, &self.runtime, uid).await?;
         match confirmation {
             _ if request.purpose == Purpose::Emergency => {}
             Confirmation::Current => {}

@@ -8,8 +8,9 @@ use tessera_federation::retrieve::wire::v1::Basis;
 use tessera_policy::{Decision, Purpose, Reason, ReasonCode, VisibilityClass};
 
 use super::authoriser::Evidence;
-use super::{AccessRequest, Authoriser, CaseClaim, Claim, Verdict};
+use super::{AccessRequest, Authoriser, Claim, Verdict};
 use crate::Result;
+use crate::features::validity::CaseClaim;
 
 const CHOSEN: &str = "prior:";
 const AUTOMATIC: &str = "automatic-prior:";

@@ -9,9 +9,10 @@ use event_listener::Event;
 use futures::{FutureExt, future};
 use tessera_policy::Purpose;
 
-use super::{DisclosureError, Retrieval};
+use super::Retrieval;
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::{self, CopyId};
+use crate::features::provenance::DisclosureError;
 use crate::{Caller, Result, lock};
 
 /// How long a step that needs the complete study waits for the end of its transfer.

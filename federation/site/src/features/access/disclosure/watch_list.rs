@@ -11,10 +11,10 @@ use tessera_federation::wire::v2::{DocumentVersion, OFFERED_TEXT_CHARS_MAX};
 use tessera_policy::{Identifier, Purpose, VisibilityClass};
 use tessera_storage::engine::Batch;
 
-use super::{Cause, Label, Position};
 use crate::catalogue::StudyRecord;
-use crate::features::sensitivity::Class;
-use crate::features::validity::{Ground, Validity};
+use crate::features::classification::Class;
+use crate::features::provenance::{Cause, Ground, Label, Position};
+use crate::features::validity::Validity;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 
@@ -33,16 +33,16 @@ tables! {
 /// A study as it was when the holder decided.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Disclosed {
-    pub(super) patient: Vec<Identifier>,
-    pub(super) grounds: Vec<Ground>,
-    pub(super) class: Class,
-    pub(super) versions: Vec<DocumentVersion>,
-    pub(super) label: Label,
+    pub(crate) patient: Vec<Identifier>,
+    pub(crate) grounds: Vec<Ground>,
+    pub(crate) class: Class,
+    pub(crate) versions: Vec<DocumentVersion>,
+    pub(crate) label: Label,
     pub is_unconfirmed: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Watch {
+pub(crate) struct Watch {
     pub id: DisclosureId,
     pub at: UnixMillis,
     pub request: RetrievalRequest,
@@ -98,12 +98,12 @@ impl WatchList {
         Self { store, updating: Mutex::default(), recent_requests: Mutex::default() }
     }
 
-    pub(super) fn of(&self, study: &str) -> Result<Vec<Watch>> {
+    pub(crate) fn of(&self, study: &str) -> Result<Vec<Watch>> {
         Ok(WATCHED_DISCLOSURES.get(&self.store, study)?.unwrap_or_default())
     }
 
     /// The UIDs of the studies with a disclosure.
-    pub(super) fn studies(&self) -> Result<Vec<String>> {
+    pub(crate) fn studies(&self) -> Result<Vec<String>> {
         let study = |all: Vec<Watch>| all.first().map(|it| it.request.study.study_uid.to_string());
         WATCHED_DISCLOSURES.scan(&self.store).filter_map(|found| found.map(study).transpose()).collect()
     }
@@ -127,7 +127,7 @@ impl WatchList {
     }
 
     /// Changes a study's list, in one write with `batch`.
-    pub(super) fn update(&self, study: &str, mut batch: Batch, change: impl FnOnce(&mut Vec<Watch>)) -> Result<()> {
+    pub(crate) fn update(&self, study: &str, mut batch: Batch, change: impl FnOnce(&mut Vec<Watch>)) -> Result<()> {
         let (_updating, mut all) = (lock(&self.updating), self.of(study)?);
         change(&mut all);
         WATCHED_DISCLOSURES.set(&self.store, &mut batch, study, (!all.is_empty()).then_some(&all));

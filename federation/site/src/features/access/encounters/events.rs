@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use tessera_policy::Identifier;
 
-use super::{EncounterError, Encounters, Visit};
+use super::{Encounters, Visit};
+use crate::features::encounter_book::EncounterError;
 use crate::store::tables;
 use crate::{Caller, Result};
 

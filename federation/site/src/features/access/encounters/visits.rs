@@ -2,7 +2,8 @@
 
 use tessera_policy::Identifier;
 
-use super::{Encounter, EncounterError, Encounters, OpenEncounter};
+use super::{Encounters, OpenEncounter};
+use crate::features::encounter_book::{Encounter, EncounterError};
 use crate::{Caller, Result};
 
 /// A patient's visit, as a program reports it.

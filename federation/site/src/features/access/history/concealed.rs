@@ -5,11 +5,12 @@ use tessera_federation::RecordId;
 use tessera_federation::wire::v1::ObjectStatus;
 use tessera_policy::{ReleaseState, VisibilityClass};
 
-use super::{Gap, History, HistoryEntry, Person};
+use super::{History, HistoryEntry};
 use crate::catalogue::copies::{self, CopyId};
 use crate::catalogue::{Phase, StudyRecord};
+use crate::features::classification::Class;
+use crate::features::persons::{Gap, Person};
 use crate::features::registration::shown;
-use crate::features::sensitivity::Class;
 use crate::{Caller, Result};
 
 /// A working core certifies several times within this.

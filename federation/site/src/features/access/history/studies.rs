@@ -13,16 +13,16 @@ use tessera_policy::{Identifier, PersonName, VisibilityClass};
 
 use super::concealed::{is_cut_off, lacks_keys};
 use super::recognitions::{Recognitions, RecordedDecision};
-use super::{Gap, Person, Persons};
 use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
+use crate::features::classification::{Class, Classifier};
 use crate::features::disclosure::{IncompleteCopy, WorkingCopies};
-use crate::features::encounters::{Encounter, EncounterBook};
-use crate::features::identity::{Hint, Identities, PatientInput};
+use crate::features::encounter_book::{Encounter, EncounterBook};
+use crate::features::patients::{Hint, Identities, PatientInput};
+use crate::features::persons::{Gap, Person, Persons};
 use crate::features::policy::Policy;
 use crate::features::registration::Registrations;
-use crate::features::sensitivity::{Class, Classifier};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, Result, SiteConfig};
@@ -238,7 +238,7 @@ impl History {
             // A case's or a referral's copy from before the study's registration names no patient.
             let is_of_case = copy.revision == tessera_federation::wire::v2::UNREGISTERED
                 && copy.holder == entry.site
-                && self.copies.origins.identifiers(copy).is_ok_and(|it| it.is_empty());
+                && self.copies.origins.fetchers.identifiers(copy).is_ok_and(|it| it.is_empty());
             is_of_case
                 || unregistered.contains(copy)
                 || studies.iter().any(|study| study.details.record == copy.record && study.details.site == copy.holder)

@@ -7,13 +7,11 @@ use std::collections::BTreeSet;
 
 use tessera_policy::{Identifier, Issuer};
 
-use super::{
-    CrosswalkLoader, Identities, IdentityAction, IdentityError, IdentityIssue, IdentityReview, IssueDetail,
-    LoadCrosswalk, RowWarning,
-};
+use super::{CrosswalkLoader, IdentityAction, IdentityIssue, IdentityReview, IssueDetail, LoadCrosswalk, RowWarning};
 use crate::catalogue::corrections::LoggedDecision;
 use crate::catalogue::{self, Description, LocalPatient, StudyRecord, holds};
-use crate::features::harvest::site_of_pacs;
+use crate::features::pacs::site_of_pacs;
+use crate::features::patients::{Identities, IdentityError};
 use crate::{Caller, Result, SiteConfig, SiteError};
 
 impl Identities {

@@ -7,16 +7,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::SiteId;
 use tessera_policy::{Demographics, Identifier, is_placeholder_patient_id};
 use tessera_storage::engine::Batch;
 
 use super::crosswalk::Amendment;
-use super::{
-    Attributes, Contradiction, CrosswalkLoader, IdentityAction, IdentityDecision, IdentityError, Merges, PatientInput,
-};
-use crate::catalogue::{LocalPatient, StudyRecord, summary};
+use super::{Attributes, Contradiction, CrosswalkLoader, IdentityAction, IdentityDecision, Merges};
+use crate::catalogue::{StudyRecord, summary};
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::patients::{IdentityError, PatientInput, compete};
 use crate::{Caller, Result, SiteError};
 
 /// Retired IDs of one patient that follow the patient's changes.
@@ -77,19 +75,6 @@ pub struct IdentityFeed {
     pub(crate) audit: Arc<Audit>,
 }
 
-impl PatientInput {
-    /// A site's patient ID as the ledger names it. An empty issuer is the site's. A placeholder is refused.
-    pub fn local_patient(&self, site: &SiteId, issuer: &str, patient_id: &str) -> Result<Identifier> {
-        let issuer = if issuer.is_empty() { &self.config.site_or_default(site.as_str()).issuer } else { issuer };
-        let issuer = self.identities.issuers.of_study(site.as_str(), &LocalPatient::of(issuer, "").issuer);
-        let local = Identifier::hospital(issuer, patient_id)?;
-        match local.defect() {
-            Some(defect) => Err(IdentityError::NotIdentifying { kind: local.kind(), defect }.into()),
-            None => Ok(local),
-        }
-    }
-}
-
 pub(super) fn valid(documents: &[String]) -> Vec<Identifier> {
     let parsed = documents.iter().filter_map(|it| Identifier::parse(it).ok());
     parsed.map(|it| it.unified()).filter(|it| it.defect().is_none()).collect()
@@ -101,11 +86,6 @@ pub(super) fn replaced(stated: &[Identifier], prior_documents: &[String], retire
     let mut dropped = valid(prior_documents);
     dropped.retain(|it| !stated.contains(it) && (!retires_id || stated.iter().any(|new| compete(it, new))));
     dropped
-}
-
-/// Whether they are different numbers of a kind of which a person has one.
-pub(crate) fn compete(one: &Identifier, other: &Identifier) -> bool {
-    one != other && (one.kind(), one.issuer()) == (other.kind(), other.issuer())
 }
 
 impl IdentityFeed {

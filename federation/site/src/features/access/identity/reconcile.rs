@@ -11,11 +11,10 @@ use serde::{Deserialize, Serialize};
 use tessera_policy::{Identifier, Resolution};
 use tessera_storage::engine::Batch;
 
-use super::conflicts::DOUBTS;
-use super::{Identities, Links};
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, Catalogue, StudyRecord, holds, summary};
 use crate::clock::Clock;
+use crate::features::patients::{DOUBTS, Identities, Links};
 use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
@@ -92,7 +91,14 @@ impl Reconciler {
 
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
         let (Change::Patient(identifier), this) = (change, self.clone()) else { return Ok(()) };
-        self.runtime.offload(move || this.check_patient(&identifier)).await
+        let check = move || {
+            // A disclosure rests on every row that joined its patient's identifiers.
+            for id in this.identities.joined_by_rows(identifier)? {
+                this.identities.studies_of(&id)?.iter().try_for_each(|study| this.check(study))?;
+            }
+            Ok(())
+        };
+        self.runtime.offload(check).await
     }
 
     /// Marks a study for review if it needs that, and reopens it if its ledger records are out of date.

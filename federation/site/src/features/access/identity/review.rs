@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use tessera_policy::{Defect, Disagreement, Identifier, Resolution, UnlinkedReason};
 
-use super::conflicts::{IDENTITY_REVIEW, may_be_borrowed};
-use super::{CrosswalkLoader, Identities, PatientInput, Reconciler};
+use super::{CrosswalkLoader, Reconciler};
 use crate::catalogue::corrections::{self, LoggedDecision};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord, holds};
+use crate::features::patients::{IDENTITY_REVIEW, Identities, PatientInput, may_be_borrowed};
 use crate::ledger::AccessChanges;
 use crate::ports::{Images, Runtime};
 use crate::store::Store;

@@ -10,11 +10,12 @@ use tessera_federation::history::{self, FoundLink, History, Problem};
 use tessera_policy::{ConsentId, Identifier, Role, Uid};
 use tessera_storage::engine::Ticket;
 
-use super::{LookupLog, Occasion, UnreadableRecords};
-use crate::features::identity::{CONFIRMED, Identities, Links, PatientInput};
+use super::UnreadableRecords;
+use crate::features::audit::{LookupLog, Occasion};
+use crate::features::patients::{CONFIRMED, Identities, Links, PatientInput};
 use crate::features::policy::LookupGate;
+use crate::features::provenance::Ground;
 use crate::features::registration::Registrations;
-use crate::features::validity::Ground;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
@@ -53,9 +54,9 @@ pub struct Person {
     /// The identifier that each consent lies under.
     pub consents_under: BTreeMap<ConsentId, Identifier>,
     /// The identifier under which each study record was first found.
-    pub(super) studies_under: BTreeMap<(SiteId, RecordId), Identifier>,
+    pub(crate) studies_under: BTreeMap<(SiteId, RecordId), Identifier>,
     /// Whose links lead from the given identifier to each further one.
-    pub(super) linked_by: BTreeMap<Identifier, Vec<SiteId>>,
+    pub(crate) linked_by: BTreeMap<Identifier, Vec<SiteId>>,
     /// The rows and links that were followed.
     pub(crate) grounds: Vec<Ground>,
     /// Those of them that lead to each further identifier.
@@ -185,7 +186,7 @@ impl Persons {
 
     /// The same for a history, which can list this archive's studies without keys. An identifier whose keys are
     /// unavailable is then both a [`Gap`] and one of the person's.
-    pub(super) async fn look_up_for_history(&self, caller: &Caller, typed: &Identifier) -> Result<Person> {
+    pub(crate) async fn look_up_for_history(&self, caller: &Caller, typed: &Identifier) -> Result<Person> {
         let (person, logged) = self.search(caller, typed, Occasion::History, true).await?;
         self.log.durable(logged).await.map(|()| person)
     }
@@ -256,7 +257,7 @@ impl Persons {
         if let Some(remaining_ms) = self.gate.encounters.remaining_ms(&aliases) {
             self.keys.keep(&person.identifiers, remaining_ms);
         }
-        let logged = self.log.submit_lookup(caller, occasion, &person)?;
+        let logged = self.log.submit_lookup(caller, occasion, &person.identifiers, person.found.current().len())?;
         Ok((person, logged))
     }
 

@@ -1,18 +1,15 @@
 //! Recalls: a holder tells a site that what it disclosed no longer stands.
 //!
 //! The ledger shows neither marks nor hidden studies, and not which identity a disclosure rested on. So the holder keeps
-//! each disclosure's grounds in a [`WatchList`], and [`Recalls`] sends a message when one fails. At the recipient,
+//! each disclosure's grounds in a watch list, and [`Recalls`] sends a message when one fails. At the recipient,
 //! [`RecallNotices`] closes the working copy and tells its users. A consultation has its own messages instead.
 
 mod notices;
 mod recovery;
 mod sending;
-mod watch_list;
-mod wire;
 
 pub use notices::{Notice, RecallNotices};
-pub(crate) use recovery::Received;
 pub use sending::Recalls;
 pub(crate) use sending::WATCHED_MS;
-pub(crate) use watch_list::{Disclosed, WatchList};
-pub use wire::{Cause, Label, Position, Recall};
+
+pub use crate::features::provenance::{Cause, Label, Position, Recall};

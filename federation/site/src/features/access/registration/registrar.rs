@@ -18,16 +18,16 @@ use tessera_policy::{Identifier, ReleaseState, Resolution, VisibilityClass};
 use tessera_storage::engine::Batch;
 
 use super::worker::WorkerState;
-use super::{Registration, Registrations, RestoreCheck, is_conflict, record};
+use super::{Registration, Registrations, RestoreCheck, record};
 use crate::catalogue::{self, Catalogue, StudyRecord, declared, holds};
 use crate::clock::Clock;
-use crate::features::identity::{Identities, Links};
-use crate::features::sensitivity::Classifier;
+use crate::features::classification::Classifier;
+use crate::features::patients::{Identities, Links};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::store::Store;
-use crate::submission::{CommandContext, Commands, OutcomeHandler};
+use crate::submission::{CommandContext, Commands, OutcomeHandler, is_conflict};
 use crate::{Result, SiteConfig};
 
 pub struct Registrar {

@@ -1,12 +1,11 @@
-//! What disclosure asks of the features that assign a study to a reader.
+//! What access checks ask of the features that assign a study to a reader.
 
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use tessera_federation::{AssignmentId, ConsultationId};
 
-use super::CaseClaim;
+use super::Validity;
 use crate::catalogue::copies::CopyId;
-use crate::features::validity::Validity;
 use crate::{Caller, Result};
 
 /// Peer reviews.
@@ -40,4 +39,14 @@ pub(crate) trait CaseAssignments: Send + Sync {
     fn has_outgrown(&self, id: &ConsultationId, copy: &CopyId) -> Result<bool>;
     /// Whether an open case says that the holder's PACS did not send all of a study.
     fn lists_as_incomplete(&self, study: &str, holder: &SiteId) -> bool;
+}
+
+/// What the holder's own record of a consultation says.
+#[derive(Clone, Copy, Debug)]
+pub struct CaseClaim {
+    /// The patient agreed to it on a signed form.
+    pub has_signed_form: bool,
+    pub is_emergency: bool,
+    /// A clinician has confirmed the patient of a study whose identity is under review.
+    pub is_patient_confirmed: bool,
 }

@@ -15,7 +15,7 @@ use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Uid};
 
 use super::{Validity, insert_bounded};
 use crate::catalogue::copies::{Closed, CopyId};
-use crate::features::disclosure::{DisclosureError, EvictedCopy};
+use crate::features::provenance::{DisclosureError, EvictedCopy};
 use crate::patient_keys::stored_key;
 use crate::store::tables;
 use crate::{Result, lock};
@@ -75,7 +75,7 @@ impl Validity {
     }
 
     /// Without a `site`, the consents for all of this node's count.
-    pub(super) fn closed_by_ledger(
+    pub(crate) fn closed_by_ledger(
         &self,
         site: Option<&SiteId>,
         copy: &CopyId,
@@ -144,7 +144,7 @@ impl Validity {
     }
 
     fn read_facts(&self, copy: &CopyId, study: &Uid, as_of: u64) -> Result<CopyFacts> {
-        let (keys, identifiers) = (self.keys_of(copy)?, self.origins.identifiers(copy)?);
+        let (keys, identifiers) = (self.keys_of(copy)?, self.origins.fetchers.identifiers(copy)?);
         // In this order, because a denial stops being pending once the ledger has it.
         let pending = self.consents.pending_denials(|identifier| identifiers.contains(identifier))?;
         let found = history::look_up(self.ledger.replica(), &keys)?;

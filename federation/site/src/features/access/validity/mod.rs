@@ -3,33 +3,36 @@
 //! A derived record keeps the [`Ground`]s that it rests on. [`Validity::check`] compares them with present facts at each
 //! use, without the network. What only a study's holder knows reaches other sites as a recall.
 
+mod assignments;
 mod consents;
-mod ground;
-mod on_screen;
+mod origins;
 mod rules;
 mod studies;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+pub use assignments::CaseClaim;
+pub(crate) use assignments::{CaseAssignments, ReviewAssignments};
 pub(crate) use consents::WITHOUT_CONSENTS;
-pub use ground::{Derived, Ground, Permission};
-pub use on_screen::OnScreen;
+pub use origins::CopyOrigins;
+pub(crate) use origins::{COPY_RECALLS, Limit};
 use tessera_consensus::wire::encode;
-use tessera_federation::machine;
+use tessera_federation::{DisclosureId, machine};
 use tessera_policy::{Identifier, Role};
 use tessera_storage::engine::Batch;
 
-use crate::catalogue::Catalogue;
 use crate::catalogue::copies::{Closed, CopyId};
+use crate::catalogue::{Catalogue, LocalPatient};
 use crate::clock::Clock;
 use crate::features::accounts;
+use crate::features::classification::Classifier;
 use crate::features::consent::ConsentRecords;
-use crate::features::disclosure::{CopyOrigins, Fetcher};
-use crate::features::identity::{Identities, PatientInput};
+use crate::features::patients::{Identities, PatientInput};
 use crate::features::policy::Policy;
+use crate::features::provenance::Fetcher;
+pub use crate::features::provenance::{Derived, Ground, Permission};
 use crate::features::registration::Registrations;
-use crate::features::sensitivity::Classifier;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
 use crate::store::{Store, tables};
@@ -54,6 +57,16 @@ pub enum Viewer<'a> {
     Device(&'a Caller),
     /// Nobody in particular: the node itself, or the holder of a film or credential.
     Node,
+}
+
+/// What a page is given of a study.
+#[derive(Clone, Copy)]
+pub enum OnScreen<'a> {
+    /// An own study, as this patient's.
+    Own(&'a LocalPatient),
+    Copy(&'a CopyId),
+    /// Another site's reports without their images, and the size of the certified ledger before their transfer.
+    Reports(&'a CopyId, DisclosureId, u64),
 }
 
 /// The counts of access changes and of study changes at which an answer was computed.
@@ -151,9 +164,12 @@ impl Validity {
             Ground::Entitlement { copy, purpose } => {
                 let is_entitled = |caller: &Caller| match fetcher {
                     Some(fetcher) => self.origins.is_entitled(caller, fetcher, copy, *purpose),
-                    None => {
-                        self.origins.is_entitled(caller, &self.origins.first_fetcher(copy, *purpose)?, copy, *purpose)
-                    }
+                    None => self.origins.is_entitled(
+                        caller,
+                        &self.origins.fetchers.first_fetcher(copy, *purpose)?,
+                        copy,
+                        *purpose,
+                    ),
                 };
                 let holds = match viewer {
                     Viewer::User(caller) => is_entitled(caller)?,

@@ -1,4 +1,4 @@
-//! For whom each working copy was fetched: the patient, for the audit log, and the site, whose users alone may see it.
+//! Which sites and users may see each working copy.
 //!
 //! A copy that was fetched in an encounter, in an emergency or under an assignment is shown only to the users that the holder
 //! decided for, and only while their encounter, case or assignment lasts.
@@ -17,32 +17,22 @@ use tessera_storage::engine::Batch;
 
 use super::assignments::{CaseAssignments, ReviewAssignments};
 use crate::catalogue::copies::{Authorisation, CopyId, CopyRecord};
-use crate::features::break_glass::Cases;
-use crate::features::encounters::{EncounterBook, EncounterId};
+use crate::features::emergencies::Cases;
+use crate::features::encounter_book::{EncounterBook, EncounterId};
 use crate::features::policy::Policy;
-use crate::features::recalls::{Cause, Position};
+use crate::features::provenance::{COPY_ORIGINS, COPY_SIBLINGS, Cause, EvictedCopy, Fetcher, Fetchers, Position};
 use crate::store::{Store, tables};
-use crate::{Caller, Result, SiteConfig, lock};
+use crate::{Caller, Result, lock};
 
 /// The unregistered copies that are remembered for one identifier; evicted ones are forgotten first.
 const UNREGISTERED_MAX: usize = 256;
 
 tables! {
-    /// Working copy: the patient and the sites that it was fetched for.
-    COPY_ORIGINS: Table<CopyId, Origin> {
-        number: Prefix::CopyOrigins, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
-        owner: Copy, restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
-    }
     /// Working copy and site: the users that it is limited to.
     COPY_VIEWERS: Table<[u8], Viewers> {
         number: Prefix::CopyViewers, scope: Federation, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
         owner: Copy, restore: Backup, correction: Checked,
         deletion: With(|store, copy: &EvictedCopy| copy.names(store, &[copy.0.bytes()])?),
-    }
-    /// Working copy: its disclosures to sites that fetched it after another site of this node.
-    COPY_SIBLINGS: Table<CopyId, BTreeMap<DisclosureId, SiteId>> {
-        number: Prefix::CopySiblings, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
-        owner: Copy, restore: Backup, correction: Impersonal, deletion: With(|copy: &EvictedCopy| [&copy.0]),
     }
     /// Working copy: its recalled disclosures.
     pub(crate) COPY_RECALLS: Table<CopyId, BTreeMap<DisclosureId, (Cause, Vec<Position>)>> {
@@ -57,41 +47,9 @@ tables! {
     }
 }
 
-#[derive(Default, Serialize, Deserialize)]
-struct Origin {
-    identifiers: Vec<Identifier>,
-    /// The first site that fetched the copy for each purpose. Without an entry it is the default site.
-    sites: BTreeMap<Purpose, SiteId>,
-}
-
-/// A site that fetches a copy for some purpose.
-pub(crate) struct Fetcher {
-    pub site: SiteId,
-    is_first: bool,
-}
-
-impl Fetcher {
-    /// The name of one of its records. The first site's is the same as on a node with one site.
-    pub(super) fn name(&self, plain: Vec<u8>) -> Vec<u8> {
-        if self.is_first { plain } else { [plain, format!("\0{}", self.site).into_bytes()].concat() }
-    }
-}
-
-/// The owner of a working copy's records.
-pub(crate) struct EvictedCopy(pub CopyId);
-
-impl EvictedCopy {
-    /// The names of these records for every site that fetched the copy.
-    pub(super) fn names(&self, store: &Store, plain: &[Vec<u8>]) -> Result<Vec<Vec<u8>>> {
-        let sites = COPY_SIBLINGS.get(store, &self.0)?.unwrap_or_default().into_values();
-        let later = sites.map(|site| Fetcher { site, is_first: false });
-        Ok(later.flat_map(|it| plain.iter().map(move |name| it.name(name.clone()))).chain(plain.to_vec()).collect())
-    }
-}
-
 /// The order of variants is part of the disk format.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) enum Limit {
+pub(crate) enum Limit {
     /// `is_approved`: the federation allowed encounter access at the time, so the copy may rest on it.
     Encounter {
         id: EncounterId,
@@ -108,7 +66,7 @@ pub(super) enum Limit {
 }
 
 impl Limit {
-    pub(super) const fn duty(self) -> Option<Duty> {
+    pub(crate) const fn duty(self) -> Option<Duty> {
         match self {
             Self::Encounter { .. } => Some(Duty::Encounter),
             Self::Case(_) => None,
@@ -122,7 +80,7 @@ impl Limit {
 type Viewers = BTreeMap<Purpose, BTreeMap<String, Limit>>;
 
 pub struct CopyOrigins {
-    pub(crate) config: Arc<SiteConfig>,
+    pub(crate) fetchers: Arc<Fetchers>,
     pub(crate) encounters: Arc<EncounterBook>,
     pub(crate) cases: Arc<Cases>,
     pub(crate) assignments: Arc<dyn ReviewAssignments>,
@@ -134,48 +92,23 @@ pub struct CopyOrigins {
 }
 
 impl CopyOrigins {
-    fn get(&self, copy: &CopyId) -> Result<Origin> {
-        Ok(COPY_ORIGINS.get(&self.store, copy)?.unwrap_or_default())
-    }
-
     fn viewers(&self, copy: &CopyId, fetcher: &Fetcher) -> Result<Viewers> {
         Ok(COPY_VIEWERS.get(&self.store, &fetcher.name(copy.bytes()))?.unwrap_or_default())
     }
 
-    /// Any other disclosure was to the first site, so an entry must stay until the copy is evicted.
-    fn siblings(&self, copy: &CopyId) -> Result<BTreeMap<DisclosureId, SiteId>> {
-        Ok(COPY_SIBLINGS.get(&self.store, copy)?.unwrap_or_default())
-    }
-
-    pub(crate) fn first_fetcher(&self, copy: &CopyId, purpose: Purpose) -> Result<Fetcher> {
-        let site = self.get(copy)?.sites.remove(&purpose).unwrap_or_else(|| self.config.default_site().id.clone());
-        Ok(Fetcher { site, is_first: true })
-    }
-
-    pub(super) fn fetcher_at(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<Fetcher> {
-        Ok(Fetcher { site: site.clone(), is_first: self.first_fetcher(copy, purpose)?.site == *site })
-    }
-
-    pub(crate) fn fetcher_of(&self, copy: &CopyId, authorisation: &Authorisation) -> Result<Fetcher> {
-        match self.siblings(copy)?.remove(&authorisation.disclosure) {
-            Some(site) => Ok(Fetcher { site, is_first: false }),
-            None => self.first_fetcher(copy, authorisation.purpose),
-        }
-    }
-
     /// Whether an authorisation is known to be another site's than `site`.
     pub fn is_siblings(&self, site: &SiteId, copy: &CopyId, authorisation: &Authorisation) -> bool {
-        self.fetcher_of(copy, authorisation).is_ok_and(|it| it.site != *site)
+        self.fetchers.fetcher_of(copy, authorisation).is_ok_and(|it| it.site != *site)
     }
 
     /// The copy without the authorisations of the node's other sites.
-    pub(super) fn at_site(&self, site: &SiteId, mut copy: CopyRecord) -> CopyRecord {
+    pub(crate) fn at_site(&self, site: &SiteId, mut copy: CopyRecord) -> CopyRecord {
         copy.authorisations.retain(|it| !self.is_siblings(site, &copy.id, it));
         copy
     }
 
     /// Call it before the copy is authorised, with the study's lock.
-    pub(super) fn put(
+    pub(crate) fn put(
         &self,
         copy: &CopyId,
         identifiers: &[Identifier],
@@ -183,10 +116,10 @@ impl CopyOrigins {
         caller: &Caller,
         limit: Option<Limit>,
     ) -> Result<()> {
-        let (_listing, mut batch, mut origin) = (lock(&self.listing), Batch::new(), self.get(copy)?);
+        let (_listing, mut batch, mut origin) = (lock(&self.listing), Batch::new(), self.fetchers.get(copy)?);
         let is_first = *origin.sites.entry(purpose).or_insert_with(|| caller.site.clone()) == caller.site;
         if !is_first {
-            let mut siblings = self.siblings(copy)?;
+            let mut siblings = self.fetchers.siblings(copy)?;
             siblings.insert(disclosure, caller.site.clone());
             COPY_SIBLINGS.put(&self.store, &mut batch, copy, &siblings);
         }
@@ -213,8 +146,8 @@ impl CopyOrigins {
     }
 
     /// Records whose copy it is, unless that is known. It authorises nobody.
-    pub(super) fn name_patient(&self, copy: &CopyId, identifiers: &[Identifier]) -> Result<()> {
-        let (_listing, mut origin) = (lock(&self.listing), self.get(copy)?);
+    pub(crate) fn name_patient(&self, copy: &CopyId, identifiers: &[Identifier]) -> Result<()> {
+        let (_listing, mut origin) = (lock(&self.listing), self.fetchers.get(copy)?);
         if origin.identifiers.is_empty() {
             origin.identifiers = identifiers.to_vec();
             COPY_ORIGINS.write(&self.store, copy, &origin)?;
@@ -223,8 +156,8 @@ impl CopyOrigins {
     }
 
     /// Opens the copy to all of the site's users, once it is authorised without an encounter or emergency.
-    pub(super) fn remove_limits(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<()> {
-        let fetcher = self.fetcher_at(site, copy, purpose)?;
+    pub(crate) fn remove_limits(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<()> {
+        let fetcher = self.fetchers.fetcher_at(site, copy, purpose)?;
         let mut viewers = self.viewers(copy, &fetcher)?;
         if viewers.remove(&purpose).is_some() {
             COPY_VIEWERS.write(&self.store, &fetcher.name(copy.bytes()), &viewers)?;
@@ -233,8 +166,8 @@ impl CopyOrigins {
     }
 
     /// Limits the copy to nobody, until a user is added or the limits are removed.
-    pub(super) fn clear_viewers(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<()> {
-        let fetcher = self.fetcher_at(site, copy, purpose)?;
+    pub(crate) fn clear_viewers(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<()> {
+        let fetcher = self.fetchers.fetcher_at(site, copy, purpose)?;
         let (_listing, mut viewers) = (lock(&self.listing), self.viewers(copy, &fetcher)?);
         viewers.insert(purpose, BTreeMap::new());
         COPY_VIEWERS.write(&self.store, &fetcher.name(copy.bytes()), &viewers).map(drop)
@@ -245,23 +178,15 @@ impl CopyOrigins {
         Ok(COPY_RECALLS.get(&self.store, copy)?.unwrap_or_default())
     }
 
-    pub(super) fn forget(&self, copy: &CopyId) -> Result<()> {
+    pub(crate) fn forget(&self, copy: &CopyId) -> Result<()> {
         let (_listing, mut batch) = (lock(&self.listing), Batch::new());
-        for identifier in self.identifiers(copy)?.iter().filter(|_| copy.revision == UNREGISTERED) {
+        for identifier in self.fetchers.identifiers(copy)?.iter().filter(|_| copy.revision == UNREGISTERED) {
             let mut listed = self.unregistered_of(identifier)?;
             listed.retain(|other| other != copy);
             UNREGISTERED_COPIES.set(&self.store, &mut batch, identifier, (!listed.is_empty()).then_some(&listed));
         }
         self.store.delete_owned(&mut batch, &EvictedCopy(copy.clone()))?;
         self.store.submit(batch).map(drop)
-    }
-
-    pub(crate) fn was_fetched_for(&self, copy: &CopyId, purpose: Purpose) -> Result<bool> {
-        Ok(self.get(copy)?.sites.contains_key(&purpose))
-    }
-
-    pub(crate) fn identifiers(&self, copy: &CopyId) -> Result<Vec<Identifier>> {
-        Ok(self.get(copy)?.identifiers)
     }
 
     /// A patient's copies that no ledger record names, newest first.
@@ -273,7 +198,7 @@ impl CopyOrigins {
     pub fn as_seen_by(&self, caller: &Caller, copy: &CopyRecord) -> Result<CopyRecord> {
         let mut authorisations = Vec::new();
         for it in &copy.authorisations {
-            let fetcher = self.fetcher_of(&copy.id, it)?;
+            let fetcher = self.fetchers.fetcher_of(&copy.id, it)?;
             authorisations.extend(self.is_entitled(caller, &fetcher, &copy.id, it.purpose)?.then(|| it.clone()));
         }
         Ok(CopyRecord { authorisations, ..copy.clone() })
@@ -299,7 +224,7 @@ impl CopyOrigins {
 
     /// Whether the case or referral for which the caller fetched a copy has got more images since.
     pub(crate) fn is_outgrown(&self, caller: &Caller, copy: &CopyId) -> Result<bool> {
-        let viewers = self.viewers(copy, &self.fetcher_at(&caller.site, copy, Purpose::Consultation)?)?;
+        let viewers = self.viewers(copy, &self.fetchers.fetcher_at(&caller.site, copy, Purpose::Consultation)?)?;
         match viewers.get(&Purpose::Consultation).and_then(|users| users.get(&caller.user)) {
             Some(Limit::Consultation(id)) => self.consultations.has_outgrown(id, copy),
             _ => Ok(false),

@@ -16,8 +16,9 @@ use tessera_policy::{
     VisibilityClass,
 };
 
-use super::{Permission, Validity, Viewer};
+use super::{Validity, Viewer};
 use crate::features::policy::InForce;
+use crate::features::provenance::Permission;
 use crate::{Caller, Result};
 
 const EVIDENCE: [EvidenceClass; 3] =

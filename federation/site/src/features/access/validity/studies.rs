@@ -8,11 +8,12 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{Manifest, ObjectContent};
 use tessera_policy::Identifier;
 
-use super::{Ground, Validity};
+use super::Validity;
 use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::{self, StudyRecord, replaced};
-use crate::features::sensitivity::Class;
+use crate::features::classification::Class;
+use crate::features::provenance::Ground;
 
 impl Validity {
     /// That a study is its present patient's, beyond doubt and under its present identifiers, and is not withdrawn.

@@ -16,13 +16,13 @@ use crate::{Result, lock};
 
 tables! {
     /// Site: its rules for sensitive studies.
-    pub(super) SENSITIVITY_RULES: Table<str, Vec<Rule>> {
+    pub(crate) SENSITIVITY_RULES: Table<str, Vec<Rule>> {
         number: Prefix::SensitivityRules, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Each rule is journalled"), correction: Impersonal,
         deletion: Never("there is one for each site"),
     }
     /// Study UID: its class as it was set by hand.
-    pub(super) SENSITIVITY_OVERRIDES: Table<str, Override> {
+    pub(crate) SENSITIVITY_OVERRIDES: Table<str, Override> {
         number: Prefix::SensitivityOverrides, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Restriction, correction: Kept, deletion: When("the override is removed"),
     }

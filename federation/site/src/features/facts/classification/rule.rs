@@ -61,7 +61,7 @@ impl Rule {
         [&self.description, &self.modality, &self.body_part, &self.referrer, &self.sender]
     }
 
-    pub(super) fn validate(&self) -> Result<(), SensitivityError> {
+    pub(crate) fn validate(&self) -> Result<(), SensitivityError> {
         let is_short = |text: &str| text.chars().count() <= TEXT_CHARS_MAX && !text.chars().any(char::is_control);
         if folded(&self.name).is_empty() || !is_short(&self.name) || self.name.contains('/') {
             return Err(SensitivityError::InvalidName);

@@ -9,7 +9,6 @@ use tessera_policy::{Demographics, Disagreement, Identifier, IdentifierKind, Res
 use tessera_storage::engine::Batch;
 
 use super::Identities;
-use super::feed::compete;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, declared, holds, summary};
 use crate::store::{WithdrawnStudy, tables};
@@ -24,12 +23,12 @@ tables! {
         restore: Backup, correction: Kept, deletion: Never("it is a decision"),
     }
     /// Study UID: itself, while the study's identity may need review.
-    pub(super) IDENTITY_REVIEW: Table<str, String> {
+    pub(crate) IDENTITY_REVIEW: Table<str, String> {
         number: Prefix::IdentityReview, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study,
         restore: Backup, correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
     }
     /// Study UID: itself, while its ledger record must show a doubt about its patient.
-    pub(super) DOUBTS: Table<str, String> {
+    pub(crate) DOUBTS: Table<str, String> {
         number: Prefix::Doubts, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study, restore: Backup,
         correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
     }
@@ -37,14 +36,14 @@ tables! {
 
 /// What a study, or the crosswalk row of a patient without studies, says about the person with a local patient ID.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Statement {
+pub(crate) struct Statement {
     pub local: Identifier,
     pub said: Demographics,
 }
 
 /// Everything that this site files under one person's identifiers.
 #[derive(Default)]
-pub(super) struct Group {
+pub(crate) struct Group {
     pub studies: Vec<(StudyRecord, Vec<Statement>)>,
     pub statements: BTreeSet<Statement>,
     /// The resident IDs, passports and similar numbers in their rows.
@@ -69,7 +68,7 @@ impl Group {
 }
 
 /// Whether the crosswalk suggests that a study was made with another person's documents.
-pub(super) fn may_be_borrowed(resolution: &Resolution) -> bool {
+pub(crate) fn may_be_borrowed(resolution: &Resolution) -> bool {
     let is_doubtful =
         |why: &UnlinkedReason| matches!(why, UnlinkedReason::Newborn | UnlinkedReason::Disagreement { .. });
     resolution.linked.is_empty() && resolution.stopped.iter().any(is_doubtful)
@@ -81,7 +80,7 @@ fn acceptance_name(one: &Statement, other: &Statement) -> [(Identifier, Demograp
 
 impl Identities {
     /// The studies under `local`, and under the other patient IDs that rows give to the same person.
-    pub(super) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> Result<Group> {
+    pub(crate) fn group_of(&self, study: &StudyRecord, local: &Identifier) -> Result<Group> {
         let mut group = Group::default();
         let (mut seen, mut open) = (BTreeSet::from([local.clone()]), VecDeque::from([local.clone()]));
         while let Some(identifier) = open.pop_front() {
@@ -138,7 +137,7 @@ impl Identities {
     }
 
     /// The fields in which a study first casts doubt on another statement of its group, or the other way round.
-    pub(super) fn conflict_with(&self, study: &StudyRecord, group: &Group) -> Result<Option<Vec<Disagreement>>> {
+    pub(crate) fn conflict_with(&self, study: &StudyRecord, group: &Group) -> Result<Option<Vec<Disagreement>>> {
         self.first_conflict(group.pairs_with(study).flat_map(|(mine, other)| [(mine, other), (other, mine)]))
     }
 
@@ -148,7 +147,7 @@ impl Identities {
     }
 
     /// Records that these statements are of one person. Returns whether any of them contradicted another.
-    pub(super) fn accept_statements(&self, batch: &mut Batch, statements: &BTreeSet<Statement>) -> bool {
+    pub(crate) fn accept_statements(&self, batch: &mut Batch, statements: &BTreeSet<Statement>) -> bool {
         let pairs = statements.iter().flat_map(|one| statements.iter().map(move |other| (one, other)));
         let contradicting: Vec<_> = pairs.filter(|(one, other)| !one.said.conflicts(&other.said).is_empty()).collect();
         for (one, other) in &contradicting {
@@ -170,7 +169,7 @@ impl Identities {
     }
 
     /// Whether a study is in doubt, or casts doubt on another.
-    pub(super) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
+    pub(crate) fn needs_review(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         let group = self.group_of(study, &resolution.local)?;
         Ok(may_be_borrowed(resolution)
             || !group.competing_numbers().is_empty()
@@ -216,7 +215,7 @@ impl Identities {
     }
 
     /// Reopens a study whose doubt has begun or ended, so that the registrar publishes that.
-    pub(super) fn note_doubt(&self, uid: &str, is_in_doubt: bool) -> Result<()> {
+    pub(crate) fn note_doubt(&self, uid: &str, is_in_doubt: bool) -> Result<()> {
         if self.has_noted_doubt(uid)? == is_in_doubt {
             return Ok(());
         }
@@ -227,4 +226,9 @@ impl Identities {
         }
         self.store.submit(batch).map(drop)
     }
+}
+
+/// Whether they are different numbers of a kind of which a person has one.
+pub(crate) fn compete(one: &Identifier, other: &Identifier) -> bool {
+    one != other && (one.kind(), one.issuer()) == (other.kind(), other.issuer())
 }

@@ -3,9 +3,11 @@
 use strum::{IntoStaticStr, VariantNames};
 use tessera_policy::{Defect, Identifier, IdentifierKind};
 
-use super::decisions::TEXT_CHARS_MAX;
 use crate::ledger::ForeignRecord;
 use crate::{SiteError, message};
+
+/// DICOM's limit for a patient ID and for each group of a name (PS3.5 table 6.2-1).
+pub(crate) const TEXT_CHARS_MAX: usize = 64;
 
 fn command_forms(identifiers: &[Identifier]) -> String {
     identifiers.iter().map(Identifier::reveal_command_form).collect::<Vec<_>>().join(", ")

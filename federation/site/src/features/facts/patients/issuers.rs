@@ -9,12 +9,10 @@ use tessera_storage::engine::View;
 use crate::catalogue::{self, CatalogueError};
 use crate::{Result, SiteConfig};
 
-/// Issuers in the catalogue that are searched.
-pub(super) const ISSUERS_MAX: usize = 256;
 /// Separates a shortened issuer from the hash of its full name.
 const SHORTENED: char = '~';
 
-pub(super) struct Issuers {
+pub(crate) struct Issuers {
     /// The default site's.
     own: Issuer,
     unscoped: BTreeSet<Issuer>,
@@ -117,7 +115,11 @@ impl Issuers {
         if !start.contains(SHORTENED) {
             return Ok(start.to_owned());
         }
-        let full = catalogue::issuers(view, ISSUERS_MAX)?.into_iter().find(|full| self.scope(full, suffix) == *issuer);
+        let is_meant = |full: &String| self.scope(full, suffix) == *issuer;
+        let full = match catalogue::device_issuers(view)?.into_iter().find(is_meant) {
+            None => catalogue::issuers(view, usize::MAX)?.into_iter().find(is_meant),
+            found => found,
+        };
         Ok(full.unwrap_or_else(|| start.to_owned()))
     }
 }

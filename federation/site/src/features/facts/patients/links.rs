@@ -19,13 +19,12 @@ use tessera_storage::engine::Batch;
 
 use super::Identities;
 use crate::clock::Clock;
-use crate::features::registration::is_conflict;
 use crate::ledger::{ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
 use crate::store::{Store, tables};
-use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator};
+use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator, is_conflict};
 use crate::{Result, SiteConfig};
 
 /// The evidence class of a link whose identifier has a defect and was confirmed by an operator.
@@ -53,7 +52,7 @@ type Pair = (Identifier, Identifier);
 
 /// The result of removing links. Of several results, the least applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Unlinked {
+pub(crate) enum Unlinked {
     /// The link itself is not certified, so it cannot be removed yet.
     NotYet,
     Refused(ForeignRecord),
@@ -131,7 +130,7 @@ impl Links {
     }
 
     /// Whether this node's link is pending or in force.
-    pub(super) fn is_linked(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
+    pub(crate) fn is_linked(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
         let Some(tag) = LINKS.get(&self.store, &pair(local, other))? else { return Ok(false) };
         // After a restore from backup, the ledger may know of a removal that this node does not.
         let is_in_force = match machine::tag(self.ledger.state(), &tag)? {
@@ -142,7 +141,7 @@ impl Links {
         Ok(is_in_force || self.commands.is_reserved(Lane::Bulk, &tag))
     }
 
-    pub(super) fn is_being_removed(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
+    pub(crate) fn is_being_removed(&self, local: &Identifier, other: &Identifier) -> Result<bool> {
         PENDING_UNLINKS.contains(&self.store, &pair(local, other))
     }
 
@@ -239,7 +238,7 @@ impl Links {
     }
 
     /// Queues the removal of this site's links between two identifiers.
-    pub(super) async fn unlink(&self, local: &Identifier, other: &Identifier) -> Result<Unlinked> {
+    pub(crate) async fn unlink(&self, local: &Identifier, other: &Identifier) -> Result<Unlinked> {
         let keys = self.keys.for_reading(other, Caching::Store).await?;
         let _allocator = self.commands.allocator();
         let mut links = history::look_up(self.ledger.replica(), &keys)?.links;

@@ -5,12 +5,22 @@ use std::collections::BTreeSet;
 use tessera_consensus::SiteId;
 use tessera_policy::{Identifier, Issuer};
 
-use super::PatientInput;
-use super::issuers::ISSUERS_MAX;
+use super::{IdentityError, PatientInput};
 use crate::Result;
 use crate::catalogue::{self, LocalPatient};
 
 impl PatientInput {
+    /// A site's patient ID as the ledger names it. An empty issuer is the site's. A placeholder is refused.
+    pub fn local_patient(&self, site: &SiteId, issuer: &str, patient_id: &str) -> Result<Identifier> {
+        let issuer = if issuer.is_empty() { &self.config.site_or_default(site.as_str()).issuer } else { issuer };
+        let issuer = self.identities.issuers.of_study(site.as_str(), &LocalPatient::of(issuer, "").issuer);
+        let local = Identifier::hospital(issuer, patient_id)?;
+        match local.defect() {
+            Some(defect) => Err(IdentityError::NotIdentifying { kind: local.kind(), defect }.into()),
+            None => Ok(local),
+        }
+    }
+
     /// The patient IDs that the crosswalk has for a person at `site`, as its devices write them. The result is narrowed
     /// to the `typed` one if that is among them, and otherwise to those of the site's own issuer if there are any.
     pub(crate) fn local_patients(
@@ -80,7 +90,7 @@ impl PatientInput {
         issuers: &BTreeSet<&str>,
         patient_id: &str,
     ) -> Result<BTreeSet<Identifier>> {
-        let mut others = catalogue::issuers(self.identities.catalogue.view(), ISSUERS_MAX)?;
+        let mut others = catalogue::issuers_for(self.identities.catalogue.view(), patient_id)?;
         others.extend(self.config.shared_issuers.iter().cloned());
         let mut found = BTreeSet::new();
         for issuer in issuers.iter().copied().chain(others.iter().map(String::as_str)) {

@@ -30,16 +30,16 @@ tables! {
 }
 
 pub struct Identities {
-    pub(super) catalogue: Arc<Catalogue>,
-    pub(super) store: Arc<Store>,
-    pub(super) changes: Arc<AccessChanges>,
-    pub(super) issuers: Arc<Issuers>,
-    pub(super) rows: Rows,
+    pub(crate) catalogue: Arc<Catalogue>,
+    pub(crate) store: Arc<Store>,
+    pub(crate) changes: Arc<AccessChanges>,
+    pub(crate) issuers: Arc<Issuers>,
+    pub(crate) rows: Rows,
     updating_former: Mutex<()>,
 }
 
 /// What the crosswalk links to a local patient ID for the person in a study.
-pub(super) fn links_for(crosswalk: &Crosswalk, local: &Identifier, study: &Description) -> Resolution {
+pub(crate) fn links_for(crosswalk: &Crosswalk, local: &Identifier, study: &Description) -> Resolution {
     crosswalk.links(local.clone(), &summary::demographics(study), StudyDate::parse(&study.study_date).ok())
 }
 

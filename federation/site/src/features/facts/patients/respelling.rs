@@ -8,10 +8,11 @@ use pinyin::ToPinyinMulti;
 use tessera_policy::Demographics;
 use tessera_storage::engine::Batch;
 
+use super::Identities;
 use super::conflicts::{Group, Statement};
-use super::{Attributes, Identities};
 use crate::Result;
 use crate::catalogue::{Description, StudyRecord, summary};
+use crate::ports::Attributes;
 
 fn readings(character: char) -> BTreeSet<&'static str> {
     character.to_pinyin_multi().into_iter().flatten().map(|it| it.plain()).collect()
@@ -32,7 +33,7 @@ fn is_respelling(old: &str, new: &str) -> bool {
 impl Identities {
     /// If a correction only respells the name in an undoubted study, accepts the new spelling beside every statement
     /// that the old one agreed with. Returns whether any contradicts it.
-    pub(super) fn accept_respelling(&self, batch: &mut Batch, study: &StudyRecord, to: &Attributes) -> Result<bool> {
+    pub(crate) fn accept_respelling(&self, batch: &mut Batch, study: &StudyRecord, to: &Attributes) -> Result<bool> {
         let (was, Some(name)) = (&study.description, &to.name) else { return Ok(false) };
         let (old, new) = (
             summary::demographics(was),

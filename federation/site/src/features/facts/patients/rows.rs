@@ -22,7 +22,7 @@ const INDEX_VERSION: u32 = 1;
 
 tables! {
     /// Patient ID and identifier: the crosswalk rows about them.
-    pub(super) CROSSWALK: Table<[u8], Vec<Vec<String>>> {
+    pub(crate) CROSSWALK: Table<[u8], Vec<Vec<String>>> {
         number: Prefix::Crosswalk, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
         restore: Recovered("Removed and corrected rows are replayed; new rows are lost"), correction: Follows,
         deletion: When("its rows are removed"),
@@ -41,7 +41,7 @@ tables! {
 
 /// One row, with the fields that it is stored as.
 #[derive(Clone)]
-pub(super) struct Row {
+pub(crate) struct Row {
     /// With the local patient ID as the ledger names it.
     pub parsed: CrosswalkRow,
     pub fields: Vec<String>,
@@ -75,7 +75,7 @@ fn is_merge(row: &CrosswalkRow) -> bool {
 
 /// The rows as the rules see them. A row that release 8905e2b stored under another form of an 18-digit number keeps
 /// that form beside the unified one, because records and consents are under it.
-pub(super) fn crosswalk_from(rows: &[Row]) -> Result<Crosswalk> {
+pub(crate) fn crosswalk_from(rows: &[Row]) -> Result<Crosswalk> {
     let mut crosswalk = Crosswalk::default();
     for row in rows {
         crosswalk.insert(row.parsed.clone())?;
@@ -109,7 +109,7 @@ fn terms(row: &CrosswalkRow) -> Vec<Term> {
     mentioned.into_iter().map(Term::Mentions).chain(kinds).collect()
 }
 
-pub(super) struct Rows {
+pub(crate) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
     editing: Mutex<()>,
@@ -118,7 +118,7 @@ pub(super) struct Rows {
 }
 
 /// Changes to the stored rows, which take effect together. Only one edit exists at a time.
-pub(super) struct RowEdit<'a> {
+pub(crate) struct RowEdit<'a> {
     rows: &'a Rows,
     batch: Batch,
     has_removal: bool,

@@ -19,7 +19,7 @@ tables! {
 
 /// Stored for a patient ID.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Separation {
+pub(crate) struct Separation {
     /// The feed may not give them to the patient again: its sender may still take the two for one.
     pub refused: BTreeSet<Identifier>,
     /// Former identifiers whose denials are not the patient's.
@@ -27,11 +27,11 @@ pub(super) struct Separation {
 }
 
 impl Identities {
-    pub(super) fn separation(&self, local: &Identifier) -> Result<Separation> {
+    pub(crate) fn separation(&self, local: &Identifier) -> Result<Separation> {
         Ok(SEPARATIONS.get(&self.store, local)?.unwrap_or_default())
     }
 
-    pub(super) fn change_separations<'a>(
+    pub(crate) fn change_separations<'a>(
         &self,
         locals: impl IntoIterator<Item = &'a Identifier>,
         change: impl Fn(&mut Separation),

@@ -10,7 +10,7 @@ use crate::Result;
 impl Links {
     /// Whether supported rows pair two identifiers, or give both to one patient ID. A removed link is written again
     /// exactly if this holds, so a link that is stale must never pass it: the registrar would wait for ever.
-    pub(super) fn is_backed(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
+    pub(crate) fn is_backed(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
         let identities = &self.identities;
         Ok(identities.rows.crosswalk_around(one)?.states(one, other)
             && (identities.supported_pairs(one)?.any(|it| it == *other)
@@ -18,7 +18,7 @@ impl Links {
     }
 
     /// The stale links from or for a patient ID.
-    pub(super) fn stale(&self, local: &Identifier) -> Result<Vec<(Identifier, Identifier)>> {
+    pub(crate) fn stale(&self, local: &Identifier) -> Result<Vec<(Identifier, Identifier)>> {
         let identities = &self.identities;
         let crosswalk = identities.rows.crosswalk_of(local)?;
         let (mut kept, mut dropped) = (Vec::new(), identities.former_identifiers(local)?);

@@ -12,7 +12,7 @@ use tessera_policy::{Duty, Identifier, Modality, Purpose, Uid, UserAssertion};
 
 use crate::catalogue::LocalPatient;
 use crate::catalogue::copies::CopyId;
-use crate::features::sensitivity::Class;
+use crate::features::classification::Class;
 
 /// The kinds of derived records. Each has a row in the table of `docs/corrections.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]

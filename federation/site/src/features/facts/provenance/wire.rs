@@ -52,7 +52,7 @@ pub struct Recall {
 
 impl Label {
     /// Leaves only the date, as after an erasure.
-    pub(super) fn redact(&mut self) {
+    pub(crate) fn redact(&mut self) {
         self.patient_name.clear();
         self.examination.clear();
     }

@@ -7,23 +7,19 @@ use serde::{Deserialize, Serialize};
 use tessera_clinical::recognition::Assessed;
 use tessera_consensus::Lane;
 use tessera_consensus::kernel::Rejection;
-use tessera_consensus::wire::v1::{CommandBody, Kind};
-use tessera_federation::blind::envelope::Envelope;
-use tessera_federation::blind::{SealingKey, StudyKey, open_sealed, seal_to};
+use tessera_federation::blind::StudyKey;
 use tessera_federation::machine::recognition::newest_assessment;
 use tessera_federation::outbox::{Draft, Settled};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{REGULATORS_MAX, Sealed, Tag};
-use tessera_federation::wire::v2::{
-    self, ASSESSMENTS_MAX, AssessmentDetails, AssessmentPublic, AssessmentStatistics, TwoPartBody,
-};
+use tessera_federation::wire::v1::Tag;
+use tessera_federation::wire::v2::{self, ASSESSMENTS_MAX, AssessmentDetails, AssessmentPublic, AssessmentStatistics};
 use tessera_policy::VisibilityClass;
 use tessera_storage::engine::Batch;
 
 use super::{Assessment, Assessor, GivenGrade};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
-use crate::ledger::Ledger;
+use crate::features::indicators::two_part_body;
 use crate::store::{OwnStudy, tables};
 use crate::submission::{CommandContext, OutcomeHandler};
 
@@ -46,29 +42,6 @@ tables! {
         owner: Study, restore: Recovered("Follows the assessment"), correction: Impersonal,
         deletion: With(|study: &OwnStudy| [&*study.0]),
     }
-}
-
-/// A command's sealed body. A regulator whose key is invalid misses the statistics.
-pub(crate) fn two_part_body(
-    ledger: &Ledger,
-    (kind, public): (Kind, &[u8]),
-    for_readers: Option<Sealed>,
-    statistics: &impl Format,
-    rng: &mut dyn rand::CryptoRng,
-) -> Result<Vec<u8>> {
-    statistics.validate()?;
-    let (binding, plain) = (StudyKey::binding(kind, public), statistics.to_bytes());
-    let seal = |regulator| seal_to(&regulator, Envelope::Statistics, &binding, &plain, rng).ok();
-    let for_regulators = ledger.regulators()?.into_iter().filter_map(seal).take(REGULATORS_MAX).collect();
-    Ok(TwoPartBody { version: v2::VERSION, for_readers, for_regulators }.to_bytes())
-}
-
-/// The statistics that such a body seals to this node.
-pub(crate) fn open_statistics<T: Format>(sealing: &SealingKey, body: &CommandBody, sealed: &[u8]) -> Option<T> {
-    let parts = TwoPartBody::from_bytes(sealed).ok()?.for_regulators;
-    let own = parts.iter().find(|part| part.recipient == sealing.public())?;
-    let binding = StudyKey::binding(body.kind, &body.public);
-    T::from_bytes(&open_sealed(sealing, Envelope::Statistics, &binding, own).ok()?).ok()
 }
 
 impl Assessor {

@@ -16,9 +16,9 @@ use tessera_federation::wire::v2::{
     self, AssessmentPublic, AssessmentStatistics, DecisionStatistics, PromptStep, StepPublic, StepStatistics,
 };
 
+use super::sealing::open_statistics;
 use super::{Indicators, PromptGroup, QualityCounts, QualityGroup, QualityMark};
 use crate::Result;
-use crate::features::assessment::open_statistics;
 use crate::ledger::Ledger;
 
 /// Further groups of a site are not counted, so that no member can exhaust a regulator's memory or crowd out another.

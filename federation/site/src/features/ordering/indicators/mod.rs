@@ -6,6 +6,7 @@
 
 mod federation;
 mod local;
+mod sealing;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +17,7 @@ use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
 
 pub(crate) use federation::{Change, FederationCounts};
 pub use local::LocalCounts;
+pub(crate) use sealing::two_part_body;
 
 /// Distinct reasons that one group tells apart.
 const REASONS_MAX: usize = 128;

@@ -11,7 +11,7 @@ use super::studies::LATER_DAYS_MAX;
 use super::{OrderError, Orders, ReportSubject};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, summary};
-use crate::features::identity::{compete, is_other_reading};
+use crate::features::patients::{compete, is_other_reading};
 
 const HASH_BYTES: usize = 4;
 /// How far back a report without a date of examination looks.

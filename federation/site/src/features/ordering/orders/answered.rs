@@ -11,7 +11,7 @@ use super::studies::fulfils;
 use super::{Order, OrderState, Orders};
 use crate::Result;
 use crate::catalogue::{StudyRecord, summary};
-use crate::features::identity::compete;
+use crate::features::patients::compete;
 
 impl Orders {
     /// The likeliest first. `ids` are the study's patient's, with the ID in its images first. In another numbering, an

@@ -9,10 +9,10 @@ use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::order::OrderId;
 use super::{Order, OrderError, OrderState};
 use crate::clock::Clock;
 use crate::features::validity::{Derived, Validity};
+use crate::features::work_items::OrderId;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 

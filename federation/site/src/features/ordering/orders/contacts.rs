@@ -5,9 +5,10 @@ use tessera_clinical::consultation::Urgency;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::Batch;
 
-use super::{Order, OrderError, OrderId, Orders};
+use super::{Order, OrderError, Orders};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::{Action, Concerning};
+use crate::features::work_items::OrderId;
 use crate::store::tables;
 use crate::{Caller, Result};
 

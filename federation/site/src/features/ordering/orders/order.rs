@@ -8,8 +8,8 @@ use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
 
 use crate::features::identity::PatientRecord;
+use crate::features::work_items::OrderId;
 
-pub type OrderId = [u8; 16];
 /// DICOM's limit for a short string.
 pub(super) const ID_CHARS_MAX: usize = 16;
 /// And for a long one.

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::Batch;
 
 use super::plan::{Plan, differ, is_other_side, is_other_step, stated, study_uid};
-use super::{Order, OrderChange, OrderDetails, OrderId, OrderRequest, OrderState, Orders};
+use super::{Order, OrderChange, OrderDetails, OrderRequest, OrderState, Orders};
 use crate::features::identity::PatientRecord;
+use crate::features::work_items::OrderId;
 use crate::store::tables;
 use crate::{Caller, Result};
 

@@ -85,7 +85,9 @@ impl OrderFollowUp {
         let mut all = copies::all(working.catalogue.view())?;
         all.sort_by(|one, other| other.study.description.study_date.cmp(&one.study.description.study_date));
         for copy in all {
-            for row in working.origins.identifiers(&copy.id)?.iter().filter_map(|id| unnamed.get(&id.unified())) {
+            for row in
+                working.origins.fetchers.identifiers(&copy.id)?.iter().filter_map(|id| unnamed.get(&id.unified()))
+            {
                 let details = &mut patients[*row].details;
                 if details.name().is_none() && matches!(working.why_closed_to(caller, &copy, None), Ok(None)) {
                     *details = completed(details.clone(), &summary::demographics(&copy.study.description));

@@ -14,7 +14,8 @@ use tessera_storage::engine::Batch;
 use super::order::ID_CHARS_MAX;
 use super::service::is_open;
 use super::studies::narrow;
-use super::{Order, OrderChange, OrderDetails, OrderError, OrderId, OrderRequest, OrderState, Orders, Step, Unapplied};
+use super::{Order, OrderChange, OrderDetails, OrderError, OrderRequest, OrderState, Orders, Step, Unapplied};
+use crate::features::work_items::OrderId;
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 

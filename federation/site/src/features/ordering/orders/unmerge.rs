@@ -8,9 +8,10 @@ use tessera_policy::Identifier;
 
 use super::service::is_open;
 use super::studies::fulfils;
-use super::{Order, OrderId, OrderRequest, OrderState, Orders, Unapplied};
+use super::{Order, OrderRequest, OrderState, Orders, Unapplied};
 use crate::catalogue::StudyRecord;
 use crate::features::identity::{FeedOutcome, IdentityFeed, Listed, PatientOrders, PatientRecord, Placed};
+use crate::features::work_items::OrderId;
 use crate::{Caller, Result, SiteError};
 
 fn listed_order(order: &Order) -> Listed {

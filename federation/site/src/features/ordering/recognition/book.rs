@@ -19,9 +19,9 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::outcome::{Outcome, PROMPT_OUTCOMES, ledger_ids};
 use super::{Prompt, RecognitionError};
-use crate::features::assessment::{Published, Standards, two_part_body};
+use crate::features::assessment::{Published, Standards};
 use crate::features::history::recognitions::{Recognitions, RecordedDecision};
-use crate::features::indicators::LocalCounts;
+use crate::features::indicators::{LocalCounts, two_part_body};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};

@@ -10,18 +10,15 @@ use tessera_clinical::consultation::{Duty, Service, Title, Urgency};
 use tessera_consensus::wire::DecodeError;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
-use tessera_federation::retrieve::wire::v1::StudyRef;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::MESSAGE_BYTES_MAX;
 use tessera_policy::Uid;
 
-use crate::catalogue::copies::CopyId;
-
 pub use super::log::annotations::{Annotation, Return};
+pub use crate::features::work_items::{Digest, Source, Study};
 
 /// Random. An assignment and a critical finding have the ID of the entry that made them.
 pub type EntryId = u64;
-pub type Digest = [u8; 32];
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
@@ -45,47 +42,6 @@ pub struct Patient {
     pub birth_date: String,
     pub id: String,
     pub issuer: String,
-}
-
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Source {
-    /// `content` is a hash of the study's images.
-    Owner {
-        reference: StudyRef,
-        content: Digest,
-    },
-    /// A third site decides on it. `patient` is the identifier to look it up with.
-    Elsewhere {
-        patient: String,
-    },
-    Withdrawn,
-}
-
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Study {
-    pub uid: Uid,
-    pub holder: SiteId,
-    pub date: String,
-    pub description: String,
-    pub accession: String,
-    pub modalities: Vec<String>,
-    pub objects: u32,
-    pub source: Source,
-}
-
-impl Study {
-    pub const fn reference(&self) -> Option<&StudyRef> {
-        if let Source::Owner { reference, .. } = &self.source { Some(reference) } else { None }
-    }
-
-    pub const fn content(&self) -> Option<Digest> {
-        if let Source::Owner { content, .. } = &self.source { Some(*content) } else { None }
-    }
-
-    /// The working copy of exactly this version.
-    pub fn copy(&self) -> Option<CopyId> {
-        self.reference().map(|it| CopyId { holder: it.site.clone(), record: it.record, revision: it.revision })
-    }
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -12,8 +12,7 @@ use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
-use crate::features::disclosure::ReviewAssignments;
-use crate::features::validity::{Derived, Ground, Validity, Viewer};
+use crate::features::validity::{Derived, Ground, ReviewAssignments, Validity, Viewer};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Result, SiteConfig, lock};
 

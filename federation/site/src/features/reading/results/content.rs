@@ -3,20 +3,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use tessera_federation::{ConsultationId, RecognitionId};
 use tessera_policy::Identifier;
 
-use super::corrections::{ids_of, is_void, with_patient_ids};
-use super::queue::Subject;
-use super::{Cause, Destination, Queued, ResultKind, Results};
+use super::Results;
 use crate::Result;
 use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
+use crate::features::consultation::result_queue::{
+    Addressee, Cause, Destination, Outgoing, Queued, ResultKind, Section, Subject, ids_of, is_void, with_patient_ids,
+};
 use crate::features::consultation::wire::{EntryId, Person};
 use crate::features::consultation::{Case, Identity, Remark, report_uids};
 use crate::features::identity::PatientRecord;
 use crate::features::orders::Order;
-use crate::features::validity::{Ground, Viewer};
+use crate::features::provenance::Ground;
+use crate::features::validity::Viewer;
 
 const WITHDRAWN: &str = "报告已撤回，请勿再作为诊疗依据。";
 const MOVED: &str = "该检查不属于此患者，其报告及危急值已撤回，请勿再作为诊疗依据。";
@@ -25,38 +26,6 @@ const FOLLOWED: &str = "该检查原登记在其他患者名下，现已改归�
 const INCOMPLETE: &str = "图像不完整：PACS 未能传回全部图像，本结果仅依据已收到的图像。";
 const RECALLED: &str = "所互认的检查已撤回或可能不属于此患者，互认记录已撤回，请重新评估。";
 const UNDER_REVIEW: &str = "患者身份待核实，经医师确认后送出。";
-
-/// The patient and the order as the destination knows them. It is stored as postcard.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Addressee {
-    pub patient: PatientRecord,
-    pub visit: String,
-    pub placer_number: String,
-    pub filler_number: String,
-    pub accession: String,
-    pub procedure_code: String,
-    pub procedure_text: String,
-}
-
-pub struct Section {
-    pub code: &'static str,
-    /// In Chinese.
-    pub title: &'static str,
-    pub text: String,
-}
-
-pub struct Outgoing {
-    pub result: Queued,
-    pub to: Addressee,
-    /// Of a report.
-    pub version: Option<u32>,
-    /// The name of who signed, raised or decided it.
-    pub by: String,
-    /// YYYYMMDD, or empty.
-    pub study_date: String,
-    pub utc_offset_hours: i8,
-    pub sections: Vec<Section>,
-}
 
 impl Outgoing {
     fn add(&mut self, code: &'static str, title: &'static str, text: &str) {

@@ -8,9 +8,9 @@ use tessera_clinical::Day;
 use super::job::{Pass, RECENT_DAYS, Scope};
 use super::session::Session;
 use super::{HarvestError, Harvests};
-use crate::Caller;
 use crate::catalogue::declared::{self, Presence, State};
 use crate::catalogue::{self, CatalogueError};
+use crate::{Caller, message};
 
 /// A tenth of a PACS's studies are withdrawn in a day without an operator, within these bounds.
 const DAILY_MIN: u64 = 3;
@@ -113,7 +113,7 @@ impl Harvests {
             return Ok(());
         }
         let verb = if new == Presence::Deleted { "withdrawn" } else { "kept" };
-        let batch = self.audited(by, uid, &format!("{verb}: the PACS no longer has it"))?;
+        let batch = self.audited(by, uid, message!("{verb}: the PACS no longer has it"))?;
         self.catalogue.set_presence_with(batch, uid, new, self.now_ms())?;
         self.announce(by, uid).await
     }

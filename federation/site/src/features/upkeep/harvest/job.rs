@@ -1,7 +1,6 @@
-//! A harvest's stored settings and progress, and which pass is due. Both are postcard, so their fields are frozen.
+//! A harvest's stored progress, and which pass is due. It is postcard, so its fields are frozen.
 //!
-//! Catalogue keys: `H\0<device>` the settings, which commands write, and `H\x01<device>` the progress, which the worker
-//! writes after the studies that it covers. `H\x07<device>` has the hours for which a confirmation counts.
+//! The worker writes it under the catalogue key `H\x01<device>`, after the studies that it covers.
 
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
@@ -9,11 +8,8 @@ use tessera_storage::engine::{Batch, View};
 
 use super::plan::{Gap, Plan};
 use crate::catalogue::{self, CatalogueError};
+use crate::features::pacs::{HOUR_MS, Settings, harvest_key};
 
-pub const HARVESTS_MAX: usize = 32;
-pub const HOUR_MS: u64 = 3_600_000;
-/// Covers a weekend.
-const DEFAULT_CONFIRM_HOURS: u32 = 72;
 /// How far before the previous recent pass the next one begins.
 pub const RECENT_DAYS: i32 = 7;
 /// One poll in so many covers those days, at least every five minutes. The others begin yesterday.
@@ -21,20 +17,6 @@ const WIDE_EVERY_POLLS: u64 = 15;
 const WIDE_EVERY_MS_MAX: u64 = 300_000;
 /// Listing the studies without a date takes most queries, so it is repeated rarely.
 const EVERYTHING_EVERY_MS: u64 = 30 * 24 * HOUR_MS;
-
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Settings {
-    pub device: String,
-    pub site: String,
-    pub queries_per_second: u32,
-    /// The first hour of the day for the backlog, and the first without.
-    pub hours: Option<(u8, u8)>,
-    pub poll_seconds: u32,
-    pub rescan_hours: u32,
-    pub is_paused: bool,
-    /// How often an operator has asked for a complete pass.
-    pub requested: u32,
-}
 
 /// What a pass lists. Each scope includes the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,51 +57,14 @@ pub struct Progress {
     pub unreadable: u64,
 }
 
-fn key(kind: u8, device: &str) -> Vec<u8> {
-    [&[b'H', kind], device.as_bytes()].concat()
-}
-
-/// The site whose PACS a device is, if it is harvested.
-pub(crate) fn site_of_pacs(view: &dyn View, device: &str) -> Result<Option<String>, CatalogueError> {
-    Ok(Settings::read(view, device)?.map(|it| it.site))
-}
-
-/// For how long a study's last confirmation counts while the PACS does not answer.
-pub fn confirm_hours(view: &dyn View, device: &str) -> Result<u32, CatalogueError> {
-    Ok(catalogue::read(view, &key(7, device))?.unwrap_or(DEFAULT_CONFIRM_HOURS))
-}
-
-impl Settings {
-    pub(super) fn all(view: &dyn View) -> Result<Vec<Self>, CatalogueError> {
-        catalogue::read_all(view, &key(0, ""), HARVESTS_MAX)
-    }
-
-    pub(super) fn read(view: &dyn View, device: &str) -> Result<Option<Self>, CatalogueError> {
-        catalogue::read(view, &key(0, device))
-    }
-
-    pub(super) fn batch(&self, confirm_hours: Option<u32>) -> Batch {
-        let mut batch = Batch::new();
-        confirm_hours.iter().for_each(|hours| catalogue::store(&mut batch, key(7, &self.device), hours));
-        catalogue::store(&mut batch, key(0, &self.device), self);
-        batch
-    }
-
-    pub(super) fn allows(&self, now_ms: u64, utc_offset_hours: i8) -> bool {
-        let hour = (now_ms / HOUR_MS).cast_signed() + i64::from(utc_offset_hours);
-        let since = |first: u8, hour: i64| (hour - i64::from(first)).rem_euclid(24);
-        self.hours.is_none_or(|(first, end)| since(first, hour) < since(first, end.into()))
-    }
-}
-
 impl Progress {
     pub(super) fn read(view: &dyn View, device: &str) -> Result<Self, CatalogueError> {
-        Ok(catalogue::read(view, &key(1, device))?.unwrap_or_default())
+        Ok(catalogue::read(view, &harvest_key(1, device))?.unwrap_or_default())
     }
 
     pub(super) fn batch(&self, device: &str) -> Batch {
         let mut batch = Batch::new();
-        catalogue::store(&mut batch, key(1, device), self);
+        catalogue::store(&mut batch, harvest_key(1, device), self);
         batch
     }
 

@@ -24,10 +24,6 @@ use std::time::Duration;
 
 use tessera_storage::engine::EngineError;
 
-pub(crate) use self::confirm::{Confirmation, confirm, is_confirmed, is_followed};
-use self::job::HARVESTS_MAX;
-pub use self::job::Settings;
-pub(crate) use self::job::site_of_pacs;
 pub use self::plan::{End, Gap};
 pub use self::port::{Answer, Match, Method, Pacs, PacsClient, PacsError, Query};
 pub use self::status::{FailedPin, Position, State, Status};
@@ -36,6 +32,8 @@ use crate::catalogue::declared::Presence;
 use crate::catalogue::{Catalogue, CatalogueError};
 use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::pacs::HARVESTS_MAX;
+pub use crate::features::pacs::{Settings, UNCONFIRMED_MARK};
 use crate::features::registration::Registrations;
 use crate::features::retention::Retention;
 use crate::ledger::{AccessChanges, Ledger};
@@ -45,9 +43,6 @@ use crate::store::Store;
 use crate::supervisor::Supervisor;
 use crate::{Caller, Site, SiteConfig, SiteError, lock, message};
 
-/// Begins the description of a study that is offered in an emergency without its PACS's confirmation. It is part of
-/// the protocol, and release 0.2 shows it as it is.
-pub const UNCONFIRMED_MARK: &str = "[未经 PACS 核实 / unconfirmed] ";
 const DEFAULT_RATE: u32 = 10;
 const DEFAULT_POLL_SECONDS: u32 = 300;
 const DEFAULT_RESCAN_HOURS: u32 = 24;
@@ -265,7 +260,7 @@ impl Harvests {
         confirm_hours: Option<u32>,
         verb: &str,
     ) -> Result<Status, HarvestError> {
-        let (mut batch, detail) = (settings.batch(confirm_hours), format!("harvest {verb} {}", settings.device));
+        let (mut batch, detail) = (settings.batch(confirm_hours), message!("harvest {verb} {}", settings.device));
         self.audit.stage(&mut batch, caller, Action::DeviceChanged, &Concerning::Nobody, &detail)?;
         let ticket = self.catalogue.submit(batch)?;
         lock(&self.errors).remove(&settings.device);

@@ -6,7 +6,7 @@ use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
 use super::session::Session;
-use super::{HarvestError, Harvests, PacsError, Query, Settings};
+use super::{HarvestError, Harvests, PacsError, Query};
 use crate::catalogue::declared::{self, Entry, Listing, Presence, Sighting, State, is_legible, labels};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::retired::Retirement;
@@ -14,9 +14,10 @@ use crate::catalogue::{
     self, Description, ObjectRecord, STUDY_OBJECTS_MAX, StudyGuard, StudyRecord, cache, patient_of, summary,
 };
 use crate::features::audit::{Action, Concerning};
-use crate::features::identity::Attributes;
-use crate::ports::StudyCorrection;
-use crate::{Caller, SiteError};
+use crate::features::pacs::Settings;
+use crate::ports::{Attributes, StudyCorrection};
+use crate::text::Message;
+use crate::{Caller, SiteError, message};
 
 pub(super) fn series_id(uid: &str) -> [u8; 8] {
     blake3::hash(uid.as_bytes()).as_bytes().first_chunk().copied().unwrap_or_default()
@@ -176,7 +177,12 @@ impl Harvests {
     }
 
     /// A batch with the audit record of a change, which is the PACS's unless an operator makes it.
-    pub(super) fn audited(&self, by: Option<&Caller>, uid: &str, what: &str) -> Result<Batch, HarvestError> {
+    pub(super) fn audited(
+        &self,
+        by: Option<&Caller>,
+        uid: &str,
+        what: impl Into<Message>,
+    ) -> Result<Batch, HarvestError> {
         let site = catalogue::study(self.catalogue.view(), uid)?.map(|it| it.site).unwrap_or_default();
         let pacs = Caller::operator(self.config.site_or_default(&site).id.clone(), "PACS", Role::Service);
         let about = Concerning::Study(uid.to_owned());
@@ -302,7 +308,7 @@ impl Harvests {
             }
         }
         let batch =
-            self.audited(None, study, &format!("revised: the PACS no longer has {} of its objects", gone.len()))?;
+            self.audited(None, study, message!("revised: the PACS no longer has {} of its objects", gone.len()))?;
         self.catalogue.retire_objects_with(batch, study, &gone, (Retirement::Trimmed, self.now_ms()))?;
         self.unsettle(&pacs.device, &record.site, listing)?;
         self.announce(None, study).await

@@ -8,9 +8,10 @@ use tessera_clinical::Day;
 
 use super::job::{RECENT_DAYS, Scope};
 use super::session::Session;
-use super::{HarvestError, Harvests, Settings};
+use super::{HarvestError, Harvests};
 use crate::catalogue::declared::{self, Job, Lane, Presence};
 use crate::catalogue::{Description, Phase, StudyRecord, cache};
+use crate::features::pacs::Settings;
 
 /// With the backlog's one, this leaves a retrieval free for somebody who waits.
 const LIVE_RETRIEVALS_MAX: usize = 2;

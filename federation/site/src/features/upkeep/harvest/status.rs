@@ -2,14 +2,13 @@
 
 use tessera_clinical::Day;
 
-use super::job::{self, Progress, Scope};
-use super::{Gap, Harvests, Settings};
+use super::job::{Progress, Scope};
+use super::{Gap, Harvests};
 use crate::catalogue::{CatalogueError, declared};
+use crate::features::pacs::{Settings, confirm_hours};
 use crate::lock;
 
 const MISSING_SHOWN: usize = 5;
-/// Incomplete studies that are counted.
-const INCOMPLETE_MAX: usize = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
@@ -85,7 +84,7 @@ impl Harvests {
         let ended = |scope: Scope| progress.finished[scope as usize].as_ref().map(|it| it.ended_ms);
         let long = progress.passes.first().filter(|pass| pass.scope != Scope::Recent && progress.queries > 0);
         let mut incomplete = Vec::new();
-        for uid in declared::incomplete(view, INCOMPLETE_MAX)? {
+        for uid in declared::incomplete(view, usize::MAX)? {
             if declared::entry(view, &uid)?.is_some_and(|it| it.device == *device) && !declared::is_deleted(view, &uid)?
             {
                 incomplete.push(uid);
@@ -100,7 +99,7 @@ impl Harvests {
             absences: declared::absences(view, device)?,
             missing: declared::missing(view, device, MISSING_SHOWN)?,
             incomplete,
-            confirm_hours: job::confirm_hours(view, device)?,
+            confirm_hours: confirm_hours(view, device)?,
             unreadable: progress.unreadable,
             queries: progress.queries,
             gaps,

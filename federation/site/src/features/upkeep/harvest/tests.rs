@@ -10,12 +10,13 @@ use tessera_consensus::wire::{decode, encode};
 use tessera_storage::engine::{Engine, View};
 use tessera_storage::memory::MemoryEngine;
 
-use super::job::{Finished, Pass, Progress, Scope, Settings};
+use super::job::{Finished, Pass, Progress, Scope};
 use super::parse_hours;
 use super::plan::{End, Gap, Plan};
 use super::window::{Pattern, Row, Window, parse_time};
 use crate::catalogue::CATALOGUE;
 use crate::catalogue::declared::Presence;
+use crate::features::pacs::Settings;
 
 const HOUR_MS: u64 = 3_600_000;
 const NOW_MS: u64 = 1_790_000_000_000;

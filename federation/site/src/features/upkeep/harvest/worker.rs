@@ -8,11 +8,12 @@ use futures::FutureExt;
 use futures::future::{self, join_all};
 use tessera_policy::Uid;
 
-use super::job::{Progress, Scope, Settings};
+use super::job::{Progress, Scope};
 use super::session::{Session, row};
 use super::{HarvestError, Harvests};
 use crate::catalogue::declared::{self, Entry, Lane, Listing, Presence, State};
 use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, study, summary};
+use crate::features::pacs::Settings;
 use crate::lock;
 
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);

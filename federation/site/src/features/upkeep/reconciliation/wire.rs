@@ -7,8 +7,8 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::MESSAGE_BYTES_MAX;
 
 use crate::features::consultation::wire::Entry;
+use crate::features::disclosure::Received;
 use crate::features::peer_review::Assignment;
-use crate::features::recalls::Received;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Body {

@@ -14,9 +14,9 @@ use crate::catalogue::{self, LocalPatient, StudyRecord, declared, evidence, remo
 use crate::features::consultation::Case;
 use crate::features::consultation::referrals::Side;
 use crate::features::consultation::referrals::wire::Referral;
-use crate::features::encounters::LAST_VISITS;
-use crate::features::harvest;
+use crate::features::encounter_book::LAST_VISITS;
 use crate::features::identity::PatientOrders;
+use crate::features::pacs;
 use crate::features::recognition::{PROMPTS, corrections};
 use crate::store::Store;
 use crate::{DAY_MS, Result};
@@ -208,7 +208,7 @@ impl Retention {
             is_outside: false,
             last_use: cases.iter().map(|it| it.last_use).fold(date_of(study), u32::max),
             is_in_use: cases.iter().any(|it| it.is_in_use)
-                || (harvest::is_followed(view, uid)? && !declared::is_deleted(view, uid)?)
+                || (pacs::is_followed(view, uid)? && !declared::is_deleted(view, uid)?)
                 || self.identities.is_under_review(study)?,
             bytes: study.bytes,
         })

@@ -6,8 +6,7 @@ use tessera_policy::Identifier;
 
 use super::{CrosswalkLoader, CrosswalkReport, merge};
 use crate::features::audit::{Action, Concerning};
-use crate::features::identity::IdentityError;
-use crate::features::identity::rows::Row;
+use crate::features::patients::{IdentityError, Row};
 use crate::{Caller, Result};
 
 /// What is to change for one patient ID.
@@ -60,7 +59,11 @@ impl CrosswalkLoader {
         if is_changed {
             self.remember_dropped(&local, &before, &after)?;
             edit.replace(&before, &after);
-            let about = Concerning::Patient(local.reveal_command_form());
+            // The stored rows still name the person whom this corrects.
+            let (mut named, shows_rows) = (vec![local.clone()], !self.audit()?.config.hides_sites_from(caller));
+            named.extend(after.iter().filter(|_| shows_rows).map(|it| it.parsed.identifier().unified()));
+            named.dedup();
+            let about = Concerning::Identifiers(named);
             self.audit()?.stage(edit.batch(), caller, Action::CrosswalkChanged, &about, "from the patient feed")?;
             edit.submit()?;
             self.changes.local_change();

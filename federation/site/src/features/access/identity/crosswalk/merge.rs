@@ -8,9 +8,7 @@ use tessera_policy::{Demographics, Disagreement, Inserted, Resolution, UnlinkedR
 use super::{Contradiction, CrosswalkReport};
 use crate::Result;
 use crate::catalogue::{StudyRecord, summary};
-use crate::features::identity::IdentityError;
-use crate::features::identity::resolve::links_for;
-use crate::features::identity::rows::{Row, crosswalk_from};
+use crate::features::patients::{IdentityError, Row, crosswalk_from, links_for};
 
 /// How a row compares with a patient's images.
 struct Comparison {

@@ -9,7 +9,8 @@ use super::record::{Merge, Party, pair_name};
 use super::rows::documents_in;
 use super::{MERGES, Merges};
 use crate::catalogue::StudyRecord;
-use crate::features::identity::{IdentityError, PatientRecord};
+use crate::features::identity::PatientRecord;
+use crate::features::patients::IdentityError;
 use crate::{Caller, Result};
 
 fn patient_of(StudyRecord { patient, description, .. }: &StudyRecord) -> PatientRecord {

@@ -8,7 +8,7 @@ use tessera_policy::{Identifier, Role};
 
 use super::Placed;
 use crate::features::consent::{ConsentChange, Watermark};
-use crate::features::encounters::EncounterId;
+use crate::features::encounter_book::EncounterId;
 use crate::features::identity::PatientRecord;
 
 /// What a patient had before a merge, under their own ID and those that were retired for it.

@@ -5,8 +5,7 @@ use tessera_storage::engine::Batch;
 
 use super::{MERGES, Merges, UNDONE_MERGES};
 use crate::Result;
-use crate::features::identity::links::Unlinked;
-use crate::features::identity::rows::CROSSWALK;
+use crate::features::patients::{CROSSWALK, Unlinked};
 use crate::retry::Round;
 
 /// A patient ID, another identifier, and the fields of the rows that pair them.

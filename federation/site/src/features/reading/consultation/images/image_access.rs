@@ -7,8 +7,8 @@ use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use crate::catalogue::copies::CopyId;
 use crate::features::consultation::CaseBook;
 use crate::features::consultation::wire::{Source, Study};
-use crate::features::disclosure::{CaseAssignments, CaseClaim};
-use crate::features::validity::Validity;
+use crate::features::disclosure::CaseClaim;
+use crate::features::validity::{CaseAssignments, Validity};
 use crate::{Caller, Result};
 
 impl CaseAssignments for CaseBook {

@@ -12,6 +12,7 @@ use tessera_federation::wire::v2::{self, CaseStep, CaseStepPublic, Topic};
 use tessera_federation::{ConsultationId, machine};
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::super::result_queue::ResultQueue;
 use super::authenticity;
 use super::book::Record;
 use super::party_view::PartyView;
@@ -23,7 +24,6 @@ use crate::features::consultation::{
     Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, invalid, worklists,
 };
 use crate::features::messages::Messages;
-use crate::features::results::ResultQueue;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::store::Store;

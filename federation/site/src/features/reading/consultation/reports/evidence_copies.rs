@@ -44,7 +44,7 @@ impl CaseReports {
                 evidence::keep(self.catalogue.view(), &copy, &mut change.batch)?;
                 readers.entry(copy.id.clone()).or_default();
             }
-            let mut fetchers = copy.authorisations.iter().map(|it| origins.fetcher_of(&copy.id, it));
+            let mut fetchers = copy.authorisations.iter().map(|it| origins.fetchers.fetcher_of(&copy.id, it));
             if self.config.site_ids().len() == 1 || fetchers.any(|it| it.is_ok_and(|it| it.site == *site)) {
                 readers.entry(copy.id.clone()).or_default().insert(site.clone());
             }

@@ -10,7 +10,7 @@ use super::{Addressee, Queued, ResultKind, ResultQueue};
 use crate::catalogue::{LocalPatient, StudyRecord};
 use crate::features::consultation::Case;
 use crate::features::consultation::wire::EntryId;
-use crate::features::identity::PatientInput;
+use crate::features::patients::PatientInput;
 use crate::features::recognition::{DecisionOutlet, Prompt};
 use crate::features::validity::Validity;
 use crate::store::tables;
@@ -39,7 +39,7 @@ fn result_of(case: &Case, kind: ResultKind, at: UnixMillis, subject: Subject) ->
 }
 
 /// Adds the patient IDs that share a resident ID or similar number with these identifiers.
-pub(super) fn with_patient_ids(input: &PatientInput, ids: &[Identifier]) -> Result<Vec<Identifier>> {
+pub(crate) fn with_patient_ids(input: &PatientInput, ids: &[Identifier]) -> Result<Vec<Identifier>> {
     let mut all = ids.to_vec();
     for number in ids.iter().filter(|it| it.kind().is_person_wide()) {
         all.extend(input.aliases(number)?);
@@ -47,12 +47,12 @@ pub(super) fn with_patient_ids(input: &PatientInput, ids: &[Identifier]) -> Resu
     Ok(all)
 }
 
-pub(super) fn ids_of(input: &PatientInput, prompt: &Prompt) -> Result<Vec<Identifier>> {
+pub(crate) fn ids_of(input: &PatientInput, prompt: &Prompt) -> Result<Vec<Identifier>> {
     with_patient_ids(input, &[input.meanings(&prompt.patient)?, input.aliases(&prompt.patient)?].concat())
 }
 
 /// Whether an acceptance no longer holds for the patient ID that got it.
-pub(super) fn is_void(input: &PatientInput, prompt: &Prompt, to: &Addressee) -> Result<bool> {
+pub(crate) fn is_void(input: &PatientInput, prompt: &Prompt, to: &Addressee) -> Result<bool> {
     let (ids, filed) = (ids_of(input, prompt)?, LocalPatient::of(&to.patient.issuer, &to.patient.patient_id));
     Ok(prompt.is_recalled() || input.filed_as(prompt.site.as_str(), &filed).is_some_and(|it| !ids.contains(&it)))
 }
@@ -95,7 +95,7 @@ impl DecisionOutlet for ResultQueue {
 
 impl ResultQueue {
     /// How often a case's study has moved, and to whom last.
-    pub(super) fn moves(&self, case: &ConsultationId) -> Result<Option<(u64, LocalPatient)>> {
+    pub(crate) fn moves(&self, case: &ConsultationId) -> Result<Option<(u64, LocalPatient)>> {
         RESULT_MOVES.get(&self.store, case)
     }
 
@@ -138,7 +138,7 @@ impl ResultQueue {
     }
 
     /// Queues a moved study's undelivered finding behind the withdrawal. It may have been raised after the move.
-    pub(super) fn redirect(&self, case: &Case, study: &StudyRecord, finding: EntryId, now: UnixMillis) -> Result<()> {
+    pub(crate) fn redirect(&self, case: &Case, study: &StudyRecord, finding: EntryId, now: UnixMillis) -> Result<()> {
         let (first, mut batch) = (LocalPatient::of(&case.state.patient.issuer, &case.state.patient.id), Batch::new());
         self.follow_move(case, &first, study, false, now)?;
         self.put_finding(&mut batch, case, self.moves(&case.id())?.map_or(1, |it| it.0), finding, now);
@@ -146,7 +146,7 @@ impl ResultQueue {
     }
 
     /// Whether a case's results are withdrawn because the PACS has deleted its study.
-    pub(super) fn is_deleted(&self, case: &ConsultationId) -> Result<bool> {
+    pub(crate) fn is_deleted(&self, case: &ConsultationId) -> Result<bool> {
         Ok(self.moves(case)?.is_some_and(|it| it.1 == nobody()))
     }
 }

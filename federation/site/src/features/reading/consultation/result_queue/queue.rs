@@ -15,7 +15,7 @@ use crate::delivery::{Deliveries, InTable, Place, Policy, Queue};
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consultation::wire::{Entry, EntryId, Event};
 use crate::features::consultation::{CaseBook, CaseState, Remark, ReportStatus};
-use crate::features::validity::Ground;
+use crate::features::provenance::Ground;
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock, message};
 
@@ -43,7 +43,7 @@ tables! {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) enum Subject {
+pub(crate) enum Subject {
     Case(ConsultationId, EntryId),
     /// With the crosswalk rows that the patient had then.
     Decision(RecognitionId, Vec<Ground>),
@@ -64,12 +64,12 @@ pub struct Queued {
     /// Both are empty for a recognition decision.
     pub study: String,
     pub accession: String,
-    pub(super) subject: Subject,
+    pub(crate) subject: Subject,
     sequence: u64,
 }
 
 impl Queued {
-    pub(super) fn new(site: &SiteId, kind: ResultKind, at: UnixMillis, subject: Subject) -> Self {
+    pub(crate) fn new(site: &SiteId, kind: ResultKind, at: UnixMillis, subject: Subject) -> Self {
         let (id, destination, study, accession) = Default::default();
         Self { id, destination, site: site.clone(), kind, at, study, accession, subject, sequence: 0 }
     }
@@ -106,10 +106,11 @@ impl Queued {
             key,
             rank: (0, self.sequence),
             since: Some(self.at),
+            ..Place::default()
         }
     }
 
-    pub(super) fn is_for(&self, destination: &Destination) -> bool {
+    pub(crate) fn is_for(&self, destination: &Destination) -> bool {
         self.destination == destination.name && self.site == destination.site
     }
 }
@@ -131,12 +132,12 @@ fn kind_of(state: &CaseState, entry: &Entry) -> Option<ResultKind> {
 }
 
 pub struct ResultQueue {
-    pub(super) store: Arc<Store>,
+    pub(crate) store: Arc<Store>,
     destinations: OnceLock<Vec<Destination>>,
     next: AtomicU64,
     /// Each result's last failure in this run. It may name a patient, so the queue's status has only its cause.
-    pub(super) failures: Mutex<BTreeMap<String, Failure>>,
-    pub(super) waiting: Arc<Queue<Queued>>,
+    pub(crate) failures: Mutex<BTreeMap<String, Failure>>,
+    pub(crate) waiting: Arc<Queue<Queued>>,
     pub(super) addressing: Mutex<()>,
 }
 
@@ -213,7 +214,7 @@ impl ResultQueue {
     }
 
     /// Removes a result that was delivered or discarded.
-    pub(super) fn finish(&self, mut batch: Batch, result: &Queued) -> Result<()> {
+    pub(crate) fn finish(&self, mut batch: Batch, result: &Queued) -> Result<()> {
         let _addressing = lock(&self.addressing);
         // A decision is withdrawn only once.
         if result.kind == ResultKind::RecognitionWithdrawal {
@@ -226,12 +227,12 @@ impl ResultQueue {
     }
 
     /// By destination: the patient and order under which a case's or prompt's last result may have arrived.
-    pub(super) fn addressees(&self, id: &[u8; 16]) -> Result<BTreeMap<String, Addressee>> {
+    pub(crate) fn addressees(&self, id: &[u8; 16]) -> Result<BTreeMap<String, Addressee>> {
         Ok(RESULT_ADDRESSEES.get(&self.store, id)?.unwrap_or_default())
     }
 
     /// Returns whether the addressee is new.
-    pub(super) fn remember(&self, result: &Queued, addressee: &Addressee) -> Result<bool> {
+    pub(crate) fn remember(&self, result: &Queued, addressee: &Addressee) -> Result<bool> {
         let _addressing = lock(&self.addressing);
         let mut all = self.addressees(result.key())?;
         let is_new = all.insert(result.destination.clone(), addressee.clone()).as_ref() != Some(addressee);

@@ -1,0 +1,98 @@
+//! For whom each working copy was fetched: the patient, for the audit log, and the site, whose users alone may see it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
+use tessera_federation::DisclosureId;
+use tessera_policy::{Identifier, Purpose};
+
+use crate::catalogue::copies::{Authorisation, CopyId};
+use crate::store::{Store, tables};
+use crate::{Result, SiteConfig};
+
+tables! {
+    /// Working copy: the patient and the sites that it was fetched for.
+    pub(crate) COPY_ORIGINS: Table<CopyId, Origin> {
+        number: Prefix::CopyOrigins, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+    /// Working copy: its disclosures to sites that fetched it after another site of this node.
+    pub(crate) COPY_SIBLINGS: Table<CopyId, BTreeMap<DisclosureId, SiteId>> {
+        number: Prefix::CopySiblings, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Impersonal, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    pub identifiers: Vec<Identifier>,
+    /// The first site that fetched the copy for each purpose. Without an entry it is the default site.
+    pub sites: BTreeMap<Purpose, SiteId>,
+}
+
+/// A site that fetches a copy for some purpose.
+pub(crate) struct Fetcher {
+    pub site: SiteId,
+    pub is_first: bool,
+}
+
+impl Fetcher {
+    /// The name of one of its records. The first site's is the same as on a node with one site.
+    pub(crate) fn name(&self, plain: Vec<u8>) -> Vec<u8> {
+        if self.is_first { plain } else { [plain, format!("\0{}", self.site).into_bytes()].concat() }
+    }
+}
+
+/// The owner of a working copy's records.
+pub(crate) struct EvictedCopy(pub CopyId);
+
+impl EvictedCopy {
+    /// The names of these records for every site that fetched the copy.
+    pub(crate) fn names(&self, store: &Store, plain: &[Vec<u8>]) -> Result<Vec<Vec<u8>>> {
+        let sites = COPY_SIBLINGS.get(store, &self.0)?.unwrap_or_default().into_values();
+        let later = sites.map(|site| Fetcher { site, is_first: false });
+        Ok(later.flat_map(|it| plain.iter().map(move |name| it.name(name.clone()))).chain(plain.to_vec()).collect())
+    }
+}
+
+pub(crate) struct Fetchers {
+    pub config: Arc<SiteConfig>,
+    pub store: Arc<Store>,
+}
+
+impl Fetchers {
+    pub fn get(&self, copy: &CopyId) -> Result<Origin> {
+        Ok(COPY_ORIGINS.get(&self.store, copy)?.unwrap_or_default())
+    }
+
+    /// Any other disclosure was to the first site, so an entry must stay until the copy is evicted.
+    pub fn siblings(&self, copy: &CopyId) -> Result<BTreeMap<DisclosureId, SiteId>> {
+        Ok(COPY_SIBLINGS.get(&self.store, copy)?.unwrap_or_default())
+    }
+
+    pub fn first_fetcher(&self, copy: &CopyId, purpose: Purpose) -> Result<Fetcher> {
+        let site = self.get(copy)?.sites.remove(&purpose).unwrap_or_else(|| self.config.default_site().id.clone());
+        Ok(Fetcher { site, is_first: true })
+    }
+
+    pub fn fetcher_at(&self, site: &SiteId, copy: &CopyId, purpose: Purpose) -> Result<Fetcher> {
+        Ok(Fetcher { site: site.clone(), is_first: self.first_fetcher(copy, purpose)?.site == *site })
+    }
+
+    pub fn fetcher_of(&self, copy: &CopyId, authorisation: &Authorisation) -> Result<Fetcher> {
+        match self.siblings(copy)?.remove(&authorisation.disclosure) {
+            Some(site) => Ok(Fetcher { site, is_first: false }),
+            None => self.first_fetcher(copy, authorisation.purpose),
+        }
+    }
+
+    pub fn was_fetched_for(&self, copy: &CopyId, purpose: Purpose) -> Result<bool> {
+        Ok(self.get(copy)?.sites.contains_key(&purpose))
+    }
+
+    pub fn identifiers(&self, copy: &CopyId) -> Result<Vec<Identifier>> {
+        Ok(self.get(copy)?.identifiers)
+    }
+}
