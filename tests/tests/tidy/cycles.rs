@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::tree::{LAYERS, Tree};
 
-type Imports<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
+pub type Imports<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
 pub fn cycles(tree: &Tree) -> Vec<String> {
     let folders = LAYERS.iter().map(|layer| format!("node/{layer}/src/")).chain(["node/src/".to_owned()]);
     let cycle_in = |folder: String| {
-        let imports = imports(tree, &folder);
-        let cycle = imports.keys().find_map(|module| cycle_from(&imports, &mut vec![module]))?;
+        let cycle = first_cycle(imports(tree, &folder))?;
         Some(format!("{folder}: these modules import each other: {}", cycle.join(" -> ")))
     };
     folders.filter_map(cycle_in).collect()
@@ -52,9 +51,15 @@ pub fn named_after<'a>(code: &'a str, root: &str) -> Vec<&'a str> {
     names
 }
 
-fn cycle_from<'a>(imports: &Imports<'a>, path: &mut Vec<&'a str>) -> Option<Vec<&'a str>> {
-    for next in imports.get(path.last()?).into_iter().flatten() {
-        let seen = path.iter().position(|module| module == next);
+pub fn first_cycle(mut imports: Imports<'_>) -> Option<Vec<&str>> {
+    let modules = Vec::from_iter(imports.keys().copied());
+    modules.into_iter().find_map(|module| cycle_from(&mut imports, &mut vec![module]))
+}
+
+/// Removes the imports that it follows, so that each module is searched once.
+fn cycle_from<'a>(imports: &mut Imports<'a>, path: &mut Vec<&'a str>) -> Option<Vec<&'a str>> {
+    for next in imports.remove(path.last()?)? {
+        let seen = path.iter().position(|module| *module == next);
         path.push(next);
         let cycle = seen.map(|first| path[first..].to_vec()).or_else(|| cycle_from(imports, path));
         if cycle.is_some() {

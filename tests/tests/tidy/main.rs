@@ -35,6 +35,11 @@ fn features_of_the_site_import_downwards() {
 }
 
 #[test]
+fn features_of_the_site_form_no_cycle() {
+    assert_eq!(layers::feature_cycle(&Tree::workspace()), None);
+}
+
+#[test]
 fn crates_share_one_set_of_lints_and_versions() {
     none(crates::not_inherited(&Tree::workspace()));
 }
