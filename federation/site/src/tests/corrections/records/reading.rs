@@ -38,6 +38,7 @@ fn disputed_report(scene: &mut Scene) -> Vec<Probe> {
     let files = vec![File { name: "病历.txt".into(), bytes: b"history".to_vec() }];
     ok(service.supplement(&doctor, &id, NewMaterial { files, ..NewMaterial::default() }));
     scene.settle_cases();
+    scene.activate_protocol_3();
     signatures::certify(scene, B, "auditor@hospital-b".into());
     sign(scene, &expert, &id);
     ok(scene[B].exchange.consultations.signing.signing_round());

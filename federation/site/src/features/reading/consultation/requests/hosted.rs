@@ -23,7 +23,8 @@ tables! {
     /// Study UID: that its hosted reading waits for an identity review.
     pub(crate) HELD_READINGS: Table<str, String> {
         number: Prefix::HeldReadings, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Backup, correction: Impersonal, deletion: When("the reading is requested or no longer due"),
+        owner: Study, restore: Backup, correction: Impersonal,
+        deletion: When("the reading is requested or no longer due"),
     }
 }
 

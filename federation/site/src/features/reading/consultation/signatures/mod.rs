@@ -73,10 +73,6 @@ struct Accepted {
     fingerprint: String,
 }
 
-pub(super) fn record_name(case: ConsultationId, version: u32) -> Vec<u8> {
-    encode(&(case, version))
-}
-
 fn digest(bytes: &[u8]) -> Digest {
     *blake3::hash(bytes).as_bytes()
 }
