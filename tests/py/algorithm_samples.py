@@ -5,6 +5,7 @@ reversal of an overlay shows. Writes OUT/finding.dcm, which reports a pneumothor
 for another patient. OUT/map.dcm is a compressed probability map of the remaining air, and OUT/unreferenced.dcm
 is the same without references to its source images. OUT/pair-1.dcm and OUT/pair-2.dcm are two maps in one series.
 OUT/titled.dcm and OUT/unmarked.dcm are pictures of 9 MiB that state the scanner's equipment.
+OUT/many has 101 small unmarked pictures, each in a series of its own.
 """
 
 import sys
@@ -68,3 +69,10 @@ for name, title in [("titled", "AI"), ("unmarked", "Capture")]:
     image.SeriesInstanceUID, image.SeriesDescription = hd.UID(), title
     image.Rows, image.Columns, image.PixelData = 2304, 2048, bytes(9 << 20)
     image.save_as(out / f"{name}.dcm")
+
+(out / "many").mkdir(exist_ok=True)
+image.Rows, image.Columns, image.PixelData = 16, 16, bytes(512)
+for number in range(101):
+    image.SOPInstanceUID = image.file_meta.MediaStorageSOPInstanceUID = hd.UID()
+    image.SeriesInstanceUID = hd.UID()
+    image.save_as(out / "many" / f"{number}.dcm")

@@ -130,6 +130,9 @@ pub struct OfferedStudy {
     /// In an emergency: the holder's PACS has not confirmed the study, which may have been corrected or deleted there.
     #[serde(default)]
     pub unconfirmed: bool,
+    /// In a list of restricted studies: the holder's answer was full after this study, and it may have older ones.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub truncated: bool,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -213,7 +216,15 @@ impl From<v2::OfferedStudy> for OfferedStudy {
             description: it.description.trim_start_matches(UNCONFIRMED_MARK).to_owned(),
             modalities: it.modalities.iter().map(ToString::to_string).collect(),
             objects: it.objects,
+            truncated: false,
         }
+    }
+}
+
+impl OfferedStudy {
+    /// Outside an emergency no holder counts what it leaves out, so every full answer is marked.
+    pub fn list(offered: Vec<v2::OfferedStudy>) -> Vec<Self> {
+        (1..).zip(offered).map(|(count, it)| Self { truncated: count == v2::OFFERED_MAX, ..it.into() }).collect()
     }
 }
 

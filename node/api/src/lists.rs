@@ -5,7 +5,7 @@ use crate::algorithms::AlgorithmJob;
 use crate::merges::{MergeSearch, PatientMerge};
 use crate::operation::operations;
 use crate::paging::{Page, Window};
-use crate::quality::Assignment;
+use crate::quality::{Assignment, StudyQuality};
 use crate::referrals::{ReferralSearch, ReferralSummary};
 
 operations! {
@@ -26,6 +26,12 @@ operations! {
         /// This site's referrals in both directions, the most pressing first.
         #[http(Post "/patient-referrals/search/pages", Readings)]
         async fn referral_pages(body: ReferralSearch, window: Window) -> Page<ReferralSummary>;
+
+        /// The 200 studies that were checked last, or all of one `date` (YYYY-MM-DD). The newest check comes first.
+        ///
+        /// `result` selects `pass`, `warning`, `fail` or `unchecked`.
+        #[http(Get "/quality/studies/pages?date&result", Quality)]
+        async fn quality_pages(date: Option<String>, result: Option<String>, window: Window) -> Page<StudyQuality>;
 
         /// The undecided diagnostic jobs: flagged ones first, and then the newest.
         #[http(Get "/algorithm-results/pages", Readings)]

@@ -247,3 +247,23 @@ fn an_upload_into_the_copy_is_committed_and_never_registered(federation: &Federa
     let [report] = crate::dimse::Workstation::register(node).perform([commit]);
     assert_eq!(report["ReferencedSOPSequence"][0]["ReferencedSOPInstanceUID"], sop, "{report}");
 }
+
+#[test]
+fn a_full_list_of_restricted_studies_has_the_newest_and_says_that_it_is_cut() {
+    let federation = pair_with_study();
+    let (holder, li) = (&federation.nodes[A], physician(&federation.nodes[B], "li"));
+    federation.allow(A, B, PATIENT);
+    holder.run(&["sensitive", "add-rule", "产科", "--description", "胎儿", "--visibility", "existence-only"]).success();
+    let older = Vec::from_iter((1920..2020).map(|year| {
+        json!({"StudyInstanceUID": format!("2.25.{year}"), "PatientID": "P1", "IssuerOfPatientID": "SITEA",
+            "PatientName": "测试^一", "Modality": "CT", "StudyDescription": "胎儿 MR", "StudyDate": format!("{year}0101")})
+    }));
+    let samples = objects(&federation.scratch.folder("older"), &older);
+    holder.send(&Vec::from_iter(samples.iter().map(|it| it.file.as_path())));
+    federation.settle();
+    let ask = json!({"patient": PATIENT, "holder": "hospital-a", "purpose": "treatment"});
+    let offered = li.post("/api/v1/patients/restricted-studies", &ask).json();
+    let marked = offered.as_array().expect("a list").iter().filter(|it| it["truncated"] == true);
+    assert_eq!(Vec::from_iter(marked.map(|it| &it["study"])), ["2.25.1921"]);
+    assert_eq!(offered[0]["study"], STUDY);
+}

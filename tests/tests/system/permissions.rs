@@ -137,7 +137,7 @@ const API: &[(&str, &str)] = &[
     (
         "technologist radiologist quality-reviewer",
         "GET /quality/studies, GET /quality/studies/{study}, POST /quality/studies/{study}/check, GET /quality/algorithm-results, \
-         GET /quality/algorithm-results/pages",
+         GET /quality/algorithm-results/pages, GET /quality/studies/pages",
     ),
     (
         "radiologist quality-reviewer",
@@ -236,16 +236,18 @@ fn every_route_admits_exactly_its_roles() {
     let readers = |path: &str| if path == "/studies" { STUDY_SEARCH } else { IMAGES };
     let dicomweb = DICOMWEB.split(' ').map(|path| (readers(path), format!("GET /dicom-web{path}")));
     let pages = below("/console", &[(IMAGES, "GET /status, POST /fetch"), (PATIENTS, "POST /history")]);
+    let senders = Vec::from_iter(clients.iter().map(|(_, client)| client));
     for (allowed, route) in dicomweb.chain(below("/dicom-web", &[UPLOADS])).chain(pages).chain(api) {
         let (method, path) = route.split_once(' ').expect("a method and a path");
-        for (who, client) in &clients {
+        let body = (method != "GET").then(|| json!({}));
+        let replies = Client::send_each(&senders, method, &path.replace(['{', '}'], ""), body.as_ref());
+        for ((who, _), reply) in clients.iter().zip(replies) {
             let is_person = !["token", "anonymous"].contains(who);
             let expected = match allowed.split(' ').any(|name| name == *who || (name == ANY_PERSON && is_person)) {
                 true => None,
                 false if *who == "anonymous" => Some((401, "auth.required".to_owned())),
                 false => Some((403, "auth.forbidden".to_owned())),
             };
-            let reply = client.send(method, &path.replace(['{', '}'], ""), (method != "GET").then_some(&json!({})));
             let refusal = [401, 403].contains(&reply.status).then(|| (reply.status, reply.code()));
             assert_eq!(refusal, expected, "{route} as {who}: {}", reply.text);
             assert!(reply.status < 500 && reply.status != 405, "{route} as {who}: {} {}", reply.status, reply.text);

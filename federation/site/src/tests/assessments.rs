@@ -8,7 +8,7 @@ use tessera_federation::machine;
 use tessera_federation::wire::v2;
 use tessera_policy::{SensitiveMark, VisibilityClass};
 
-use super::harness::{A, B, EXAMINED, REGULATOR, World, error_code, examined, ok, patient, ready};
+use super::harness::{A, B, EXAMINED, REGULATOR, World, error_code, examined, ok, paged, patient, ready};
 use crate::catalogue::Description;
 use crate::features::assessment::{Assessment, MappingChange, MappingTarget};
 use crate::features::policy::PolicyDocument;
@@ -182,4 +182,21 @@ fn a_marked_study_publishes_no_items() {
     ok(world[A].access.sensitivity.set_override(&world[A].caller(), EXAMINED, Some(class), "the patient asked"));
     world.publish(A);
     assert!(published(&world, EXAMINED).unwrap().items.is_empty());
+}
+
+#[test]
+fn a_days_list_is_filtered_and_then_paged_with_the_newest_check_first() {
+    let world = World::with_assessed_study();
+    for uid in ["1.3.2", "1.3.1", "1.3.3"] {
+        world.executor.advance(1_000);
+        world[A].store_quiet(examined(uid, 1, "胸部CT平扫"));
+        world.publish(A);
+    }
+    let (review, caller, day) = (&world[A].quality.review, world[A].caller(), tessera_clinical::Day::parse("20260520"));
+    let listed = |is_checked: bool| {
+        let all = paged(|paging| ok(review.page(&caller, day, |it| it.is_some() == is_checked, paging)));
+        Vec::from_iter(all.into_iter().map(|it| it.0.description.study))
+    };
+    assert_eq!(listed(true), ["1.3.3", "1.3.1", "1.3.2", EXAMINED]);
+    assert!(listed(false).is_empty());
 }

@@ -135,3 +135,16 @@ fn a_siblings_cases_do_not_fill_the_pages_of_a_review_queue() {
     let listed = paged(|paging| ok(service.queue_page(&officer, true, paging)));
     assert_eq!(Vec::from_iter(listed.iter().map(Case::id)), [3, 4, 5, 2, 1, 0].map(|at| own[at]));
 }
+
+#[test]
+fn a_long_history_offers_its_newest_studies_and_counts_the_others() {
+    let world = World::with_study();
+    for year in 1900..2003 {
+        let study = image(&format!("1.3.{year}"), 1);
+        world[A].store_quiet(Description { patient_id: "2".into(), study_date: format!("{year}0101"), ..study });
+    }
+    let case = open(&world, B, 2);
+    let dates = case.offered().iter().map(|it| it.study_date.clone());
+    assert!(dates.eq((1903..2003).rev().map(|year| format!("{year}0101"))));
+    assert!(matches!(case.answer, Answer::Offered { withheld: 3, .. }));
+}

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tessera_policy::UnlinkedReason;
 
-use super::harness::{A, B, World, identifier, image, study_of};
+use super::harness::{A, B, World, identifier, image, image_of, study_of};
 use crate::catalogue::Description;
 use crate::features::history::Gap;
 use crate::features::identity::{CrosswalkReport, RowWarning};
@@ -109,4 +109,19 @@ fn pairing_two_patient_ids_warns_until_both_have_the_document() {
     assert!(warns(&[pair, RESIDENT]));
     assert!(warns(&[pair]));
     assert!(!warns(&[pair, "TRIAL,2,resident,110101199003070003"]));
+}
+
+#[test]
+fn uploaded_outside_studies_displace_no_issuer() {
+    let world = World::new();
+    for number in 100..400 {
+        world[A].store_quiet(image_of(&format!("1.3.{number}"), &format!("OUTSIDE-{number}"), &format!("D{number}")));
+    }
+    world[A].store_quiet(image_of("1.4.1", "PACS", "00731"));
+    for (typed, issuer) in [("00731", "PACS@"), ("D399", "OUTSIDE-399@")] {
+        let found = world[A].identity.input.parse(typed).expect("one patient");
+        assert!(found.issuer().as_str().starts_with(issuer), "{typed}");
+    }
+    let warnings = load(&world, &["PACS,731,resident,110101199003070003"]).warnings;
+    assert!(matches!(warnings[..], [(_, RowWarning::LostZeros { .. })]), "{warnings:?}");
 }

@@ -347,3 +347,15 @@ fn removing_a_wrong_link_stops_an_acceptance_and_alerts_to_an_earlier_one() {
         assert!(check().prompt.is_none());
     }
 }
+
+#[test]
+fn a_check_lists_every_related_study_of_a_long_history() {
+    let world = World::with_assessed_study();
+    let before = check(&world, B, "CT-CHEST").candidates.len();
+    for number in 0..52 {
+        world[A].store_quiet(examined(&format!("1.3.{number}"), 1, "胸部CT平扫"));
+    }
+    world.publish(A);
+    let checked = check(&world, B, "CT-CHEST");
+    assert_eq!((checked.candidates.len(), checked.prompt.is_some()), (before + 52, true));
+}

@@ -8,18 +8,26 @@ use tessera_site::catalogue::copies::{self, CopyState};
 use tessera_site::catalogue::{self, StudyRecord};
 use tessera_site::features::audit::Concerning;
 
-use super::{QueryError, cancellation, listing};
+use super::attributes::Level;
+use super::candidates::Candidates;
+use super::{Query, QueryError, cancellation, listing};
 use crate::Archive;
 use crate::access::Access;
 
-/// Returns those of the archive's `limit` newest studies that the caller may see.
+/// Returns the `limit` newest of the archive's studies that the caller may see.
 pub async fn latest_studies(access: &Arc<Access>, limit: usize) -> Result<Vec<StudyRecord>, QueryError> {
     let reader = access.clone();
-    let studies: Vec<StudyRecord> = cancellation::run(move |_| {
-        let mut uids = catalogue::studies_by_date(reader.view(), "", "99999999", limit)?;
-        uids.retain(|(_, uid)| !catalogue::declared::is_deleted(reader.view(), uid).unwrap_or(false));
-        let records: Result<Vec<_>, _> = uids.iter().map(|(_, uid)| catalogue::study(reader.view(), uid)).collect();
-        Ok(records?.into_iter().flatten().filter(|study| reader.may_see(study)).collect())
+    let studies: Vec<StudyRecord> = cancellation::run(move |cancellation| {
+        let (view, mut studies) = (reader.view(), Vec::new());
+        let mut candidates = Candidates::new(view, &Query::default(), Level::Study)?;
+        while studies.len() < limit
+            && let Some(it) = candidates.next(reader.archive(), cancellation)?
+        {
+            if !catalogue::declared::is_deleted(view, &it.uid)? {
+                studies.extend(catalogue::study(view, &it.uid)?.filter(|study| reader.may_see(study)));
+            }
+        }
+        Ok(studies)
     })
     .await?;
     listing::record(access, studies.iter().map(Concerning::filed).collect()).await?;

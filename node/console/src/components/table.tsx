@@ -53,6 +53,14 @@ interface Page<Row> {
   truncated: boolean;
 }
 
+const identity = (row: unknown) => (row as { id?: string }).id ?? JSON.stringify(row);
+
+/** When a list changes, a later page may repeat a row. It keeps its first place, with its newest content. */
+function distinctRows<Row>(pages: Page<Row>[] = [], keyOf: (row: Row) => string = identity): Row[] {
+  const keyed = pages.flatMap(page => [...uniqueKeys(page.items, keyOf)]);
+  return [...new Map(keyed.map(([row, key]) => [key, row])).values()];
+}
+
 export function usePages<Row>(
   queryKey: unknown[],
   read: (params: { query: { cursor?: string } }) => Promise<Page<Row>>,
@@ -65,10 +73,10 @@ export function usePages<Row>(
     initialPageParam: undefined as string | undefined,
     getNextPageParam: page => page.next,
   });
-  return { query, rows: query.data?.pages.flatMap(page => page.items) ?? [] };
+  return { query, rows: distinctRows(query.data?.pages) };
 }
 
-type Pages<Row> = ReturnType<typeof usePages<Row>>;
+export type Pages<Row> = ReturnType<typeof usePages<Row>>;
 
 export function PageControls<Row>({ pages: { query }, whyTruncated }: { pages: Pages<Row>; whyTruncated?: string }) {
   const { t } = useText();
@@ -85,9 +93,10 @@ export function PagedTable<Row extends object>(
   props: Props<Row> & { pages: Pages<Row>; keyOf?: (row: Row) => string; whyTruncated?: string },
 ) {
   const { pages, whyTruncated, ...table } = props;
+  const rows = distinctRows(pages.query.data?.pages, table.keyOf);
   return (
     <div className="stack">
-      {!pages.query.isLoadingError && <DataTable rows={pages.rows} loading={pages.query.isLoading} {...table} />}
+      {!pages.query.isLoadingError && <DataTable rows={rows} loading={pages.query.isLoading} {...table} />}
       <PageControls pages={pages} whyTruncated={whyTruncated} />
     </div>
   );

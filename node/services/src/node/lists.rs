@@ -5,7 +5,7 @@ use tessera_api::algorithms::AlgorithmJob;
 use tessera_api::lists::ListApi;
 use tessera_api::merges::{MergeSearch, PatientMerge};
 use tessera_api::paging::{Page, Window};
-use tessera_api::quality::Assignment;
+use tessera_api::quality::{Assignment, StudyQuality};
 use tessera_api::referrals::{ReferralSearch, ReferralSummary};
 use tessera_api::{Error, Result};
 use tessera_site::catalogue::algorithms::Task;
@@ -45,6 +45,16 @@ impl ListApi for Context {
         let undelivered = service.undelivered()?;
         let items = found.items.iter().map(|it| self.operations.referral_summary(it, undelivered.get(&it.id())));
         Ok(page(items, found.next))
+    }
+
+    async fn quality_pages(
+        &self,
+        date: Option<String>,
+        result: Option<String>,
+        window: Window,
+    ) -> Result<Page<StudyQuality>> {
+        let (items, next) = self.operations.quality_page(date, result, paging(&window)?).await?;
+        Ok(page(items, next))
     }
 
     async fn algorithm_result_pages(&self, window: Window) -> Result<Page<AlgorithmJob>> {

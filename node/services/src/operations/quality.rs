@@ -3,17 +3,20 @@
 use tessera_api::Result;
 use tessera_api::quality::{GivenGrade, NewGrade, QualityApi, QualityFinding, SeriesDose, StudyQuality};
 use tessera_base::time::rfc3339;
-use tessera_clinical::Day;
 use tessera_clinical::dose::Dose;
 use tessera_clinical::mapping::Mapping;
+use tessera_clinical::{Day, Outcome};
 use tessera_site::catalogue::Phase;
 use tessera_site::features::assessment::{Inspection, Reviewed};
+use tessera_site::message;
+use tessera_site::store::{Cursor, Paging};
 
 use super::catalogue::ItemNames;
 use super::{InvalidField, Operations, parse_field};
 
 pub(super) fn parse_day(field: &'static str, text: &str) -> Result<Day, InvalidField> {
-    Day::parse(text).ok_or_else(|| InvalidField::new(field, format!("{field}: write the date as YYYY-MM-DD")))
+    Day::parse(text)
+        .ok_or_else(|| InvalidField::new(field, message!("{field}: write the date as YYYY-MM-DD").carried()))
 }
 
 fn dose_shown(Dose { series_number, quantity, least, greatest }: Dose) -> SeriesDose {
@@ -70,6 +73,23 @@ fn shown((study, assessment): Reviewed, doses: Vec<Dose>, names: &ItemNames) -> 
 }
 
 impl Operations {
+    pub(crate) async fn quality_page(
+        &self,
+        date: Option<String>,
+        result: Option<String>,
+        paging: Paging,
+    ) -> Result<(Vec<StudyQuality>, Option<Cursor>)> {
+        let day = date.filter(|it| !it.trim().is_empty()).map(|date| parse_day("date", &date)).transpose()?;
+        if !matches!(result.as_deref(), None | Some("pass" | "warning" | "fail" | "unchecked")) {
+            return Err(InvalidField::new("result", "use pass, warning, fail or unchecked").into());
+        }
+        let is_wanted =
+            |it: Option<Outcome>| result.as_deref().is_none_or(|name| name == it.map_or("unchecked", Into::into));
+        let page = self.answer(self.site.quality.review.page(&self.caller(), day, is_wanted, paging).await)?;
+        let names = self.item_names();
+        Ok((page.items.into_iter().map(|it| self.quality_shown(it, &names)).collect::<Result<_>>()?, page.next))
+    }
+
     fn quality_shown(&self, reviewed: Reviewed, names: &ItemNames) -> Result<StudyQuality> {
         let doses = self.answer(self.site.quality.assessor.doses(&reviewed.0.description.study))?;
         Ok(shown(reviewed, doses, names))
@@ -78,10 +98,7 @@ impl Operations {
 
 impl QualityApi for Operations {
     async fn quality_list(&self, date: Option<String>) -> Result<Vec<StudyQuality>> {
-        let day = date.filter(|it| !it.trim().is_empty()).map(|date| parse_day("date", &date)).transpose()?;
-        let (listed, names) =
-            (self.answer(self.site.quality.review.list(&self.caller(), day).await)?, self.item_names());
-        listed.into_iter().map(|it| self.quality_shown(it, &names)).collect()
+        Ok(self.quality_page(date, None, Paging::ALL).await?.0)
     }
 
     async fn study_quality(&self, study: String, again: Option<bool>) -> Result<StudyQuality> {

@@ -97,10 +97,10 @@ fn the_example_gets_a_study_once_across_kills_and_its_overlay_awaits_a_doctor() 
     assert_eq!(algorithm.log().matches("segmenting 8 images").count(), 1, "{}", algorithm.log());
 }
 
-#[test]
-fn large_pictures_from_a_pacs_stay_out_of_their_study_across_a_rebuild() {
-    let (scratch, port) = (Scratch::new(), free_port().to_string());
-    let mut node = started(&scratch);
+/// A node with one study that awaits an algorithm, and the device FORWARDER.
+fn awaiting_results(scratch: &Scratch) -> Node {
+    let port = free_port().to_string();
+    let mut node = started(scratch);
     let path = |name: &str| scratch.path().join(name).display().to_string();
     Phantom::generate(scratch.path(), &[node.seat.issuer], &["--patients", "1", "--slices", "8"]);
     python("algorithm_samples.py", &[path("phantom/SITEA"), path("")]).success();
@@ -108,6 +108,28 @@ fn large_pictures_from_a_pacs_stay_out_of_their_study_across_a_rebuild() {
     node.run(&["ae", "add", "FORWARDER", "--address", "127.0.0.1", "--allow", "store"]).success();
     node.run(&["import", "--wait", &path("phantom/SITEA")]).success();
     node.process().wait_for_log("failed to send a study to an algorithm", WORK_DEADLINE);
+    node
+}
+
+#[test]
+fn the_unpaged_list_of_results_says_that_it_is_cut() {
+    let scratch = Scratch::new();
+    let node = awaiting_results(&scratch);
+    let (port, folder) = (node.dicom.to_string(), scratch.path().join("many").display().to_string());
+    dcmtk("storescu", &["-aet", "FORWARDER", "-aec", "TESSERA", "+sd", "127.0.0.1", &port, &folder]).success();
+    let doctor = Client::new_user(&node, "doctor", &["--role", "radiologist"]);
+    let paged = || doctor.get("/api/v1/algorithm-results/pages?limit=500").json()["items"].as_array().map(Vec::len);
+    wait_until("every series is held", WORK_DEADLINE, || paged().filter(|it| *it == 101));
+    let listed = doctor.get("/api/v1/algorithm-results").json();
+    let marks = Vec::from_iter(listed.as_array().expect("a list").iter().map(|it| it["truncated"] == true));
+    assert_eq!(marks, [vec![false; 99], vec![true]].concat());
+}
+
+#[test]
+fn large_pictures_from_a_pacs_stay_out_of_their_study_across_a_rebuild() {
+    let scratch = Scratch::new();
+    let mut node = awaiting_results(&scratch);
+    let path = |name: &str| scratch.path().join(name).display().to_string();
     for name in ["titled.dcm", "unmarked.dcm"] {
         dcmtk("storescu", &["-aet", "FORWARDER", "-aec", "TESSERA", "127.0.0.1", &node.dicom.to_string(), &path(name)])
             .success();

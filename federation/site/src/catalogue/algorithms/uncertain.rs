@@ -18,8 +18,6 @@ use crate::catalogue::{
 
 /// In place of an algorithm's ID, for a known result that has come back. It counts in no version's figures.
 const RETURNED: &str = "returned";
-/// The newest held series that a change of settings applies to.
-const REVIEWED_MAX: usize = 10_000;
 
 fn series_hash(it: &Description) -> [u8; 32] {
     *blake3::hash(it.series.as_bytes()).as_bytes()
@@ -99,7 +97,7 @@ pub(super) fn has_early(view: &dyn View, study: &str) -> Result<bool> {
 
 /// Queues a site's studies with held series, whose sources may have become trusted.
 pub(crate) fn review_held(view: &dyn View, site: &SiteId, batch: &mut Batch) -> Result<()> {
-    let undecided = last_jobs(view, &key(b'u', site.as_str(), &[Task::Diagnosis as u8]), REVIEWED_MAX)?;
+    let undecided = last_jobs(view, &key(b'u', site.as_str(), &[Task::Diagnosis as u8]), usize::MAX)?;
     undecided.iter().filter(|it| it.is_uncertain()).for_each(|it| Backlog::RESULTS.insert(batch, &it.study));
     Ok(())
 }

@@ -70,3 +70,22 @@ fn an_alarm_ticket_needs_a_present_account_of_this_node() {
     alliance.pass(31 * 24 * 60);
     assert_eq!(service.alarm(&valid).unwrap(), None);
 }
+
+#[test]
+fn alerts_beyond_the_limit_are_counted_and_critical_findings_are_always_listed() {
+    let alliance = Alliance::new();
+    let first = |user: &str, limit: usize| {
+        let (service, caller) = alliance.user(user);
+        let (listed, more) = service.first_alerting(&caller, limit);
+        (listed.len(), more)
+    };
+    let id = assigned(&alliance);
+    alliance.read("chest", &id);
+    assert_eq!([first("doctor", 1), first("doctor", 0)], [(1, [0, 0]), (0, [1, 0])]);
+    alliance[CLINIC].store_quiet(super::scan(CHEST, 2, "胸部CT平扫"));
+    alliance.register(CLINIC);
+    alliance.settle();
+    assert_eq!([first("chest", 1), first("chest", 0)], [(1, [0, 0]), (0, [0, 1])]);
+    raise(&alliance, &id);
+    assert_eq!([first("doctor", 0), first("chest", 0)], [(1, [0, 0]); 2]);
+}

@@ -51,6 +51,7 @@ export function Devices() {
       {echo.isSuccess && <Notice type="success" title={t('deviceAnswered', { title: echo.variables, ms: echo.data.elapsed_ms })} />}
       <PagedTable
         pages={pages}
+        keyOf={row => row.title}
         columns={[
           ['aeTitle', row => row.title],
           ['deviceAddress', row => <>{row.address} {row.tls && <span className="tag good">TLS</span>}</>],

@@ -77,6 +77,7 @@ function Orders() {
   return (
     <PagedTable
       pages={pages}
+      keyOf={row => [row.site, row.placer_number, row.accession, row.procedure, row.study_uid].join('/')}
       columns={[
         ['accession', row => row.accession],
         ['patient', row => <>{formatName(row.patient_name)}<p className="muted">{formatId(row.patient)}</p></>],

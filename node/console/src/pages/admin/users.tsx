@@ -25,6 +25,7 @@ export function Users() {
       </div>
       <PagedTable
         pages={pages}
+        keyOf={row => row.name}
         columns={[
           ['userName', row => row.name],
           ['displayName', row => row.display_name],

@@ -25,14 +25,13 @@ const rowClassName = (row: Summary) => (row.overdue && isOpen(row) ? 'overdue' :
 
 function useCases(list: List, all: boolean, filter: Filter) {
   const [held, setHeld] = useState<Schema['HeldReading'][]>([]);
-  const { query, rows } = usePages([CASES, list, all, filter], async ({ query: { cursor } }) => {
+  const pages = usePages([CASES, list, all, filter], async ({ query: { cursor } }) => {
     const body = { list, all, filter, cursor: cursor ? Number(cursor) : undefined };
     const { items, next, held = [] } = await call(api.POST('/consultations/search', { body, ...BACKGROUND }));
     if (!cursor) setHeld(held);
     return { items, next: next?.toString(), truncated: false };
   });
-  // A case can move between two pages while they are read.
-  return { held, pages: { query, rows: [...new Map(rows.map(row => [row.id, row])).values()] } };
+  return { held, pages };
 }
 
 function CaseList({ list }: { list: List }) {

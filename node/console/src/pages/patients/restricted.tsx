@@ -47,6 +47,7 @@ function Answer({ site, siteName }: { site: string; siteName: string }) {
   return (
     <div className="stack">
       {query.isFetching && <Spin />}
+      {query.data?.some(it => it.truncated) && <Notice type="warning" title={t('offersCut', { count: query.data.length, site: siteName })} />}
       {query.error ? <Refusal error={query.error} source={{ site, siteName, isRestricted: true }} retry={retry} />
         : query.data?.length ? <OfferedStudies studies={query.data} onOpen={open} />
         : query.data && (

@@ -1,12 +1,10 @@
 // This hospital's recent studies with their technical results, kept current for the technologist.
-import { useQuery } from '@tanstack/react-query';
 import { Button, Input, Select } from 'antd';
 import { useState } from 'react';
 import { useNames } from '../../api/catalogue';
 import { api, BACKGROUND, call } from '../../api/client';
 import { GradeTag, ResultTag } from '../../components/assessment';
-import { Loaded } from '../../components/feedback';
-import { DataTable, PAGINATION } from '../../components/table';
+import { PagedTable, type Pages, usePages } from '../../components/table';
 import { formatDate, formatName } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
@@ -20,13 +18,11 @@ export function Quality() {
   const [date, setDate] = useState('');
   const [result, setResult] = useState<string>();
   const [open, setOpen] = useState<Study>();
-  const query = useQuery({
-    queryKey: [QUALITY_LIST, date],
-    queryFn: () => call(api.GET('/quality/studies', { params: { query: { date: date || undefined } }, ...BACKGROUND })),
-    refetchInterval: POLL_MS,
-    enabled: !useSession().isLocked,
-  });
-  const matches = (study: Study) => !result || (study.result ?? 'unchecked') === result;
+  const pages = usePages(
+    [QUALITY_LIST, date, result],
+    ({ query }) => call(api.GET('/quality/studies/pages', { params: { query: { ...query, date: date || undefined, result } }, ...BACKGROUND })),
+    { refetchInterval: POLL_MS, enabled: !useSession().isLocked },
+  );
   return (
     <>
       <QualityFindings />
@@ -38,21 +34,20 @@ export function Quality() {
         <Select className="filter" allowClear aria-label={t('technicalResult')} placeholder={t('technicalResult')} options={options('qualityResult')} onChange={setResult} />
         <p className="muted">{t(date ? 'qualityOfDate' : 'qualityRecent')}</p>
       </div>
-      <Loaded query={query}>{studies => <Studies studies={studies.filter(matches)} onOpen={setOpen} />}</Loaded>
+      <Studies pages={pages} onOpen={setOpen} />
       {open && <StudyDialog first={open} onClose={() => setOpen(undefined)} />}
     </>
   );
 }
 
-function Studies({ studies, onOpen }: { studies: Study[]; onOpen: (study: Study) => void }) {
+function Studies({ pages, onOpen }: { pages: Pages<Study>; onOpen: (study: Study) => void }) {
   const { t } = useText();
   const { namesOf } = useNames();
   return (
-    <DataTable
-      rows={studies}
+    <PagedTable
+      pages={pages}
       keyOf={row => row.study_uid}
       rowClassName={row => (row.result === 'fail' && !row.grade ? 'overdue' : '')}
-      pagination={PAGINATION}
       columns={[
         ['patient', row => <div className="slim">{formatName(row.patient_name)}<p className="muted">{row.patient_id}</p></div>],
         ['study', row => (

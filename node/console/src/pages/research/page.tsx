@@ -93,6 +93,7 @@ function Studies({ project: { id, holders } }: { project: Project }) {
       <Failure error={save.error} />
       <PagedTable
         pages={pages}
+        keyOf={row => `${row.holder}/${row.study}`}
         columns={[
           ['researchPseudonym', row => <><code>{row.pseudonym}</code><p className="muted">{holders.find(it => it.site === row.holder)?.site_name}</p></>],
           ['researchDate', row => formatDate(row.date)],

@@ -96,12 +96,28 @@ async fn respond<T: Send + 'static>(
     })
     .await?;
     let mut response = (StatusCode::OK, [(header::CONTENT_TYPE, "application/dicom+json")], body).into_response();
-    for warning in warnings.iter().take(WARNINGS_MAX) {
-        if let Ok(value) = HeaderValue::from_str(&warning_header(warning)) {
+    for text in warning_headers(warnings) {
+        if let Ok(value) = HeaderValue::from_str(&text) {
             response.headers_mut().append(header::WARNING, value);
         }
     }
     Ok(response)
+}
+
+/// A long history can have a warning for each study, and those must not displace the news that the list is incomplete.
+fn warning_headers(mut warnings: Vec<Warning>) -> Vec<String> {
+    let mut omission = None;
+    if warnings.len() > WARNINGS_MAX {
+        warnings.sort_by_key(|it| match it {
+            Warning::Linked { .. } => 3,
+            Warning::Collision { .. } => 2,
+            Warning::HistoryIncomplete(_) => 1,
+            _ => 0,
+        });
+        let count = warnings.split_off(WARNINGS_MAX - 1).len();
+        omission = Some(format!("299 tessera \"{count} further warnings were omitted\""));
+    }
+    warnings.iter().map(warning_header).chain(omission).collect()
 }
 
 /// A Warning header (RFC 7234 section 5.5). Headers are ASCII: other characters are percent-encoded.
@@ -116,4 +132,18 @@ fn warning_header(warning: &Warning) -> String {
         }
     }
     format!("299 tessera \"{plain}\"")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_about_single_studies_do_not_hide_that_a_list_is_incomplete() {
+        let linked = (0..20).map(|number| Warning::Linked { study: format!("1.{number}"), link: "a row".into() });
+        let gaps = [Warning::HistoryIncomplete("no keys".into()), Warning::MoreResults { next_offset: 10 }];
+        let headers = warning_headers(linked.chain(gaps.clone()).collect());
+        assert!(gaps.iter().all(|it| headers.contains(&warning_header(it))), "{headers:?}");
+        assert_eq!(headers[WARNINGS_MAX - 1..], ["299 tessera \"7 further warnings were omitted\""]);
+    }
 }

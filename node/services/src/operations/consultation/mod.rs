@@ -60,13 +60,13 @@ fn parse_choice<T: FromStr>(field: &'static str, text: &str, choices: &str) -> R
     let parse = |text: &str| {
         text.replace(['_', ' '], "-")
             .parse()
-            .map_err(|_| InvalidField::new(field, format!("{field} must be {choices}")))
+            .map_err(|_| InvalidField::new(field, message!("{field} must be {choices}").carried()))
     };
     Some(text.trim()).filter(|text| !text.is_empty()).map(parse).transpose()
 }
 
 fn parse_expert(text: &str) -> Result<(SiteId, String), InvalidField> {
-    let invalid = || InvalidField::new("experts", format!("write an expert as USER@SITE, not {text}"));
+    let invalid = || InvalidField::new("experts", message!("write an expert as USER@SITE, not {text}").carried());
     let (user, site) = text.trim().rsplit_once('@').ok_or_else(invalid)?;
     Ok((site.parse().map_err(|_| invalid())?, tessera_policy::UserId::parse(user).map_err(|_| invalid())?.to_string()))
 }

@@ -31,7 +31,6 @@ pub(super) const ORDER_CHARS_MAX: usize = 1_000;
 const LOOKUP_WAIT: Duration = Duration::from_secs(5);
 /// An order entry system asks at every keystroke and again at signing. Within this time that is one prompt.
 pub(super) const SAME_PROMPT_MS: u64 = DAY_MS;
-const CANDIDATES_MAX: usize = 50;
 const LINKS_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
@@ -357,7 +356,6 @@ impl OrderChecks {
             candidates.push(Candidate { study, obstacles: judged.obstacles });
         }
         candidates.sort_by_key(|it| (!it.obstacles.is_empty(), Reverse(it.study.date)));
-        candidates.truncate(CANDIDATES_MAX);
         Ok(candidates)
     }
 

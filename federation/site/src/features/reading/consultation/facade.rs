@@ -138,6 +138,7 @@ forward! {
         fn alerts(caller: &Caller, case: &Case) -> BTreeSet<Alert>;
         fn row_alerts(caller: &Caller, case: &Case) -> BTreeSet<Alert>;
         fn alerting(caller: &Caller) -> Vec<Arc<Case>>;
+        fn first_alerting(caller: &Caller, limit: usize) -> (Vec<Arc<Case>>, [u32; 2]);
         fn pressing(caller: &Caller, list: List) -> Vec<Arc<Case>>;
         fn page(caller: &Caller, list: List, is_all: bool, cursor: Option<u64>) -> Result<CasePage>;
         fn search(caller: &Caller, list: List, is_all: bool, cursor: Option<u64>, filter: &CaseFilter)

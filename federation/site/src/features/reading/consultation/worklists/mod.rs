@@ -220,6 +220,17 @@ impl Worklists {
         cases.into_iter().map(|(_, case)| case).collect()
     }
 
+    /// The first `limit` of [`Self::alerting`], and every critical finding. Of the other cases, it counts the site's
+    /// requests, and then those that are no open assignment of the caller.
+    pub fn first_alerting(&self, caller: &Caller, limit: usize) -> (Vec<Arc<Case>>, [u32; 2]) {
+        let mut cases = self.alerting(caller);
+        let critical = cases.partition_point(|it| self.alerts(caller, it).first() <= Some(&Alert::Critical));
+        let unlisted = cases.split_off(critical.max(limit).min(cases.len()));
+        let (requested, mut assigned): (Vec<_>, Vec<_>) = unlisted.iter().partition(|it| it.is_requested_by(caller));
+        assigned.retain(|it| it.assignment_to(caller).is_none_or(|it| !it.is_open()));
+        (cases, [requested.len() as u32, assigned.len() as u32])
+    }
+
     /// The cases of a list that are open or need attention: critical findings, and then the earliest deadline first.
     pub fn pressing(&self, caller: &Caller, list: List) -> Vec<Arc<Case>> {
         let mut cases = if list == List::Pool { self.pooled(caller).unwrap_or_default() } else { self.book.active() };
