@@ -41,9 +41,9 @@ fn disputed_report(scene: &mut Scene) -> Vec<Probe> {
     scene.activate_protocol_3();
     signatures::certify(scene, B, "auditor@hospital-b".into());
     sign(scene, &expert, &id);
-    ok(scene[B].exchange.consultations.signing.signing_round());
-    scene.settle_cases();
     let case = ok(service.appraise(&doctor, &id, Appraisal::Dispute, "漏诊"));
+    // Last, because a signature is random, and so are the IDs of the entries after it.
+    ok(scene[B].exchange.consultations.signing.signing_round());
     scene.settle_cases();
     service.outcomes(&doctor).unwrap();
     service.figures.send_tally().unwrap();
