@@ -56,6 +56,9 @@ export const templatesIn = file =>
     .map(it => unescaped(it[2]))
     .filter(text => /\p{L}/u.test(shapeOf(text)));
 
+/** The format strings of `require!`, which makes a message too. */
+const REQUIRED = /\brequire!\([^;"]*,\s*"((?:[^"\\]|\\.)*)"/gs;
+
 /** The texts of one file. Those of coded errors are left out: the code's own translation says the same. */
 export function textsIn(file) {
   const source = file.replace(CODED_ENUM, '').replace(TABLES, '');
@@ -77,6 +80,7 @@ export function serverTexts(root) {
   return {
     codes: [...new Set(files.flatMap(([, file]) => codesIn(file)))],
     columns: shown.flatMap(([, file]) => [...file.matchAll(CSV_HEADER)].flatMap(it => it[1].match(/\w+/g))),
+    required: files.flatMap(([, file]) => [...file.matchAll(REQUIRED)].map(it => unescaped(it[1]))),
     strings: files.flatMap(([, file]) => stringsIn(file).map(it => unescaped(it[2]))),
     templates: files.flatMap(([path, file]) => templatesIn(file).map(text => ({ path, text }))),
     texts: shown.flatMap(([path, file]) => textsIn(file).map(text => ({ path, text }))),

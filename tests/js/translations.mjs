@@ -20,6 +20,7 @@ const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, i
 const FOR_PROGRAMS = /^(cds|fhir|intake)\./;
 /** One sentence serves all errors of these areas. */
 const ALIKE = /^(storage|lookup|request)\./;
+const PARSED_COUNT = 129;
 const SAMPLES = { count: '7', phrase: 'retry later', refusal: 'retry later', list: 'sex', known: 'added', text: 'X', word: 'X' };
 
 const CASES = [
@@ -49,7 +50,7 @@ assert.deepEqual(textsIn('warn!("for the log"); Error::refused(format!("a new {t
 assert.deepEqual(codesIn('#[strum(prefix = "a.")]\nenum A {\n    NewCode(u8),\n}'), ['a.new_code']);
 assert.deepEqual(templatesIn('message!("{a}: {}", message!("to {b}")); format!("at {c}")'), ['to {b}']);
 
-const { codes, columns, strings, templates, texts } = serverTexts(root);
+const { codes, columns, required, strings, templates, texts } = serverTexts(root);
 const [messages, commands, indirect, errors] = ['messages', 'commands', 'indirect', 'errors'].map(name => rowsOf(readFileSync(join(catalogue, `${name}.txt`), 'utf8')));
 const repeated = values => values.filter((it, at) => values.indexOf(it) !== at);
 const shapesOf = (...files) => files.flat().map(([, english = '']) => shapeOf(english));
@@ -67,6 +68,14 @@ for (const [code, english = '', chinese = '', ...rest] of rows) {
   expect(english && !rest.length && /[^ -~]/.test(chinese), `${code} needs one English and one Chinese text`);
   expect(placeholders(english.replace(/\{\w+\}/g, () => `{${++position}}`)) === placeholders(chinese), `${code} loses a parameter`);
 }
+
+// A template has its code if a macro makes it or `Message::entry` names it. The others are pinned, by reason.
+const made = new Set([...templates.map(it => it.text), ...required].map(shapeOf));
+const parsed = messages.filter(([code, english]) => english.includes('{') && !made.has(shapeOf(english)) && !strings.includes(code)).map(([code]) => code);
+const pinned = readFileSync(new URL('parsed_templates.txt', import.meta.url), 'utf8').replace(/^#.*/gm, '').match(/\S+/g);
+for (const code of parsed) expect(pinned.includes(code), `${code} is sent without its code: make it with message!`);
+for (const code of pinned) expect(parsed.includes(code), `${code} is no longer parsed: delete it from parsed_templates.txt`);
+expect(pinned.length === PARSED_COUNT, `parsed_templates.txt has ${pinned.length} codes, not ${PARSED_COUNT}: it may only shrink, and PARSED_COUNT with it`);
 
 const internal = JSON.parse(readFileSync(new URL('internal_texts.json', import.meta.url), 'utf8'));
 for (const { path, text } of texts) expect(isKnown(path, text) || internal.includes(shapeOf(text)), `${path}: the catalogue lacks ${JSON.stringify(shapeOf(text))}`);

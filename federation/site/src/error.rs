@@ -44,6 +44,7 @@ use crate::message;
 use crate::patient_keys::KeyError;
 use crate::ports::ImageError;
 use crate::store::VaultError;
+use crate::text::Coded;
 
 pub type Result<T, E = SiteError> = std::result::Result<T, E>;
 
@@ -115,8 +116,8 @@ pub enum SiteError {
 pub enum InputError {
     #[error("{}", message!("you cannot act for the site {_0} at this node"))]
     ForeignCaller(SiteId),
-    #[error(transparent)]
-    InvalidIdentifier(#[from] IdentifierError),
+    #[error("{}", _0.coded())]
+    InvalidIdentifier(IdentifierError),
     #[error(transparent)]
     InvalidUid(#[from] UidError),
     #[error(transparent)]
@@ -145,7 +146,7 @@ pub enum InputError {
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "storage.", serialize_all = "snake_case")]
 pub enum StorageError {
-    #[error(transparent)]
+    #[error("{}", _0.coded())]
     DiskFull(EngineError),
     #[error(transparent)]
     DiskFailed(EngineError),
@@ -257,6 +258,13 @@ impl SiteError {
 
     pub(crate) fn inconsistent(what: &'static str) -> Self {
         StorageError::Inconsistent(what).into()
+    }
+}
+
+// `#[from]` would also make it the source, and a chain of causes would state it twice.
+impl From<IdentifierError> for InputError {
+    fn from(error: IdentifierError) -> Self {
+        Self::InvalidIdentifier(error)
     }
 }
 

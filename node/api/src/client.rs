@@ -76,5 +76,5 @@ async fn exchange(
         }
     }
     driver.abort();
-    bail!("the node's response is incomplete (HTTP {status}); see its log")
+    bail!(message!("the node's response is incomplete (HTTP {status}); see its log"))
 }

@@ -8,6 +8,8 @@ use crate::operation::operations;
 use crate::patient_request::PatientRequest;
 use crate::states::states;
 
+use tessera_site::text::Message;
+
 operations! {
     /// Recording, listing and revoking consents.
     pub trait ConsentApi {
@@ -135,10 +137,16 @@ pub struct ConsentDone {
     /// After the revocation of a denial: whether access is open again, as a sentence.
     #[serde(default)]
     pub access: Option<String>,
+    #[serde(default)]
+    #[schema(value_type = Option<crate::message::MessageSchema>)]
+    pub coded_access: Option<Message>,
     /// The denial that was recorded because another site recorded the consent; figures above are the denial's.
     pub denial: Option<String>,
     /// What was not done, and who can do it.
     pub undone: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_undone: Vec<Message>,
     /// After an opt-out: the same denial under the patient's other identity numbers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub other_denials: Vec<String>,

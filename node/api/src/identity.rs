@@ -81,6 +81,9 @@ pub struct IdentityIssue {
     /// The local patient ID, as `--id` takes it.
     pub patient: String,
     pub detail: String,
+    #[serde(default)]
+    #[schema(value_type = crate::message::MessageSchema)]
+    pub coded_detail: Message,
     pub studies: Vec<IssueStudy>,
 }
 
@@ -133,6 +136,9 @@ pub struct Attributes {
 #[schema(as = IdentityOutcome)]
 pub struct IdentityDecideDone {
     pub outcome: String,
+    #[serde(default)]
+    #[schema(value_type = crate::message::MessageSchema)]
+    pub coded_outcome: Message,
     /// What else the operator should know or do.
     pub notes: Vec<String>,
     #[serde(default)]

@@ -6,6 +6,8 @@ use utoipa::ToSchema;
 use crate::operation::operations;
 use crate::states::states;
 
+use tessera_site::text::Message;
+
 operations! {
     /// Listing and changing the members.
     pub trait MembershipApi {
@@ -79,6 +81,9 @@ pub enum MembershipCall {
 #[schema(as = MembershipChange)]
 pub struct ChangeDone {
     pub what: String,
+    #[serde(default)]
+    #[schema(value_type = crate::message::MessageSchema)]
+    pub coded_what: Message,
     /// `None`: it is in effect.
     pub waits: Option<ProposalShown>,
 }
@@ -103,6 +108,9 @@ pub struct MemberShown {
     pub sites: Vec<String>,
     /// How it broke its word, in words.
     pub convicted: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_convicted: Vec<Message>,
 }
 
 /// A change that waits for approvals.
@@ -111,6 +119,12 @@ pub struct MemberShown {
 pub struct ProposalShown {
     pub id: String,
     pub what: String,
+    #[serde(default)]
+    #[schema(value_type = crate::message::MessageSchema)]
+    pub coded_what: Message,
     pub approved_by: Vec<String>,
     pub waits_for: Vec<String>,
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub coded_waits_for: Vec<Message>,
 }

@@ -14,11 +14,10 @@ fn row(label: &str, text: impl Into<Message>) {
 }
 
 pub async fn run(options: cli::Status) -> anyhow::Result<()> {
-    let status = call(&options.dir, tessera_api::status::status()).await;
+    let status = call(&options.dir, tessera_api::status::status()).await.map_err(localised_error)?;
     if options.json {
-        return json(&status?);
+        return json(&status);
     }
-    let status = status.map_err(localised_error)?;
     say!("{}", localised(&message!("{} ({}) for {}", status.name, status.role, status.sites.join(", "))));
     row("federation", format!("{} {}", status.federation, status.federation_id));
     row("ledger", message!("{} entries, {} certified", status.ledger_size, status.certified_size));

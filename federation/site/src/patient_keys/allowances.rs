@@ -12,7 +12,7 @@ use tessera_federation::wire::v2::{Scope, Subject};
 use crate::clock::Clock;
 use crate::features::governance::Documents;
 use crate::ledger::Ledger;
-use crate::{Result, lock};
+use crate::{Result, lock, message};
 
 const HEADER: &str =
     "# Keys a day that the core grants in addition to a node's lookup budget. See `tessera allowance`.\n";
@@ -62,7 +62,7 @@ impl LookupAllowances {
     pub fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-            format!("line {}: {}", before.matches('\n').count() + 1, error.message())
+            message!("line {}: {}", before.matches('\n').count() + 1, error.message()).carried()
         })
     }
 

@@ -16,15 +16,20 @@ pub(super) struct Entry {
     pub takes_message: Vec<bool>,
 }
 
+static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
+    let entries = [COMMANDS, INDIRECT, MESSAGES].into_iter().flat_map(rows).map(|[code, english, _]| {
+        let takes_message = pieces(english).skip(1).step_by(2).map(|it| MESSAGE_KINDS.contains(&it)).collect();
+        (Vec::from_iter(pieces(english).step_by(2)).join("{}"), Entry { code, takes_message })
+    });
+    entries.collect()
+});
+
+pub(super) fn template(code: &str) -> Option<&'static str> {
+    ENTRIES.iter().find(|it| it.1.code == code).map(|it| it.0.as_str())
+}
+
 /// The entry for a format string whose placeholders are all `{}`.
 pub(super) fn find(template: &str) -> Option<&'static Entry> {
-    static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
-        let entries = [COMMANDS, INDIRECT, MESSAGES].into_iter().flat_map(rows).map(|[code, english, _]| {
-            let takes_message = pieces(english).skip(1).step_by(2).map(|it| MESSAGE_KINDS.contains(&it)).collect();
-            (Vec::from_iter(pieces(english).step_by(2)).join("{}"), Entry { code, takes_message })
-        });
-        entries.collect()
-    });
     ENTRIES.get(template)
 }
 

@@ -5,14 +5,18 @@
 //! the parameters. A text without parameters needs no macro, because it is its own format string.
 //!
 //! A message keeps its code through any `Display` that displays it, such as a wrapping error's, but not in a `String`.
+//! For an error whose released field is a `String`, see [`Message::carried`].
 
 mod catalogue;
+mod lower;
 mod recorder;
 #[cfg(test)]
 mod tests;
 
+use std::cell::RefCell;
 use std::fmt::Display;
 
+pub use lower::Coded;
 pub use recorder::wording;
 use serde::{Deserialize, Serialize};
 #[doc(hidden)]
@@ -21,6 +25,10 @@ pub use {recorder::Boundary, tessera_macros::delimited_args};
 /// The code of a text that is never translated.
 const VERBATIM: &str = "text";
 const PUNCTUATION: [(&str, &str); 4] = [("; ", "；"), (": ", "："), (", ", "，"), (". ", "。")];
+
+thread_local! {
+    static CARRIED: RefCell<Option<Message>> = const { RefCell::new(None) };
+}
 
 /// Like `format!`, but returns a [`Message`].
 #[macro_export]
@@ -65,6 +73,23 @@ impl Message {
             1 => Self::sequence(spans),
             _ => Self::formatted(&literals.join("{}"), spans),
         }
+    }
+
+    /// The catalogue's entry `code`, for a text whose format string is in a crate without `message!`.
+    pub fn entry(code: &str, parameters: &[&dyn Display]) -> Self {
+        let template = catalogue::template(code).unwrap_or(code);
+        let mut parameters = parameters.iter().map(|it| Self::concatenated(recorder::record(it)));
+        let spans = template.split("{}").flat_map(|it| [Some(Self::plain(it)), parameters.next()]);
+        Self::formatted(template, spans.flatten().collect())
+    }
+
+    /// The English, for a released `String` field of an error that is returned at once.
+    ///
+    /// The thread remembers its last such message, and exactly this text regains the code when it becomes a message
+    /// again. After an `.await` or another call of this function, it may stay without one.
+    pub fn carried(self) -> String {
+        CARRIED.set(Some(self.clone()));
+        self.text
     }
 
     /// A name or a user's text, where a message could stand.
@@ -128,9 +153,13 @@ impl Message {
         Self::concatenated(vec![Self::plain(before), coded, Self::plain(after)])
     }
 
-    /// Gives a text without parameters its code.
+    /// Gives a text without parameters, or the carried one, its code.
     fn looked_up(self) -> Self {
-        if self.is_coded() { self } else { Self::formatted(&self.text.clone(), vec![self]) }
+        if self.is_coded() {
+            return self;
+        }
+        let carried = CARRIED.with_borrow(|it| it.as_ref().filter(|it| it.text == self.text).cloned());
+        carried.unwrap_or_else(|| Self::formatted(&self.text.clone(), vec![self]))
     }
 
     fn sequence(parts: Vec<Self>) -> Self {

@@ -1,8 +1,18 @@
 //! Messages keep their English, their codes and their users' text.
 
+use tessera_clinical::LineError;
+use tessera_consensus::clock::ClockError;
 use tessera_consensus::wire::encode;
+use tessera_consensus::{Hash, NodeId};
+use tessera_federation::history::{AuthorFault, Cause, Unread};
+use tessera_federation::retrieve::{Awaited, Failure};
+use tessera_policy::{Defect, Disagreement, IdentifierError, IdentifierKind, NumberFault, UnlinkedReason};
+use tessera_storage::engine::EngineError;
 
-use super::Message;
+use super::{Coded, Message};
+use crate::features::consultation::ConsultationError;
+use crate::features::governance::DocumentError;
+use crate::features::policy::PolicyDocument;
 use crate::message;
 
 #[derive(Debug, thiserror::Error)]
@@ -55,4 +65,48 @@ fn a_future_that_makes_a_message_is_send() {
 #[test]
 fn the_stored_form_is_frozen() {
     assert_eq!(encode(&message!("cannot read {}", 7)), b"\x0dcannot read 7\x01\x12health.cannot_read\x01\x017\0\0");
+}
+
+#[test]
+fn errors_of_lower_crates_get_a_code_and_keep_their_english() {
+    let (kind, author) = (IdentifierKind::Resident, NodeId::new(Hash::blake3(&[b"a"])));
+    let errors: &[&dyn Coded] = &[
+        &AuthorFault::ForeignSite("county".parse().unwrap()),
+        &Cause::Author { author, fault: AuthorFault::Contradiction("site") },
+        &Cause::Unread(Unread::ChainTooLong { most: Some(author) }),
+        &Cause::Unread(Unread::ChainTooLong { most: None }),
+        &Cause::Erased,
+        &ClockError::Behind { behind_ms: 1 },
+        &ClockError::FromTheFuture { ahead_ms: 2 },
+        &Defect::Malformed(kind, NumberFault::Length { expected: "18", found: 17 }),
+        &EngineError::DiskFull { detail: "{}".into() },
+        &Failure::TimedOut(Awaited::Images),
+        &Failure::Unreachable("a".into()),
+        &Failure::Sink(String::new()),
+        &IdentifierError::ValueTooLong { chars: 99 },
+        &IdentifierError::ValueCharacter { kind },
+        &IdentifierError::IssuerMissing { kind },
+        &IdentifierError::IssuerNotExpected { kind },
+        &IdentifierError::IssuerLength { chars: 99 },
+        &IdentifierError::Number { kind, fault: NumberFault::CheckDigit },
+        &LineError::new(3, "a"),
+        &UnlinkedReason::Disputed(kind),
+        &UnlinkedReason::Disagreement { kind, fields: vec![Disagreement::Name, Disagreement::Sex] },
+    ];
+    for error in errors {
+        assert_eq!(error.coded().as_str(), error.to_string());
+        assert!(!error.coded().chinese().is_ascii(), "{error}");
+    }
+}
+
+#[test]
+fn only_the_text_that_was_carried_last_regains_its_code() {
+    let why = message!("cannot read {}", "b");
+    let error = ConsultationError::Invalid { field: "x", why: why.clone().carried() };
+    assert_eq!(Message::of(&error).parameters[2], why);
+    assert!(!Message::from("cannot read c").is_coded());
+
+    let draft = PolicyDocument::Catalogue.validate("\n\u{7}").map_err(DocumentError::InvalidText);
+    assert!(Message::of(&draft.unwrap_err()).chinese().starts_with("第 2 行"));
+    assert_eq!(Message::of(&error).chinese(), "x: cannot read b");
 }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tessera_api::identity::{CrosswalkDone, CrosswalkLine};
 use tessera_api::permission::Permission;
 use tessera_services::Context;
+use tessera_site::message;
 use tessera_table::Skipped;
 use tessera_table::crosswalk::upload::{self, FILE_BYTES_MAX, Upload};
 use tessera_table::crosswalk::{Cause, Class, Finding, Options, Outline, Report};
@@ -209,7 +210,8 @@ fn check_size(bytes: u64) -> Result<()> {
     if bytes <= FILE_BYTES_MAX as u64 {
         return Ok(());
     }
-    let text = format!("the file exceeds {} MiB; split it, or load it with `tessera crosswalk`", FILE_BYTES_MAX >> 20);
+    let text = message!("the file exceeds {} MiB; split it, or load it with `tessera crosswalk`", FILE_BYTES_MAX >> 20)
+        .carried();
     Err(problem_of(Cause::new("crosswalk.too_large", text)))
 }
 

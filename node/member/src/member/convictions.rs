@@ -68,11 +68,11 @@ impl Member {
     }
 
     /// What the ledger convicts a node of, for `tessera members`.
-    pub(super) fn convicted_of(&self, node: &NodeId) -> anyhow::Result<Vec<String>> {
+    pub(super) fn convicted_of(&self, node: &NodeId) -> anyhow::Result<Vec<Message>> {
         let mut convicted = Vec::new();
         for breach in [Breach::TwoHistories, Breach::TwoCommands] {
             if let Some(Conviction { index, .. }) = conviction(self.replica.view(), node, breach)? {
-                convicted.push(format!("{} (entry {} proves it)", in_words(breach), index.0));
+                convicted.push(message!("{} (entry {} proves it)", in_words(breach), index.0));
             }
         }
         Ok(convicted)

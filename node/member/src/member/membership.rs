@@ -19,6 +19,7 @@ use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
 use tessera_site::message;
+use tessera_site::text::{English, Message};
 
 use super::epochs;
 use super::following::active_peers;
@@ -83,8 +84,8 @@ fn site_list(sites: &[SiteDeclaration]) -> String {
     sites.iter().map(|site| format!("{} [{}]", site.legal_name, site.id)).collect::<Vec<_>>().join(", ")
 }
 
-fn describe(join: &SignedJoin) -> String {
-    format!(
+fn describe(join: &SignedJoin) -> Message {
+    message!(
         "{} (node {}) as {}, representing {}",
         join.join.name,
         join.node_id().short(),
@@ -118,13 +119,15 @@ impl Member {
         let nodes = kernel::nodes(self.replica.view())?;
         let open = proposals(self.replica.view())?;
         let member = |record: &NodeRecord| {
+            let coded_convicted = self.convicted_of(&record.join.node_id())?;
             anyhow::Ok(MemberShown {
                 name: record.join.join.name.clone(),
                 node: record.join.node_id().to_string(),
                 role: record.role.into(),
                 standing: record.standing.into(),
                 sites: record.sites().map(|site| site.legal_name.clone()).collect(),
-                convicted: self.convicted_of(&record.join.node_id())?,
+                convicted: coded_convicted.clone().english(),
+                coded_convicted,
             })
         };
         let shown = open.iter().map(|proposal| self.proposal_shown(proposal));
@@ -136,18 +139,20 @@ impl Member {
         })
     }
 
-    fn waits_for(&self, proposal: &Proposal) -> anyhow::Result<Vec<String>> {
+    fn waits_for(&self, proposal: &Proposal) -> anyhow::Result<Vec<Message>> {
         let (approved, needed) = proposal.standing(self.replica.view())?;
         let mut waits_for = Vec::new();
         if approved < needed {
-            waits_for.push(format!("{} more of the core nodes", needed - approved));
+            waits_for.push(message!("{} more of the core nodes", needed - approved));
         }
         for site in proposal.unheard_sites(&kernel::nodes(self.replica.view())?) {
-            waits_for
-                .push(format!("a node of {}, which the new node would also represent", self.ledger().site_name(&site)));
+            waits_for.push(message!(
+                "a node of {}, which the new node would also represent",
+                self.ledger().site_name(&site)
+            ));
         }
         for node in proposal.unheard_newcomers(self.replica.view())? {
-            waits_for.push(format!("{}, which would join the core", self.peer_name(&node)));
+            waits_for.push(message!("{}, which would join the core", self.peer_name(&node)));
         }
         Ok(waits_for)
     }
@@ -157,32 +162,35 @@ impl Member {
         if waits_for.is_empty() {
             waits_for.push("a repeated approval from any node".into());
         }
+        let coded_what = self.change_in_words(&proposal.proposed.change)?;
         Ok(ProposalShown {
             id: number(&proposal.proposed),
-            what: self.change_in_words(&proposal.proposed.change)?,
+            what: coded_what.to_string(),
+            coded_what,
             approved_by: proposal.approvals.iter().map(|(node, _)| self.peer_name(node)).collect(),
-            waits_for,
+            waits_for: waits_for.clone().english(),
+            coded_waits_for: waits_for,
         })
     }
 
-    fn change_in_words(&self, change: &Change) -> anyhow::Result<String> {
+    fn change_in_words(&self, change: &Change) -> anyhow::Result<Message> {
         Ok(match change {
-            Change::Admit(join) => format!("admit {}", describe(join)),
+            Change::Admit(join) => message!("admit {}", describe(join)),
             Change::AddSites { node, sites } => {
-                format!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
+                message!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
             }
             Change::ShareKeys => "protect the index keys of future years".into(),
-            Change::Suspend(node) => format!("suspend {}", self.peer_name(node)),
-            Change::Resume(node) => format!("resume {}", self.peer_name(node)),
-            Change::Remove(node) => format!("remove {} permanently", self.peer_name(node)),
+            Change::Suspend(node) => message!("suspend {}", self.peer_name(node)),
+            Change::Resume(node) => message!("resume {}", self.peer_name(node)),
+            Change::Remove(node) => message!("remove {} permanently", self.peer_name(node)),
             Change::Quota { node, times } => {
-                format!("set the daily write quota of {} to {times} times the default", self.peer_name(node))
+                message!("set the daily write quota of {} to {times} times the default", self.peer_name(node))
             }
-            Change::Protocol(version) => format!("activate protocol version {version}"),
+            Change::Protocol(version) => message!("activate protocol version {version}"),
             Change::Core(next) => {
                 let name = |member: &NextSeat| format!("{} ({})", self.peer_name(&member.node), member.address);
                 let names: Vec<String> = next.members.iter().map(name).collect();
-                format!("change the core to {}", names.join(", "))
+                message!("change the core to {}", names.join(", "))
             }
         })
     }
@@ -254,16 +262,16 @@ impl Member {
         Ok(Change::Core(NextCore { ends: core.epoch, members }))
     }
 
-    fn no_core_address(&self, node: &NodeId) -> String {
+    fn no_core_address(&self, node: &NodeId) -> Message {
         if *node == self.node {
-            return format!(
+            return message!(
                 "a core node needs [core] listen in {}, the address that the other core nodes connect to; set it and \
                  restart the node",
                 self.home.config().display()
             );
         }
         let name = self.peer_name(node);
-        format!(
+        message!(
             "the core address of {name} is unknown here: run `tessera promote {name}` on that node first, then approve \
              the proposal here"
         )
@@ -314,7 +322,8 @@ impl Member {
             };
             let names: Vec<String> = lacking.iter().map(|node| self.peer_name(node)).collect();
             let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
-            return Err(Error::refused(format!("cannot {what}: {}{names}", rejections::sentence(obstacle))));
+            let why = message!("{}{names}", rejections::sentence(obstacle));
+            return Err(Error::refused(message!("cannot {what}: {why}")));
         }
         if let Change::Core(next) = &proposed.change {
             self.prepare_for(next)?;
@@ -336,7 +345,7 @@ impl Member {
         }
         let open = proposals(self.replica.view())?.into_iter().find(|open| open.proposed == proposed);
         let open = open.map(|open| self.proposal_shown(&open)).transpose()?;
-        Ok(ChangeDone { what, waits: open })
+        Ok(ChangeDone { what: what.to_string(), coded_what: what, waits: open })
     }
 }
 

@@ -100,7 +100,8 @@ impl Registry {
             }
             tls::connector(files, self.devices.home())?;
         }
-        let unresolved = |error| format!("cannot resolve {host}: {error}; check the name, or use an IP address");
+        let unresolved =
+            |error| message!("cannot resolve {host}: {error}; check the name, or use an IP address").carried();
         let addresses = resolve(&host).await.map_err(|error| DeviceError::invalid("address", unresolved(error)))?;
         let (allow, site) = (new.allow.into_iter().collect(), Some(site.id.clone()));
         Ok(Device { title, host, port, addresses, allow, site, character_set: new.character_set, tls: new.tls })

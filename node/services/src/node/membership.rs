@@ -18,7 +18,7 @@ impl MembershipApi for Context {
     async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
         self.require_single_site()?;
         let done = self.node.member.change_membership(call).await?;
-        self.operations.record(Action::MembershipChanged, Concerning::Nobody, done.what.clone()).await;
+        self.operations.log(Action::MembershipChanged, Concerning::Nobody, done.coded_what.clone()).await;
         Ok(done)
     }
 

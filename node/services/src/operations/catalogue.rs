@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
-use tessera_api::Result;
 use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::recognition::{
     AccreditationRow, CatalogueApi, CatalogueItem, ItemName, RecognitionCatalogue, RepeatReason, StudyAssessment,
     TableImport,
 };
+use tessera_api::{Error, Result};
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::{Catalogue, Item};
 use tessera_clinical::import::TableKind;
@@ -20,6 +20,8 @@ use tessera_clinical::{LineError, Row};
 use tessera_consensus::wire::v1::SiteDeclaration;
 use tessera_site::features::assessment::Versioned;
 use tessera_site::features::policy::PolicyDocument;
+use tessera_site::message;
+use tessera_site::text::Coded;
 use tessera_table::Skipped;
 
 use super::{InvalidField, Operations, spreadsheet};
@@ -84,7 +86,7 @@ fn item_shown(item: &Item) -> CatalogueItem {
 pub(super) fn decode_file(base64: &str, bytes_max: usize) -> anyhow::Result<Vec<u8>> {
     let text: Vec<u8> = base64.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
     let bytes = BASE64.decode(&text).context("the file is not in base64")?;
-    ensure!(bytes.len() <= bytes_max, "the file is larger than {} MiB", bytes_max >> 20);
+    ensure!(bytes.len() <= bytes_max, message!("the file is larger than {} MiB", bytes_max >> 20));
     ensure!(!bytes.is_empty(), "the file is empty");
     Ok(bytes)
 }
@@ -94,8 +96,10 @@ pub(super) fn read_rows(base64: &str, sheet: Option<&str>, kind: TableKind) -> a
     spreadsheet::read(decode_file(base64, TABLE_BYTES_MAX)?, sheet, kind)
 }
 
-pub(super) fn invalid_file(error: anyhow::Error) -> InvalidField {
-    InvalidField::new("file", tessera_base::say::whole(&error))
+pub(super) fn invalid_file(error: anyhow::Error) -> Error {
+    let whole = tessera_base::say::coded(&error);
+    let typed = error.downcast_ref().map(LineError::coded).or(error.downcast_ref().map(spreadsheet::table_message));
+    Error::invalid("file", typed.filter(|it| it.as_str() == whole.as_str()).unwrap_or(whole))
 }
 
 impl CatalogueApi for Operations {
@@ -157,17 +161,13 @@ fn accreditation_text(mut rows: Vec<Row>, sites: &[SiteDeclaration], catalogue: 
     let list = Accreditation::from_rows(&rows)?;
     for entry in list.entries() {
         if entry.site != "*" && !sites.iter().any(|site| site.id.as_str() == entry.site) {
-            bail!(LineError::new(
-                entry.line,
-                format!("{} is not the ID or legal name of a member hospital", entry.site)
-            ));
+            let cause = message!("{} is not the ID or legal name of a member hospital", entry.site);
+            bail!(spreadsheet::at_line(entry.line, &cause));
         }
         let is_modality = || catalogue.items().iter().any(|item| item.has_modality(&entry.items));
         if entry.items != "*" && catalogue.item(&entry.items).is_none() && !is_modality() {
-            bail!(LineError::new(
-                entry.line,
-                format!("{} is no item code or modality of the catalogue in force", entry.items)
-            ));
+            let cause = message!("{} is no item code or modality of the catalogue in force", entry.items);
+            bail!(spreadsheet::at_line(entry.line, &cause));
         }
     }
     Ok(list.to_text())

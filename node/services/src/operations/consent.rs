@@ -16,7 +16,7 @@ use tessera_site::features::consent::{
     AccessAfterLifting, BlockingDenial, ConsentEntry, ConsentState, Effect, GrantConsent, GrantScope, IssueCode,
     NoDenial, OptedOut, RevokeConsent, Revoked, Submitted,
 };
-use tessera_site::text::Message;
+use tessera_site::text::{English, Message};
 use tessera_site::{Caller, message};
 
 use super::policy::site_named;
@@ -36,6 +36,10 @@ fn done(consent: ConsentId, submitted: &Submitted) -> ConsentDone {
         effective_at_latest: time_text(submitted.times.deadline),
         ..ConsentDone::default()
     }
+}
+
+fn partly(done: ConsentDone, coded_undone: Vec<Message>) -> ConsentDone {
+    ConsentDone { undone: coded_undone.clone().english(), coded_undone, ..done }
 }
 
 fn effect_text(effect: &Effect) -> String {
@@ -141,10 +145,10 @@ impl ConsentApi for Operations {
         let undone = is_local.then(|| {
             "other hospitals do not know this patient ID, so the opt-out may not cover their studies. Record it again \
              with the patient's resident ID or passport number"
-                .to_owned()
+                .into()
         });
         let other_denials = others.iter().map(ToString::to_string).collect();
-        Ok(ConsentDone { undone: Vec::from_iter(undone), other_denials, ..done(denial.consent, &denial) })
+        Ok(partly(ConsentDone { other_denials, ..done(denial.consent, &denial) }, Vec::from_iter(undone)))
     }
 
     async fn revoke(&self, call: ConsentRevokeCall) -> Result<ConsentDone> {
@@ -157,23 +161,23 @@ impl ConsentApi for Operations {
         Ok(match revoked {
             Revoked::Grant(revocation) => done(consent, &revocation),
             Revoked::Denial { revocation, access } => {
-                ConsentDone { denied: true, access: Some(self.access_text(&access)), ..done(consent, &revocation) }
+                let coded_access = Some(self.access_text(&access));
+                let access = coded_access.clone().english();
+                ConsentDone { denied: true, access, coded_access, ..done(consent, &revocation) }
             }
-            Revoked::ByDenial { denial, author } => ConsentDone {
-                denial: Some(denial.consent.to_string()),
-                undone: vec![format!(
+            Revoked::ByDenial { denial, author } => partly(
+                ConsentDone { denial: Some(denial.consent.to_string()), ..done(consent, &denial) },
+                vec![message!(
                     "the consent itself stays in the ledger, because only {author} can revoke it; the denial overrides it"
                 )],
-                ..done(consent, &denial)
-            },
-            Revoked::OnlyHere { why, author } => ConsentDone {
-                consent: consent.to_string(),
-                undone: vec![
+            ),
+            Revoked::OnlyHere { why, author } => partly(
+                ConsentDone { consent: consent.to_string(), ..ConsentDone::default() },
+                vec![
                     self.no_denial_text(&why, &author),
-                    format!("other hospitals may still act on the consent: have it revoked at {author} as well"),
+                    message!("other hospitals may still act on the consent: have it revoked at {author} as well"),
                 ],
-                ..ConsentDone::default()
-            },
+            ),
         })
     }
 
@@ -195,43 +199,43 @@ impl Operations {
         )
     }
 
-    fn no_denial_text(&self, why: &NoDenial, author: &str) -> String {
+    fn no_denial_text(&self, why: &NoDenial, author: &str) -> tessera_site::text::Message {
         match why {
-            NoDenial::PatientNotGiven => format!(
+            NoDenial::PatientNotGiven => message!(
                 "nothing was written to the ledger: only {author}, which recorded the consent, can revoke it. Specify \
                  the patient (--id) to record a denial that every hospital enforces"
             ),
-            NoDenial::LookupFailed(error) => format!("nothing was written to the ledger: {}", self.describe(error)),
+            NoDenial::LookupFailed(error) => message!("nothing was written to the ledger: {}", self.describe(error)),
             NoDenial::NotThisPatients => "nothing was written to the ledger: this patient has no such consent".into(),
-            NoDenial::NotRecorded(error) => format!(
+            NoDenial::NotRecorded(error) => message!(
                 "the denial was not recorded: {}. Only this hospital refuses access from now on: run the command again",
                 self.describe(error)
             ),
         }
     }
 
-    fn access_text(&self, access: &tessera_site::Result<AccessAfterLifting>) -> String {
+    fn access_text(&self, access: &tessera_site::Result<AccessAfterLifting>) -> tessera_site::text::Message {
         match access {
-            Err(error) => format!(
+            Err(error) => message!(
                 "access is open again where a consent is in force and no other denial applies; check with `tessera \
                  consent list` (this node could not tell: {})",
                 self.describe(error)
             ),
             Ok(AccessAfterLifting::Closed(other)) => {
-                format!("access stays closed, because another denial applies: {}", self.how_to_lift(other))
+                message!("access stays closed, because another denial applies: {}", self.how_to_lift(other))
             }
             Ok(AccessAfterLifting::Unblocked { grants, others }) => {
                 let open = match grants.is_empty() {
-                    false => format!("access is open again under consent {}", joined(grants, ", ")),
-                    true => {
+                    false => message!("access is open again under consent {}", joined(grants, ", ")),
+                    true => tessera_site::text::Message::from(
                         "the denial no longer blocks access, but no usable consent remains (a consent withdrawn at \
                              this hospital stays void here): access is open again as soon as the patient gives a new \
-                             consent"
-                            .to_owned()
-                    }
+                             consent",
+                    ),
                 };
-                let closed = others.iter().map(|other| format!("part of it stays closed: {}", self.how_to_lift(other)));
-                joined([open].into_iter().chain(closed), "; ")
+                let closed =
+                    others.iter().map(|other| message!("part of it stays closed: {}", self.how_to_lift(other)));
+                Message::join([open].into_iter().chain(closed), "; ")
             }
         }
     }

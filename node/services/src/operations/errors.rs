@@ -19,7 +19,7 @@ use tessera_site::features::peer_review::PeerReviewError;
 use tessera_site::features::recognition::RecognitionError;
 use tessera_site::features::registration::RegistrationError;
 use tessera_site::patient_keys::KeyError;
-use tessera_site::text::Message;
+use tessera_site::text::{Coded, Message};
 use tessera_site::{InputError, SiteError, message};
 
 use super::Operations;
@@ -136,7 +136,8 @@ impl Operations {
             SiteError::Identity(IdentityError::ConfirmedNotLinked(why)) => message!("{error}{}", remedy(why)),
             SiteError::Disclosure(DisclosureError::TransferFailed { holder, failure }) => {
                 let kept = ". The study is not shown; the data verified so far is kept";
-                message!("{}: {failure}{}", self.site_name(holder), if failure.is_holders_fault() { kept } else { "" })
+                let kept = if failure.is_holders_fault() { kept } else { "" };
+                message!("{}: {}{kept}", self.site_name(holder), failure.coded())
             }
             SiteError::Disclosure(DisclosureError::HolderUnreachable { holder, why }) => {
                 message!("{} cannot be reached, or runs an older release: {why}", self.site_name(holder))

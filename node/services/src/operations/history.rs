@@ -15,7 +15,7 @@ use tessera_site::features::history::{
 };
 use tessera_site::features::identity::Hint;
 use tessera_site::message;
-use tessera_site::text::{English, Message};
+use tessera_site::text::{Coded, English, Message};
 
 use super::catalogue::ItemNames;
 use super::patient_details::{compared, details_shown, stated_in};
@@ -221,7 +221,7 @@ impl Operations {
             }
             Gap::Record(problem) => {
                 let site = problem.site.as_ref().map_or_else(|| Message::from("a site"), Message::verbatim);
-                message!("a record of {site}: {}", problem.cause)
+                message!("a record of {site}: {}", problem.cause.coded())
             }
             Gap::HiddenIdentifier(site) => message!(
                 "{site} also knows the patient under another identifier, which a lookup by this one does not reveal: \

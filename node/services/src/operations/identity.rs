@@ -15,7 +15,7 @@ use tessera_site::features::audit::Concerning;
 use tessera_site::features::identity as site;
 use tessera_site::features::identity::{Decided, IssueDetail};
 use tessera_site::message;
-use tessera_site::text::{English, Message};
+use tessera_site::text::{Coded, English, Message};
 
 use super::{Operations, joined};
 
@@ -36,35 +36,38 @@ fn typed(action: IdentityAction) -> site::IdentityAction {
 
 fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
     let (kind, detail) = match &issue.detail {
-        IssueDetail::Resend(shown) if shown.is_empty() => (
-            IssueKind::Resend,
-            "another hospital on this node has it under another patient; ask the operator".to_owned(),
-        ),
-        IssueDetail::Resend(listed) if listed.iter().all(|it| it.sop_instance.is_empty()) => {
-            (IssueKind::Resend, format!("the PACS lists it under {}", joined(listed.iter().map(patient_line), " and ")))
+        IssueDetail::Resend(shown) if shown.is_empty() => {
+            (IssueKind::Resend, "another hospital on this node has it under another patient; ask the operator".into())
         }
+        IssueDetail::Resend(listed) if listed.iter().all(|it| it.sop_instance.is_empty()) => (
+            IssueKind::Resend,
+            message!("the PACS lists it under {}", joined(listed.iter().map(patient_line), " and ")),
+        ),
         IssueDetail::Resend(objects) => {
             let patients: BTreeSet<String> = objects.iter().map(patient_line).collect();
-            (IssueKind::Resend, format!("{} objects were resent as {}", objects.len(), joined(patients, " and ")))
+            (IssueKind::Resend, message!("{} objects were resent as {}", objects.len(), joined(patients, " and ")))
         }
         IssueDetail::UndoneMerge(others) => {
             let patients: BTreeSet<String> = others.iter().map(patient_line).collect();
-            (IssueKind::Resend, format!("a merge was undone, and it may belong to {}", joined(patients, " or ")))
+            (IssueKind::Resend, message!("a merge was undone, and it may belong to {}", joined(patients, " or ")))
         }
         IssueDetail::Conflict { patient_ids, fields } => {
             let ids: BTreeSet<String> = patient_ids.iter().map(Identifier::reveal_command_form).collect();
-            let (ids, fields) = (joined(ids, " and "), joined(fields, ", "));
-            (IssueKind::Conflict, format!("the images or rows of {ids} disagree on {fields}"))
+            let (ids, fields) = (joined(ids, " and "), Message::join(fields, ", "));
+            (IssueKind::Conflict, message!("the images or rows of {ids} disagree on {fields}"))
         }
         IssueDetail::CompetingNumbers { patient_ids, numbers } => {
             let ids = joined(patient_ids.iter().map(Identifier::reveal_command_form), ", ");
             let numbers = joined(numbers.iter().map(Identifier::reveal_command_form), " ≠ ");
-            (IssueKind::CompetingNumbers, format!("{numbers} ({ids})"))
+            (IssueKind::CompetingNumbers, message!("{numbers} ({ids})"))
         }
-        IssueDetail::CrosswalkMismatch(reasons) => (IssueKind::CrosswalkMismatch, joined(reasons, "; ")),
-        IssueDetail::InvalidIdentifier(identifier, defect) => {
-            (IssueKind::InvalidIdentifier, format!("{} links nothing: {defect}", identifier.reveal_command_form()))
+        IssueDetail::CrosswalkMismatch(reasons) => {
+            (IssueKind::CrosswalkMismatch, Message::join(reasons.iter().map(Coded::coded), "; "))
         }
+        IssueDetail::InvalidIdentifier(identifier, defect) => (
+            IssueKind::InvalidIdentifier,
+            message!("{} links nothing: {}", identifier.reveal_command_form(), defect.coded()),
+        ),
     };
     let shown = |study: Description| IssueStudy {
         patient: patient_line(&study),
@@ -72,7 +75,8 @@ fn issue_shown(issue: site::IdentityIssue) -> IdentityIssue {
         study_date: study.study_date,
     };
     let studies = issue.studies.into_iter().map(shown).collect();
-    IdentityIssue { kind, patient: issue.patient.reveal_command_form(), detail, studies }
+    let patient = issue.patient.reveal_command_form();
+    IdentityIssue { kind, patient, detail: detail.to_string(), coded_detail: detail, studies }
 }
 
 fn decision_shown(logged: LoggedDecision) -> IdentityDecision {
@@ -89,7 +93,7 @@ fn correction_done(study: &Description, corrected: Corrected, needs_review: bool
         )
     });
     let review = needs_review.then(|| "the study still needs review; see `tessera identity`".into());
-    let outcome = format!(
+    let outcome = message!(
         "{objects} objects now belong to {}. The originals are kept. The old ledger record will be withdrawn, which \
          closes working copies at other hospitals, and the study registered again",
         patient_line(study)
@@ -97,8 +101,9 @@ fn correction_done(study: &Description, corrected: Corrected, needs_review: bool
     decision_done(outcome, resends.into_iter().chain(review).collect())
 }
 
-fn decision_done(outcome: String, coded_notes: Vec<Message>) -> IdentityDecideDone {
-    IdentityDecideDone { outcome, notes: coded_notes.clone().english(), coded_notes, reports: Vec::new() }
+fn decision_done(coded_outcome: Message, coded_notes: Vec<Message>) -> IdentityDecideDone {
+    let (outcome, notes) = (coded_outcome.to_string(), coded_notes.clone().english());
+    IdentityDecideDone { outcome, coded_outcome, notes, coded_notes, reports: Vec::new() }
 }
 
 impl IdentityApi for Operations {
@@ -144,10 +149,10 @@ impl IdentityApi for Operations {
             }
             Decided::Accepted { studies, still_in_doubt } => {
                 let note = |study| message!("study {study} still needs review; see `tessera identity`");
-                (format!("{studies} studies are accepted as one person's"), still_in_doubt.iter().map(note).collect())
+                (message!("{studies} studies are accepted as one person's"), still_in_doubt.iter().map(note).collect())
             }
             Decided::Kept { study, resent_objects } => {
-                let outcome = format!(
+                let outcome = message!(
                     "study {study} stays with its patient and can be disclosed again; {resent_objects} resent objects \
                      remain in the quarantine"
                 );
@@ -157,7 +162,7 @@ impl IdentityApi for Operations {
                 let done = self.crosswalk_done(&report);
                 let notes = done.contradicted.into_iter().chain(done.doubtful).map(|(_, why)| why.into()).collect();
                 (
-                    format!("{} is confirmed for {}", identifier.reveal_command_form(), patient.reveal_command_form()),
+                    message!("{} is confirmed for {}", identifier.reveal_command_form(), patient.reveal_command_form()),
                     notes,
                 )
             }

@@ -6,13 +6,15 @@ use tessera_api::recognition::{
     LocalMapping, MappingApi, MappingImport, MappingReview, NewMapping, SharedMappings, Unmapped,
 };
 use tessera_base::time::rfc3339;
+use tessera_clinical::Day;
 use tessera_clinical::import::TableKind;
 use tessera_clinical::mapping::code_table;
-use tessera_clinical::{Day, LineError};
 use tessera_site::features::assessment::{self, MappingChange, MappingTarget};
+use tessera_site::text::Message;
 
 use super::catalogue::{ItemNames, invalid_file, read_rows};
 use super::policy::site_named;
+use super::spreadsheet::at_line;
 use super::{InvalidField, Operations};
 
 /// Rows of the review list whose studies are looked up.
@@ -98,7 +100,7 @@ impl MappingApi for Operations {
         let (review, site) = (self.site.quality.review.clone(), site_named(import.site.as_deref())?);
         let read = move || -> anyhow::Result<Vec<MappingChange>> {
             let change = |(line, text, items): (usize, String, Vec<String>)| {
-                let items = review.codes(&items).map_err(|error| LineError::new(line, error.to_string()))?;
+                let items = review.codes(&items).map_err(|error| at_line(line, &Message::of(&error)))?;
                 Ok(MappingChange { target: MappingTarget::Text { modality: String::new(), text }, items: Some(items) })
             };
             let (rows, _) = read_rows(&import.file, import.sheet.as_deref(), TableKind::LocalCodes)?;

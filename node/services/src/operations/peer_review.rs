@@ -10,6 +10,7 @@ use tessera_clinical::{Day, Grade};
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::UserId;
 use tessera_site::features::peer_review::{self, DrawRequest};
+use tessera_site::message;
 
 use super::quality::parse_day;
 use super::{InvalidField, Operations, parse_field};
@@ -17,7 +18,7 @@ use super::{InvalidField, Operations, parse_field};
 const DEFAULT_DAYS: u32 = 30;
 
 fn parse_reviewer(text: &str) -> Result<(UserId, SiteId), InvalidField> {
-    let invalid = || InvalidField::new("reviewers", format!("write a reviewer as USER@SITE, not {text}"));
+    let invalid = || InvalidField::new("reviewers", message!("write a reviewer as USER@SITE, not {text}").carried());
     let (user, site) = text.trim().rsplit_once('@').ok_or_else(invalid)?;
     Ok((UserId::parse(user).map_err(|_| invalid())?, site.parse().map_err(|_| invalid())?))
 }

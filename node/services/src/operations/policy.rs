@@ -25,7 +25,9 @@ const DIFF_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(200)
 
 fn document_named(name: &str) -> Result<PolicyDocument, InvalidField> {
     let known = || joined(PolicyDocument::all().map(PolicyDocument::name), ", ");
-    name.trim().parse().map_err(|_| InvalidField::new("name", format!("unknown document {name}; use {}", known())))
+    name.trim()
+        .parse()
+        .map_err(|_| InvalidField::new("name", message!("unknown document {name}; use {}", known()).carried()))
 }
 
 pub(super) fn site_named(site: Option<&str>) -> Result<Option<SiteId>, InvalidField> {

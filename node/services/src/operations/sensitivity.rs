@@ -7,6 +7,7 @@ use tessera_api::sensitivity::{
 };
 use tessera_api::{Error, Result};
 use tessera_site::features::sensitivity::{self, Class, Rule};
+use tessera_site::message;
 
 use super::policy::site_named;
 use super::{InvalidField, Operations, parse_field};
@@ -96,7 +97,7 @@ impl SensitivityApi for Operations {
 
     async fn study_labels(&self, query: StudyLabelQuery) -> Result<Vec<StudyLabel>> {
         if query.studies.len() > LABELS_MAX {
-            return Err(InvalidField::new("studies", format!("name at most {LABELS_MAX} studies")).into());
+            return Err(InvalidField::new("studies", message!("name at most {LABELS_MAX} studies").carried()).into());
         }
         let studies = self.site.access.sensitivity.own_studies(&self.caller(), &query.studies).await;
         let labels = self.answer(studies)?.into_iter().map(|it| StudyLabel {

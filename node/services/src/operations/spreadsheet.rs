@@ -5,7 +5,9 @@ use std::ops::ControlFlow;
 use anyhow::ensure;
 use tessera_clinical::import::{TableKind, is_summary, validity_in_days};
 use tessera_clinical::{LineError, Row};
-use tessera_table::{Cell, CellKind, Options, Row as SheetRow, Skipped, Table};
+use tessera_site::message;
+use tessera_site::text::Message;
+use tessera_table::{Cell, CellKind, LINE_BYTES_MAX, Options, Row as SheetRow, Skipped, Table, TableError};
 
 const ROWS_MAX: usize = 25_000;
 const COLUMNS_MAX: usize = 100;
@@ -23,7 +25,7 @@ pub(super) fn read(file: Vec<u8>, sheet: Option<&str>, kind: TableKind) -> anyho
         None => {}
     }
     let mut source = upload.rows(ROWS_MAX + 1)?;
-    ensure!(source.len() <= ROWS_MAX, "the table has more than {ROWS_MAX} rows");
+    ensure!(source.len() <= ROWS_MAX, message!("the table has more than {ROWS_MAX} rows"));
     let mut skipped = upload.table.skipped_sheets();
     if kind == TableKind::LocalCodes && sheet.is_none() {
         upload.refuse_unread_codes(&skipped)?;
@@ -86,8 +88,7 @@ impl Upload {
         })?;
         ensure!(
             self.held_bytes <= HELD_BYTES_MAX,
-            "the expanded table exceeds the limit of {} MiB; remove what is not needed",
-            HELD_BYTES_MAX >> 20
+            message!("the expanded table exceeds the limit of {} MiB; remove what is not needed", HELD_BYTES_MAX >> 20)
         );
         Ok(rows)
     }
@@ -99,7 +100,7 @@ impl Upload {
             for name in names {
                 self.table.select_sheet(name)?;
                 let has_codes = self.rows(TOP_ROWS)?.iter().any(is_pair);
-                ensure!(!has_codes, "the {what} {name} may hold codes too; name the sheet to import");
+                ensure!(!has_codes, message!("the {what} {name} may hold codes too; name the sheet to import"));
             }
         }
         Ok(())
@@ -114,8 +115,10 @@ impl Upload {
         let names = sheets_with_data(&sheets, kind);
         ensure!(
             names.len() <= 1,
-            "several sheets may hold the table: {}; put all rows on one sheet, or name the sheet to import",
-            names.join(", ")
+            message!(
+                "several sheets may hold the table: {}; put all rows on one sheet, or name the sheet to import",
+                names.join(", ")
+            )
         );
         let longest = sheets.iter().rev().max_by_key(|(_, rows)| rows.len()).map(|(name, _)| name.as_str());
         if let Some(name) = names.first().copied().or(longest) {
@@ -139,6 +142,28 @@ fn sheets_with_data(sheets: &[(String, Vec<Row>)], kind: TableKind) -> Vec<&str>
     sheets.iter().filter(|(_, rows)| has_data(rows.as_slice())).map(|(name, _)| name.as_str()).collect()
 }
 
+pub(super) fn at_line(line: usize, cause: &Message) -> anyhow::Error {
+    anyhow::Error::msg(message!("line {line}: {cause}"))
+}
+
+pub(super) fn table_message(error: &TableError) -> Message {
+    use TableError as E;
+    let entry = Message::entry;
+    match error {
+        E::TooLarge { what, limit } => entry("imports.exceeds_limit_mib_split", &[what, &(limit >> 20)]),
+        E::LineTooLong { line } => entry("imports.line_longer_than_kib", &[line, &(LINE_BYTES_MAX >> 10)]),
+        E::TooManyColumns { line } => entry("imports.line_more_than_columns", &[line, &tessera_table::COLUMNS_MAX]),
+        E::TooManySheets { limit } => entry("imports.workbook_more_than_sheets", &[limit]),
+        E::Unsupported(what) => entry("imports.file_whatever_name_says", &[what]),
+        E::Damaged(why) => entry("imports.workbook_damaged_or_incomplete", &[why]),
+        E::NoSuchSheet { wanted, sheets } => {
+            entry("imports.there_no_sheet_sheets", &[&format!("{wanted:?}"), &sheets.join(", ")])
+        }
+        E::UnknownEncoding(name) => entry("imports.encoding_unknown_use_name", &[&format!("{name:?}")]),
+        _ => Message::of(error),
+    }
+}
+
 fn texts(row: &SheetRow) -> Row {
     Row { line: row.line as usize, cells: row.cells.iter().map(|cell| cell.text.clone()).collect() }
 }
@@ -147,15 +172,15 @@ fn columns(cell: &Cell) -> usize {
     cell.merge.map_or(1, |merge| merge.columns as usize).min(COLUMNS_MAX)
 }
 
-fn check(row: &SheetRow) -> Result<(), LineError> {
+fn check(row: &SheetRow) -> anyhow::Result<()> {
     let fault = row.cells.iter().find_map(|cell| match cell.kind {
-        CellKind::Error => Some(format!("a cell holds the error {}", cell.text)),
+        CellKind::Error => Some(message!("a cell holds the error {}", cell.text)),
         CellKind::Undecodable => Some("it has invalid characters; save the file as UTF-8 or xlsx".into()),
         CellKind::Covered => Some("a merged cell hides a different value; unmerge it".into()),
         _ => None,
     });
     match fault.or_else(|| row.has_unclosed_quote.then(|| "a quote is not closed".into())) {
-        Some(cause) => Err(LineError::new(row.line as usize, cause)),
+        Some(cause) => Err(at_line(row.line as usize, &cause)),
         None => Ok(()),
     }
 }
@@ -240,5 +265,24 @@ mod tests {
         let file = format!("{}x\n", ",".repeat(99)).repeat(20_000);
         let error = read(file.into_bytes(), None, TableKind::Roster).unwrap_err();
         assert!(error.to_string().contains("exceeds the limit of 64 MiB"), "{error}");
+    }
+
+    #[test]
+    fn a_table_error_reaches_the_client_with_a_code_and_its_english() {
+        for error in [
+            TableError::TooLarge { what: "the file", limit: 3 << 20 },
+            TableError::LineTooLong { line: 2 },
+            TableError::TooManyColumns { line: 2 },
+            TableError::TooManySheets { limit: 9 },
+            TableError::Unsupported("a"),
+            TableError::Damaged("a".into()),
+            TableError::NoSuchSheet { wanted: "a".into(), sheets: vec!["b".into(), "c".into()] },
+            TableError::UnknownEncoding("a".into()),
+        ] {
+            let english = error.to_string();
+            let answer = crate::operations::catalogue::invalid_file(error.into());
+            assert_eq!(answer.message, english);
+            assert!(answer.coded(&english).is_coded(), "{english}");
+        }
     }
 }

@@ -13,7 +13,7 @@ use super::catalogue::{decode_file, invalid_file};
 
 fn refusal(error: StaffError) -> Error {
     let code = match error {
-        StaffError::Table(cause) => return invalid_file(cause.into()).into(),
+        StaffError::Table(cause) => return invalid_file(cause.into()),
         StaffError::NoRows => "staff.no_rows",
         StaffError::TooManyRows => "staff.too_many_rows",
     };

@@ -5,7 +5,7 @@ use tessera_base::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
 use tessera_site::features::history::UnreadableRecord;
 use tessera_site::submission::{CoreRefusal, Refused, Starved};
 use tessera_site::supervisor::Panics;
-use tessera_site::text::Message;
+use tessera_site::text::{Coded, Message};
 use tessera_site::{in_english, message};
 
 use super::{Operations, joined};
@@ -26,7 +26,7 @@ impl Operations {
         let ahead = clock.ahead_ms().map(|ms| {
             message!("this machine's clock is {} s ahead of the federation's certified time{CLOCK_REMEDY}", ms / 1000)
         });
-        ahead.into_iter().chain(clock.trusted().err().map(|error| Message::of(&error))).collect()
+        ahead.into_iter().chain(clock.trusted().err().map(|error| error.coded())).collect()
     }
 
     in_english!(clock_warnings(&self) -> Vec<String> = coded_clock_warnings);

@@ -3,6 +3,7 @@
 use tessera_api::setup::{SettingValue, SettingValues, SettingsChange};
 use tessera_api::{Error, Result};
 use tessera_base::config::{Config, ConfigError};
+use tessera_site::message;
 use toml_edit::{Array, DocumentMut, Item, Table, Value};
 
 use super::refused;
@@ -32,7 +33,7 @@ fn known(key: &str) -> Option<&'static str> {
 }
 
 fn invalid(key: &str, why: impl std::fmt::Display) -> Error {
-    let mut error = refused("setup.invalid_setting", format!("{key}: {why}"));
+    let mut error = refused("setup.invalid_setting", message!("{key}: {why}"));
     error.field = known(key);
     error
 }

@@ -11,6 +11,8 @@ use tessera_consensus::wire::v1::{Genesis, Role, SignedJoin};
 use tessera_federation::wire::v1::{FRESHNESS_LIMIT_MS, RECORDS_KEPT_MS};
 use tessera_member::{Member, founding};
 use tessera_site::features::audit::Action;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::refused;
 use crate::node::{Context, Node};
@@ -78,13 +80,13 @@ fn found(node: &Node, new: &NewFederation) -> Result<Genesis> {
 }
 
 /// Returns the details for the audit trail.
-fn enter(node: &Node, genesis: &Genesis, role: Role) -> Result<Vec<String>> {
+fn enter(node: &Node, genesis: &Genesis, role: Role) -> Result<Vec<Message>> {
     if !may_join(&node.member) {
         return Err(Error::new(Kind::Conflict, "setup.already_joined", "this node already belongs to a federation"));
     }
     node.config.check_announced(role).map_err(|error| refused("setup.no_address", error))?;
     founding::enter(&node.home, &node.member.secrets, genesis, role, false)?;
-    Ok(vec![format!("joined federation {}", genesis.federation_id())])
+    Ok(vec![message!("joined federation {}", genesis.federation_id())])
 }
 
 impl Context {

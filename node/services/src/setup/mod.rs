@@ -20,6 +20,7 @@ use tessera_base::config::mobile_number;
 use tessera_base::{fallback, setup_link};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use crate::node::{Context, Node};
 use crate::sms::SmsGateway;
@@ -38,7 +39,7 @@ impl Context {
     async fn restart_after(
         &self,
         action: Action,
-        change: impl FnOnce(&Node) -> Result<Vec<String>> + Send + 'static,
+        change: impl FnOnce(&Node) -> Result<Vec<Message>> + Send + 'static,
     ) -> Result<Restarting> {
         self.require_host()?;
         let _turn = self.node.setting_up.lock().await;
@@ -48,7 +49,7 @@ impl Context {
         let node = self.node.clone();
         let details = tokio::task::spawn_blocking(move || change(&node)).await??;
         for detail in details {
-            self.operations.record(action, Concerning::Nobody, detail).await;
+            self.operations.log(action, Concerning::Nobody, detail).await;
         }
         self.node.restart.cancel();
         Ok(Restarting { origin: settings::stored(&self.node)?.http.origin() })

@@ -11,6 +11,7 @@ use tessera_base::home::{remove_if_there, write_new};
 use tessera_base::{fallback, tls};
 use tessera_member::backup::repository::{Passphrase, Repository};
 use tessera_member::backup::source::resolve;
+use tessera_site::text::Message;
 
 use super::{document, refused};
 use crate::node::Node;
@@ -35,7 +36,7 @@ pub fn version(config: &Config) -> String {
     blake3::hash(config.to_toml().as_bytes()).to_string()
 }
 
-pub fn change(node: &Node, change: SettingsChange) -> Result<Vec<String>> {
+pub fn change(node: &Node, change: SettingsChange) -> Result<Vec<Message>> {
     document::check_keys(&change)?;
     if change.version != version(&stored(node)?) {
         return Err(Error::new(Kind::Conflict, "setup.outdated", "the settings have changed; read them again"));
@@ -43,7 +44,7 @@ pub fn change(node: &Node, change: SettingsChange) -> Result<Vec<String>> {
     save(node, change)
 }
 
-pub fn change_https(node: &Node, change: HttpsChange) -> Result<Vec<String>> {
+pub fn change_https(node: &Node, change: HttpsChange) -> Result<Vec<Message>> {
     let HttpsChange { host, certificate, key, self_signed } = change;
     let mut http = stored(node)?.http;
     if http.guarded_by_others && http.tls_key.is_none() {
@@ -75,7 +76,7 @@ pub fn change_https(node: &Node, change: HttpsChange) -> Result<Vec<String>> {
 }
 
 /// Returns the details for the audit trail.
-fn save(node: &Node, mut change: SettingsChange) -> Result<Vec<String>> {
+fn save(node: &Node, mut change: SettingsChange) -> Result<Vec<Message>> {
     let is_running = version(&stored(node)?) == version(&node.config);
     let before = std::fs::read(node.home.config()).map_err(Error::internal)?;
     let before = tessera_table::decode_text(&before).map_err(Error::internal)?;
@@ -97,7 +98,7 @@ fn save(node: &Node, mut change: SettingsChange) -> Result<Vec<String>> {
             if key == "consultation.sms_body" { "…".to_owned() } else { document::toml_value(value).to_string() };
         format!("{key}{entry} = {}", value.split('?').next().unwrap_or_default())
     });
-    Ok(set.chain(change.unset.iter().map(|key| format!("{key}{entry} = -"))).collect())
+    Ok(set.chain(change.unset.iter().map(|key| format!("{key}{entry} = -"))).map(Message::verbatim).collect())
 }
 
 /// Replaces each file's content with its path. The names are new, so the last working settings keep their files.

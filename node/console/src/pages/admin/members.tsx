@@ -27,18 +27,18 @@ export function Members() {
               ['role', row => term('node', row.role)],
               ['state', row => <Tag color={row.standing === 'active' ? 'green' : 'red'}>{term('node', row.standing)}</Tag>],
               ['site', row => row.sites.join(', ')],
-              ['warnings', row => <p className="prose"><Said text={row.convicted.join('; ') || '—'} /></p>],
+              ['warnings', row => row.coded_convicted?.length ? row.coded_convicted.map((it, index) => <p key={index} className="prose"><Said text={it} /></p>) : '—'],
             ]}
           />
           <h2>{t('proposals')}</h2>
           <Failure error={approve.error} />
-          {approve.data && <Notice type="success" title={t('recorded')} lines={[approve.data.what]} />}
+          {approve.data && <Notice type="success" title={t('recorded')} lines={[approve.data.coded_what ?? approve.data.what]} />}
           <DataTable
             rows={proposals}
             columns={[
-              ['detail', row => <p className="prose"><Said text={row.what} /></p>],
+              ['detail', row => <p className="prose"><Said text={row.coded_what} /></p>],
               ['approvedBy', row => row.approved_by.join(', ')],
-              ['waitsFor', row => row.waits_for.map((it, index) => <p key={index}><Said text={it} /></p>)],
+              ['waitsFor', row => row.coded_waits_for?.map((it, index) => <p key={index}><Said text={it} /></p>)],
               ['actions', row => !is_shared && (
                 <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate(row.id)}>
                   <Button size="small" loading={approve.isPending && approve.variables === row.id}>{t('approve')}</Button>

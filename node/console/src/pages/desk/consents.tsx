@@ -119,10 +119,10 @@ function PatientConsents({ search }: { search: Search }) {
 
 function Outcome({ outcome, isRevocation }: { outcome: Schema['ConsentOutcome']; isRevocation: boolean }) {
   const { t } = useText();
-  const { undone, certified, denial, access, effective_at_latest: deadline } = outcome;
+  const { coded_undone: undone = [], certified, denial, coded_access: access, effective_at_latest: deadline } = outcome;
   const lines = [...undone, denial && t('denialRecorded'), access, deadline && t('deadline', { time: formatTime(deadline) })];
   const done = isRevocation ? 'revocationRecorded' : 'recorded';
   const title = t(undone.length ? 'partlyDone' : certified ? done : 'queued');
   const type = undone.length || !certified ? 'warning' : 'success';
-  return <Notice type={type} title={title} lines={lines.filter((line): line is string => !!line)} />;
+  return <Notice type={type} title={title} lines={lines.flatMap(line => line || [])} />;
 }

@@ -21,7 +21,7 @@ export function Identity() {
   return <Tabs destroyOnHidden items={items} />;
 }
 
-function Details({ text }: { text: string }) {
+function Details({ text }: { text?: Schema['Message'] }) {
   return <p className="muted"><Said text={text} /></p>;
 }
 
@@ -40,7 +40,7 @@ function Issues() {
       <div className="row">
         {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
       </div>
-      {result && <Alert type="success" showIcon title={t('recorded')} description={<Details text={result.outcome} />} />}
+      {result && <Alert type="success" showIcon title={t('recorded')} description={<Details text={result.coded_outcome} />} />}
       {!!result?.notes.length && <Notice type="warning" title={t('warnings')} lines={result.coded_notes} />}
       {pages.query.isLoading && <Spin />}
       {pages.query.isSuccess && !pages.rows.length && <Notice type="info" title={t('noIssues')} />}
@@ -65,7 +65,7 @@ function Issue({ issue, onTask }: { issue: Schema['Page_IdentityIssue']['items']
         </div>
         <div>
           <p>{term('issueHelp', kind, '')}</p>
-          {kind === 'competing-numbers' ? <p className="prose">{issue.detail}</p> : <Details text={issue.detail} />}
+          {kind === 'competing-numbers' ? <p className="prose">{issue.detail}</p> : <Details text={issue.coded_detail} />}
         </div>
         {!!studies.length && (
           <DataTable

@@ -13,6 +13,7 @@ use tessera_dicom::dimse::{Arrival, Command, Context, Message};
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::{IMPLEMENTATION_CLASS_UID, IMPLEMENTATION_VERSION};
 use tessera_dicom::syntax::IMPLICIT_LITTLE;
+use tessera_site::message;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -84,9 +85,10 @@ impl Association {
             Err(WireError::Io(error)) if peer.tls.is_some() && error.kind() == ErrorKind::InvalidData => {
                 Err(ScuError::Tls { title: peer.called.clone(), cause: error.to_string() })
             }
-            Err(error) => Err(this.interrupted(format!(
-                "no answer to the association request ({error}); the port may expect TLS or another protocol"
-            ))),
+            Err(error) => Err(this.interrupted(
+                message!("no answer to the association request ({error}); the port may expect TLS or another protocol")
+                    .carried(),
+            )),
         }
     }
 
@@ -162,7 +164,7 @@ impl Association {
 async fn connect(peer: &Peer) -> Result<(Wire, IpAddr), ScuError> {
     let address = Endpoint { host: peer.host.clone(), port: peer.port }.to_string();
     let unreachable = |cause| ScuError::Unreachable { title: peer.called.clone(), address: address.clone(), cause };
-    let timed_out = |_| unreachable(format!("no answer within {CONNECT_TIMEOUT:?}"));
+    let timed_out = |_| unreachable(message!("no answer within {CONNECT_TIMEOUT:?}").carried());
     let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect((peer.host.as_str(), peer.port))).await;
     let stream = stream.map_err(timed_out)?.map_err(|error| unreachable(error.to_string()))?;
     let ip = stream.peer_addr().map_err(|error| unreachable(error.to_string()))?.ip().to_canonical();

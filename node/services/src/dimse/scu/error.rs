@@ -37,12 +37,18 @@ impl ScuError {
         use AssociationRJServiceUserReason::{CalledAETitleNotRecognized, CallingAETitleNotRecognized};
         let is_transient = rejection.result == AssociationRJResult::Transient;
         let remedy = match &rejection.source {
-            AssociationRJSource::ServiceUser(CalledAETitleNotRecognized) => "check its AE title".to_owned(),
-            AssociationRJSource::ServiceUser(CallingAETitleNotRecognized) => format!("register {} there", peer.calling),
-            _ if is_transient => "retry later".to_owned(),
-            _ => format!("check that {} is registered there, and see its log", peer.calling),
+            AssociationRJSource::ServiceUser(CalledAETitleNotRecognized) => "check its AE title".into(),
+            AssociationRJSource::ServiceUser(CallingAETitleNotRecognized) => {
+                message!("register {} there", peer.calling)
+            }
+            _ if is_transient => "retry later".into(),
+            _ => message!("check that {} is registered there, and see its log", peer.calling),
         };
-        Self::Rejected { title: peer.called.clone(), reason: format!("{}; {remedy}", rejection.source), is_transient }
+        Self::Rejected {
+            title: peer.called.clone(),
+            reason: message!("{}; {remedy}", rejection.source).carried(),
+            is_transient,
+        }
     }
 
     /// Whether the same call may succeed later, without a change to any configuration.

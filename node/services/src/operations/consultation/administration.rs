@@ -8,20 +8,21 @@ use tessera_api::consultation::{
 };
 use tessera_api::critical_wording::{CriticalWording, CriticalWordingApi};
 use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
+use tessera_clinical::Day;
 use tessera_clinical::consultation::hosting::{Entry, Hosting};
 use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
 use tessera_clinical::consultation::specialty;
 use tessera_clinical::import::TableKind;
-use tessera_clinical::{Day, LineError};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::Scope;
-use tessera_site::SiteError;
 use tessera_site::features::consultation::ConsultationError;
 use tessera_site::features::governance::DocumentError;
 use tessera_site::features::policy::PolicyDocument;
+use tessera_site::{SiteError, message};
 
 use super::super::catalogue::{invalid_file, read_rows};
 use super::super::policy::site_named;
+use super::super::spreadsheet::at_line;
 use super::super::{InvalidField, Operations, parse_field};
 use super::parse_choice;
 
@@ -109,7 +110,7 @@ impl RosterApi for Operations {
             if let Some((line, other)) =
                 roster.sites().find(|(_, it)| !names.iter().any(|name| name.eq_ignore_ascii_case(it)))
             {
-                bail!(LineError::new(line, format!("this is the roster of {}, but the row names {other}", names[1])));
+                bail!(at_line(line, &message!("this is the roster of {}, but the row names {other}", names[1])));
             }
             // An export that lost its rows must not take every expert off duty.
             anyhow::ensure!(

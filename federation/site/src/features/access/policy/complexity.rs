@@ -1,5 +1,7 @@
 //! Bounds the depth of Cedar text before it is parsed. The parser recurses, and any member can propose a text.
 
+use crate::message;
+
 const NESTING_MAX: usize = 12;
 /// A chain of operators becomes a tree of that depth.
 const OPERATORS_MAX: usize = 100;
@@ -48,10 +50,11 @@ pub(super) fn check(text: &str) -> Result<(), String> {
         }
         previous = c;
         if depth + branches > NESTING_MAX || operators > OPERATORS_MAX {
-            return Err(format!(
+            return Err(message!(
                 "line {line}: a rule may have at most {NESTING_MAX} nested brackets and branches, and {OPERATORS_MAX} \
                  operators; divide it into several rules"
-            ));
+            )
+            .carried());
         }
     }
     Ok(())

@@ -18,6 +18,7 @@ use super::{AccessSettings, PolicyDocument};
 use crate::features::audit::{Action, Audit};
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
+use crate::text::Coded;
 use crate::{Caller, Result, SiteConfig, message};
 
 /// The prohibition that every federation rule base must keep.
@@ -76,9 +77,11 @@ impl PolicyDocument {
         // An approver must be able to see all of the text.
         let is_invisible = |c: char| c.is_control() || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
         if let Some(line) = text.split('\n').position(|line| line.contains(is_invisible)) {
-            return Err(format!("line {}: remove the control character; save the file as plain text", line + 1));
+            return Err(
+                message!("line {}: remove the control character; save the file as plain text", line + 1).carried()
+            );
         }
-        let worded = |parsed: Result<(), LineError>| parsed.map_err(|error| error.to_string());
+        let worded = |parsed: Result<(), LineError>| parsed.map_err(|error| error.coded().carried());
         let level = match (self, self.level()) {
             (_, Some(level)) => level,
             (Self::AccessSettings, _) => return AccessSettings::parse(text).map(drop),
@@ -94,11 +97,11 @@ impl PolicyDocument {
         };
         let rules =
             parse_rules(vec![(level, text)]).map_err(|why| match text.contains(['“', '”', '；', '，', '（']) {
-                true => format!("{why}. Outside comments and strings, use ASCII quotes and punctuation"),
+                true => message!("{why}. Outside comments and strings, use ASCII quotes and punctuation").carried(),
                 false => why,
             })?;
         if !rules.has_prohibition(Level::Federation, NO_UNATTENDED_ACCESS) {
-            return Err(format!("the federation's rules must keep the forbid rule {NO_UNATTENDED_ACCESS}"));
+            return Err(message!("the federation's rules must keep the forbid rule {NO_UNATTENDED_ACCESS}").carried());
         }
         if rules.levels().any(|has_rules| has_rules == level) && !rules.has_permit(level) {
             return Err("these rules permit nothing, so they would refuse every request. To only forbid, add: \

@@ -2,6 +2,8 @@
 
 use serde::Deserialize;
 
+use crate::message;
+
 const ENCOUNTER_HOURS_MAX: u32 = 90 * 24;
 const BREAK_GLASS_BUDGET_MAX: u32 = 1_000;
 
@@ -46,7 +48,7 @@ impl AccessSettings {
     pub fn parse(text: &str) -> Result<Self, String> {
         let keys: Keys = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
-            format!("line {}: {}", before.matches('\n').count() + 1, error.message())
+            message!("line {}: {}", before.matches('\n').count() + 1, error.message()).carried()
         })?;
         let default = Self::default();
         let settings = Self {
@@ -55,10 +57,10 @@ impl AccessSettings {
             break_glass_budget: keys.break_glass_budget.unwrap_or(default.break_glass_budget),
         };
         if !(1..=ENCOUNTER_HOURS_MAX).contains(&settings.encounter_hours_max) {
-            return Err(format!("encounter_hours_max must be 1 to {ENCOUNTER_HOURS_MAX}"));
+            return Err(message!("encounter_hours_max must be 1 to {ENCOUNTER_HOURS_MAX}").carried());
         }
         if settings.break_glass_budget > BREAK_GLASS_BUDGET_MAX {
-            return Err(format!("break_glass_budget must be 0 to {BREAK_GLASS_BUDGET_MAX}"));
+            return Err(message!("break_glass_budget must be 0 to {BREAK_GLASS_BUDGET_MAX}").carried());
         }
         Ok(settings)
     }

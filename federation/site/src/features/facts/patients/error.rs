@@ -4,6 +4,7 @@ use strum::{IntoStaticStr, VariantNames};
 use tessera_policy::{Defect, Identifier, IdentifierKind};
 
 use crate::ledger::ForeignRecord;
+use crate::text::Coded;
 use crate::{SiteError, message};
 
 /// DICOM's limit for a patient ID and for each group of a name (PS3.5 table 6.2-1).
@@ -16,16 +17,16 @@ fn command_forms(identifiers: &[Identifier]) -> String {
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "identity.", serialize_all = "snake_case")]
 pub enum IdentityError {
-    #[error("{}", message!("the {kind} number is mistyped: {defect}. Compare it with the patient's document"))]
+    #[error("{}", message!("the {kind} number is mistyped: {}. Compare it with the patient's document", defect.coded()))]
     Mistyped { kind: IdentifierKind, defect: Defect },
     #[error("{}", message!(
-        "this {kind} number cannot identify a patient: {defect}. Enter the number on the patient's document"
+        "this {kind} number cannot identify a patient: {}. Enter the number on the patient's document", defect.coded()
     ))]
     NotIdentifying { kind: IdentifierKind, defect: Defect },
     #[error("{}", message!("this patient ID exists under several issuers; specify one of {}", command_forms(.0)))]
     AmbiguousPatientId(Vec<Identifier>),
 
-    #[error("{}", message!("invalid identifier: {_0}"))]
+    #[error("{}", message!("invalid identifier: {}", _0.coded()))]
     RowDefective(Defect),
     /// One such number in eleven has a right check digit by chance, and so have a few real ones.
     #[error("the number ends in 000, as after Excel's rounding, but its check digit is right")]
@@ -65,7 +66,7 @@ pub enum IdentityError {
     InvalidBirthDate(String),
     #[error("nothing to correct")]
     NothingToCorrect,
-    #[error("{}", message!("cannot move the study to this patient ID: {_0}"))]
+    #[error("{}", message!("cannot move the study to this patient ID: {}", _0.coded()))]
     InvalidMoveTarget(Defect),
     #[error("the study already has this patient ID")]
     SamePatientId,
@@ -83,7 +84,7 @@ pub enum IdentityError {
     LocalIdRequired,
     #[error("this number is valid")]
     NothingToConfirm,
-    #[error("{}", message!("this number cannot be confirmed: {_0}"))]
+    #[error("{}", message!("this number cannot be confirmed: {}", _0.coded()))]
     NotConfirmable(Defect),
     #[error("{}", message!("the number is confirmed, but not linked: {_0}"))]
     ConfirmedNotLinked(Box<SiteError>),

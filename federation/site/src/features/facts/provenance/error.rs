@@ -12,6 +12,7 @@ use tessera_policy::ConsentId;
 use crate::catalogue::copies::Closed;
 use crate::message;
 use crate::ports::PeerError;
+use crate::text::Coded;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "disclosure.", serialize_all = "snake_case")]
@@ -63,7 +64,7 @@ pub enum DisclosureError {
     OptedOut { denials: Vec<BlockingDenial> },
     #[error("{}", message!("the study was fetched, but access has since ended: {_0}"))]
     AccessEnded(Closed),
-    #[error("{holder}: {failure}")]
+    #[error("{}", message!("{holder}: {}", failure.coded()))]
     TransferFailed { holder: SiteId, failure: Failure },
     #[error("{}", message!("{holder} could not send {} of the study's objects", .missing.len()))]
     Incomplete { holder: SiteId, missing: Vec<Absent>, received: u32 },

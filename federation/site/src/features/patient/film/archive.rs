@@ -16,7 +16,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::history::HistoryEntry;
 use crate::features::sensitivity::Class;
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result, message};
 
 tables! {
     /// Archive credential: its patient's checked identifiers, telephone number and announced reports, until it ends.
@@ -205,7 +205,8 @@ impl Desk {
         let birthday = coming_of_age_ms(studies, age);
         match (birthday.unwrap_or(0).saturating_sub(self.links.now_ms()), check) {
             (0, IdentityCheck::Guardian) => {
-                let why = format!("a guardian holds the archive only if the images show a patient under {age}");
+                let why =
+                    message!("a guardian holds the archive only if the images show a patient under {age}").carried();
                 Err(FilmError::invalid("identity_check", why).into())
             }
             (0, _) => Ok(LIFETIME_DAYS),

@@ -9,7 +9,7 @@ use super::{FilmError, Portal, Subject, Visit};
 use crate::features::consent::{
     ConsentEntry, ConsentError, ConsentState, Effect, GrantConsent, GrantScope, IssueCode, RevokeConsent, Revoked,
 };
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, Result, SiteError, message};
 
 pub const GRANT_DAYS_MAX: u32 = 365;
 const PURPOSES: [Purpose; 3] = [Purpose::Treatment, Purpose::Recognition, Purpose::Consultation];
@@ -107,7 +107,8 @@ impl Portal {
             purpose: purpose
                 .ok_or_else(|| FilmError::invalid("purpose", "choose treatment, recognition or consultation"))?,
             study: None,
-            days: days.ok_or_else(|| FilmError::invalid("days", format!("choose 1 to {GRANT_DAYS_MAX} days")))?,
+            days: days
+                .ok_or_else(|| FilmError::invalid("days", message!("choose 1 to {GRANT_DAYS_MAX} days").carried()))?,
         })
     }
 

@@ -89,14 +89,15 @@ pub(super) struct Draft {
 }
 
 fn checked_days(wanted: Option<u32>, most: u32) -> Result<u32> {
-    let invalid = || FilmError::invalid("days", format!("choose 1 to {most} days"));
+    let invalid = || FilmError::invalid("days", message!("choose 1 to {most} days").carried());
     Ok(Some(wanted.unwrap_or(most)).filter(|days| (1..=most).contains(days)).ok_or_else(invalid)?)
 }
 
 pub(super) fn checked_note(field: &'static str, text: Option<String>) -> Result<Option<String>> {
     match text.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
         Some(text) if text.chars().count() > NOTE_CHARS_MAX || text.contains(char::is_control) => {
-            Err(FilmError::invalid(field, format!("write one line of at most {NOTE_CHARS_MAX} characters")).into())
+            Err(FilmError::invalid(field, message!("write one line of at most {NOTE_CHARS_MAX} characters").carried())
+                .into())
         }
         text => Ok(text.map(str::to_owned)),
     }

@@ -139,7 +139,7 @@ fn invalid(field: &'static str, why: impl Into<String>) -> SiteError {
 fn checked(field: &'static str, text: &str, chars_max: usize) -> crate::Result<String> {
     match layout::trim(&layout::normalise(text)) {
         text if text.chars().count() > chars_max => {
-            Err(invalid(field, format!("write at most {chars_max} characters")))
+            Err(invalid(field, message!("write at most {chars_max} characters").carried()))
         }
         text => Ok(text.to_owned()),
     }

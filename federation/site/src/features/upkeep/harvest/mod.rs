@@ -157,7 +157,8 @@ fn parse_hours(text: &str) -> Result<Option<(u8, u8)>, HarvestError> {
 }
 
 fn within(field: &'static str, value: u32, max: u32) -> Result<u32, HarvestError> {
-    let invalid = || HarvestError::invalid(field, format!("{} must be from 1 to {max}", field.replace('_', " ")));
+    let invalid =
+        || HarvestError::invalid(field, message!("{} must be from 1 to {max}", field.replace('_', " ")).carried());
     Some(value).filter(|value| (1..=max).contains(value)).ok_or_else(invalid)
 }
 

@@ -50,7 +50,7 @@ pub(crate) fn describe(known: &[Attachment], files: &[File]) -> Result<Vec<Attac
     for File { name, bytes } in files {
         let name = required("attachments", name.rsplit(['/', '\\']).next().unwrap_or_default(), NAME_CHARS_MAX)?;
         if bytes.is_empty() {
-            return Err(invalid("attachments", format!("{name} is empty")));
+            return Err(invalid("attachments", message!("{name} is empty").carried()));
         }
         let hash = *blake3::hash(bytes).as_bytes();
         if all.iter().all(|it| it.hash != hash) {

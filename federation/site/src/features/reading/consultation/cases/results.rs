@@ -14,7 +14,7 @@ use crate::features::consultation::wire::{Annotation, Entry, Event, Source};
 use crate::features::consultation::{Case, invalid};
 use crate::features::identity::PatientRecord;
 use crate::features::laboratory::{LabResult, Reported, Status, keep_newest};
-use crate::{Caller, Result};
+use crate::{Caller, Result, message};
 
 const RESULTS_MAX: usize = 50;
 /// A hosted request leaves room for the results that arrive while it is read.
@@ -66,7 +66,10 @@ impl Cases {
     pub(crate) fn chosen_results(&self, study: &StudyRecord, keys: &[String]) -> Result<Vec<Event>> {
         let mut results = if keys.is_empty() { Vec::new() } else { self.laboratory.recent(study)? };
         if keys.len() > RESULTS_MAX || keys.iter().any(|key| results.iter().all(|it| it.key() != *key)) {
-            return Err(invalid("results", format!("choose at most {RESULTS_MAX} of this patient's recent results")));
+            return Err(invalid(
+                "results",
+                message!("choose at most {RESULTS_MAX} of this patient's recent results").carried(),
+            ));
         }
         results.retain(|it| keys.contains(&it.key()));
         Ok(results.iter().map(event).collect())

@@ -86,7 +86,7 @@ impl CaseReports {
             }
             all.extend(new);
             if all.len() > TEMPLATES_MAX {
-                return Err(invalid("name", format!("keep at most {TEMPLATES_MAX} templates")));
+                return Err(invalid("name", message!("keep at most {TEMPLATES_MAX} templates").carried()));
             }
             all.sort_by(|one, other| one.name.cmp(&other.name));
             let mut batch = Batch::new();

@@ -321,7 +321,9 @@ impl Requests {
                 }
                 _ => self.outside_prior(caller, (study, &identifiers[0]), &uid, grounds).await?,
             };
-            priors.push(prior.ok_or_else(|| invalid("priors", format!("{uid} is not a study of this patient")))?);
+            priors.push(
+                prior.ok_or_else(|| invalid("priors", message!("{uid} is not a study of this patient").carried()))?,
+            );
         }
         Ok(Material { text, priors, attachments })
     }
