@@ -7,8 +7,15 @@ program=$1
 shift
 "$here/bootstrap.sh" s3 || exec "$program" bench off-site "$@"
 folder=$(mktemp -d)
-read -ra ports < <(python3 -c 'import socket
-print(*[it.getsockname()[1] for it in [socket.create_server(("127.0.0.1", 0)) for _ in range(8)]])')
+# The ports stay bound, without listening, until this script ends, so that the kernel assigns them to nobody else.
+coproc python3 -c 'import socket, sys
+held = [socket.socket() for _ in range(8)]
+for it in held:
+    it.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    it.bind(("127.0.0.1", 0))
+print(*[it.getsockname()[1] for it in held], flush=True)
+sys.stdin.read()'
+read -ra ports <&"${COPROC[0]}"
 "$here/s3-server.sh" "$folder" "${ports[@]}" >"$folder/log" 2>&1 &
 server=$!
 trap 'kill -KILL "$server"; wait "$server" 2>/dev/null || true; rm -rf "$folder"' EXIT

@@ -11,6 +11,7 @@ pub mod fallback;
 pub mod home;
 pub mod http_client;
 pub mod password;
+pub mod ports;
 pub mod roles;
 pub mod runtimes;
 pub mod say;

@@ -73,7 +73,7 @@ async fn until(what: &str, mut seen: impl FnMut() -> bool) {
 
 impl Trial {
     async fn begin() -> Arc<Self> {
-        let port = std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").port();
+        let port = tessera_base::ports::reserve().expect("a port").port();
         let listening = format!("/ip4/127.0.0.1/tcp/{port}");
         let world = World::found_listening(VICTIM, std::slice::from_ref(&listening)).await;
         let (inputs, mut received) = mpsc::channel(INPUTS_MAX);

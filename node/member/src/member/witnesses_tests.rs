@@ -30,7 +30,7 @@ fn with_other_root(checkpoint: &Checkpoint) -> Checkpoint {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_false_witness_is_left_out_and_named() {
-    let port = std::net::TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").port();
+    let port = tessera_base::ports::reserve().expect("a port").port();
     let listening = format!("/ip4/127.0.0.1/tcp/{port}");
     let world = Arc::new(World::found_listening(A, std::slice::from_ref(&listening)).await);
     let (asking, witness) = (world.members[A].clone(), world.members[REGULATOR].clone());

@@ -3,7 +3,7 @@
 //! this process ends, however it does.
 //! Not for the story that is told with them.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -55,10 +55,9 @@ const PLAN: [Planned; 4] = [
     ("regulator", "测试省质控中心 (Regulator)", "REGULATOR", "observer"),
 ];
 
-/// A port that is free now. Held until all are chosen, so that none is given out twice.
+/// Ports that stay reserved until this process ends.
 pub fn free_ports(count: usize) -> anyhow::Result<Vec<SocketAddr>> {
-    let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<Vec<_>, _>>()?;
-    Ok(listeners.iter().map(TcpListener::local_addr).collect::<Result<_, _>>()?)
+    (0..count).map(|_| Ok(tessera_base::ports::reserve()?)).collect()
 }
 
 impl Federation {
