@@ -17,7 +17,9 @@ fn command_forms(identifiers: &[Identifier]) -> String {
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "identity.", serialize_all = "snake_case")]
 pub enum IdentityError {
-    #[error("{}", message!("the {kind} number is mistyped: {}. Compare it with the patient's document", defect.coded()))]
+    #[error("{}", message!(
+        "the {kind} number is mistyped: {}. Compare it with the patient's document", defect.coded()
+    ))]
     Mistyped { kind: IdentifierKind, defect: Defect },
     #[error("{}", message!(
         "this {kind} number cannot identify a patient: {}. Enter the number on the patient's document", defect.coded()
