@@ -8,6 +8,7 @@ const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
 
 /** Ends a wait that hangs. It checks no speed: on two busy cores the viewer alone may take a minute to start. */
 export const WAIT_MS = 120_000;
+export const POLL_MS = 50;
 /** Whether somebody wants to look at screenshots, which take much of a walk's time. */
 export const isWatched = !!process.env.TESSERA_SHOTS;
 /** Whether every page is also checked in the second language and at the second width. */
@@ -29,4 +30,17 @@ export function launchBrowser(hosts = ['127.0.0.1']) {
 /** Saves a screenshot as `name`.png, if somebody wants to look at it. */
 export async function screenshot(page, folder, name, options = {}) {
   if (isWatched) await page.screenshot({ path: join(folder, `${name}.png`), ...options });
+}
+
+/** Repeats a check until it passes, and returns its result. What must never be shown is asserted once instead. */
+export async function eventually(check) {
+  const deadline = Date.now() + WAIT_MS;
+  for (;;) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
+    await new Promise(done => setTimeout(done, POLL_MS));
+  }
 }

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isWatched, screenshot } from './chromium.mjs';
+import { eventually, isWatched, screenshot } from './chromium.mjs';
 import { button, closeDialog, confirmed, dialog, field, fieldError, go, row, search, see, startDriver, tab } from './console_driver.mjs';
 import { greys, layoutFaults, openPhone, scan, touch, WECHAT } from './phone_driver.mjs';
 
@@ -90,8 +90,8 @@ async function readReport({ url, code }) {
   await enterCode(page, ` ${code.replace(' ', '－').replace(/\d/g, digit => String.fromCharCode(0xff10 + Number(digit)))}\u3000`);
   await see(page, NAME);
   await page.reload();
-  assert.equal((await page.locator('.written p').textContent()).trim(), report);
-  assert.deepEqual(await page.locator('.written td').allTextContents(), ['', '左侧', '右侧', '测试𬱖', '', '5 mm']);
+  await eventually(async () => assert.equal((await page.locator('.written p').textContent()).trim(), report));
+  await eventually(async () => assert.deepEqual(await page.locator('.written td').allTextContents(), ['', '左侧', '右侧', '测试𬱖', '', '5 mm']));
   assert.equal(await page.evaluate(async () => (await document.fonts.load('1em Rare', '𬱖')).length), 1);
   await capture(page, 'report');
   const [file] = await Promise.all([page.waitForEvent('download'), button(page, /^下载 DICOM（约 0\.5 MB）$/).tap()]);
@@ -144,7 +144,7 @@ async function viewImages(page, { url }) {
 async function createExpertLink(page) {
   await button(page, '分享').tap();
   await Promise.all([page.waitForResponse(answer => answer.request().method() === 'POST'), button(page, '生成专家链接').tap()]);
-  assert.match(await page.getByRole('timer').first().innerText(), /^(5:00|4:\d\d)$/);
+  await eventually(async () => assert.match(await page.getByRole('timer').first().innerText(), /^(5:00|4:\d\d)$/));
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await button(page, '复制链接').tap();
   await see(page, '已复制');
@@ -159,7 +159,7 @@ async function consultExpert(patient) {
   const expert = await openPhone(driver, url, { locale: 'en-GB' });
   await button(expert, 'Open the examination').tap();
   await see(expert, NAME);
-  assert.deepEqual(await expert.locator('nav button').allInnerTexts(), ['Report', 'Images']);
+  await eventually(async () => assert.deepEqual(await expert.locator('nav button').allInnerTexts(), ['Report', 'Images']));
   assert.equal((await statusOf(expert, `studies/${STUDY}/expert-links`, 'POST'))[0], 403);
   await capture(expert, 'expert-report');
   await button(expert, 'Images').tap();

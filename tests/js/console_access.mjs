@@ -6,6 +6,7 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { eventually } from './chromium.mjs';
 import {
   button, choose, confirmed, dialog, downloaded, field, fieldError, go, row, search, see, startDriver, studyRow, submit, tab,
 } from './console_driver.mjs';
@@ -180,7 +181,7 @@ async function optOut() {
   await button(study(page, 'DX'), '调阅').click();
   await button(page, '确认并调阅').click();
   await button(dialog(page), '紧急调阅').click();
-  assert.equal(await field(page, '身份证号或患者号').inputValue(), patient);
+  await eventually(async () => assert.equal(await field(page, '身份证号或患者号').inputValue(), patient));
   await see(dialog(page), 'hospital-c');
 
   await confirmed(desk, button(desk, '解除禁止'));

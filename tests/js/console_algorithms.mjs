@@ -4,7 +4,7 @@
 // tests/tests/system/browser/algorithms.rs prepares the node. Only the front of the phantom's right lung has air.
 
 import assert from 'node:assert/strict';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, confirmed, dialog, go, row, see, startDriver, submit } from './console_driver.mjs';
 import { painted, removeWebGl } from './viewer_driver.mjs';
 
@@ -79,7 +79,7 @@ async function review() {
   const page = await driver.signIn({ url, name: 'doctor', password: doctor }, 'zh-CN');
   await go(page, '算法结果');
   for (const text of ['疑似危急值', '气胸', '未经医生确认']) await see(page, text);
-  assert.deepEqual(await page.locator('.algorithm .written').allInnerTexts(), ['所见: 气胸']);
+  await eventually(async () => assert.deepEqual(await page.locator('.algorithm .written').allInnerTexts(), ['所见: 气胸']));
   await driver.captureBoth(page, 'algorithm-results');
   for (const name of ['lungs', 'map']) {
     const viewer = await view(page, name);

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { isThorough, screenshot } from './chromium.mjs';
+import { eventually, isThorough, screenshot } from './chromium.mjs';
 import {
   button, choose, chooseFile, closeDialog, confirmed, dialog, downloaded, field, fieldError, go, row, search, see, startDriver, submit, tab,
 } from './console_driver.mjs';
@@ -56,8 +56,8 @@ async function openFigures(name) {
 async function figuresBefore() {
   const page = await openFigures('regulator');
   await see(page, 'No consultation has been requested');
-  assert.equal(await figure(page, 'Reported in time'), '— 0 / 0');
-  assert.equal(await figure(page, 'Mean turnaround (min)'), '—');
+  await eventually(async () => assert.equal(await figure(page, 'Reported in time'), '— 0 / 0'));
+  await eventually(async () => assert.equal(await figure(page, 'Mean turnaround (min)'), '—'));
 }
 
 async function beginRequest(page) {
@@ -139,14 +139,14 @@ async function ownTemplate(resident) {
   await button(resident, 'Save').click();
   await button(dialog(resident), 'Edit').click();
   await field(resident, 'Template name').waitFor();
-  assert.equal(await field(dialog(resident), 'Findings').inputValue(), TEMPLATE);
+  await eventually(async () => assert.equal(await field(dialog(resident), 'Findings').inputValue(), TEMPLATE));
   await button(resident, 'Save').click();
   await button(dialog(resident), 'Edit').waitFor();
   await closeDialog(resident);
   await button(resident, '我的气胸').click();
   await choose(resident, '侧别', '右');
   await button(resident, 'Insert').click();
-  assert.equal(await field(resident, 'Findings').inputValue(), `${measured}\n右侧气胸，右肺压缩___%。`);
+  await eventually(async () => assert.equal(await field(resident, 'Findings').inputValue(), `${measured}\n右侧气胸，右肺压缩___%。`));
 
   // Fields that are filled in but not yet inserted outlast leaving the case.
   await button(resident, '我的气胸').click();
@@ -154,18 +154,18 @@ async function ownTemplate(resident) {
   await go(resident, 'Worklist');
   await openCase(resident, 'Being read');
   await hideImages(resident);
-  assert.match(await field(resident, 'Findings').inputValue(), /左侧气胸，左肺压缩___%。$/);
+  await eventually(async () => assert.match(await field(resident, 'Findings').inputValue(), /左侧气胸，左肺压缩___%。$/));
 
   await field(resident, 'Findings').fill('\t左侧\t右侧\n测试𬱖\t\t5 mm');
   await resident.getByRole('cell', { name: '5 mm' }).waitFor();
-  assert.deepEqual(await resident.locator('.editor td').allTextContents(), ['', '左侧', '右侧', '测试𬱖', '', '5 mm']);
+  await eventually(async () => assert.deepEqual(await resident.locator('.editor td').allTextContents(), ['', '左侧', '右侧', '测试𬱖', '', '5 mm']));
   assert.equal(await resident.evaluate(async () => (await document.fonts.load('1em Rare', '𬱖')).length), 1);
 }
 
 /** Typing outlasts a failed save, a live update, another page and a reload. */
 async function draft(resident, doctor) {
   await choose(resident, 'Insert a template', 'Normal chest CT');
-  assert.match(await field(resident, 'Findings').inputValue(), /胸廓对称/);
+  await eventually(async () => assert.match(await field(resident, 'Findings').inputValue(), /胸廓对称/));
   await see(resident, 'Draft saved');
   await resident.route(DRAFTS, route => route.abort());
   await field(resident, 'Findings').fill(FINDINGS);
@@ -177,12 +177,12 @@ async function draft(resident, doctor) {
   await go(resident, 'Worklist');
   await openCase(resident, 'Being read');
   await hideImages(resident);
-  assert.equal(await field(resident, 'Findings').inputValue(), FINDINGS);
+  await eventually(async () => assert.equal(await field(resident, 'Findings').inputValue(), FINDINGS));
   await resident.unroute(DRAFTS);
   await see(resident, 'Draft saved');
   await resident.reload();
   await hideImages(resident);
-  assert.equal(await field(resident, 'Findings').inputValue(), FINDINGS);
+  await eventually(async () => assert.equal(await field(resident, 'Findings').inputValue(), FINDINGS));
 }
 
 async function draftInTwoWindows(resident) {
@@ -194,7 +194,7 @@ async function draftInTwoWindows(resident) {
   await button(resident, 'Submit for audit').click();
   await button(resident, 'Keep both').click();
   await see(resident, 'Draft saved');
-  assert.equal(await field(resident, 'Advice').inputValue(), '请结合临床。\n另一窗口');
+  await eventually(async () => assert.equal(await field(resident, 'Advice').inputValue(), '请结合临床。\n另一窗口'));
 }
 
 async function keyImage(resident, doctor) {
@@ -230,7 +230,7 @@ async function criticalFinding(resident, doctor) {
   await see(banner(resident), 'not acknowledged yet');
   await see(resident, "The requester's phone: 0000-1234567");
   await see(banner(doctor), '危急值，请立即确认');
-  assert.match(await doctor.title(), /危急值/);
+  await eventually(async () => assert.match(await doctor.title(), /危急值/));
   await doctor.waitForFunction(() => !document.fullscreenElement);
   await lockedConsole(doctor);
   await link(banner(doctor), '查看会诊').click();
@@ -305,7 +305,7 @@ async function outputs(doctor) {
 
 async function correction(senior, doctor) {
   await button(senior, '更正报告').click();
-  assert.equal(await field(senior, '建议').inputValue(), ADVICE);
+  await eventually(async () => assert.equal(await field(senior, '建议').inputValue(), ADVICE));
   await field(senior, '影像所见').fill(FINDINGS.replace('70', '80'));
   await button(senior, '签发更正报告').click();
   await fieldError(senior, '更正原因');
@@ -328,7 +328,7 @@ async function audit() {
   await go(senior, '阅片任务');
   await openCase(senior, '审核报告');
   await awaitImage(senior, 1);
-  assert.equal(await field(senior, '诊断意见').inputValue(), IMPRESSION);
+  await eventually(async () => assert.equal(await field(senior, '诊断意见').inputValue(), IMPRESSION));
   await button(region(senior, '测量与关键图像'), /^关键图像 1/).waitFor();
   await field(senior, '建议').fill(ADVICE);
   await button(senior, '签发报告').click();
@@ -395,7 +395,7 @@ async function figuresAfter() {
   const expected = { Requests: '2', 'Reported in time': '100.0% 1 / 1', 'Overdue cases': '0', 'Critical told in time': '100.0% 1 / 1', Readings: '2' };
   for (const name of ['regulator', 'admin']) {
     const page = await openFigures(name);
-    for (const [title, value] of Object.entries(expected)) assert.equal(await figure(page, title), value, `${title} for ${name}`);
+    for (const [title, value] of Object.entries(expected)) await eventually(async () => assert.equal(await figure(page, title), value, `${title} for ${name}`));
     await captureBoth(page, `figures-${name}`);
     const settlement = await downloaded(page, button(page, 'Export the settlement'));
     assert.match(settlement, /township.*county.*hosted/);

@@ -87,7 +87,7 @@ export async function startDriver(shots, patients, otherOrigins = []) {
   mkdirSync(shots, { recursive: true });
 
   function watch(context, origin) {
-    context.on('weberror', error => faults.push(`page error: ${error.error()}`));
+    context.on('weberror', error => faults.push(`page error: ${error.error().stack || error.error()}`));
     context.on('console', message => {
       if (message.text().includes('Content Security Policy')) faults.push(message.text());
     });

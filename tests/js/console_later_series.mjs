@@ -37,7 +37,7 @@ async function laterSeries() {
     const series = document.querySelector(frame)?.contentWindow.services?.displaySetService.getActiveDisplaySets();
     return series?.filter(it => it.StudyInstanceUID === uid).length === 2;
   };
-  await page.waitForFunction(hasBothSeries, [FRAME, study], { timeout: 120_000 });
+  await page.waitForFunction(hasBothSeries, [FRAME, study]);
   await viewer.locator('#tessera-arrival').waitFor({ state: 'detached' });
   await page.unrouteAll({ behavior: 'ignoreErrors' });
 }

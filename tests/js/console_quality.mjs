@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { eventually } from './chromium.mjs';
 import {
   button, choose, chooseFile, closeDialog, confirmed, dialog, downloaded, field, fieldError, go, row, see, startDriver, submit, tab,
 } from './console_driver.mjs';
@@ -181,7 +182,7 @@ async function catalogue() {
   await see(row(page, 'Recognition catalogue'), 'Version 1');
   await go(page, 'Catalogue');
   await see(row(page, /^CT chest without contrastCT-CHEST/), '45');
-  assert.equal(await page.getByText('Starter catalogue').count(), 0);
+  await eventually(async () => assert.equal(await page.getByText('Starter catalogue').count(), 0));
   await tab(page, 'Accreditation');
   await see(page, 'every member counts as accredited');
   await tab(page, 'Reasons for repeating');

@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, enterCredentials, field, go, row, see, startDriver, submit } from './console_driver.mjs';
 import { nextImage, startReading, viewed, writeNormal } from './reading_driver.mjs';
 
@@ -113,14 +113,14 @@ async function criticalAndReturned() {
   await submit(senior, '确认');
 
   await openAgain(resident, patient);
-  assert.equal(await field(resident, '诊断意见').inputValue(), IMPRESSION);
+  await eventually(async () => assert.equal(await field(resident, '诊断意见').inputValue(), IMPRESSION));
   await button(resident, '采纳审核修改').click();
   await screenshot(resident, shots, 'room-returned');
   await button(resident, '提交审核').click();
   await region(resident, '报告编辑').waitFor({ state: 'hidden' });
 
   await openAgain(senior, patient);
-  assert.equal(await field(senior, '建议').inputValue(), ADVICE);
+  await eventually(async () => assert.equal(await field(senior, '建议').inputValue(), ADVICE));
   await button(senior, '签发报告').click();
   await see(region(senior, '会诊报告'), '正式报告');
 }

@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { eventually } from './chromium.mjs';
 import {
   button, chooseFile, confirmed, dialog, downloaded, enterCredentials, field, fieldError, go, row, search, see, startDriver, submit, tab,
 } from './console_driver.mjs';
@@ -43,8 +44,8 @@ async function figuresBefore() {
   const page = await signIn('regulator', EN);
   await go(page, 'Indicators');
   await see(page, 'No order has raised a prompt');
-  assert.equal(await figure(page, 'Prompted'), '0');
-  assert.equal(await figure(page, 'Acceptance rate'), '— 0 / 0');
+  await eventually(async () => assert.equal(await figure(page, 'Prompted'), '0'));
+  await eventually(async () => assert.equal(await figure(page, 'Acceptance rate'), '— 0 / 0'));
   await captureBoth(page, 'figures-before');
 }
 
@@ -81,14 +82,14 @@ async function accept() {
   await see(check(page), 'This region was examined again later');
   await see(page, 'Starter catalogue');
   const candidate = check(page).getByRole('listitem').filter({ hasText: 'Shown' });
-  assert.match(await candidate.innerText(), /HR.*Quality passed.*hospital-a.*Valid until \d{4}-/s);
+  await eventually(async () => assert.match(await candidate.innerText(), /HR.*Quality passed.*hospital-a.*Valid until \d{4}-/s));
   assert(await button(page, 'Accept').isDisabled(), 'the images come before the decision');
   await captureBoth(page, 'prompt');
 
+  await see(preview(page), 'No consent covers this access');
   let read;
   const isRead = new Promise(resolve => (read = resolve));
   await page.route('**/fetches', route => isRead.then(() => route.continue()), { times: 1 });
-  await see(preview(page), 'No consent covers this access');
   await button(page, 'Continue to open').click();
   await field(page, "Patient's consent code").fill(code);
   await button(page, 'Submit code and open').click();
@@ -117,6 +118,7 @@ async function accept() {
   await captureBoth(page, 'accepted');
 
   await decisions(page).getByRole('link').click();
+  await page.waitForURL(/#\/recognition\//);
   await followLink(page.url());
 }
 
@@ -227,7 +229,7 @@ async function figuresAfter() {
     Prompted: '2', Viewed: '100.0% 2 / 2', 'Acceptance rate': '50.0% 1 / 2', Unanswered: '0.0% 0 / 2',
     'Examinations avoided': '1', 'Cost avoided (¥)': '200',
   };
-  for (const [name, value] of Object.entries(expected)) assert.equal(await figure(page, name), value, name);
+  for (const [name, value] of Object.entries(expected)) await eventually(async () => assert.equal(await figure(page, name), value, name));
   await see(row(page, '06 Other'), '1 / 1');
   await see(row(page, 'hospital-a'), '0 / 0');
   await captureBoth(page, 'figures-after');
@@ -236,7 +238,7 @@ async function figuresAfter() {
   assert.match(await downloaded(page, button(page, 'Export this table')), /hospital-b\)",2,2,2,1,1,0,1,2,0,2,200\r\n/);
 
   await tab(page, 'Image quality');
-  assert.equal(await figure(page, 'Failed'), '20.0% 1 / 5');
+  await eventually(async () => assert.equal(await figure(page, 'Failed'), '20.0% 1 / 5'));
   assert.equal(await page.getByRole('radio', { name: 'Technologist' }).count(), 0);
   await captureBoth(page, 'figures-quality');
   const seen = all + (await downloaded(page, button(page, 'Export all as CSV'))) + (await page.content());

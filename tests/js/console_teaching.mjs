@@ -2,6 +2,7 @@
 // `node console_teaching.mjs SETUP SCREENSHOT_DIR CHECKER_PASSWORD`. tests/tests/system/browser/consultation.rs prepares the nodes.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
+import { eventually } from './chromium.mjs';
 import { button, choose, dialog, downloaded, field, go, row, search, see, startDriver, submit, tab } from './console_driver.mjs';
 
 const [setupFile, shots, password] = process.argv.slice(2);
@@ -21,7 +22,7 @@ async function add() {
   assert.ok(attached.ok(), await attached.text());
   await search(page, patient);
   await button(page.getByRole('listitem').filter({ hasText: '胸部CT平扫' }), '加入教学库').click();
-  assert.equal(await field(dialog(page), '诊断').inputValue(), DIAGNOSIS);
+  await eventually(async () => assert.equal(await field(dialog(page), '诊断').inputValue(), DIAGNOSIS));
   await choose(page, '专业', '胸部');
   for (const [name, text] of [['部位', '胸部'], ['确诊依据', '病理证实'], ['标题', TITLE], ['病史', '咳嗽两周']]) await field(dialog(page), name).fill(text);
   await button(page, '设为关键图像').click();

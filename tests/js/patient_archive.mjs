@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
-import { screenshot, WAIT_MS } from './chromium.mjs';
+import { eventually, screenshot, WAIT_MS } from './chromium.mjs';
 import { button, choose, dialog, downloaded, field, go, row, search, see, startDriver, tab } from './console_driver.mjs';
 import { greys, layoutFaults, openPhone, touch } from './phone_driver.mjs';
 
@@ -46,7 +46,7 @@ async function openArchive({ url, code }) {
   await field(page, '访问码').fill(code);
   await button(page, '进入').tap();
   for (const text of ['张试一', '没有可列出的其他医院']) await see(page, text);
-  assert.deepEqual((await page.locator('.entry').allInnerTexts()).map(it => it.slice(0, 10)), ['2025-06-01', '2024-01-01']);
+  await eventually(async () => assert.deepEqual((await page.locator('.entry').allInnerTexts()).map(it => it.slice(0, 10)), ['2025-06-01', '2024-01-01']));
   await capture(page, 'list');
   const image = `instances/${STRANGERS}.1.1`;
   for (const path of [STRANGERS, `${STRANGERS}/download`, `${STUDY}/${image}/frames/1`, `${STUDY}/series/${STRANGERS}.1/${image}/bulkdata/7FE00010`]) {
@@ -73,7 +73,7 @@ async function readFilm(page) {
   assert.match(await downloaded(page, button(page, '下载 PDF 报告')), /^%PDF-/);
   await button(page, '影像').tap();
   await see(page, '50 mm');
-  assert.deepEqual([await page.locator('.edge.left').innerText(), await page.locator('.edge.right').innerText()], ['R 右', 'L 左']);
+  await eventually(async () => assert.deepEqual([await page.locator('.edge.left').innerText(), await page.locator('.edge.right').innerText()], ['R 右', 'L 左']));
   const [stage, scale] = [await page.locator('.stage').boundingBox(), await page.locator('.scale').boundingBox()];
   assert(Math.abs(scale.width - (Math.min(stage.width, stage.height) * 50) / 256) < 1, `the scale is ${scale.width} px long`);
   await button(page, '调窗').tap();

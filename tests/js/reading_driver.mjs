@@ -2,9 +2,6 @@
 
 import { button, go } from './console_driver.mjs';
 
-/** The first study also loads the viewer. */
-const IMAGE_WAIT_MS = 120_000;
-
 /** Runs in the page. The open case's study, once the viewer has an image of it. */
 function shownStudy(previous) {
   const frame = document.querySelector('iframe[data-reading=shown]');
@@ -15,7 +12,7 @@ function shownStudy(previous) {
 }
 
 /** Waits for an image of another study than `previous`, and returns that study's UID. */
-export const nextImage = async (page, previous) => (await page.waitForFunction(shownStudy, previous, { timeout: IMAGE_WAIT_MS })).jsonValue();
+export const nextImage = async (page, previous) => (await page.waitForFunction(shownStudy, previous)).jsonValue();
 
 /** Waits until signing draws no warning about unseen images. */
 export const viewed = (page, study) => page.waitForFunction(uid => JSON.parse(sessionStorage.getItem('tessera.viewed'))?.studies.includes(uid), study);

@@ -1,7 +1,7 @@
 // Checks the viewer on an English case page, whose study has a prior.
 
 import assert from 'node:assert/strict';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, field, go, see } from './console_driver.mjs';
 import { shownImages } from './viewer_driver.mjs';
 
@@ -29,14 +29,14 @@ export async function measure(page) {
   await button(page, /^[1-9][\d.]+ mm$/).waitFor();
   await button(viewer(page), 'Add to the report').click();
   for (const text of ['Key image 1', 'Measurements saved', 'Draft saved']) await see(page, text);
-  assert.match(await field(page, 'Findings').inputValue(), /Series 1, image \d: [\d.]+ mm/);
+  await eventually(async () => assert.match(await field(page, 'Findings').inputValue(), /Series 1, image \d: [\d.]+ mm/));
   const marks = await page.evaluate(async () => (await fetch(`/api/v1/consultations/${window.location.hash.split('/')[2]}/marks`)).json());
   const [[from, to]] = marks.find(it => it.drawing).lines;
   const isCentred = [(from[0] + to[0]) / 2, from[1], to[1]].every(it => Math.abs(it - 500) < 50);
   assert(isCentred && from[0] < to[0], `the PDF's line runs from ${from} to ${to}`);
   await compare(page);
   await drawn(page);
-  assert.equal(await panes(page).count(), 2, 'the study and its prior stand side by side');
+  await eventually(async () => assert.equal(await panes(page).count(), 2, 'the study and its prior stand side by side'));
   await page.reload();
   await drawn(page);
 }
@@ -46,8 +46,10 @@ export async function fitsScreens(page, shots) {
   for (const [width, height] of [[1366, 768], [1920, 1080]]) {
     await page.setViewportSize({ width, height });
     for (const part of [page.locator('html'), page.locator(SHOWN), page.getByRole('region', { name: 'Report editor' })]) {
-      const box = await part.boundingBox();
-      assert(box.y + box.height <= height && box.height > height / 4, `${part} fits ${width}x${height}`);
+      await eventually(async () => {
+        const box = await part.boundingBox();
+        assert(box.y + box.height <= height && box.height > height / 4, `${part} fits ${width}x${height}`);
+      });
     }
     await screenshot(page, shots, `reading-${width}`);
   }

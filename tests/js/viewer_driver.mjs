@@ -1,8 +1,7 @@
 // Drives the viewer that the console shows over its page.
 
-import { WAIT_MS } from './chromium.mjs';
+import { eventually, POLL_MS, WAIT_MS } from './chromium.mjs';
 
-const POLL_MS = 50;
 /** An empty viewport has fewer levels of brightness. */
 const LEVELS_MIN = 20;
 
@@ -37,15 +36,11 @@ function imagesInPanes() {
  * What each pane shows, from left to right: `{ study, series, instance, index }`, with UIDs and a slice index from 0.
  * Waits until every pane has an image and `isExpected` accepts them. `frame` is a page, a frame or a frame locator.
  */
-export async function shownImages(frame, isExpected = () => true) {
-  const deadline = Date.now() + WAIT_MS;
-  for (;;) {
-    const shown = await frame.locator('html').evaluate(imagesInPanes);
-    if (shown.length && shown.every(it => it.index >= 0) && isExpected(shown)) return shown;
-    if (Date.now() > deadline) throw new Error(`the viewer shows ${JSON.stringify(shown)}`);
-    await new Promise(done => setTimeout(done, POLL_MS));
-  }
-}
+export const shownImages = (frame, isExpected = () => true) => eventually(async () => {
+  const shown = await frame.locator('html').evaluate(imagesInPanes);
+  if (shown.length && shown.every(it => it.index >= 0) && isExpected(shown)) return shown;
+  throw new Error(`the viewer shows ${JSON.stringify(shown)}`);
+});
 
 /** An init script. */
 export function removeWebGl() {

@@ -1,7 +1,7 @@
 // Checks side markers and comparisons on the studies of tests/py/make_comparison.py, in the console's frame, in Chinese.
 
 import assert from 'node:assert/strict';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, see } from './console_driver.mjs';
 import { shownImages } from './viewer_driver.mjs';
 
@@ -122,7 +122,7 @@ export async function comparisons(viewer, shots, name) {
   await wheel(viewer, 0, 2);
   await atSlices(viewer, 2, 1);
   await hasWidths(viewer, 1500, 256);
-  assert(await button(viewer, '同步调窗').isDisabled(), 'CT and MR have no common window');
+  await eventually(async () => assert(await button(viewer, '同步调窗').isDisabled(), 'CT and MR have no common window'));
 
   await open(viewer, ['3.2', '4.1']);
   await run(viewer, 'setWindowLevel', { windowWidth: 511, windowCenter: 128 });

@@ -130,6 +130,7 @@ const STEPS = {
   /** By the kind that the page offers for the number, or else written in full. */
   async search(page, { kind, number }) {
     const kinds = page.getByLabel('Identifier type');
+    await kinds.waitFor();
     const offered = await kinds.locator(`option[value="${kind}"]`).count();
     await kinds.selectOption(offered ? kind : '');
     await page.getByLabel('Identifier', { exact: true }).fill(offered ? number : kind + number);

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tessera_tests::{Process, Scratch, dcmtk, free_port, python, wait_until};
 
-const START_DEADLINE: Duration = Duration::from_secs(20);
+const START_DEADLINE: Duration = Duration::from_secs(60);
 
 fn data_set_hashes(files: &[String]) -> BTreeSet<String> {
     let hashes = python("dataset_bytes.py", files).success().json_lines();
