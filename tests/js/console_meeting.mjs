@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, choose, confirmed, field, go, see, startDriver, submit } from './console_driver.mjs';
 import { nextImage } from './reading_driver.mjs';
 import { shownImages } from './viewer_driver.mjs';
@@ -49,8 +49,13 @@ const turnTo = async (page, slice) => (await frame(page)).evaluate(async imageIn
 }, slice);
 
 async function follows(presenter, ...followers) {
-  const wanted = await view(presenter);
-  for (const page of followers) await (await frame(page)).waitForFunction(viewOf, wanted);
+  // A resize may still change the presenter's view, so both sides are read each time.
+  for (const page of followers) {
+    await eventually(async () => {
+      const wanted = await view(presenter);
+      assert(wanted && (await (await frame(page)).evaluate(viewOf, wanted)), `the presenter's view is ${wanted}`);
+    });
+  }
 }
 
 async function drag(page, [dx, dy], button = 'left') {
@@ -119,7 +124,7 @@ async function gather() {
 
 async function meeting() {
   const [doctor, reader, surgeon] = await gather();
-  assert.equal(await surgeon.getByRole('link', { name: '打开音视频' }).getAttribute('href'), LINK);
+  await eventually(async () => assert.equal(await surgeon.getByRole('link', { name: '打开音视频' }).getAttribute('href'), LINK));
   await see(surgeon, /能否手术\s腾讯会议：123-456-789\s会议密码：2468$/);
   await button(reader, /^Compare with/).click();
   for (const page of [reader, doctor, surgeon]) await shownImages(viewer(page), shown => shown.length === 2);
@@ -169,8 +174,7 @@ async function meeting() {
   await button(surgeon, '记入纪要').click();
   await see(doctor, MINUTE);
 
-  await confirmed(doctor, button(member(doctor, 'surgeon'), '移出会议'));
-  await surgeon.locator(SHOWN).waitFor({ state: 'detached' });
+  await remove(doctor, surgeon);
   const answer = await surgeon.evaluate(async id => (await fetch(`/api/v1/consultations/${id}/meeting/live`)).json(), id);
   assert.equal(answer.code, 'consultation.not_allowed');
 
@@ -178,11 +182,25 @@ async function meeting() {
   await invite(doctor, 1);
   await see(surgeon, /^会议邀请$/);
   await open(surgeon);
+  await rejoin(surgeon);
+  // This time the guest stays on the case's page.
+  await remove(doctor, surgeon);
+  await invite(doctor, 1);
+  await rejoin(surgeon);
+  await afterMeeting(doctor, reader, surgeon);
+  await stall(doctor);
+}
+
+async function remove(doctor, surgeon) {
+  await confirmed(doctor, button(member(doctor, 'surgeon'), '移出会议'));
+  await surgeon.locator(SHOWN).waitFor({ state: 'detached' });
+}
+
+async function rejoin(surgeon) {
   await button(surgeon, '加入会议').click();
   await nextImage(surgeon);
   await button(viewer(surgeon), '设为关键图像').waitFor();
-  await afterMeeting(doctor, reader, surgeon);
-  await stall(doctor);
+  assert.equal(await surgeon.locator('iframe[data-reloaded]').count(), 0, 'the viewer has stalled');
 }
 
 /** A viewer that stops halfway through an opening recovers by itself. */
@@ -201,10 +219,10 @@ async function afterMeeting(doctor, reader, surgeon) {
   await Promise.all([surgeon.waitForEvent('requestfailed', it => it.method() === 'POST'), drag(surgeon, [0, 60])]);
   await confirmed(doctor, button(doctor, '结束会议'));
   for (const text of ['Draft saved', 'Key image 1']) await see(reader, text);
-  assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${MINUTE}`);
-  assert.match(await field(reader, 'Advice').inputValue(), /测试外科医师/);
+  await eventually(async () => assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${MINUTE}`));
+  await eventually(async () => assert.match(await field(reader, 'Advice').inputValue(), /测试外科医师/));
   await see(surgeon, '参与已结束');
-  assert.equal(await surgeon.getByRole('timer').count(), 0);
+  await eventually(async () => assert.equal(await surgeon.getByRole('timer').count(), 0));
   await surgeon.unroute('**/meeting');
   await minute(surgeon, LATE);
   await button(doctor, '查看会议标注').click();
@@ -220,7 +238,7 @@ async function afterMeeting(doctor, reader, surgeon) {
   await field(reader, 'Findings').fill('Nodule.');
   await field(reader, 'Impression').fill('');
   await button(reader, "Insert the meeting's minutes and key images").click();
-  assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${LATE}`);
+  await eventually(async () => assert.equal(await field(reader, 'Impression').inputValue(), `测试外科医师: ${LATE}`));
   await editor.getByText('The minutes have changed').waitFor({ state: 'hidden' });
   await field(reader, 'Impression').fill('No surgery for now.');
   await button(reader, 'Sign and issue').click();

@@ -6,6 +6,7 @@ import assert from 'node:assert/strict';
 import { screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, see, startDriver } from './console_driver.mjs';
 import { closeViewer, painted, removeWebGl, viewerFrame } from './viewer_driver.mjs';
+import { lateAnswers } from './viewer_leaving.mjs';
 import { changesAfterMoves, comparisons, sideMarkers } from './viewer_panes.mjs';
 
 const [url, password, patient, shots] = process.argv.slice(2);
@@ -146,6 +147,7 @@ async function drawing(hasWebGl) {
   if (!hasWebGl) await changesAfterMoves(viewer);
   await comparisons(viewer, shots, hasWebGl ? 'comparison' : 'comparison-without-webgl');
   await viewer.getByRole('button', { name: '多平面重建 MPR', disabled: !hasWebGl }).waitFor();
+  if (!hasWebGl) await lateAnswers(viewer);
 }
 
 const withWebGl = () => drawing(true);

@@ -56,6 +56,7 @@ const SCRIPTS: &str = concat!(
     include_str!("viewer_alarm.js"),
     include_str!("viewer_marks.js"),
     include_str!("viewer_meeting.js"),
+    include_str!("viewer_leaving.js"),
     include_str!("viewer_standby.js")
 );
 const PORTAL_SCRIPTS: &str = concat!(

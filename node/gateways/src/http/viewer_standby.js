@@ -20,7 +20,7 @@ function tesseraStandby() {
     this.addEventListener('loadend', () => requests--, { once: true });
   };
 
-  /** OHIF can stop halfway through an opening, without an error. Reloads once for an address if it waits for nothing. */
+  /** OHIF keeps its loading screen if a request for attributes fails. Reloads once for an address if it waits for nothing. */
   function reloadIfStalled() {
     const [address, ownTurn] = [frame?.getAttribute('data-address') ?? '', turn];
     let idleSeconds = 0;
@@ -55,9 +55,8 @@ function tesseraStandby() {
     // OHIF cannot forget a study's attributes, so it starts anew once one has changed.
     if (!(await ohif.tesseraAreStudiesUnchanged())) return window.location.reload();
     if (!address || ownTurn !== turn) return;
-    // Each opening is authorised and audited, so nothing may come from a cache. The name keys the cache of series.
+    // Each opening is authorised and audited, so nothing may come from a cache.
     ohif.cornerstone.cache.purgeCache();
-    ohif.config.dataSources[0].configuration.name = `tessera-${turn}`;
     ohif.services.uiViewportDialogService.hide();
     navigate(address);
     window.dispatchEvent(new Event('tessera-open'));

@@ -1,0 +1,52 @@
+
+// OHIF goes on opening a study after it has left it. Late answers would put that study into the next one's panes, or leave
+// its series cached but inactive, so that its own next opening never ends. Such requests are therefore cancelled.
+function tesseraCancelOnLeaving() {
+  /** @type {any} OHIF's globals. */
+  const ohif = window;
+  /** @type {(owner: any, name: string, method: (...values: any[]) => unknown) => void} */
+  const wrap = ohif.tesseraWrap;
+  const [ATTRIBUTES, SERIES] = [/\/(studies|series|metadata)(\?|$)/, /\/(series|metadata)(\?|$)/];
+  /** @type {Map<XMLHttpRequest, string>} */
+  const pending = new Map();
+  /** @type {Map<unknown[], number>} The size of each series that this opening has taken in. */
+  const sizes = new Map();
+  let openings = 0;
+
+  wrap(XMLHttpRequest.prototype, 'open', (request, open, method, address, ...options) => {
+    open(method, address, ...options);
+    if (method.toUpperCase() !== 'GET') return;
+    pending.set(request, String(address));
+    request.addEventListener('loadend', () => pending.delete(request));
+  });
+
+  /** OHIF is not told, because it would report an error and then lay out the panes. @param {RegExp} addresses */
+  function cancel(addresses) {
+    for (const [request, address] of pending) {
+      if (addresses.test(address)) Object.assign(request, { onreadystatechange: null }).abort();
+    }
+  }
+
+  const { displaySetService } = ohif.services;
+  const clear = displaySetService.onModeExit.bind(displaySetService);
+  displaySetService.onModeExit = () => {
+    cancel(ATTRIBUTES);
+    clear();
+  };
+  wrap(displaySetService, 'init', (_, init, ...values) => {
+    // An opening that was left at once asks only afterwards. The new one has already begun its search for studies.
+    cancel(SERIES);
+    clear();
+    sizes.clear();
+    // The name keys the cache of series. Each opening is authorised and audited, so nothing may come from there.
+    ohif.config.dataSources[0].configuration.name = `tessera-${++openings}`;
+    init(...values);
+  });
+  // An unfinished opening never unsubscribes, and would add every later series a second time.
+  wrap(displaySetService, 'makeDisplaySets', (_, make, instances, options) => {
+    if (sizes.get(instances) === instances.length) return undefined;
+    sizes.set(instances, instances.length);
+    return make(instances, options);
+  });
+}
+window.addEventListener('tessera-start', tesseraCancelOnLeaving);
