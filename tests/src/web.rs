@@ -1,10 +1,13 @@
 //! A client of a node's API and DICOMweb, with curl.
 
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::{Node, curl};
+use crate::{Node, run};
+
+const END_OF_REPLY: &str = "\n--- end of the reply ---\n";
 
 /// Sends one user's credentials, or none.
 #[derive(Clone)]
@@ -21,6 +24,12 @@ pub struct Reply {
 }
 
 impl Reply {
+    fn parse(output: &str) -> Reply {
+        let (text, trailer) = output.rsplit_once('\n').expect("a trailer");
+        let (status, set_cookie) = trailer.split_once(' ').expect("a status and a cookie");
+        Reply { status: status.parse().expect("a status"), text: text.to_owned(), set_cookie: set_cookie.to_owned() }
+    }
+
     #[track_caller]
     pub fn json(&self) -> Value {
         assert_eq!(self.status, 200, "{}", self.text);
@@ -80,11 +89,22 @@ impl Client {
     }
 
     pub fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Reply {
-        let body = body.map(Value::to_string);
-        let mut options: Vec<&str> = self.options.iter().map(String::as_str).chain(["--request", method]).collect();
-        options.extend(body.iter().flat_map(|body| ["--header", "Content-Type: application/json", "--data-raw", body]));
-        let url = format!("{}{path}", self.origin);
-        let [text, status, set_cookie] = curl(&url, &options, ["%{http_code}", "%header{set-cookie}"]);
-        Reply { status: status.parse().expect("a status"), text, set_cookie }
+        Client::send_each(&[self], method, path, body).remove(0)
+    }
+
+    /// Sends the request as each client in turn, from one process: starting curl costs more than most requests.
+    pub fn send_each(clients: &[&Client], method: &str, path: &str, body: Option<&Value>) -> Vec<Reply> {
+        let (mut command, body) = (Command::new("curl"), body.map(Value::to_string));
+        let trailer = format!("\n%{{http_code}} %header{{set-cookie}}{END_OF_REPLY}");
+        command.args(["--silent", "--show-error", "--fail-early"]);
+        for (index, client) in clients.iter().enumerate() {
+            command.args((index > 0).then_some("--next")).args(["--max-time", "60", "--write-out", &trailer]);
+            command.args(&client.options).args(["--request", method]);
+            command.args(body.iter().flat_map(|it| ["--header", "Content-Type: application/json", "--data-raw", it]));
+            command.arg(format!("{}{path}", client.origin));
+        }
+        let replies = Vec::from_iter(run(command).success().stdout.split_terminator(END_OF_REPLY).map(Reply::parse));
+        assert_eq!(replies.len(), clients.len(), "replies to {method} {path}");
+        replies
     }
 }
