@@ -247,12 +247,16 @@ impl Feed {
             let grew = self.grew.listen();
             let round = self.catch_up(follower, runtime, &mut handle).await;
             let round = round.or_else(|error| retry_on_error(Err(error), "a check"))?;
-            runtime.sleep(ROUND_PAUSE).await;
+            let ended = runtime.monotonic();
             if round == Round::Retry {
                 runtime.timeout(backoff.next_pause(), grew).await;
             } else {
                 backoff.reset();
                 grew.await;
+            }
+            // The images of one study then share a round.
+            if Duration::from_millis(runtime.monotonic().since(ended)) < ROUND_PAUSE {
+                runtime.sleep(ROUND_PAUSE).await;
             }
         }
     }

@@ -15,7 +15,6 @@
 //! | `p<issuer>\0<id>\0<study>`, `d<date>\0<study>` | Indexes of studies by patient and by date |
 //! | `w<study>`, `R<study>` | Study that is still receiving; one that was reopened without a new object |
 //! | `A<study>`, `K<study>` | Study that has changed since it was assessed; since the consultations looked at it |
-//! | `Q<number>` | The feed of changed studies and patients |
 //! | `O<study>`, `O<study>\0<sop>` | Another site's study and object that left as a marked copy: [`super::outside`] |
 //! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
 //! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |
@@ -26,7 +25,7 @@
 //! | `I`, `n`, `u` | The node's search index; totals; quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |
-//! | `m` | Log of corrections: [`super::corrections`] |
+//! | `m`, `Q` | Log of corrections: [`super::corrections`]; feed of changed studies and patients |
 //! | `x`, `y`, `l` | Objects received but not yet catalogued, kept by the node's crash recovery |
 //! | `b<sender>`, `f<sender>\0<note>` | A sender's character sets and wrong declarations, kept by the node's ingest |
 

@@ -45,6 +45,8 @@ pub(crate) struct Place {
     pub rank: (u8, u64),
     /// `None` if its record has no time.
     pub since: Option<UnixMillis>,
+    /// Its user knows that it has failed, so its expiry is no news.
+    pub is_stopped: bool,
 }
 
 /// What waits for an item that is not delivered.

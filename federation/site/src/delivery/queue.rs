@@ -112,7 +112,7 @@ impl<T> Queue<T> {
     }
 
     fn entry(&self, item: T) -> Arc<Entry<T>> {
-        let (Place { destination, key, rank, since }, id) = ((self.place)(&item), self.records.id(&item));
+        let (Place { destination, key, rank, since, .. }, id) = ((self.place)(&item), self.records.id(&item));
         let (key, since) = (key.unwrap_or_else(|| id.clone()), since.unwrap_or_else(|| self.shared.clock.now()));
         Arc::new(Entry { item: Arc::new(item), destination, key, slot: (rank, id), since })
     }
@@ -222,7 +222,9 @@ impl<T> Queue<T> {
         let now = self.shared.clock.now();
         while let Some((_, id)) = state.by_age.first().filter(|it| now.since(it.0) >= lifetime_ms).cloned() {
             let (item, mut batch) = (state.entries[&id].item.clone(), Batch::new());
-            if self.records.contains(self.store(), &item)? {
+            if (self.place)(&item).is_stopped {
+                self.delete(state, batch, &item)?;
+            } else if self.records.contains(self.store(), &item)? {
                 EXPIRED_DELIVERIES.put(self.store(), &mut batch, name, &(self.expired()? + 1, now));
                 self.delete(state, batch, &item)?;
                 tracing::error!(

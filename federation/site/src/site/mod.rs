@@ -200,13 +200,8 @@ impl Site {
             base.dealer.clone(),
         ];
         handlers.extend(setup.outcome_handler);
-        let submitter = Arc::new(Submitter::new(
-            commands.clone(),
-            ledger.clone(),
-            ports.peers.clone(),
-            ports.runtime.clone(),
-            handlers,
-        ));
+        let (peers, runtime) = (ports.peers.clone(), ports.runtime.clone());
+        let submitter = Arc::new(Submitter::new(commands.clone(), ledger.clone(), peers, runtime, handlers));
         Ok(Self {
             supervisor: Supervisor::new(ports.runtime.clone()),
             launches: Launches::new(&users.tokens, &access.encounters, &recognition.book, catalogue),

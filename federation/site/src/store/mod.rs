@@ -32,7 +32,7 @@ pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
 pub(crate) use schema::{OwnStudy, WithdrawnStudy, tables};
 pub use table::{NodeValue, Table};
-pub(crate) use vault::decode_record;
+
 pub use vault::{NameHash, VAULT, Vault, VaultError};
 
 use crate::Result;

@@ -120,6 +120,7 @@ pub(crate) enum Format<V> {
     /// Version 0: the value in postcard, so the order of its fields and variants cannot change.
     Frozen,
     /// The version that is written, and how to read the postcard bytes of an earlier one.
+    #[cfg_attr(not(test), expect(dead_code, reason = "no table has a second version yet"))]
     Versioned(u8, fn(u8, &[u8]) -> Result<V>),
     /// The entries of an [`Index`](super::Index), whose terms are the table's keys.
     Entries,

@@ -147,6 +147,7 @@ pub struct NodeValue;
 impl<K: ?Sized> Table<K, NodeValue> {
     /// The same table with the node's type.
     pub const fn holding<V>(&self) -> Table<K, V> {
+        #[allow(clippy::needless_match, reason = "`Key` is not `Copy`")]
         let key = match self.key {
             Key::By(name) => Key::By(name),
             Key::Fixed(name) => Key::Fixed(name),

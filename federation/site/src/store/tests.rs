@@ -8,6 +8,7 @@ use tessera_consensus::{FederationId, Hash};
 use tessera_storage::memory::MemoryEngine;
 
 use super::schema::{Format, Key, OnCorrection, OnDeletion, OnRestore, Owner, Schema, Scope};
+use super::vault::decode_record;
 use super::*;
 
 /// A site and a time.

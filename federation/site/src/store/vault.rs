@@ -175,7 +175,7 @@ impl Vault {
     }
 }
 
-pub(crate) fn decode_record<T: Serialize + DeserializeOwned>(plain: &[u8]) -> Result<T, VaultError> {
+pub(super) fn decode_record<T: Serialize + DeserializeOwned>(plain: &[u8]) -> Result<T, VaultError> {
     decode("member entry", plain, VALUE_BYTES_MAX).map_err(|_| VaultError::Corrupt)
 }
 

@@ -90,8 +90,13 @@ impl Rig {
         let (world, bench) = (World::new(), Arc::<Bench>::default());
         lock(&bench.stored).extend(stored);
         lock(&bench.faults).extend(faults.iter().copied());
-        let place =
-            |it: &Item| Place { destination: vec![it.0], key: Some(encode(&it.1)), rank: (0, it.2), since: None };
+        let place = |it: &Item| Place {
+            destination: vec![it.0],
+            key: Some(encode(&it.1)),
+            rank: (0, it.2),
+            since: None,
+            ..Place::default()
+        };
         let queue = Queue::new(&world[A].base.deliveries, POLICY, bench.clone(), place);
         let parts = Arc::new((queue.clone(), bench.clone()));
         world[A].supervisor.spawn("test", &parts, |it| async move { it.0.run(|item| it.1.receive(item)).await });

@@ -60,7 +60,7 @@ impl Commitment {
 
     fn place(&self) -> Place {
         let (destination, since) = (self.device.clone().into_bytes(), Some(UnixMillis(self.received_ms)));
-        Place { destination, key: None, rank: (0, self.received_ms), since }
+        Place { destination, key: None, rank: (0, self.received_ms), since, ..Place::default() }
     }
 }
 

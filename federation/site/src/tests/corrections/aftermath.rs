@@ -215,3 +215,20 @@ fn a_correction_of_release_0_2_replaces_a_report_only_if_it_was_the_only_one() {
     let found = standings(&objects, |it| Ok::<_, ()>(Some(facts(it.description.series_time.clone())))).unwrap();
     assert_eq!(Vec::from_iter(found.iter().map(|it| it.1)), table.map(|it| it.3));
 }
+
+#[test]
+fn a_removed_row_has_the_studies_of_every_joined_id_checked() {
+    use crate::catalogue::feed::{Change, Follower};
+    let (scene, passport) = (Scene::linked(), "HOSPITAL-A,W,passport,DEU/C01X00T47");
+    scene[A].load_rows(&["HOSPITAL-A,W,resident,000000198001010021", passport]);
+    scene.replicate();
+    scene.recall();
+    scene[A].remove_rows(&[passport]);
+    scene[A].follow(Follower::Identity, |it| scene[A].identity.reconciler.on_change(it));
+    let is_checked = std::cell::Cell::new(false);
+    scene[A].follow(Follower::Recalls, |it: Change| {
+        is_checked.set(is_checked.get() || it.study() == Some(EXAMINED));
+        std::future::ready(Ok(()))
+    });
+    assert!(is_checked.get());
+}

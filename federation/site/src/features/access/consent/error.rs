@@ -6,10 +6,10 @@ use tessera_consensus::kernel::Rejection;
 use tessera_federation::machine::rejections;
 use tessera_policy::ConsentId;
 
-use crate::message;
 use super::CodeError;
 use super::codes::CODES_MAX;
 use super::terms::DAYS_MAX;
+use crate::message;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "consent.", serialize_all = "snake_case")]

@@ -99,7 +99,7 @@ impl Holder {
     }
 
     pub(crate) fn has_disclosure(&self, id: &DisclosureId) -> Result<bool> {
-        Ok(DISCLOSURES.get(&self.store, &id)?.is_some())
+        Ok(DISCLOSURES.get(&self.store, id)?.is_some())
     }
 
     /// The nonce of a new disclosure's ID. A repeated request gets a random one, so that it is recorded too.

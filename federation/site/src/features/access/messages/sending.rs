@@ -86,7 +86,7 @@ impl Queued {
     fn place(&self, key: &[u8]) -> Place {
         let (from, to, topic) = &self.lane;
         let (destination, key) = (encode(&(to, topic, from)), Some(key.to_vec()));
-        Place { destination, key, rank: (0, self.order), since: Some(self.since) }
+        Place { destination, key, rank: (0, self.order), since: Some(self.since), ..Place::default() }
     }
 }
 

@@ -159,7 +159,7 @@ impl Sensitivity {
         let detail = message!(
             "{}: {}",
             class.as_ref().map_or_else(|| "override removed".into(), class_text),
-            Message::verbatim(&reason)
+            Message::verbatim(reason)
         );
         let (uid, ticket) = {
             let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());

@@ -20,6 +20,7 @@ use crate::Result;
 use crate::catalogue::feed;
 use crate::catalogue::{self, Catalogue, StudyRecord, cache, declared};
 use crate::clock::Clock;
+use crate::features::deletions;
 use crate::features::identity::Identities;
 use crate::features::indicators::LocalCounts;
 use crate::features::registration::Registrations;
@@ -138,7 +139,10 @@ impl Assessor {
         if before.as_ref() != Some(&after) {
             ASSESSMENTS.put(&self.store, &mut batch, uid, &after);
             self.mappings.list_for_review(&mut batch, uid, &after);
-            self.counts.replace_study(&mut batch, before.as_ref().map(Assessment::mark), after.mark())?;
+            // The figures still count a deleted study that is sent again.
+            if before.is_some() || !deletions::was_deleted(&self.store, &deletions::Item::Study(uid.clone()), 0)? {
+                self.counts.replace_study(&mut batch, before.as_ref().map(Assessment::mark), after.mark())?;
+            }
         }
         if is_new && cause != Cause::Scan && after.inspection.checked.is_some() {
             let others = self.recent(&after.site)?.into_iter().filter(|other| other != uid);

@@ -15,6 +15,7 @@ use super::wire::{COPY_CLOSED, Closure};
 use super::{Cause, Copies, CopyKey, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, Origin, State, Usage};
 use crate::catalogue::StudyRecord;
 use crate::catalogue::copies::Closed;
+use crate::catalogue::feed::{Change, Follower};
 use crate::features::disclosure::Grounds;
 use crate::features::messages::MessageHandler;
 use crate::features::validity::Viewer;
@@ -106,9 +107,21 @@ impl Copies {
         let (changes, catalogue) = (&self.holder.validity.changes, &self.holder.catalogue);
         let wake = |is_idle: bool| match is_idle {
             true => vec![self.on_change(), self.store.on_replay()],
-            false => vec![changes.on_change(), catalogue.on_study_changed(), catalogue.on_holds_changed()],
+            false => vec![changes.on_change()],
         };
-        run_checks(&*self.runtime, wake, || self.check_all()).await
+        let studies = catalogue.feed.follow(Follower::DeidentifiedCopies, &*self.runtime, |it| self.check_study(it));
+        futures::future::try_join(studies, run_checks(&*self.runtime, wake, || self.check_all())).await.map(drop)
+    }
+
+    pub(crate) async fn check_study(&self, change: Change) -> Result<()> {
+        let Change::Study(uid) = change else { return Ok(()) };
+        for origin in DEIDENTIFIED_ORIGINS.ordered(&self.store, &super::BY_SOURCE, vec![uid.into()], None)? {
+            // A copy and its origin have the same name.
+            for copy in super::DEIDENTIFIED_COPIES.by_name_hash(&self.store, origin?.0.tiebreak())? {
+                self.check(&copy.key).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether this node holds any open copy.

@@ -18,7 +18,7 @@ use tessera_storage::engine::Batch;
 use super::table::{happen, spread};
 use super::{PERSON, Scene, record};
 use crate::store::schema::{self, AnyTable, OnCorrection, OnRestore, Owner};
-use crate::store::{OwnStudy, VAULT};
+use crate::store::{OwnStudy, VAULT, WithdrawnStudy};
 use crate::tests::harness::{A, EXAMINED, World, ok};
 
 const CORRECTIONS: [&str; 3] = ["Move", "Undone merge", "Erasure"];
@@ -146,18 +146,21 @@ impl Findings {
         for (names, is_usable) in probes {
             self.require(is_usable(&scene), names[0], sample, "closed without a correction");
         }
+        let drained = BTreeSet::from_iter(made.keys().filter(|id| !undisturbed.contains_key(id)).map(|id| id.0));
+        let unsettled = differing(&made, &undisturbed);
         self.delete(sample, &scene);
         for event in CORRECTIONS {
             let mut scene = Scene::of((sample.world)());
-            let (consent, probes) = sample.run(&mut scene);
+            let ((consent, probes), made) = (sample.run(&mut scene), sample.records(&scene));
             happen(&scene, event, consent);
             let (at_once, after) = (sample.records(&scene), sample.settled(&scene));
             self.sampled.extend(at_once.keys().chain(after.keys()).map(|(name, _)| name));
             let declares = |name: &Name, correction| table(name).schema().correction == correction;
-            for id in made.keys().filter(|id| declares(&id.0, OnCorrection::Kept) && undisturbed.contains_key(id)) {
+            for id in made.keys().filter(|id| declares(&id.0, OnCorrection::Kept) && !drained.contains(id.0)) {
                 self.require(after.contains_key(id), id.0, sample, &format!("lost in: {event}"));
             }
-            let changed = &differing(&made, &at_once) | &differing(&undisturbed, &after);
+            let later = &(&differing(&made, &after) | &unsettled) & &differing(&undisturbed, &after);
+            let changed = &differing(&made, &at_once) | &later;
             let closed = probes.iter().filter(|(_, is_usable)| !is_usable(&scene)).flat_map(|(names, _)| *names);
             for name in changed.iter().filter(|it| declares(it, OnCorrection::Follows)).chain(closed) {
                 self.corrected.entry(name).or_default().insert(event);
@@ -171,6 +174,7 @@ impl Findings {
         let book = &node.exchange.consultations.book;
         book.for_each(|case| book.delete(&case.id(), u64::MAX, Batch::new()).map(drop)).unwrap();
         node.base.store.delete_owned(&mut batch, &OwnStudy(EXAMINED.into())).unwrap();
+        node.base.store.delete_owned(&mut batch, &WithdrawnStudy(EXAMINED.into())).unwrap();
         node.base.store.submit(batch).unwrap();
         let after = sample.records(scene);
         self.deleted.extend(differing(&before, &after));
