@@ -59,6 +59,20 @@ async function emptySearch(viewer) {
   assert.equal(await viewer.evaluate(() => window.location.pathname), '/viewer', 'the next study stays open');
 }
 
+/** The study is left between the request for its layout and React's next render. */
+async function lateLayout(viewer) {
+  const [first, series] = await viewer.evaluate(() => [performance.timeOrigin, window.services.displaySetService.getActiveDisplaySets()[0].displaySetInstanceUID]);
+  await turnTo(viewer, '');
+  await viewer.waitForFunction(uid => !window.services.displaySetService.getDisplaySetByUID(uid), series);
+  await viewer.evaluate(uid => {
+    const grid = window.services.viewportGridService;
+    grid.setLayout({ numRows: 1, numCols: 1, findOrCreateViewport: () => ({ displaySetInstanceUIDs: [uid], viewportOptions: {} }) });
+    grid.onModeExit();
+  }, series);
+  await show(viewer, '2.25.3');
+  assert.equal(await viewer.evaluate(() => performance.timeOrigin), first, 'the next study opens without a reload');
+}
+
 export async function lateAnswers(viewer) {
-  for (const check of [reopening, nextStudy, emptySearch]) await check(viewer);
+  for (const check of [reopening, nextStudy, emptySearch, lateLayout]) await check(viewer);
 }

@@ -42,6 +42,11 @@ function tesseraCancelOnLeaving() {
     ohif.config.dataSources[0].configuration.name = `tessera-${++openings}`;
     init(...values);
   });
+  // React applies a layout later, when its series may be gone. OHIF would throw then, which unmounts the whole viewer.
+  wrap(ohif.services.viewportGridService, 'getPresentationIds', (_, identify, panes) => {
+    const isGone = (/** @type {string} */ uid) => !displaySetService.getDisplaySetByUID(uid);
+    return panes.viewport.displaySetInstanceUIDs?.some(isGone) ? {} : identify(panes);
+  });
   // An unfinished opening never unsubscribes, and would add every later series a second time.
   wrap(displaySetService, 'makeDisplaySets', (_, make, instances, options) => {
     if (sizes.get(instances) === instances.length) return undefined;
