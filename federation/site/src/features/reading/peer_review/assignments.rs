@@ -161,14 +161,17 @@ impl Assignments {
         ASSIGNMENTS.all(&self.store)
     }
 
+    pub(super) fn is_work(&self, it: &Assignment) -> bool {
+        self.state(it) == AssignmentState::Open || it.awaits_rectification()
+    }
+
     /// Open work and then the others, each with the newest first.
     pub(super) fn page(&self, paging: Paging, is_wanted: impl Fn(&Assignment) -> bool) -> Result<Page<Assignment>> {
-        let is_work = |it: &Assignment| self.state(it) == AssignmentState::Open || it.awaits_rectification();
         // Without its highest bit, a position precedes those of the index.
         let cursor = |it: &Assignment| Cursor::of(!it.terms.assigned.0 << 1 >> 1, &(it.terms.id, it.is_incoming));
-        let work = self.unfinished()?.into_iter().filter(|it| is_work(it) && is_wanted(it));
+        let work = self.unfinished()?.into_iter().filter(|it| self.is_work(it) && is_wanted(it));
         let others = ASSIGNMENTS.ordered(&self.store, &NEWEST, vec![Vec::new()], paging.after)?;
-        let others = others.filter(|found| found.as_ref().map_or(true, |(_, it)| !is_work(it) && is_wanted(it)));
+        let others = others.filter(|found| found.as_ref().map_or(true, |(_, it)| !self.is_work(it) && is_wanted(it)));
         paging.take(Cursor::sorted(work.map(|it| (cursor(&it), it))).chain(others))
     }
 

@@ -54,7 +54,10 @@ fn may_see(caller: &Caller, it: &Assignment) -> bool {
 impl PeerReview {
     /// Open work first, and then the newest. It may block.
     pub fn list(&self, caller: &Caller) -> Result<Vec<Assignment>> {
-        Ok(self.page(caller, Paging::ALL)?.items)
+        let mut all = self.page(caller, Paging::ALL)?.items;
+        // The released order of one draw's assignments.
+        all.sort_by_cached_key(|it| (!self.assignments.is_work(it), !it.terms.assigned.0, it.terms.id));
+        Ok(all)
     }
 
     /// A page of [`Self::list`].
