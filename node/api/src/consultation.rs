@@ -549,6 +549,9 @@ pub struct CaseEvent {
     /// For `returned`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edits: Option<ReportEdits>,
+    /// For `note`: it records an action, such as a dispute or a rating, and was not typed into the discussion.
+    #[serde(default)]
+    pub recorded: bool,
 }
 
 /// The new text of each section that an auditor edited. An empty one was deleted.

@@ -58,6 +58,8 @@ pub struct DeliveryQueue {
     pub oldest: Option<String>,
     /// Of an item that still waits.
     pub last_error: Option<String>,
+    #[schema(value_type = Option<crate::message::MessageSchema>)]
+    pub coded_last_error: Option<tessera_site::text::Message>,
     /// The items that were dropped undelivered. It returns to zero three days after the last one.
     pub expired: u64,
 }
@@ -65,6 +67,14 @@ pub struct DeliveryQueue {
 impl From<tessera_site::delivery::QueueStatus> for DeliveryQueue {
     fn from(it: tessera_site::delivery::QueueStatus) -> Self {
         let (name, oldest) = (it.name.to_owned(), it.oldest.map(|at| tessera_base::time::rfc3339(at.0)));
-        Self { name, waiting: it.waiting as u64, oldest, last_error: it.last_error, expired: it.expired }
+        let last_error = it.last_error.clone().map(String::from);
+        Self {
+            name,
+            waiting: it.waiting as u64,
+            oldest,
+            last_error,
+            coded_last_error: it.last_error,
+            expired: it.expired,
+        }
     }
 }

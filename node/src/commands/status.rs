@@ -44,7 +44,7 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
             "delivery",
             message!("{} items wait in the queue {}, the oldest since {}", queue.waiting, queue.name, oldest),
         );
-        queue.last_error.iter().for_each(|error| row("last error", error.as_str()));
+        queue.coded_last_error.iter().for_each(|error| row("last error", error));
     }
     status.off_site.iter().for_each(|it| row("off-site", off_site::summary(it)));
     status.harvests.iter().for_each(|it| row("harvest", harvest::summary(it)));

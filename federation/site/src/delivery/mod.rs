@@ -19,6 +19,7 @@ pub(crate) use queue::Queue;
 pub(crate) use records::{InTable, Records};
 
 use crate::clock::Clock;
+use crate::text::Message;
 use crate::{Result, lock};
 
 /// How one kind of item is delivered.
@@ -65,11 +66,11 @@ pub(crate) enum Outcome {
     /// Its record stays, but it is not tried again in this run.
     Abandoned,
     /// The error names no patient. Without a pause, the policy's backoff applies.
-    Retry { blocks: Blocks, error: Option<String>, pause: Option<Duration> },
+    Retry { blocks: Blocks, error: Option<Message>, pause: Option<Duration> },
 }
 
 impl Outcome {
-    pub fn failed(blocks: Blocks, error: impl Into<String>) -> Self {
+    pub fn failed(blocks: Blocks, error: impl Into<Message>) -> Self {
         Self::Retry { blocks, error: Some(error.into()), pause: None }
     }
 
@@ -86,7 +87,7 @@ pub struct QueueStatus {
     pub waiting: usize,
     pub oldest: Option<UnixMillis>,
     /// Of an item that still waits.
-    pub last_error: Option<String>,
+    pub last_error: Option<Message>,
     /// The items that were dropped undelivered. It returns to zero three days after the last one.
     pub expired: u64,
 }

@@ -265,12 +265,12 @@ impl<T> Queue<T> {
         };
         let outcome = match sent.await.and_then(|outcome| self.settle(&entry, outcome)) {
             Err(error) if error.is_disk_failure() => return Err(error),
-            outcome => outcome.unwrap_or_else(|error| Outcome::failed(Blocks::Key, error.to_string())),
+            outcome => outcome.unwrap_or_else(|error| Outcome::failed(Blocks::Key, crate::text::Message::of(&error))),
         };
         let (mut state, policy) = (lock(&self.state), &self.policy);
         let outcome = if state.is_current(&entry) { outcome } else { Outcome::Done };
         if let Some(error) = state.schedule(&entry).end(policy, (&entry.key, &entry.slot), self.now(), outcome) {
-            tracing::warn!(queue = policy.name, error, "failed to {}; will retry", policy.action);
+            tracing::warn!(queue = policy.name, error = error.as_str(), "failed to {}; will retry", policy.action);
         }
         Ok(())
     }

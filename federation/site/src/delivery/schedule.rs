@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
 use super::{Blocks, Outcome, Policy};
+use crate::text::Message;
 
 /// An item's rank and ID.
 pub(super) type Slot = ((u8, u64), Vec<u8>);
@@ -20,7 +21,7 @@ struct Line {
     tried: Option<u64>,
     failures: u32,
     /// The last one, with its time and item.
-    error: Option<(u64, Slot, String)>,
+    error: Option<(u64, Slot, Message)>,
     is_busy: bool,
     /// A retry was asked for during the attempt.
     is_hurried: bool,
@@ -110,7 +111,7 @@ impl Schedule {
         self.lines.get(key).into_iter().flat_map(|it| &it.slots)
     }
 
-    pub fn errors(&self) -> impl Iterator<Item = &(u64, Slot, String)> {
+    pub fn errors(&self) -> impl Iterator<Item = &(u64, Slot, Message)> {
         self.lines.values().filter_map(|it| it.error.as_ref())
     }
 
@@ -133,7 +134,7 @@ impl Schedule {
     }
 
     /// Returns the outcome's error, unless the key has had the same before.
-    pub fn end(&mut self, policy: &Policy, (key, slot): (&[u8], &Slot), now: u64, outcome: Outcome) -> Option<String> {
+    pub fn end(&mut self, policy: &Policy, (key, slot): (&[u8], &Slot), now: u64, outcome: Outcome) -> Option<Message> {
         let (mut new_error, outages) = (None, std::mem::take(&mut self.outages));
         if let Outcome::Retry { blocks, error, pause } = outcome {
             let until = |failures| now + pause.map_or(backoff_ms(policy, failures), |it| it.as_millis() as u64);

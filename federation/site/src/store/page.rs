@@ -48,7 +48,8 @@ impl FromStr for Cursor {
     type Err = ParseIntError;
 
     fn from_str(text: &str) -> Result<Self, ParseIntError> {
-        u128::from_str_radix(text, 16).map(Self)
+        // A cursor that was cut off would silently start the list again.
+        u128::from_str_radix(if text.len() == 32 { text } else { "" }, 16).map(Self)
     }
 }
 

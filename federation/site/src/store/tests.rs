@@ -39,6 +39,7 @@ fn listed(store: &Store, site: u8) -> Vec<u64> {
         assert!(page.items.len() == 7 || page.next.is_none());
         all.extend(page.items);
         let Some(next) = page.next else { return all };
+        assert!(next.to_string()[1..].parse::<Cursor>().is_err());
         after = Some(next.to_string().parse().unwrap());
     }
 }

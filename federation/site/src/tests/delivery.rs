@@ -146,7 +146,10 @@ fn pauses_double_up_to_the_limit_and_an_idle_queue_has_no_timer() {
         let (since, _) = (rig.world.now(), rig.pass(0));
         assert_eq!(Vec::from_iter((1..30).filter(|_| !rig.pass(1_000).is_empty())), [1, 3, 7, 15, 23]);
         let shown = status(&rig.world);
-        assert_eq!((shown.waiting, shown.oldest, shown.last_error.as_deref()), (1, Some(since), Some("no 1")));
+        assert_eq!(
+            (shown.waiting, shown.oldest, shown.last_error.as_ref().map(|it| it.as_str())),
+            (1, Some(since), Some("no 1"))
+        );
         rig.heal();
         rig.world[A].host.runtime.take_timers();
         rig.queue.retry(&(0, 0, 1)).unwrap();
@@ -291,5 +294,5 @@ fn a_repeated_commitment_request_gets_its_own_report_once_its_association_ends()
     assert_eq!((queue.objects(&again).unwrap(), status(&world).last_error), (Some(2_u8), None));
     queue.release(&again).unwrap();
     world.executor.advance(0);
-    assert_eq!(status(&world).last_error.as_deref(), Some("down"));
+    assert_eq!(status(&world).last_error.as_ref().map(|it| it.as_str()), Some("down"));
 }

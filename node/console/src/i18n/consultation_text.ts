@@ -129,6 +129,7 @@ export const CONSULTATION_TEXT = {
   viewerLoading: ['Loading the viewer…', '正在加载阅片器…'],
   hideImages: ['Hide the images', '收起图像'],
   discussion: ['Discussion', '讨论'],
+  noteRecorded: ['On record', '正式记录'],
   noNotes: ['No notes yet.', '暂无留言。'],
   newNote: ['New note', '留言'],
   linkKeyImage: ['Link a key image', '关联关键图像'],

@@ -35,10 +35,11 @@ export function Discussion({ of, show }: { of: Case; show: Show }) {
       <div className="stack">
         {!notes.length ? <p className="muted">{t('noNotes')}</p> : (
           <ol className="entries">
-            {notes.map(({ kind, by, time, text, key_image: image }, index) => (
+            {notes.map(({ kind, by, time, text, recorded, key_image: image }, index) => (
               <li key={index}>
                 <p className="muted small">{[by && nameOf(by), formatMinute(time)].filter(Boolean).join(' · ')}</p>
                 {kind !== 'note' && <span className="tag caution">{term('caseEvent', kind)}</span>}
+                {recorded && !image && <span className="tag caution">{t('noteRecorded')}</span>}
                 <p className="written">{image ? text?.replace(/^【关键图像 第1帧/, '【关键图像') : text}</p>
                 {image && <Button size="small" disabled={!isViewable(image.study_uid)} onClick={() => show([image.study_uid], image)}>{t('showKeyImage')}</Button>}
               </li>

@@ -213,6 +213,7 @@ impl Operations {
             event_parts(state, entry, wording.as_deref()).filter(|_| !state.is_about_meeting(entry))?;
         let is_automatic = matches!(entry.event, Event::Declined { obstacle: Some(_), .. });
         Some(CaseEvent {
+            recorded: matches!(kind, Kind::Note) && entry.is_annotation(),
             kind,
             time: time(entry.at),
             by: entry.by.as_ref().filter(|_| !is_automatic).map(|it| self.participant(it)),

@@ -1,6 +1,6 @@
 //! Access to a case's prior at a third hospital, which knows nothing of the case.
 //!
-//! If the federation has approved it, the requester's word for an assignment counts as its word for an encounter does.
+//! If the federation has approved it, the requester's claim of an assignment counts like its claim of an encounter.
 
 use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;

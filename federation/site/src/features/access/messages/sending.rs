@@ -243,13 +243,13 @@ impl Messages {
             }
             Some(SiteReply::Delivered) => MESSAGE_BODIES.delete(&self.store, &mut batch, &queued.id),
             _ if is_rejected => {
-                return Ok(Outcome::failed(Blocks::Nothing, format!("the site {to} has rejected a message")));
+                return Ok(Outcome::failed(Blocks::Nothing, crate::message!("the site {to} has rejected a message")));
             }
             Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) if topic >= Topic::RECALL => {
                 // The site is reachable, and takes the message once it is upgraded.
                 lock(&self.unsupported).insert((to.clone(), topic));
                 lock(&self.failing).remove(to);
-                return Ok(Outcome::failed(Blocks::Key, format!("the site {to} must be upgraded first")));
+                return Ok(Outcome::failed(Blocks::Key, crate::message!("the site {to} must be upgraded first")));
             }
             Some(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => {
                 tracing::warn!(%to, id = %queued.id, "a site rejected a message; will retry");
@@ -257,7 +257,7 @@ impl Messages {
             }
             _ => {
                 lock(&self.failing).entry(to.clone()).or_insert(started);
-                return Ok(Outcome::failed(Blocks::Key, format!("the site {to} does not answer")));
+                return Ok(Outcome::failed(Blocks::Key, crate::message!("the site {to} does not answer")));
             }
         }
         let queue = if is_rejected { &self.rejections } else { &self.queue };

@@ -187,7 +187,7 @@ impl Repeats {
             let is_offered = prompt.candidates.iter().any(|it| it.uid.as_str() == uid);
             if is_tied && !is_offered && self.is_ordered_item(study, &items, &prompt, tie)? {
                 found.insert(prompt.id, tie);
-                // An examination that was ordered anew, with a reason, does not undo an earlier acceptance.
+                // An examination that was ordered again, with a reason, does not undo an earlier acceptance.
                 if prompt.decision.is_some_and(|it| it.reason.is_some()) {
                     explained.push(prompt.item.code);
                 }

@@ -52,7 +52,7 @@ impl Results {
         };
         let error = Some(format!("{}: {:?}", result.destination, failure.cause));
         lock(&self.queue.failures).insert(result.id.clone(), failure);
-        Ok(Outcome::Retry { blocks, error, pause })
+        Ok(Outcome::Retry { blocks, error: error.map(Into::into), pause })
     }
 
     /// Whether a report would overtake an earlier result of its case, which was held because the study had moved.

@@ -49,7 +49,7 @@ const UNFINISHED_MAX: usize = 1_000;
 const AGE_HOURS_MAX: u64 = 24;
 
 tables! {
-    /// Transfer: who requested which study, and its progress. Each attempt is decided anew.
+    /// Transfer: who requested which study, and its progress. Each attempt is decided again.
     TRANSFERS: Table<str, Record> {
         number: Prefix::Transfers, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Copy,
         restore: Backup, correction: Kept, deletion: When("it has been over for a day"),

@@ -86,6 +86,10 @@ impl Event {
 }
 
 impl Entry {
+    pub fn is_annotation(&self) -> bool {
+        self.annotation().is_some()
+    }
+
     /// Its annotation under any protocol, if that is valid and its author's to write.
     pub(crate) fn annotation(&self) -> Option<Cow<'_, Annotation>> {
         self.event.annotation().filter(|it| it.is_valid(self.by.is_some()))

@@ -250,7 +250,11 @@ impl Signing {
         match progress {
             Progress::Again(error) => {
                 let pause_ms = (self.clock.now().since(job.queued) / 30).clamp(POLL_MS, MINUTE_MS);
-                Ok(Outcome::Retry { blocks: Blocks::Key, error, pause: Some(Duration::from_millis(pause_ms)) })
+                Ok(Outcome::Retry {
+                    blocks: Blocks::Key,
+                    error: error.map(Into::into),
+                    pause: Some(Duration::from_millis(pause_ms)),
+                })
             }
             Progress::Failed(fault) if self.signing(job.case, job.version)?.is_some_and(|it| it.id == job.id) => {
                 tracing::warn!(case = %job.case, fault, "a report got no certificate signature");
