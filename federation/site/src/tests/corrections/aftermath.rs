@@ -234,10 +234,10 @@ fn a_removed_row_has_the_studies_of_every_joined_id_checked() {
 }
 
 #[test]
-fn a_report_that_a_move_leaves_behind_is_audited_under_its_own_patient() {
+fn a_report_that_a_move_leaves_behind_is_audited_under_both_patients() {
     let scene = Scene::linked();
     scene.move_away(EXAMINED);
     let mut records = ok(scene[A].users.audit.durable_records(0, 100));
     records.retain(|it| it.event.action == crate::features::audit::Action::ReportWithdrawn);
-    assert_eq!(Vec::from_iter(records.iter().map(|it| it.patient[0].reveal())), ["X"]);
+    assert_eq!(Vec::from_iter(records.iter().map(|it| it.patient[0].reveal())), ["X", "Z"]);
 }

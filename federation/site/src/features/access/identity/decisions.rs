@@ -269,10 +269,11 @@ impl IdentityReview {
         let (mut batch, now_ms) = (Batch::new(), self.runtime.clocks().wall.0);
         kept.iter()
             .for_each(|it| log(&mut batch, now_ms, &by.why, &sop(it), format!("report kept with moved study {uid}")));
-        // A report that is left behind was the previous patient's.
+        // A report that is left behind concerns the previous patient too.
+        let both = Concerning::Each(vec![Concerning::filed(study), Concerning::Study(uid.clone())]);
         for (all, action, verb, about) in [
             (&kept, Action::ReportAttached, "kept", Concerning::Study(uid.clone())),
-            (&left, Action::ReportWithdrawn, "not kept", Concerning::filed(study)),
+            (&left, Action::ReportWithdrawn, "not kept", both),
         ] {
             for it in all {
                 by.audit.stage(
