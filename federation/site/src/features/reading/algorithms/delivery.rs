@@ -77,7 +77,7 @@ impl Algorithms {
         }
     }
 
-    /// Counts an attempt and returns its images. A job whose images have changed is planned anew instead.
+    /// Counts an attempt and returns its images. A job whose images have changed is planned again instead.
     fn begin(&self, algorithm: &Algorithm, job: &Job) -> Result<Option<Vec<ObjectRecord>>> {
         if let Some(study) = catalogue::study(self.catalogue.view(), &job.study)?
             && let images = self.inputs(&algorithm.rule, &study)?
