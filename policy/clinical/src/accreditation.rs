@@ -2,6 +2,7 @@
 
 use crate::catalogue::table::{self, Column, Record, Table, is_blank, is_identifier, quoted};
 use crate::catalogue::{CODE_BYTES_MAX, Item, modality_code};
+use crate::cause::cause;
 use crate::mapping::narrow;
 use crate::{Day, LineError, Row};
 
@@ -83,7 +84,7 @@ impl Accreditation {
             }
             let (sites, items) = (sites(&record)?, items(&record)?);
             if sites.len().saturating_mul(items.len()) > ENTRIES_MAX - entries.len() {
-                return Err(record.error("items", format!("more than {ENTRIES_MAX} entries; use modalities or *")));
+                return Err(record.error("items", cause!("more than {} entries; use modalities or *", ENTRIES_MAX)));
             }
             for site in sites {
                 entries.extend(items.iter().map(|it| Entry {
@@ -150,7 +151,7 @@ fn items(record: &Record) -> Result<Vec<String>, LineError> {
     let read = |name: String| match modality_code(&name) {
         Some(modality) => Ok(modality.to_owned()),
         None if name == ANY || is_identifier(&name, CODE_BYTES_MAX) => Ok(name),
-        None => Err(record.error("items", format!("{} is not an item code, a modality or *", quoted(&name)))),
+        None => Err(record.error("items", cause!("{} is not an item code, a modality or *", quoted(&name)))),
     };
     match names(record, "items") {
         names if names.is_empty() => Err(record.invalid("items", "item codes, modalities or *")),

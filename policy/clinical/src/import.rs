@@ -3,6 +3,7 @@
 //! These rules apply only to imports, which publish canonical text. Every release must read a published text alike.
 
 use crate::catalogue::table::{Column, Table, header_key, is_blank};
+use crate::cause::cause;
 use crate::mapping::narrow;
 use crate::{LineError, Row, accreditation, catalogue, consultation, mapping};
 
@@ -70,7 +71,12 @@ impl TableKind {
             let missing = limits.iter().find(|(name, hints)| !header.has(name) && is_meant(hints));
             if let Some(column) = missing.and_then(|(name, _)| self.columns().iter().find(|it| it.name == *name)) {
                 let (name, chinese) = (column.name, column.synonyms.split('|').next().unwrap_or_default());
-                let cause = format!("the column {cell:.40} would be ignored; name it {name} ({chinese}), or remove it");
+                let cause = cause!(
+                    "the column {} would be ignored; name it {} ({}), or remove it",
+                    format!("{cell:.40}"),
+                    name,
+                    chinese
+                );
                 return Err(LineError::new(header.line(), cause));
             }
         }

@@ -12,6 +12,7 @@
 pub mod accreditation;
 pub mod capture;
 pub mod catalogue;
+mod cause;
 pub mod conclusion;
 pub mod consultation;
 mod day;
@@ -29,6 +30,8 @@ mod sample;
 pub mod settings;
 mod text;
 
+#[doc(hidden)]
+pub use cause::parts_of_cause;
 pub use day::Day;
 pub use grade::{Grade, Outcome};
 pub use text::{LineError, Row};

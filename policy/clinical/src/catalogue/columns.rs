@@ -2,6 +2,7 @@
 
 use super::table::{Column, Record, is_blank, is_identifier, write_line};
 use super::{Contrast, Item, Side};
+use crate::cause::cause;
 use crate::mapping::{Anatomy, Phrase, normalise};
 use crate::{Grade, LineError};
 
@@ -86,7 +87,7 @@ pub(super) fn price_unit(header: &Record) -> Result<u64, LineError> {
 pub(super) fn read_item(record: &Record, price_unit: u64) -> Result<Item, LineError> {
     let code = record.narrow("code");
     if !is_identifier(&code, CODE_BYTES_MAX) {
-        return Err(record.invalid("code", &format!("1 to {CODE_BYTES_MAX} ASCII letters, digits, '-', '_' or '.'")));
+        return Err(record.invalid("code", &cause!("1 to {} ASCII letters, digits, '-', '_' or '.'", CODE_BYTES_MAX)));
     }
     let (name, body_part) = (short_text(record, "name")?, short_text(record, "body_part")?);
     if normalise(&name).is_empty() {
@@ -136,13 +137,13 @@ pub(super) fn write_item(out: &mut String, item: &Item) {
 
 fn short_text(record: &Record, column: &str) -> Result<String, LineError> {
     let text = Some(record.text(column)).filter(|text| text.len() <= NAME_BYTES_MAX);
-    text.ok_or_else(|| record.error(column, format!("the text is longer than {NAME_BYTES_MAX} bytes; shorten it")))
+    text.ok_or_else(|| record.error(column, cause!("the text is longer than {} bytes; shorten it", NAME_BYTES_MAX)))
 }
 
 fn list(record: &Record, column: &str, limit: usize) -> Result<Vec<String>, LineError> {
     let fits = |list: &Vec<String>| list.len() <= limit && list.iter().all(|entry| entry.len() <= NAME_BYTES_MAX);
     Some(record.list(column)).filter(fits).ok_or_else(|| {
-        record.error(column, format!("the list is too long; keep to {limit} entries of {NAME_BYTES_MAX} bytes each"))
+        record.error(column, cause!("the list is too long; keep to {} entries of {} bytes each", limit, NAME_BYTES_MAX))
     })
 }
 
@@ -166,7 +167,7 @@ fn side(record: &Record, named: Side) -> Result<Side, LineError> {
         _ => return Err(record.invalid("laterality", "左, 右, 双侧 or 无 (left, right, both or none)")),
     };
     match side.excludes(named) && named.excludes(side) {
-        true => Err(record.error("laterality", format!("the name says {}; correct one of them", named.name()))),
+        true => Err(record.error("laterality", cause!("the name says {}; correct one of them", named.name()))),
         false => Ok(side),
     }
 }
@@ -185,7 +186,7 @@ fn contrast(record: &Record, named: Option<Contrast>) -> Result<Contrast, LineEr
             .ok_or_else(|| record.invalid("contrast", "平扫, 增强 or 平扫+增强 (plain, enhanced or both)"))?,
     };
     match named.filter(|named| (*named == Contrast::Plain) != (contrast == Contrast::Plain)) {
-        Some(named) => Err(record.error("contrast", format!("the name says {}; correct one of them", named.name()))),
+        Some(named) => Err(record.error("contrast", cause!("the name says {}; correct one of them", named.name()))),
         None => Ok(contrast),
     }
 }
@@ -206,7 +207,7 @@ fn validity_days(record: &Record, is_recognised: bool) -> Result<u16, LineError>
         .filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'))
         .and_then(|(days, _)| u16::try_from(days).ok())
         .filter(|days| *days <= VALIDITY_DAYS_MAX)
-        .ok_or_else(|| record.invalid("validity_days", &format!("a whole number of days up to {VALIDITY_DAYS_MAX}")))
+        .ok_or_else(|| record.invalid("validity_days", &cause!("a whole number of days up to {}", VALIDITY_DAYS_MAX)))
 }
 
 fn grade(record: &Record) -> Result<Grade, LineError> {

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use strum::IntoStaticStr;
 
 use self::table::{Record, Table, quoted};
+use crate::cause::cause;
 use crate::facts::is_radiograph;
 use crate::mapping::{Anatomy, Index, narrow, normalise};
 use crate::{Grade, LineError, Row};
@@ -133,7 +134,7 @@ impl Catalogue {
             if let Some(first) = positions.insert(item.code.to_ascii_uppercase(), items.len()) {
                 let (code, line) = (&item.code, records[first].line());
                 return Err(
-                    record.error("code", format!("duplicate code {code}, first used on line {line}; change one"))
+                    record.error("code", cause!("duplicate code {}, first used on line {}; change one", code, line))
                 );
             }
             items.push(item);
@@ -155,10 +156,11 @@ impl Catalogue {
             };
             let Some(covered) = self.item(&entry.chars().map(narrow).collect::<String>()).or_else(by_name) else {
                 return Err(
-                    record.error("covers", format!("unknown code {}; add that item or remove it", quoted(entry)))
+                    record.error("covers", cause!("unknown code {}; add that item or remove it", quoted(entry)))
                 );
             };
-            let refuse = |why| record.error("covers", format!("{} cannot cover {}: {why}", item.code, covered.code));
+            let refuse =
+                |why: &str| record.error("covers", cause!("{} cannot cover {}: {}", item.code, covered.code, why));
             if item.laterality.excludes(covered.laterality) {
                 return Err(refuse("it does not show the other side"));
             }

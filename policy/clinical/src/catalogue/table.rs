@@ -1,5 +1,6 @@
 //! Reads tables as people save them, and writes canonical CSV.
 
+use crate::cause::cause;
 use crate::mapping::{narrow, normalise};
 use crate::{LineError, Row};
 
@@ -62,14 +63,11 @@ impl<'a> Table<'a> {
             if let Some((missing, _)) = found.iter().find(|(column, at)| column.is_required && at.is_empty()) {
                 if closest.as_ref().is_none_or(|(count, _)| *count < positions.len()) {
                     let (name, chinese) = (missing.name, missing.synonyms.split('|').next().unwrap_or_default());
-                    let cause = format!("the column {name} ({chinese}) is missing; add it to the header row");
+                    let cause = cause!("the column {} ({}) is missing; add it to the header row", name, chinese);
                     closest = Some((positions.len(), LineError::new(header.line, cause)));
                 }
             } else if let Some((twice, _)) = found.iter().find(|(_, at)| at.len() > 1) {
-                return Err(LineError::new(
-                    header.line,
-                    format!("the column {} appears twice; remove one", twice.name),
-                ));
+                return Err(LineError::new(header.line, cause!("the column {} appears twice; remove one", twice.name)));
             } else {
                 return Ok(Self { header, positions, body: &rows[at + 1..] });
             }
@@ -91,7 +89,7 @@ impl<'a> Table<'a> {
             return Err(LineError::new(record.line(), cause));
         }
         match records.get(limit) {
-            Some(extra) => Err(LineError::new(extra.line(), format!("the table has more than {limit} rows"))),
+            Some(extra) => Err(LineError::new(extra.line(), cause!("the table has more than {} rows", limit))),
             None if records.is_empty() => Err(self.empty()),
             None => Ok(records),
         }
@@ -147,14 +145,14 @@ impl Record<'_> {
     }
 
     pub fn error(&self, column: &str, cause: impl std::fmt::Display) -> LineError {
-        LineError::new(self.line(), format!("column {column}: {cause}"))
+        LineError::new(self.line(), cause!("column {}: {}", column, cause))
     }
 
     /// An error that quotes the cell and says what to write instead.
     pub fn invalid(&self, column: &str, expected: &str) -> LineError {
         match self.text(column).as_str() {
-            "" => self.error(column, format!("the cell is empty; write {expected}")),
-            text => self.error(column, format!("{} is not valid; write {expected}", quoted(text))),
+            "" => self.error(column, cause!("the cell is empty; write {}", expected)),
+            text => self.error(column, cause!("{} is not valid; write {}", quoted(text), expected)),
         }
     }
 }
@@ -200,7 +198,7 @@ pub(crate) fn csv_rows(text: &str) -> Result<Vec<Row>, LineError> {
     let (mut rows, mut record) = (Vec::new(), csv::StringRecord::new());
     let (mut line, mut start) = (1, 0);
     let newlines = |text: &str| text.bytes().filter(|byte| *byte == b'\n').count();
-    while reader.read_record(&mut record).map_err(|error| LineError::new(line, format!("invalid CSV: {error}")))? {
+    while reader.read_record(&mut record).map_err(|error| LineError::new(line, cause!("invalid CSV: {}", error)))? {
         // The reader's own line numbers leave out the blank lines before a record.
         let end = reader.position().byte() as usize;
         let source = text.get(start..end).unwrap_or_default();

@@ -8,6 +8,7 @@ use super::roster::is_user;
 use crate::LineError;
 use crate::catalogue::modality_code;
 use crate::catalogue::table::quoted;
+use crate::cause::cause;
 use crate::text::parse_toml;
 
 /// Explains the keys, and has no entry.
@@ -54,7 +55,7 @@ struct Written {
 /// The DICOM code of an imaging modality, from the code or a common name.
 pub(super) fn imaging_modality(text: &str) -> Result<String, String> {
     let code = IMAGING_MODALITIES.split(' ').find(|it| it.eq_ignore_ascii_case(text.trim()));
-    let cause = || format!("{} is not an imaging modality; write a DICOM code such as CT, MR or DX", quoted(text));
+    let cause = || cause!("{} is not an imaging modality; write a DICOM code such as CT, MR or DX", quoted(text));
     code.or_else(|| modality_code(text)).map(str::to_owned).ok_or_else(cause)
 }
 

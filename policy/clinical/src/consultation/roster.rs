@@ -11,6 +11,7 @@ use std::fmt;
 use self::columns::WRITTEN_COLUMNS;
 use super::{HospitalLevel, Title};
 use crate::catalogue::table::{self, Table, is_blank};
+use crate::cause::cause;
 use crate::{Day, LineError, Row};
 
 pub(crate) use self::columns::COLUMNS;
@@ -128,7 +129,7 @@ impl Roster {
         for record in records {
             let expert = columns::expert(&record)?;
             if let Some(earlier) = roster.expert(&expert.user) {
-                return Err(record.error("user", format!("line {} has the same user; keep one row", earlier.line)));
+                return Err(record.error("user", cause!("line {} has the same user; keep one row", earlier.line)));
             }
             roster.sites.extend(Some(record.narrow("site")).filter(|it| !is_blank(it)).map(|it| (expert.line, it)));
             roster.positions.insert(expert.user.to_lowercase(), roster.experts.len());

@@ -10,6 +10,7 @@ use super::hosting::imaging_modality;
 use super::{Duty, Service, Urgency, specialty};
 use crate::LineError;
 use crate::catalogue::table::{is_identifier, quoted};
+use crate::cause::cause;
 use crate::text::parse_toml;
 
 /// Also supplies every key that another document leaves out.
@@ -68,7 +69,7 @@ trait Key: VariantNames {
     const COUNT: usize = Self::VARIANTS.len();
 
     fn position(text: &str, key: &Spanned<String>) -> Result<usize, LineError> {
-        let cause = || format!("unknown key {}; write one of {}", quoted(key.get_ref()), Self::VARIANTS.join(", "));
+        let cause = || cause!("unknown key {}; write one of {}", quoted(key.get_ref()), Self::VARIANTS.join(", "));
         let position = Self::VARIANTS.iter().position(|name| name == key.get_ref());
         position.ok_or_else(|| LineError::at(text, key.span().start, cause()))
     }
@@ -156,7 +157,7 @@ impl Settings {
 fn minutes(text: &str, value: &Spanned<i64>) -> Result<u32, LineError> {
     let minutes = u32::try_from(*value.get_ref()).ok().filter(|it| (1..=MINUTES_MAX).contains(it));
     minutes
-        .ok_or_else(|| LineError::at(text, value.span().start, format!("a limit must be 1 to {MINUTES_MAX} minutes")))
+        .ok_or_else(|| LineError::at(text, value.span().start, cause!("a limit must be 1 to {} minutes", MINUTES_MAX)))
 }
 
 fn fen(text: &str, yuan: &Spanned<f64>) -> Result<u64, LineError> {
@@ -173,7 +174,7 @@ fn list<T>(text: &str, written: Vec<Spanned<T>>, check: fn(T, &[T]) -> Result<T,
     for entry in written {
         let at = entry.span().start;
         if all.len() == ENTRIES_MAX {
-            return Err(LineError::at(text, at, format!("the list has more than {ENTRIES_MAX} entries; remove some")));
+            return Err(LineError::at(text, at, cause!("the list has more than {} entries; remove some", ENTRIES_MAX)));
         }
         all.push(check(entry.into_inner(), &all).map_err(|cause| LineError::at(text, at, cause))?);
     }
@@ -187,7 +188,7 @@ fn is_name(text: &str) -> bool {
 fn check_names(name: &str, name_en: &str) -> Result<(), String> {
     match is_name(name) && (name_en.is_empty() || is_name(name_en)) {
         true => Ok(()),
-        false => Err(format!("name, and name_en if given, must be one line of 1 to {NAME_CHARS_MAX} characters")),
+        false => Err(cause!("name, and name_en if given, must be one line of 1 to {} characters", NAME_CHARS_MAX)),
     }
 }
 
@@ -214,7 +215,7 @@ impl Template {
             return Err("another template has the same name; change one".to_owned());
         }
         if [&self.findings, &self.impression, &self.advice].iter().any(|it| it.chars().count() > SECTION_CHARS_MAX) {
-            return Err(format!("a template's section has more than {SECTION_CHARS_MAX} characters; shorten it"));
+            return Err(cause!("a template's section has more than {} characters; shorten it", SECTION_CHARS_MAX));
         }
         if !self.modality.is_empty() {
             self.modality = imaging_modality(&self.modality)?;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{ITEMS_MAX, normalise};
 use crate::catalogue::table::{Column, Table};
+use crate::cause::cause;
 use crate::{LineError, Row};
 
 const ROWS_MAX: usize = 20_000;
@@ -41,15 +42,17 @@ pub fn code_table(rows: &[Row]) -> Result<Vec<(usize, String, Vec<String>)>, Lin
         }
         let local = ["local", "local_name"].into_iter().map(|it| record.text(it)).find(|it| !normalise(it).is_empty());
         let Some(local) = local.filter(|text| text.len() <= TEXT_BYTES_MAX) else {
-            return Err(record.invalid("local", &format!("a code or text of at most {TEXT_BYTES_MAX} bytes")));
+            return Err(record.invalid("local", &cause!("a code or text of at most {} bytes", TEXT_BYTES_MAX)));
         };
         if items.len() > ITEMS_MAX || items.iter().any(|item| item.len() > TEXT_BYTES_MAX) {
-            return Err(record.invalid("items", &format!("at most {ITEMS_MAX} item codes or names")));
+            return Err(record.invalid("items", &cause!("at most {} item codes or names", ITEMS_MAX)));
         }
         items.retain(|item| !["无", "不互认", "none"].contains(&normalise(item).as_str()));
         let (line, earlier) = seen.entry(normalise(&local)).or_insert_with(|| (record.line(), items.clone()));
         if *earlier != items {
-            return Err(record.error("local", format!("line {line} maps it to other items; list them all in one cell")));
+            return Err(
+                record.error("local", cause!("line {} maps it to other items; list them all in one cell", line))
+            );
         }
         entries.push((record.line(), local, items));
     }

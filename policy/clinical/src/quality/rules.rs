@@ -10,6 +10,7 @@ use super::naming::{Field, Naming};
 use super::series::Filter;
 use super::thickness::Limit;
 use super::{Attribute, Check, Severity};
+use crate::cause::cause;
 use crate::text::{LineError, parse_toml};
 
 const RULES_MAX: usize = 200;
@@ -98,7 +99,7 @@ impl Rules {
 
     fn of(entries: Vec<Entry>) -> Result<Self, Fault> {
         if let Some(entry) = entries.get(RULES_MAX) {
-            return Err(fault(&entry.id, format!("a document can have at most {RULES_MAX} rules")));
+            return Err(fault(&entry.id, cause!("a document can have at most {} rules", RULES_MAX)));
         }
         let mut ids = BTreeSet::new();
         let rules = entries.into_iter().map(|entry| match ids.insert(entry.id.get_ref().clone()) {
@@ -126,7 +127,7 @@ impl Entry {
         let id = self.id.get_ref().clone();
         let is_valid = |it: char| it.is_alphanumeric() || matches!(it, '-' | '_' | '.');
         if !(1..=TEXT_CHARACTERS_MAX).contains(&id.chars().count()) || !id.chars().all(is_valid) {
-            let cause = format!("the id must be 1 to {TEXT_CHARACTERS_MAX} letters, digits, '-', '_' or '.'");
+            let cause = cause!("the id must be 1 to {} letters, digits, '-', '_' or '.'", TEXT_CHARACTERS_MAX);
             return Err(fault(&self.id, cause));
         }
         let severity = match self.severity.get_ref().as_str() {
@@ -141,7 +142,7 @@ impl Entry {
         };
         let (check, test) = self.test()?;
         match self.unused_key() {
-            Some((offset, key)) => Err((offset, format!("the check {} has no parameter {key}", check.name()))),
+            Some((offset, key)) => Err((offset, cause!("the check {} has no parameter {}", check.name(), key))),
             None => Ok(Rule { id, check, severity, filter, test }),
         }
     }
@@ -164,7 +165,7 @@ impl Entry {
             other => {
                 let known = "required-attributes, slice-thickness, slice-gaps, duplicates, laterality, protocol-name, \
                              blank-pixels or saturated-pixels";
-                return Err(fault(&self.check, format!("unknown check {other:?}; use {known}")));
+                return Err(fault(&self.check, cause!("unknown check {}; use {}", format!("{other:?}"), known)));
             }
         })
     }
@@ -185,7 +186,7 @@ impl Entry {
         };
         if !THICKNESS_MM.contains(mm.get_ref()) {
             let (least, most) = THICKNESS_MM.into_inner();
-            return Err(fault(&mm, format!("the thickness must be between {least} and {most} mm")));
+            return Err(fault(&mm, cause!("the thickness must be between {} and {} mm", least, most)));
         }
         Ok(Limit { mm: mm.into_inner() as f32, is_allowed, thinnest_series: flag(self.thinnest_series.take()) })
     }
@@ -233,13 +234,13 @@ fn percent(key: Key<i64>, default: u8) -> Result<u8, Fault> {
 fn list<T>(key: List, parse: fn(&str) -> Result<T, String>) -> Result<Vec<T>, Fault> {
     let Some(list) = key else { return Ok(Vec::new()) };
     if !(1..=LIST_ENTRIES_MAX).contains(&list.get_ref().len()) {
-        return Err(fault(&list, format!("a list must have 1 to {LIST_ENTRIES_MAX} entries")));
+        return Err(fault(&list, cause!("a list must have 1 to {} entries", LIST_ENTRIES_MAX)));
     }
     let entry = |text: &Spanned<String>| match text.get_ref().trim() {
         entry if (1..=TEXT_CHARACTERS_MAX).contains(&entry.chars().count()) => {
             parse(entry).map_err(|cause| fault(text, cause))
         }
-        _ => Err(fault(text, format!("an entry must have 1 to {TEXT_CHARACTERS_MAX} characters"))),
+        _ => Err(fault(text, cause!("an entry must have 1 to {} characters", TEXT_CHARACTERS_MAX))),
     };
     list.get_ref().iter().map(entry).collect()
 }
@@ -250,12 +251,12 @@ fn upper_case(text: &str) -> Result<String, String> {
 
 fn modality(text: &str) -> Result<String, String> {
     let known = Some(text.to_uppercase()).filter(|code| MODALITIES.contains(&code.as_str()));
-    known.ok_or_else(|| format!("unknown modality {text:?}; use one of {}", MODALITIES.join(", ")))
+    known.ok_or_else(|| cause!("unknown modality {}; use one of {}", format!("{text:?}"), MODALITIES.join(", ")))
 }
 
 fn attribute(text: &str) -> Result<Attribute, String> {
     text.parse().map_err(|_| {
         let known: Vec<&str> = Attribute::ALL.iter().map(|it| it.keyword()).collect();
-        format!("unknown attribute {text:?}; use one of {}", known.join(", "))
+        cause!("unknown attribute {}; use one of {}", format!("{text:?}"), known.join(", "))
     })
 }

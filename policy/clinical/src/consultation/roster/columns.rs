@@ -4,6 +4,7 @@ use super::{Certificate, DutyHours, Expert};
 use crate::LineError;
 use crate::accreditation::date;
 use crate::catalogue::table::{Column, Record, is_blank, quoted};
+use crate::cause::cause;
 use crate::consultation::{HospitalLevel, Title, specialty};
 use crate::mapping::normalise;
 
@@ -168,7 +169,7 @@ fn keywords(record: &Record, column: &str) -> Result<Vec<String>, LineError> {
     for entry in record.list(column) {
         let words = entry.split(|c| matches!(c, '/' | '／') || (c == ' ' && !entry.is_ascii()));
         for word in words.map(str::trim).filter(|it| !is_blank(it) && !is_among(NO, it)) {
-            let cause = || format!("{} is not a keyword; write 1 to 32 letters or digits", quoted(word));
+            let cause = || cause!("{} is not a keyword; write 1 to 32 letters or digits", quoted(word));
             let keyword = specialty::canonical(word).ok_or_else(|| record.error(column, cause()))?;
             if !all.contains(&keyword) {
                 all.push(keyword);
