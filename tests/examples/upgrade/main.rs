@@ -1,6 +1,8 @@
 //! Upgrades a running federation of a release node by node, and activates the newer protocols.
 //! `make test-upgrade` runs it with each release in `TESSERA_BIN` and the current program as the argument.
 
+mod cases;
+
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -9,6 +11,8 @@ use tessera_tests::{
     A, ALLIANCE, B, C, Client, D, Federation, REGULATOR, WORK_DEADLINE, assert_same_data_sets, ct_study, entries_of,
     objects, run, wait_until, warns,
 };
+
+use crate::cases::Case;
 
 /// Two chest CTs of today that the release stores at hospital A, and their patient.
 const CHEST_CTS: [&str; 2] = ["2.25.901", "2.25.902"];
@@ -193,7 +197,7 @@ fn activate_protocol_4(federation: &Federation) {
 }
 
 fn from_35aa1ad(mut federation: Federation, current: &Path) {
-    upgrade_hospitals(&mut federation, current, "3");
+    upgrade_hospitals(&mut federation, current, "3", |_| {});
     activate_protocol_3(&federation, CHEST_CTS[0]);
     upgrade_stopped_regulator(&mut federation, current);
     protect_index(&federation);
@@ -204,15 +208,25 @@ fn from_35aa1ad(mut federation: Federation, current: &Path) {
 
 /// The release shares the index keys, so old and new core nodes evaluate each new patient's key together.
 fn from_fc1cb8f1(mut federation: Federation, current: &Path) {
-    upgrade_hospitals(&mut federation, current, "4");
+    let mut cases = None;
+    upgrade_hospitals(&mut federation, current, "4", |mixed| cases = Some(Case::across_releases(mixed, &today())));
     activate_protocol_4(&federation);
     upgrade_stopped_regulator(&mut federation, current);
     exchange(&federation, 30, A, D);
     assert_stored_cts_are_recognisable(&federation);
+    for case in cases.expect("the cases") {
+        case.assert_survived(&federation);
+    }
     assert_same_state(&federation);
 }
 
-fn upgrade_hospitals(federation: &mut Federation, current: &Path, next_protocol: &str) {
+/// Calls `while_mixed` when hospital A is upgraded and B is not.
+fn upgrade_hospitals(
+    federation: &mut Federation,
+    current: &Path,
+    next_protocol: &str,
+    mut while_mixed: impl FnMut(&Federation),
+) {
     let (study, patient) = exchange(federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(federation, &date);
@@ -226,6 +240,7 @@ fn upgrade_hospitals(federation: &mut Federation, current: &Path, next_protocol:
         exchange(federation, 20 + number, other, node);
         match node {
             A => correct_what_an_old_node_fetched(federation, &study, &patient, &date),
+            D => while_mixed(federation),
             B => await_recall(federation, &study),
             _ => {}
         }
