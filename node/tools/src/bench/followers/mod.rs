@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use tessera_api::{self as api, client};
+use tessera_base::connections::allow_open_files;
 use tessera_base::home::Home;
 use tessera_base::time::monotonic;
 use tessera_consensus::kernel::Outcome;
@@ -29,7 +30,7 @@ use tokio::time::MissedTickBehavior;
 use self::sockets::Sent;
 use super::ledger::{Line, Origin};
 use super::{machine, scratch};
-use crate::demo::federation::{Federation, Member, Planned};
+use crate::demo::federation::{Federation, Member, Planned, free_ports};
 
 /// The core, and those that follow it in processes of their own.
 const PLAN: [Planned; 13] = [
@@ -53,9 +54,6 @@ const REAL: usize = PLAN.len() - CORE;
 const LIGHT_A_PROCESS: usize = 250;
 /// So long after the last follower came the mesh has found its shape.
 const SETTLING: Duration = Duration::from_secs(20);
-/// Ports are taken from here on, below those that systems give out themselves.
-const FIRST_PORT: u16 = 10_000;
-const PORTS_END: u16 = 32_768;
 /// How long an entry, or the start of all, may take before the benchmark is given up.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(300);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -136,14 +134,6 @@ impl Lights {
     }
 }
 
-/// Ports that nobody has, and that the system gives to nobody while the nodes start.
-fn quiet_ports(count: usize) -> anyhow::Result<Vec<u16>> {
-    let is_free = |port: &u16| std::net::TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    let ports: Vec<u16> = (FIRST_PORT..PORTS_END).filter(is_free).take(count).collect();
-    ensure!(ports.len() == count, "{count} free ports between {FIRST_PORT} and {PORTS_END} are needed");
-    Ok(ports)
-}
-
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -166,9 +156,11 @@ impl Trial {
         let mut tickets = vec![writer.ticket(root, 0)?];
         let lights = followers - REAL;
         let mut keys: Vec<PathBuf> = Vec::new();
-        for (number, port) in (1..).zip(quiet_ports(lights)?) {
+        // Each reserved port is an open file.
+        allow_open_files();
+        for (number, address) in (1..).zip(free_ports(lights)?) {
             let transport = SigningKey::from_seed(rand::random());
-            let light = Origin::of(number, &transport, vec![format!("/ip4/127.0.0.1/tcp/{port}")]);
+            let light = Origin::of(number, &transport, vec![format!("/ip4/127.0.0.1/tcp/{}", address.port())]);
             tickets.push(light.ticket(root, number)?);
             if (number - 1) % LIGHT_A_PROCESS == 0 {
                 keys.push(root.join(format!("light-{}.keys", keys.len())));
