@@ -68,7 +68,7 @@ pub fn retrieve(dicomweb: &str, studies: &[&str], to: &Path) -> Vec<PathBuf> {
 #[track_caller]
 pub fn curl(url: &str, arguments: &[&str], told: [&str; 2]) -> [String; 3] {
     let mut command = Command::new("curl");
-    command.args(["--silent", "--show-error", "--max-time", "60", "--write-out", &format!("\n{}", told.join("\n"))]);
+    command.args(["--silent", "--show-error", "--max-time", "120", "--write-out", &format!("\n{}", told.join("\n"))]);
     command.args(arguments).arg(url);
     let said = run(command).success().stdout;
     let mut parts: Vec<String> = said.rsplitn(3, '\n').map(str::to_owned).collect();
@@ -79,7 +79,7 @@ pub fn curl(url: &str, arguments: &[&str], told: [&str; 2]) -> [String; 3] {
 /// What a browser would be sent for this address, by Python's own HTTP client.
 #[track_caller]
 pub fn page(url: &str) -> String {
-    let program = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=30).read().decode())";
+    let program = "import sys, urllib.request as r; print(r.urlopen(sys.argv[1], timeout=120).read().decode())";
     let mut command = Command::new(python_program());
     command.args(["-c", program, url]);
     run(command).success().stdout

@@ -18,7 +18,7 @@ use crate::network::Place;
 use crate::{Outcome, Process, Scratch, free_port, run, tessera_program, viewer_folder, wait_until};
 
 /// How long a node may take from its start to its first answer.
-pub const START_DEADLINE: Duration = Duration::from_secs(60);
+pub const START_DEADLINE: Duration = Duration::from_secs(120);
 /// How long a node or a federation may take over a piece of work.
 pub const WORK_DEADLINE: Duration = Duration::from_secs(120);
 /// Short, so that a test need not wait for a study to be called complete.

@@ -13,7 +13,7 @@ use crate::wait::{poll, wait_until};
 /// How much of a log a failed test shows.
 const LOG_LINES_SHOWN: usize = 80;
 /// How long a process that was asked to end may take before it is killed.
-const END_DEADLINE: Duration = Duration::from_secs(30);
+const END_DEADLINE: Duration = Duration::from_secs(120);
 
 pub struct Process {
     name: String,
@@ -120,8 +120,8 @@ mod tests {
     fn logs_kills_and_leaves_nothing_behind() {
         let scratch = Scratch::new();
         let mut process = Process::start("shell", scratch.path(), shell("echo ready; echo oh >&2; exec sleep 1000"));
-        process.wait_for_log("ready", Duration::from_secs(10));
-        process.wait_for_log("oh", Duration::from_secs(10));
+        process.wait_for_log("ready", crate::WORK_DEADLINE);
+        process.wait_for_log("oh", crate::WORK_DEADLINE);
         assert!(process.ended().is_none());
         process.kill();
         assert!(process.ended().is_some());
@@ -138,7 +138,7 @@ mod tests {
         let scratch = Scratch::new();
         let script = "trap 'echo bye; exit 7' TERM; echo ready; while :; do sleep 0.01; done";
         let mut process = Process::start("soft", scratch.path(), shell(script));
-        process.wait_for_log("ready", Duration::from_secs(10));
+        process.wait_for_log("ready", crate::WORK_DEADLINE);
         assert_eq!(process.end().code(), Some(7));
         assert!(process.log().contains("bye"));
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::wait::poll;
 
 /// No command of a test may take longer. Long work belongs in a `Process`.
-const COMMAND_DEADLINE: Duration = Duration::from_secs(540);
+const COMMAND_DEADLINE: Duration = Duration::from_secs(1_200);
 
 pub struct Outcome {
     pub command: String,

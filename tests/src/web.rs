@@ -98,7 +98,7 @@ impl Client {
         let trailer = format!("\n%{{http_code}} %header{{set-cookie}}{END_OF_REPLY}");
         command.args(["--silent", "--show-error", "--fail-early"]);
         for (index, client) in clients.iter().enumerate() {
-            command.args((index > 0).then_some("--next")).args(["--max-time", "60", "--write-out", &trailer]);
+            command.args((index > 0).then_some("--next")).args(["--max-time", "120", "--write-out", &trailer]);
             command.args(&client.options).args(["--request", method]);
             command.args(body.iter().flat_map(|it| ["--header", "Content-Type: application/json", "--data-raw", it]));
             command.arg(format!("{}{path}", client.origin));

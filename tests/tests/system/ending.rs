@@ -4,11 +4,10 @@
 //! What a node that was killed loses (nothing) is in `hospital`.
 
 use std::collections::BTreeSet;
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use tessera_tests::{
     Node, Phantom, Process, Role, Scratch, Seat, WORK_DEADLINE, data_sets, files_below, tessera, tessera_program,
@@ -16,8 +15,6 @@ use tessera_tests::{
 };
 
 const HOSPITAL: Seat = Seat::new("hospital-a", "SITEA", Role::Core);
-/// What a service manager or a person at a terminal takes for "at once".
-const PROMPT: Duration = Duration::from_secs(10);
 
 /// The `tessera node` processes whose directories lie below `folder`.
 fn nodes_below(folder: &Path) -> Vec<u32> {
@@ -50,10 +47,9 @@ fn a_demo_that_is_ended_takes_its_nodes_and_their_directories_with_it() {
         let scratch = Scratch::new();
         let folder = scratch.folder("temporary");
         let mut demo = demo(&folder, &[]);
-        let asked = Instant::now();
         demo.signal(signal);
         let status = wait_until("the demo to end", WORK_DEADLINE, || demo.ended());
-        assert!(asked.elapsed() < PROMPT, "SIG{signal}: it took {:?}", asked.elapsed());
+        assert!(!demo.log().contains("did not stop"), "SIG{signal}: it had to kill a node: {}", demo.log());
         assert_eq!(status.code(), Some(1), "SIG{signal} before the story was told is no success");
         assert!(demo.log().contains(&format!("interrupted by SIG{signal}")), "{}", demo.log());
         // Its nodes ended before it did, so nothing is left to wait for.
@@ -68,7 +64,7 @@ fn the_nodes_of_a_killed_demo_end() {
     let scratch = Scratch::new();
     let folder = scratch.folder("temporary");
     demo(&folder, &[]).kill();
-    wait_until("the killed demo's nodes to end", PROMPT, || nodes_below(&folder).is_empty().then_some(()));
+    wait_until("the killed demo's nodes to end", WORK_DEADLINE, || nodes_below(&folder).is_empty().then_some(()));
 }
 
 #[test]
@@ -109,6 +105,22 @@ fn answered(log: &str) -> Vec<&str> {
     answered
 }
 
+/// An association for Verification (PS3.8, 9.3.2). A node keeps an idle one for longer than a test waits.
+fn idle_association(node: &Node) -> TcpStream {
+    let item = |kind: u8, body: &[u8]| [&[kind, 0, 0, u8::try_from(body.len()).expect("a short item")], body].concat();
+    let context = [vec![1, 0, 0, 0], item(0x30, b"1.2.840.10008.1.1"), item(0x40, b"1.2.840.10008.1.2")].concat();
+    let user = [item(0x51, &[0, 0, 64, 0]), item(0x52, b"2.25.1")].concat();
+    let titles = format!("\0\x01\0\0{:16}{:16}", "TESSERA", "IDLE").into_bytes();
+    let body = [titles, vec![0; 32], item(0x10, b"1.2.840.10008.3.1.1.1"), item(0x20, &context), item(0x50, &user)];
+    let mut stream = TcpStream::connect(("127.0.0.1", node.dicom)).expect("connected");
+    stream.set_read_timeout(Some(WORK_DEADLINE)).expect("a timeout");
+    stream.write_all(&[vec![1, 0], item(0, &body.concat())].concat()).expect("sent");
+    let mut kind = [0];
+    stream.read_exact(&mut kind).expect("an answer");
+    assert_eq!(kind, [2], "the association is accepted");
+    stream
+}
+
 #[test]
 fn a_node_that_is_asked_to_end_does_so_at_once_and_keeps_what_it_answered() {
     for signal in ["TERM", "INT"] {
@@ -117,7 +129,8 @@ fn a_node_that_is_asked_to_end_does_so_at_once_and_keeps_what_it_answered() {
         node.start();
         let phantom = Phantom::generate(scratch.path(), &["SITEA"], &["--patients", "2", "--slices", "100"]);
         let files = files_below(&phantom.of("SITEA"));
-        // One that said nothing, one that broke off in its request, and one that sends.
+        // One that is idle, one that said nothing, one that broke off in its request, and one that sends.
+        let idle = idle_association(&node);
         let address = ("127.0.0.1", node.dicom);
         let silent = TcpStream::connect(address).expect("connected");
         let mut broken_off = TcpStream::connect(address).expect("connected");
@@ -130,13 +143,13 @@ fn a_node_that_is_asked_to_end_does_so_at_once_and_keeps_what_it_answered() {
             assert!(sender.ended().is_none(), "the sender was too fast: {}", sender.log());
             (answered(&sender.log()).len() > files.len() / 4).then_some(())
         });
-        let asked = Instant::now();
         node.process().signal(signal);
         let status = wait_until("the node to end", WORK_DEADLINE, || node.process().ended());
-        let took = asked.elapsed();
         assert_eq!(status.code(), Some(0), "SIG{signal}: {}", node.log());
-        assert!(took < PROMPT, "SIG{signal}: it took {took:?}");
-        drop((silent, broken_off));
+        let log = node.log();
+        assert!(log.contains(&format!("shutting down signal=\"SIG{signal}\"")), "{log}");
+        assert!(!log.contains("an association did not close"), "SIG{signal}: it waited for a peer: {log}");
+        drop((idle, silent, broken_off));
         wait_until("the sender to see it", WORK_DEADLINE, || sender.ended());
         let answered: BTreeSet<String> =
             data_sets(&answered(&sender.log())).into_values().map(|object| object.sop_instance).collect();

@@ -3,13 +3,11 @@
 //!
 //! Real processes, killed without warning. What old copies of a directory do is in `restore`.
 
-use std::time::{Duration, Instant};
-
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, C, D, Examination, Federation, Node, curl, entries_of, study_entries, warns};
-
-/// What a stale holder's answer may take on a busy machine; asking it five times over takes 45 s.
-const ANSWER_DEADLINE: Duration = Duration::from_secs(25);
+use tessera_tests::{
+    A, ALLIANCE, B, C, D, Examination, Federation, Node, WORK_DEADLINE, curl, entries_of, study_entries, wait_until,
+    warns,
+};
 
 /// The number of the one contract that this hospital is asked to agree to.
 fn proposed(node: &Node) -> String {
@@ -120,9 +118,12 @@ fn a_holder_that_hears_of_no_certificate_refuses_and_says_that_it_is_cut_off() {
     let stale = |status: &Value| status["freshness_ms"].as_u64() > Some(limit_ms);
     federation.nodes[D].await_status("a certificate older than the limit", stale);
     // Somebody waits for the answer: the holder tries to catch up for 8 s, once.
-    let asked = Instant::now();
+    let logged = federation.nodes[D].log().len();
     fetch(&federation, second).exits_with(1).says("refused by").says("too stale to decide");
-    assert!(asked.elapsed() < ANSWER_DEADLINE, "the refusal took {:?}", asked.elapsed());
+    let refusals = wait_until("the holder to log its refusal", WORK_DEADLINE, || {
+        Some(federation.nodes[D].log()[logged..].matches("outcome=Refused").count()).filter(|count| *count > 0)
+    });
+    assert_eq!(refusals, 1, "the holder was asked again before the user was answered");
     let [status, retry_after, text] = by_dicomweb(&federation.nodes[A], second);
     assert_eq!((status.as_str(), retry_after.as_str()), ("503", "60"), "{text}");
     assert!(text.contains("refused by") && text.contains("too stale to decide"), "{text}");

@@ -233,6 +233,7 @@ impl Federation {
         }
         for process in &mut processes {
             if tokio::time::timeout(END_MAX, process.wait()).await.is_err() {
+                eprintln!("a node did not stop within {END_MAX:?}; killing it");
                 // Killed in any case when it is dropped.
                 let _ = process.kill().await;
             }
