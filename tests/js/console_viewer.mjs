@@ -3,7 +3,7 @@
 // tests/tests/system/browser/viewer.rs prepares the node. The patient has one CT study.
 
 import assert from 'node:assert/strict';
-import { screenshot } from './chromium.mjs';
+import { isThorough, screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, see, startDriver } from './console_driver.mjs';
 import { closeViewer, painted, removeWebGl, viewerFrame } from './viewer_driver.mjs';
 import { lateAnswers } from './viewer_leaving.mjs';
@@ -91,8 +91,8 @@ const SHAPES = [
   ['LivewireContour', TRIANGLE, 120, 2],
 ];
 
-async function measureShapes(viewer, factor) {
-  for (const [tool, points, value, power] of SHAPES) {
+async function measureShapes(viewer, factor, shapes = SHAPES) {
+  for (const [tool, points, value, power] of shapes) {
     const id = await viewer.evaluate(drawShape, [tool, points]);
     const texts = await viewer.waitForFunction(shownValues, id);
     if (/Rectangle|Elliptical|Circle|Freehand/.test(tool)) {
@@ -108,7 +108,7 @@ async function measureShapes(viewer, factor) {
 }
 
 /** On a tilted image whose pixels are not square: as stored, calibrated by hand, and in an ultrasound region. */
-async function knownMeasurements(page) {
+async function knownMeasurements(page, isComplete) {
   await page.route(/\/metadata$/, async route => {
     const instances = await (await route.fetch()).json();
     const geometry = { '00280030': { vr: 'DS', Value: [0.8, 0.5] }, '00200037': { vr: 'DS', Value: [1, 0, 0, 0, 0.96, 0.28] } };
@@ -132,7 +132,7 @@ async function knownMeasurements(page) {
         window.cornerstoneTools.utilities.calibrateImageSpacing(viewport.getCurrentImageId(), renderingEngine, it);
       });
     }, calibration);
-    await measureShapes(viewer, factor);
+    await measureShapes(viewer, factor, isComplete ? SHAPES : SHAPES.slice(0, 1));
   }
   await page.unrouteAll();
   return viewer;
@@ -141,9 +141,11 @@ async function knownMeasurements(page) {
 async function drawing(hasWebGl) {
   const page = await driver.signIn({ url, name: 'doctor', password }, 'zh-CN');
   if (!hasWebGl) await page.addInitScript(removeWebGl);
-  const viewer = await knownMeasurements(page);
+  // WebGL is emulated and slow, so only `make test-long` repeats every combination with it.
+  const isComplete = isThorough || !hasWebGl;
+  const viewer = await knownMeasurements(page, isComplete);
   assert.equal(await viewer.evaluate(() => window.cornerstone.getShouldUseCPURendering()), !hasWebGl);
-  await sideMarkers(viewer);
+  await sideMarkers(viewer, isComplete);
   if (!hasWebGl) await changesAfterMoves(viewer);
   await comparisons(viewer, shots, hasWebGl ? 'comparison' : 'comparison-without-webgl');
   await viewer.getByRole('button', { name: '多平面重建 MPR', disabled: !hasWebGl }).waitFor();

@@ -41,11 +41,12 @@ async function wheel(viewer, at, steps) {
   }
 }
 
-export async function sideMarkers(viewer) {
+/** Unless `isComplete`, only the oblique series is also flipped and rotated. */
+export async function sideMarkers(viewer, isComplete) {
   const moves = [['flipViewportHorizontal', 'left'], ['resetViewport', 'right'], ['rotateViewportCW', 'bottom'], ['flipViewportVertical', 'top'], ['resetViewport', 'right']];
   for (const [series, ...markers] of [['1.2', 'L 左', 'P 后'], ['3.1', 'P 后', 'F 足'], ['4.1', 'L 左', 'P 后'], ['5.1', 'L 左', 'F 足'], ['5.2', 'A 前', 'FR 足右'], ['5.3', '', '']]) {
     await open(viewer, [series], `${series}.1`);
-    for (const [command, edge] of [[undefined, 'right'], ...moves]) {
+    for (const [command, edge] of [[undefined, 'right'], ...(isComplete || series === '5.2' ? moves : [])]) {
       if (command) await run(viewer, command);
       await viewer.waitForFunction(hasSpots, [edge, ...markers]).catch(() => assert.fail(`series ${series} is wrong after ${command ?? 'opening'}`));
     }
