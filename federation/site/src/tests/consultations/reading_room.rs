@@ -21,8 +21,8 @@ use crate::features::policy::{self, PolicyDocument};
 use crate::features::registration::EraseStudy;
 use crate::tests::corrections::siblings_copy_outlasts;
 use crate::tests::harness::{A, B, World, error_code, ok, ready};
+use crate::tests::manual::corrections::READING;
 
-const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
 const PHONE: &str = "13800000000";
 
 struct Room {
@@ -283,10 +283,8 @@ fn signed_records_outlast(event: &str) -> [bool; 4] {
 
 #[test]
 fn every_event_does_to_the_records_of_a_reading_what_the_manual_states() {
-    let table = MANUAL.split("\n\n").find(|it| it.starts_with("| Record of a reading |")).unwrap();
-    let lines = Vec::from_iter(table.lines().map(|it| Vec::from_iter(it.trim_matches('|').split('|').map(str::trim))));
     let word = |is_usable: bool| if is_usable { "stays" } else { "ends" };
-    for (column, event) in lines[0].iter().copied().enumerate().skip(1) {
+    for (event, stated) in READING.columns() {
         let mut room = Room::new();
         let id = room.take();
         ok(room.world[A].feeds.reception.register(&room.doctor, None, registration("MR-KNEE-L")));
@@ -318,7 +316,7 @@ fn every_event_does_to_the_records_of_a_reading_what_the_manual_states() {
             ("Dispute and its holds", holds),
             ("Working copy of a second site on the node", word(siblings_copy_outlasts(event))),
         ];
-        assert_eq!(Vec::from_iter(lines[2..].iter().map(|row| (row[0], row[column]))), found, "{event}");
+        assert_eq!(stated, found, "{event}");
     }
 }
 

@@ -239,11 +239,8 @@ fn after(event: &str) -> [&'static str; 2] {
 
 #[test]
 fn corrections_do_to_a_referral_what_the_manual_says() {
-    let manual = include_str!("../../../../../docs/corrections.md");
-    let table = manual.split("\n\n").find(|it| it.starts_with("| Record of a referral |")).unwrap();
-    let rows = Vec::from_iter(table.lines().map(|it| Vec::from_iter(it.trim_matches('|').split('|').map(str::trim))));
-    for (column, event) in rows[0].iter().enumerate().skip(1) {
-        assert_eq!(after(&event.to_lowercase()), [rows[2][column], rows[3][column]], "{event}");
+    for (event, stated) in crate::tests::manual::corrections::REFERRAL.columns() {
+        assert_eq!(after(&event.to_lowercase()), [stated[0].1, stated[1].1], "{event}");
     }
 }
 

@@ -1,10 +1,11 @@
 //! The manual's row for a research copy.
 
-use super::table::{MANUAL, happen};
+use super::table::happen;
 use super::{PERSON, ROW, Scene, scan};
 use crate::catalogue::Description;
 use crate::catalogue::feed::Follower;
 use crate::tests::harness::{A, B, EXAMINED};
+use crate::tests::manual::corrections::{Grid, RESEARCH};
 use crate::tests::research::{Trial, agree_on_research};
 
 fn outcome_of(event: &str) -> &'static str {
@@ -48,13 +49,7 @@ fn outcome_of(event: &str) -> &'static str {
 
 #[test]
 fn every_event_does_to_a_research_copy_what_the_manual_states() {
-    let tables = Vec::from_iter(MANUAL.split("\n\n").filter(|it| it.starts_with("| De-identified thing |")));
-    assert_eq!(tables.len(), 2);
-    for table in tables {
-        let lines =
-            Vec::from_iter(table.lines().map(|line| Vec::from_iter(line.trim_matches('|').split('|').map(str::trim))));
-        for (event, stated) in lines[0].iter().zip(&lines[2]).skip(1) {
-            assert_eq!(outcome_of(event), *stated, "{event}");
-        }
+    for (event, stated) in RESEARCH.iter().flat_map(Grid::columns) {
+        assert_eq!(outcome_of(event), stated[0].1, "{event}");
     }
 }

@@ -1,4 +1,4 @@
-//! Crosses every derived thing with every event. The expected cells are read from the manual.
+//! Crosses every derived thing with every event. The expected cells are also the manual's.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,9 +19,9 @@ use crate::features::registration::EraseStudy;
 use crate::features::validity::Derived;
 use crate::tests::films;
 use crate::tests::harness::{A, B, C, CLINIC, EXAMINED, World, error_code, ok, ready};
+use crate::tests::manual::corrections::{DERIVED, Grid};
 use crate::tests::shared_node::{agree_at, can_view, doctor_at, fetch_of};
 
-pub(super) const MANUAL: &str = include_str!("../../../../../docs/corrections.md");
 const NO_DISCLOSURE: &str = r#"@id("rest") permit (principal, action, resource);
     @id("nobody") forbid (principal, action in Action::"disclose", resource);"#;
 
@@ -248,17 +248,8 @@ pub(in crate::tests) fn siblings_copy_outlasts(event: &str) -> bool {
 
 /// The manual's cells: event, thing and outcome.
 fn stated() -> BTreeSet<[&'static str; 3]> {
-    let cells = |line: &'static str| Vec::from_iter(line.trim_matches('|').split('|').map(str::trim));
-    let mut all = BTreeSet::new();
-    for table in MANUAL.split("\n\n").filter(|it| it.starts_with("| Derived thing |")) {
-        let lines = Vec::from_iter(table.lines().map(cells));
-        all.extend(
-            lines[2..]
-                .iter()
-                .flat_map(|row| lines[0].iter().zip(row).skip(1).map(|(event, cell)| [*event, row[0], *cell])),
-        );
-    }
-    all
+    let columns = DERIVED.iter().flat_map(Grid::columns);
+    columns.flat_map(|(event, cells)| cells.into_iter().map(move |(thing, cell)| [event, thing, cell])).collect()
 }
 
 /// A scene with every derived thing, just before an event.

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::store::schema::{self, AnyTable, OnCorrection, OnRestore, Schema, Scope};
+use crate::tests::manual::check_page;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/records.md");
 const HEADER: &str = "# Stored records
 
 <!-- Generated from the tables' declarations. To update it, run the site crate's tests with TESSERA_GOLDEN=write. -->
@@ -56,8 +56,5 @@ pub(super) fn check(corrected: &Corrected) {
     schema::all().iter().for_each(|it| *sections.entry(feature(it.schema())).or_default() += &row(*it, corrected));
     let page =
         sections.iter().fold(HEADER.to_owned(), |page, (name, rows)| format!("{page}\n## `{name}`\n\n{COLUMNS}{rows}"));
-    if std::env::var("TESSERA_GOLDEN").is_ok_and(|it| it == "write") {
-        std::fs::write(PAGE, &page).unwrap();
-    }
-    assert!(std::fs::read_to_string(PAGE).is_ok_and(|it| it == page), "run this test with TESSERA_GOLDEN=write");
+    check_page("reference/records", &page);
 }
