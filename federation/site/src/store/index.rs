@@ -76,11 +76,19 @@ impl<'a, Term: Serialize> Index<'a, Term> {
 
     /// Adds a text, encrypted, unless the term has it. Its entry is a keyed hash.
     pub fn add_text(&self, batch: &mut Batch, term: &Term, text: &str) -> Result<()> {
-        let entry = entry_of(&self.store.vault.key_in(self.table, &encode(&(term, text))));
+        let entry = self.text_entry(term, text);
         if !self.contains(term, entry)? {
             self.store.vault.seal(batch, self.key(term, entry), &text);
         }
         Ok(())
+    }
+
+    pub fn remove_text(&self, batch: &mut Batch, term: &Term, text: &str) {
+        self.remove(batch, term, self.text_entry(term, text));
+    }
+
+    fn text_entry(&self, term: &Term, text: &str) -> Entry {
+        entry_of(&self.store.vault.key_in(self.table, &encode(&(term, text))))
     }
 
     fn page(&self, term: &Term, from: Entry, limit: usize) -> Result<Pairs> {

@@ -18,10 +18,7 @@ type Plain = Zeroizing<Vec<u8>>;
 impl Store {
     /// Deletes the records of every table that names the owner's type in its declaration.
     pub(crate) fn delete_owned(&self, batch: &mut Batch, owner: &dyn Any) -> Result<()> {
-        for table in schema::all() {
-            table.names_owned_by(self, owner)?.iter().for_each(|name| self.change(batch, *table, name, None));
-        }
-        Ok(())
+        schema::all().iter().try_for_each(|table| table.delete_owned(self, batch, owner))
     }
 
     pub(super) fn read(&self, key: &[u8]) -> Result<Option<Plain>> {

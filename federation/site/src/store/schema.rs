@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 
 use serde::Serialize;
 use tessera_consensus::wire::encode;
+use tessera_storage::engine::Batch;
 
 use super::{Store, ordered};
 use crate::Result;
@@ -89,6 +90,8 @@ type OwnedKeys<K> = fn(&Store, &dyn Any, &mut dyn FnMut(&K)) -> Result<()>;
 pub(crate) enum OnDeletion<K: ?Sized> {
     /// By [`Store::delete_owned`]. Keys are hashed on disk, so they are derived from the owner.
     With(OwnedKeys<K>),
+    /// The same for an index, whose terms are shared: the function removes the owner's entries.
+    EntriesWith(fn(&Store, &mut Batch, &dyn Any) -> Result<()>),
     /// By its feature. The text completes "When".
     When(&'static str),
     /// The text gives the reason.
@@ -133,7 +136,7 @@ pub(crate) trait AnyTable: Sync {
     fn index_names(&self) -> Vec<&'static str>;
     /// Where a stored record is in the table's indexes. It fails if the record cannot be read.
     fn places(&self, stored: &[u8]) -> Result<Vec<ordered::Place>>;
-    fn names_owned_by(&self, store: &Store, owner: &dyn Any) -> Result<Vec<Vec<u8>>>;
+    fn delete_owned(&self, store: &Store, batch: &mut Batch, owner: &dyn Any) -> Result<()>;
     /// `None` for index entries.
     #[cfg(test)]
     fn version(&self) -> Option<u8>;

@@ -177,12 +177,12 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> AnyTable for Table<K, V> {
         Ok(places)
     }
 
-    fn names_owned_by(&self, store: &Store, owner: &dyn Any) -> Result<Vec<Vec<u8>>> {
-        let mut names = Vec::new();
-        if let OnDeletion::With(keys) = self.deletion {
-            keys(store, owner, &mut |key| names.push(self.name(key)))?;
+    fn delete_owned(&self, store: &Store, batch: &mut Batch, owner: &dyn Any) -> Result<()> {
+        match self.deletion {
+            OnDeletion::With(keys) => keys(store, owner, &mut |key| self.delete(store, batch, key)),
+            OnDeletion::EntriesWith(remove) => remove(store, batch, owner),
+            OnDeletion::When(_) | OnDeletion::Never(_) => Ok(()),
         }
-        Ok(names)
     }
 
     #[cfg(test)]
@@ -197,7 +197,7 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> AnyTable for Table<K, V> {
     #[cfg(test)]
     fn own_deletion(&self) -> Option<String> {
         match self.deletion {
-            OnDeletion::With(_) => None,
+            OnDeletion::With(_) | OnDeletion::EntriesWith(_) => None,
             OnDeletion::When(when) => Some(format!("When {when}")),
             OnDeletion::Never(why) => Some(format!("Never: {why}")),
         }

@@ -271,6 +271,7 @@ fn a_delivered_acceptance_is_withdrawn_once() {
         let id = scene.check_order(B).prompt.unwrap().id.to_string();
         ok(scene[B].recognition.decisions.decide(&user, &id, Choice { is_acceptance: true, ..Choice::default() }));
         assert_eq!(deliver(&scene, B, &his), "Recognition B7");
+        scene[B].results().prune().unwrap();
         match event {
             "" => {}
             "removed row" => _ = scene[B].remove_rows(&[row]),
@@ -282,6 +283,33 @@ fn a_delivered_acceptance_is_withdrawn_once() {
         let his = connect(&scene, B, "HOSPITAL-B");
         ok(scene[B].recognition.alerts.round());
         assert_eq!(deliver(&scene, B, &his), "", "{event}");
+    }
+}
+
+#[test]
+fn a_decisions_addressee_is_kept_only_while_it_may_be_needed() {
+    for reason in [None, Some("01")] {
+        let scene = Scene::linked();
+        let (his, (doctor, id)) = (connect(&scene, B, "HOSPITAL-B"), super::citations::prompted(&scene, "胸部CT平扫"));
+        let (node, is_acceptance) = (&scene[B], reason.is_none());
+        let is_kept = || {
+            node.results().prune().unwrap();
+            !node.base.results.addressees(id.as_bytes()).unwrap().is_empty()
+        };
+        let choice = Choice { is_acceptance, reason: reason.map(str::to_owned), ..Choice::default() };
+        ok(node.recognition.decisions.decide(&doctor, &id.to_string(), choice));
+        *lock(&his.refused) = queued(&scene, B).remove(0);
+        assert_eq!((deliver(&scene, B, &his).as_str(), is_kept()), ("Unacknowledged", true));
+        node.base.results.retry(&std::mem::take(&mut *lock(&his.refused)));
+        assert_eq!((deliver(&scene, B, &his).as_str(), is_kept()), ("Recognition B7 P1", is_acceptance));
+        if is_acceptance {
+            scene.executor.advance(16 * 366 * crate::DAY_MS);
+            scene.commit_times(2);
+            assert!(is_kept(), "age alone deletes nothing");
+            node.add_approvers();
+            node.carry_out(&node.preview(15));
+            assert!(!is_kept());
+        }
     }
 }
 

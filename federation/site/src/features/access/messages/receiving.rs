@@ -13,7 +13,9 @@ tables! {
     pub(crate) RECEIVED_MESSAGES: Table<(MessageId, SiteId), ()> {
         number: Prefix::ReceivedMessages, scope: Node,
         key: By(|(id, from)| [id.as_bytes(), from.as_str().as_bytes()].concat()), format: Frozen, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("a restored sender may repeat it"),
+        owner: Node, restore: Backup, correction: Impersonal,
+        deletion: Never("a sender may restore a backup of any age and repeat the message, which has no time or \
+            sequence number by which to refuse it"),
     }
 }
 

@@ -48,7 +48,7 @@ pub(super) enum Cause {
 
 tables! {
     /// Study UID: its quality check, items and grades.
-    ASSESSMENTS: Table<str, Assessment> {
+    pub(super) ASSESSMENTS: Table<str, Assessment> {
         number: Prefix::Assessments, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Recovered("A published grade returns without its note, at the next assessment"),
         correction: Kept, deletion: With(|study: &OwnStudy| [&*study.0]),
@@ -135,7 +135,7 @@ impl Assessor {
         edit(&mut after)?;
         after.mapping = self.mappings.map_study(&items.value, &after)?;
         self.judge_extent(&mut batch, study, measured, &items.value, &mut after)?;
-        self.index_texts(&mut batch, uid, &after)?;
+        self.index_texts(&mut batch, uid, before.as_ref(), &after)?;
         if before.as_ref() != Some(&after) {
             ASSESSMENTS.put(&self.store, &mut batch, uid, &after);
             self.mappings.list_for_review(&mut batch, uid, &after);

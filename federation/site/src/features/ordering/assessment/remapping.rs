@@ -2,6 +2,7 @@
 //!
 //! A study that is not indexed yet is still ahead of the worker's scan, which uses the new mapping.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
@@ -9,9 +10,10 @@ use tessera_clinical::mapping::normalise;
 use tessera_consensus::UnixMillis;
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::assessor::ASSESSMENTS;
 use super::worker::Remaining;
 use super::{Assessment, Assessor};
-use crate::store::{Entry, Index, tables};
+use crate::store::{Entry, Index, OwnStudy, Store, tables};
 use crate::{Result, catalogue};
 
 /// Studies between two writes of the progress.
@@ -30,8 +32,7 @@ tables! {
     /// Description or procedure code: the assessed studies that have it.
     STUDIES_BY_TEXT: Table<String, ()> {
         number: Prefix::StudiesByText, scope: Node, key: By(encoded), format: Entries, indexes: [],
-        owner: Node, restore: Backup, correction: Impersonal,
-        deletion: Never("an entry has only a UID, and is skipped once its study is gone"),
+        owner: Study, restore: Backup, correction: Impersonal, deletion: EntriesWith(remove_study),
     }
     /// A text whose mapping has changed: how far its studies were mapped again.
     REMAPPINGS: Table<str, Remapping> {
@@ -40,16 +41,36 @@ tables! {
     }
 }
 
+/// The normalised texts for which a site's mapping is consulted.
+fn texts_of(study: &Assessment) -> BTreeSet<String> {
+    let examination = &study.inspection.examination;
+    examination.procedure_codes.iter().map(String::as_str).chain([examination.label()]).map(normalise).collect()
+}
+
+fn remove_study(store: &Store, batch: &mut Batch, owner: &dyn Any) -> Result<()> {
+    let Some(OwnStudy(uid)) = owner.downcast_ref() else { return Ok(()) };
+    for text in ASSESSMENTS.get(store, uid)?.iter().flat_map(texts_of) {
+        STUDIES_BY_TEXT.index(store).remove_text(batch, &text, uid);
+    }
+    Ok(())
+}
+
 impl Assessor {
-    pub(super) fn studies_by_text(&self) -> Index<'_, String> {
+    pub(crate) fn studies_by_text(&self) -> Index<'_, String> {
         STUDIES_BY_TEXT.index(&self.store)
     }
 
-    /// Indexes a study under every text for which a site's mapping is consulted. Outdated entries do no harm.
-    pub(super) fn index_texts(&self, batch: &mut Batch, uid: &str, study: &Assessment) -> Result<()> {
-        let examination = &study.inspection.examination;
-        let mut texts = examination.procedure_codes.iter().map(String::as_str).chain([examination.label()]);
-        texts.try_for_each(|text| self.studies_by_text().add_text(batch, &normalise(text), uid))
+    /// Indexes a study under its present texts only, so that its deletion finds every entry.
+    pub(super) fn index_texts(
+        &self,
+        batch: &mut Batch,
+        uid: &str,
+        before: Option<&Assessment>,
+        after: &Assessment,
+    ) -> Result<()> {
+        let (index, texts) = (self.studies_by_text(), texts_of(after));
+        before.map(texts_of).unwrap_or_default().difference(&texts).for_each(|it| index.remove_text(batch, it, uid));
+        texts.iter().try_for_each(|text| index.add_text(batch, text, uid))
     }
 
     /// Submits a change of these normalised texts' mappings. Hold the catalogue's writer lock.

@@ -5,6 +5,7 @@
 
 mod content;
 mod delivery;
+mod pruning;
 
 use std::sync::Arc;
 

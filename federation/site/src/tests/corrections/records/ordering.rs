@@ -2,6 +2,7 @@
 
 use futures::FutureExt;
 use tessera_clinical::Grade;
+use tessera_clinical::mapping::normalise;
 use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
@@ -15,7 +16,7 @@ use crate::features::laboratory::{Kind, LabResult, Laboratory, Reported, Status,
 use crate::features::orders::{NewBooking, OrderChange, OrderDetails, OrderRequest, StatedPatient, Step};
 use crate::features::recognition::Choice;
 use crate::features::registration::EraseStudy;
-use crate::store::OwnStudy;
+use crate::store::{OwnStudy, Prefix};
 use crate::tests::harness::{A, B, EXAMINED, REGULATOR, STUDY, identifier, ok};
 
 pub(super) fn samples() -> Vec<Sample> {
@@ -172,4 +173,30 @@ fn a_deleted_study_loses_its_assessment_and_stays_in_the_figures() {
     scene.publish(A);
     assert!(node.quality.assessor.get(EXAMINED).unwrap().is_none());
     assert_eq!(scene.indicators(A), before);
+}
+
+#[test]
+fn a_study_leaves_the_index_of_texts_when_its_text_changes_and_when_it_is_deleted() {
+    let (scene, mut batch) = (Scene::new(), Batch::new());
+    let (store, assessor) = (&scene[A].base.store, &scene[A].quality.assessor);
+    let indexed = |text: &str| {
+        let entries = assessor.studies_by_text().texts(&normalise(text), 0, 9).unwrap();
+        Vec::from_iter(entries.into_iter().map(|(_, uid)| uid))
+    };
+    scene[A].store_quiet(scan("1.2.9", "W"));
+    scene.publish(A);
+    assert_eq!(indexed("胸部CT平扫").len(), 2);
+    store.delete_owned(&mut batch, &OwnStudy(EXAMINED.into())).unwrap();
+    store.submit(batch).unwrap();
+    assert_eq!(indexed("胸部CT平扫"), ["1.2.9"]);
+
+    // The study had a procedure code, which its next inspection no longer finds.
+    let (mut earlier, mut batch) = (assessor.get("1.2.9").unwrap().unwrap(), Batch::new());
+    earlier.inspection.examination.procedure_codes.extend(["P7".to_owned()]);
+    store.write(Prefix::Assessments, b"1.2.9", &earlier).unwrap();
+    assessor.studies_by_text().add_text(&mut batch, &normalise("P7"), "1.2.9").unwrap();
+    store.submit(batch).unwrap();
+    scene[A].store_quiet(Description { sop_instance: "1.2.9.1.2".into(), ..scan("1.2.9", "W") });
+    scene.publish(A);
+    assert_eq!(["P7", "胸部CT平扫"].map(|text| indexed(text).contains(&"1.2.9".to_owned())), [false, true]);
 }

@@ -1,6 +1,6 @@
 //! The results that have not been acknowledged, and which events make one. They are stored as postcard.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -35,7 +35,8 @@ tables! {
         number: Prefix::QueuedResults, scope: Node, key: By(|id| text(id)), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Checked, deletion: When("it is acknowledged, obsolete or discarded"),
     }
-    /// Case or prompt ID: the patient and order under which each destination got its last result.
+    /// Case or prompt ID: the patient and order under which each destination got its last result. A prompt's record
+    /// is deleted once its decision can no longer be withdrawn.
     RESULT_ADDRESSEES: Table<[u8; 16], BTreeMap<String, Addressee>> {
         number: Prefix::ResultAddressees, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Kept, deletion: With(|case: &ConsultationId| [*case.as_bytes()]),
@@ -229,6 +230,16 @@ impl ResultQueue {
     /// By destination: the patient and order under which a case's or prompt's last result may have arrived.
     pub(crate) fn addressees(&self, id: &[u8; 16]) -> Result<BTreeMap<String, Addressee>> {
         Ok(RESULT_ADDRESSEES.get(&self.store, id)?.unwrap_or_default())
+    }
+
+    /// Deletes these prompts' addressees, except where a result still waits. Hold the prompt book's lock.
+    pub(crate) fn delete_addressees(&self, prompts: &[RecognitionId]) -> Result<()> {
+        let waiting = QUEUED_RESULTS.scan(&self.store).map(|it| Ok(*it?.key())).collect::<Result<BTreeSet<_>>>()?;
+        let (_addressing, mut batch) = (lock(&self.addressing), Batch::new());
+        for id in prompts.iter().map(RecognitionId::as_bytes).filter(|id| !waiting.contains(*id)) {
+            RESULT_ADDRESSEES.delete(&self.store, &mut batch, id);
+        }
+        self.store.submit(batch).map(drop)
     }
 
     /// Returns whether the addressee is new.
