@@ -41,7 +41,7 @@ use crate::features::consultation::referrals::Referrals;
 use crate::features::contracts::Contracts;
 use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_QUESTION;
-use crate::features::disclosure::{Receipts, WorkingCopies};
+use crate::features::disclosure::{OLDER_STUDIES, Receipts, WorkingCopies};
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
@@ -187,7 +187,7 @@ impl Site {
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality, &feeds.follow_up.orders)?;
         users.audit.upgrade_views(|| note_foreign_cases(&users.audit, &exchange.consultations.book))?;
-        lookups.log.try_chain_staged();
+        users.audit.recover();
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = contracts(&base, audit);
         let statistics =
@@ -278,6 +278,7 @@ impl Site {
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {
                 supervisor.spawn("result delivery", &self.results(), Results::run);
+                supervisor.spawn("result pruning", &self.results(), Results::run_pruning);
             }
             let consultations = &self.exchange.consultations;
             consultations.queue.get_or_init(|| Arc::<Queue>::downgrade(&self.transfer_queue));
@@ -311,6 +312,9 @@ impl Site {
     pub async fn answer(&self, from: NodeId, request: SiteRequest) -> SiteReply {
         match request {
             SiteRequest::Lookup(lookup) => self.access.offers.answer(from, &lookup).await,
+            SiteRequest::Deliver(it) if it.topic == OLDER_STUDIES => {
+                Box::pin(self.access.offers.answer_older(from, &it.body)).await
+            }
             SiteRequest::Deliver(it) if it.topic == RESEARCH => {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.research.answer(&it))).await
             }

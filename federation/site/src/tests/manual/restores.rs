@@ -1,4 +1,4 @@
-//! What an operator is told about each thing that a restore replays. The table of docs/restores.md is written from this.
+//! What an operator is told about each thing that a restore replays. docs/restores.md gets its table from this.
 
 use tessera_consensus::wire::decode;
 
