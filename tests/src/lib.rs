@@ -7,6 +7,7 @@
 //! if the test panics.
 
 mod browser;
+mod cases;
 mod chance;
 mod clients;
 mod county;
@@ -29,6 +30,7 @@ mod wait;
 mod web;
 
 pub use browser::{Browser, Visit};
+pub use cases::{Case, run_cases};
 pub use chance::Chance;
 pub use clients::{
     Answer, cache_folder, curl, dcmtk, page, python, python_command, python_program, retrieve, storescu_answers,

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, B, C, Client, Federation, Node, REGULATOR, Role, Seat, WORK_DEADLINE, objects, wait_until,
+    A, ALLIANCE, B, C, Client, Federation, Node, REGULATOR, Role, Seat, WORK_DEADLINE, cases, objects, run_cases,
+    wait_until,
 };
 
 const PAIR: [Seat; 2] = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)];
@@ -95,9 +96,7 @@ fn an_encounter_opens_a_study_to_its_clinician_once_the_federation_approves() {
     assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
 }
 
-#[test]
-fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart() {
-    let federation = pair_with_study();
+fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart(federation: &Federation) {
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
     federation.allow(A, B, PATIENT);
     let li = physician(requester, "li");
@@ -160,9 +159,7 @@ fn a_hidden_study_leaves_other_sites_and_opens_only_by_a_consent_that_names_it()
     assert_eq!((can_view(&li, STUDY), rows(&li)), (false, vec![]));
 }
 
-#[test]
-fn a_rebuilt_archive_keeps_its_sensitivity_rules_and_overrides() {
-    let mut federation = pair_with_study();
+fn a_rebuilt_archive_keeps_its_sensitivity_rules_and_overrides(federation: &mut Federation) {
     let holder = &mut federation.nodes[A];
     holder.run(&["sensitive", "add-rule", "产科", "--description", "胎儿", "--visibility", "existence-only"]).success();
     let set = ["sensitive", "set", STUDY, "--visibility", "Hidden", "--mark", "HIV，genetics", "--reason", "患者要求"];
@@ -266,4 +263,20 @@ fn a_full_list_of_restricted_studies_has_the_newest_and_says_that_it_is_cut() {
     let marked = offered.as_array().expect("a list").iter().filter(|it| it["truncated"] == true);
     assert_eq!(Vec::from_iter(marked.map(|it| &it["study"])), ["2.25.1921"]);
     assert_eq!(offered[0]["study"], STUDY);
+
+    let pages = "/api/v1/patients/restricted-studies/pages?limit=100";
+    let first = li.post(pages, &ask).json();
+    let last = li.post(&format!("{pages}&cursor={}", first["next"].as_str().expect("a cursor")), &ask).json();
+    assert_eq!(json!([last["items"][0]["study"], last["next"], last["truncated"]]), json!(["2.25.1920", null, false]));
+}
+
+#[test]
+fn rules_apply_at_once_and_outlast_a_rebuild() {
+    run_cases(
+        pair_with_study(),
+        cases![
+            a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart,
+            a_rebuilt_archive_keeps_its_sensitivity_rules_and_overrides
+        ],
+    );
 }

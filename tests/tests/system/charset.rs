@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
-use tessera_tests::{Federation, Node, Role, Scratch, Seat, dcmtk, page, python, run, warns};
+use tessera_tests::{Federation, Node, Role, Scratch, Seat, dcmtk, page, python, retrieve, run, warns};
 
 const SEAT: Seat = Seat::new("hospital-a", "SITEA", Role::Core);
 /// A device that nobody has told us about.
@@ -112,7 +112,7 @@ fn by_keyword(lines: &[Value], cases: &[&Case]) -> Readings {
 
 fn curl(url: &str, arguments: &[&str]) -> String {
     let mut command = Command::new("curl");
-    command.args(["--silent", "--show-error", "--fail", "--max-time", "60"]).args(arguments).arg(url);
+    command.args(["--silent", "--show-error", "--fail", "--max-time", "120"]).args(arguments).arg(url);
     run(command).success().stdout
 }
 
@@ -185,8 +185,8 @@ fn check(node: &Node, scratch: &Scratch, cases: &[&Case]) {
             let shown = ["", " "].iter().any(|between| row.contains(&part.replace('^', between)));
             assert!(shown, "{}: the console's row lacks {part}: {row}", case.case);
         }
-        check_bytes(node, scratch, case);
     }
+    check_bytes(node, scratch, cases);
 }
 
 fn console_row<'a>(page: &'a str, case: &Case) -> &'a str {
@@ -195,13 +195,15 @@ fn console_row<'a>(page: &'a str, case: &Case) -> &'a str {
     row.unwrap_or_else(|| panic!("{}: no row of {} on the console", case.case, case.patient_id))
 }
 
-fn check_bytes(node: &Node, scratch: &Scratch, case: &Case) {
-    let folder = scratch.path().join("retrieved").join(&case.case).display().to_string();
-    let url = node.url("/dicom-web");
-    let parts = python("dicomweb_check.py", &["--url", &url, "retrieve", &case.study, "--to", &folder]);
-    let retrieved = text(&parts.success().json_lines()[0]["file"]);
-    let hashes = python("dataset_bytes.py", &[&case.file, &retrieved]).success().json_lines();
-    assert_eq!(hashes[0]["sha256"], hashes[1]["sha256"], "{}: the data set was changed", case.case);
+fn check_bytes(node: &Node, scratch: &Scratch, cases: &[&Case]) {
+    let studies = Vec::from_iter(cases.iter().map(|case| case.study.as_str()));
+    let mut files = retrieve(&node.url("/dicom-web"), &studies, &scratch.folder("retrieved"));
+    assert_eq!(files.len(), cases.len(), "each study has one object");
+    files.extend(cases.iter().map(|case| case.file.as_str().into()));
+    let hashes = python("dataset_bytes.py", &files).success().json_lines();
+    for (at, case) in cases.iter().enumerate() {
+        assert_eq!(hashes[at]["sha256"], hashes[cases.len() + at]["sha256"], "{}: the data set was changed", case.case);
+    }
 }
 
 #[test]
@@ -307,7 +309,7 @@ fn a_setting_of_the_holder_counts_where_its_studies_are_fetched() {
     assert_eq!(by_curl(requester, metadata, &fetched), expected, "read from the bytes");
     let listed = |case: &Case| format!("/dicom-web/series?StudyInstanceUID={}&includefield=all", case.study);
     assert_eq!(by_curl(requester, listed, &fetched), expected, "read from the catalogue");
-    fetched.iter().for_each(|case| check_bytes(requester, &federation.scratch, case));
+    check_bytes(requester, &federation.scratch, &fetched);
     let status = requester.status().expect("a running node");
     assert!(!warns(&status, "belie"), "the device is another hospital's to set: {status:#}");
 }

@@ -1,17 +1,16 @@
 //! What the `consent` and `fetch` commands tell their users about codes, revocations and denials.
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Sample, small_objects};
+use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Sample, cases, run_cases, small_objects};
 
-/// A federation in which Hospital A holds one study, and the identifier of its patient.
-fn federation_with_a_study() -> (Federation, Sample, String) {
-    let federation = Federation::found(&ALLIANCE[..=D], &[]);
-    let folder = federation.scratch.path().join("study");
-    let sample = small_objects(&folder, 1, 1, 1, "SITEA").remove(0);
+/// Stores a new patient's study at hospital A. Returns it and the patient's identifier.
+fn store_study(federation: &Federation, seed: u32) -> (Sample, String) {
+    let folder = federation.scratch.path().join(format!("study-{seed}"));
+    let sample = small_objects(&folder, seed, 1, 1, "SITEA").remove(0);
     federation.nodes[A].send(&[folder]);
     federation.settle();
     let patient = format!("hospital:SITEA/{}", sample.patient_id);
-    (federation, sample, patient)
+    (sample, patient)
 }
 
 fn consents(node: &Node, patient: &str) -> Vec<Value> {
@@ -27,9 +26,8 @@ fn text<'a>(consent: &'a Value, field: &str) -> &'a str {
     consent[field].as_str().unwrap_or_else(|| panic!("no {field} in {consent:#}"))
 }
 
-#[test]
-fn a_revocation_has_the_same_time_at_a_site_that_was_offline_or_has_pruned_it() {
-    let (mut federation, _, patient) = federation_with_a_study();
+fn a_revocation_has_the_same_time_at_a_site_that_was_offline_or_has_pruned_it(federation: &mut Federation) {
+    let (_, patient) = store_study(federation, 1);
     federation.allow(A, B, &patient);
     federation.settle();
     federation.nodes[D].kill();
@@ -55,9 +53,8 @@ fn a_revocation_has_the_same_time_at_a_site_that_was_offline_or_has_pruned_it() 
     }
 }
 
-#[test]
-fn a_blocked_user_is_told_how_to_lift_the_denial_and_lifting_it_opens_access() {
-    let (federation, sample, patient) = federation_with_a_study();
+fn a_blocked_user_is_told_how_to_lift_the_denial_and_lifting_it_opens_access(federation: &Federation) {
+    let (sample, patient) = store_study(federation, 3);
     let [requester, other] = [&federation.nodes[D], &federation.nodes[C]];
     let fetch = || requester.run(&["fetch", &sample.study, "--id", &patient]);
     federation.allow(A, D, &patient);
@@ -85,9 +82,8 @@ fn a_blocked_user_is_told_how_to_lift_the_denial_and_lifting_it_opens_access() {
     fetch().success();
 }
 
-#[test]
-fn a_malformed_code_is_refused_and_a_differently_typed_one_works() {
-    let (federation, sample, patient) = federation_with_a_study();
+fn a_malformed_code_is_refused_and_a_differently_typed_one_works(federation: &Federation) {
+    let (sample, patient) = store_study(federation, 4);
     let requester = &federation.nodes[D];
     let issued = federation.nodes[A].run(&["consent", "code", "--id", &patient, "--to-site", "hospital-d"]).success();
     let code = issued.stdout.lines().next().expect("a code");
@@ -111,4 +107,16 @@ fn a_malformed_code_is_refused_and_a_differently_typed_one_works() {
     grant(&format!(" {typed}\u{3000}")).success().says("certified");
     federation.settle();
     requester.run(&["fetch", &sample.study, "--id", &patient]).success();
+}
+
+#[test]
+fn codes_denials_and_revocations_are_explained() {
+    run_cases(
+        Federation::found(&ALLIANCE[..=D], &[]),
+        cases![
+            a_blocked_user_is_told_how_to_lift_the_denial_and_lifting_it_opens_access,
+            a_malformed_code_is_refused_and_a_differently_typed_one_works,
+            a_revocation_has_the_same_time_at_a_site_that_was_offline_or_has_pruned_it
+        ],
+    );
 }

@@ -8,8 +8,8 @@ use std::process::Command;
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, C, D, Federation, Node, Process, Role, Seat, WORK_DEADLINE, files_below, poll, python, study_entries,
-    tessera, tessera_program, wait_until,
+    A, ALLIANCE, C, D, Federation, Node, Process, Role, Seat, WORK_DEADLINE, cases, files_below, poll, python,
+    run_cases, study_entries, tessera, tessera_program, wait_until,
 };
 
 /// Frames of 2 MiB: long enough on the way to be killed there.
@@ -85,10 +85,8 @@ fn fetch_the_rest(federation: &Federation, large: &Large, to: &Path) -> Value {
     done
 }
 
-#[test]
-fn a_fetch_that_is_killed_on_either_side_goes_on_where_it_stopped() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
-    let studies: Vec<Large> = (1..=3).map(|seed| large(&federation, seed)).collect();
+fn a_fetch_that_is_killed_on_either_side_goes_on_where_it_stopped(federation: &mut Federation) {
+    let studies: Vec<Large> = (1..=3).map(|seed| large(federation, seed)).collect();
     federation.settle();
     studies.iter().for_each(|study| federation.allow(A, D, &study.patient));
     federation.settle();
@@ -96,32 +94,32 @@ fn a_fetch_that_is_killed_on_either_side_goes_on_where_it_stopped() {
     let folders = [to("requester"), to("holder"), to("caller")];
 
     // The requester's node is killed.
-    let mut fetching = fetch_process(&federation, &studies[0], "fetch-requester");
-    in_the_middle(&federation, &mut fetching);
+    let mut fetching = fetch_process(federation, &studies[0], "fetch-requester");
+    in_the_middle(federation, &mut fetching);
     federation.nodes[D].kill();
     let before = arrived(&federation.nodes[D]);
     federation.nodes[D].start();
-    let done = fetch_the_rest(&federation, &studies[0], &folders[0]);
+    let done = fetch_the_rest(federation, &studies[0], &folders[0]);
     let (resumed, total) = (done["resumed_bytes"].as_u64(), done["bytes"].as_u64());
     assert!(resumed >= Some(before) && resumed < total, "{before} bytes had arrived: {done:#}");
 
     // The holder's node is killed; the requester tries again by itself, or when it is asked to.
-    let mut fetching = fetch_process(&federation, &studies[1], "fetch-holder");
-    in_the_middle(&federation, &mut fetching);
+    let mut fetching = fetch_process(federation, &studies[1], "fetch-holder");
+    in_the_middle(federation, &mut fetching);
     federation.nodes[A].kill();
     let before = arrived(&federation.nodes[D]);
     federation.nodes[A].start();
     wait_until("the broken fetch to end", WORK_DEADLINE, || fetching.ended());
     let first: Option<Value> = serde_json::from_str(&fetching.log()).ok();
-    let last = fetch_the_rest(&federation, &studies[1], &folders[1]);
+    let last = fetch_the_rest(federation, &studies[1], &folders[1]);
     let done = first.unwrap_or(last);
     assert!(done["resumed_bytes"].as_u64() >= Some(before.max(1)), "{before} bytes had arrived: {done:#}");
 
     // Only the command line is killed, and asked again at once.
-    let mut fetching = fetch_process(&federation, &studies[2], "fetch-caller");
-    in_the_middle(&federation, &mut fetching);
+    let mut fetching = fetch_process(federation, &studies[2], "fetch-caller");
+    in_the_middle(federation, &mut fetching);
     fetching.kill();
-    let done = fetch_the_rest(&federation, &studies[2], &folders[2]);
+    let done = fetch_the_rest(federation, &studies[2], &folders[2]);
     assert!(done["resumed_bytes"].as_u64() > Some(0), "{done:#}");
 }
 
@@ -154,9 +152,7 @@ fn a_hospital_that_only_dials_out_registers_is_found_serves_and_fetches() {
 }
 
 /// Whatever the hospital's own devices send of it afterwards.
-#[test]
-fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more(federation: &mut Federation) {
     let phantom = federation.phantom(&["--patients", "2", "--slices", "3"]);
     federation.nodes[A].send(&[phantom.of("SITEA")]);
     let before = study_entries(&federation.settle());
@@ -197,4 +193,15 @@ fn an_examination_that_was_erased_is_found_and_given_nowhere_any_more() {
     let ledger = federation.scratch.path().join("ledger").display().to_string();
     federation.nodes[C].run(&["export", &ledger]).success();
     tessera(&["verify", &ledger]).success();
+}
+
+#[test]
+fn an_erasure_ends_fetches_and_a_kill_does_not() {
+    run_cases(
+        Federation::found(&ALLIANCE, &[]),
+        cases![
+            an_examination_that_was_erased_is_found_and_given_nowhere_any_more,
+            a_fetch_that_is_killed_on_either_side_goes_on_where_it_stopped
+        ],
+    );
 }

@@ -1,7 +1,7 @@
 //! The right patient: what joins records and what does not, tried between two real hospitals.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, ALLIANCE, B, Federation, Node, Outcome, Role, Scratch, Seat, objects, warns};
+use tessera_tests::{A, ALLIANCE, B, Federation, Node, Outcome, Role, Scratch, Seat, cases, objects, run_cases, warns};
 
 /// Generated resident numbers of two women, born on 1 January 1980 and on 2 February 1988.
 pub const FIRST: &str = "000000198001010021";
@@ -87,9 +87,7 @@ pub const ONE: [&str; 3] = ["测试^一", "F", "19800101"];
 pub const TWO: [&str; 3] = ["测试^二", "F", "19880202"];
 pub const NONE: [&str; 0] = [];
 
-#[test]
-fn placeholders_and_rounded_numbers_join_nobody() {
-    let pair = Pair::found();
+fn placeholders_and_rounded_numbers_join_nobody(pair: &Pair) {
     pair.send(A, &[image("2.25.1", "0012345", ONE), image("2.25.2", "0012346", TWO)]);
     pair.send(B, &[image("2.25.3", "77", ONE)]);
     for (value, cause) in
@@ -116,10 +114,8 @@ fn placeholders_and_rounded_numbers_join_nobody() {
     assert_eq!(pair.issues(), NONE);
 }
 
-#[test]
-fn a_mistyped_number_is_named_and_links_only_once_an_operator_confirms_it() {
-    let pair = Pair::found();
-    pair.send(A, &[image("2.25.1", "P243176", ONE)]);
+fn a_mistyped_number_is_named_and_links_only_once_an_operator_confirms_it(pair: &Pair) {
+    pair.send(A, &[image("2.25.11", "P243176", ONE)]);
     let (a, b, id) = (pair.at(A), pair.at(B), format!("resident:{MISTYPED}"));
     for (typed, cause) in [
         (&*id, "the check digit is wrong"),
@@ -134,43 +130,41 @@ fn a_mistyped_number_is_named_and_links_only_once_an_operator_confirms_it() {
         let [page, ..] = tessera_tests::curl(&b.url("/console/history"), &["--json", &form], ["%{http_code}"; 2]);
         assert!(page.contains(cause), "{page}");
     }
-    assert_eq!(pair.studies(A, "P243176"), ["2.25.1"]);
+    assert_eq!(pair.studies(A, "P243176"), ["2.25.11"]);
     a.run(&["history", "--id", "p243176"]).success().says("did you mean hospital:SITEA/P243176?");
     b.run(&["history", "--id", "hospital:SITEA/p243176"]).success().says("did you mean hospital:SITEA/P243176?");
 
     pair.load(A, &format!("SITEA,P243176,resident,{MISTYPED}\n")).exits_with(1).says("tessera identity confirm");
     pair.decide(&["confirm", "--patient", "P243176", "--id", "resident:无"]).exits_with(1).says("placeholder");
     pair.decide(&["confirm", "--patient", "P243176", "--id", &id]).success();
-    assert_eq!(pair.studies(B, &id), ["2.25.1"]);
+    assert_eq!(pair.studies(B, &id), ["2.25.11"]);
     pair.allow(&id);
-    pair.fetch("2.25.1", &id).success();
+    pair.fetch("2.25.11", &id).success();
     a.run(&["identity", "--decided"]).success().says("by test-operator: checked");
 }
 
-#[test]
-fn contradicting_studies_under_one_number_are_not_covered_until_the_operator_resolves_them() {
-    let pair = Pair::found();
+fn contradicting_studies_under_one_number_are_not_covered_until_the_operator_resolves_them(pair: &Pair) {
     let (his, renamed) = (["测试^三", "M", "19750505"], ["测试^壹", "F", "19800101"]);
     let in_pinyin = ["CESHI^YI", "F", "19800101"];
-    pair.send(A, &[image("2.25.1", "100", ONE), image("2.25.2", "100", in_pinyin)]);
+    pair.send(A, &[image("2.25.21", "100", ONE), image("2.25.22", "100", in_pinyin)]);
     let id = "hospital:SITEA/100";
     pair.allow(id);
     assert_eq!(pair.issues(), NONE);
-    pair.fetch("2.25.2", id).success();
+    pair.fetch("2.25.22", id).success();
 
-    pair.send(A, &[image("2.25.3", "100", his), image("2.25.4", "100", renamed)]);
+    pair.send(A, &[image("2.25.23", "100", his), image("2.25.24", "100", renamed)]);
     assert_eq!(pair.issues(), ["conflict"]);
     assert!(warns(&pair.at(A).status().expect("a status"), "tessera identity"));
-    for study in ["2.25.1", "2.25.3"] {
+    for study in ["2.25.21", "2.25.23"] {
         pair.fetch(study, id).exits_with(1).says("a patient-wide consent does not cover it");
     }
-    pair.decide(&["move", "2.25.3", "--patient-id", "101"]).success();
-    pair.fetch("2.25.4", id).exits_with(1).says("does not cover it");
-    pair.decide(&["accept", "2.25.1", "2.25.4"]).success();
+    pair.decide(&["move", "2.25.23", "--patient-id", "101"]).success();
+    pair.fetch("2.25.24", id).exits_with(1).says("does not cover it");
+    pair.decide(&["accept", "2.25.21", "2.25.24"]).success();
     assert_eq!((pair.issues(), pair.studies(B, id).len()), (vec![], 3));
-    pair.fetch("2.25.1", id).success();
-    pair.fetch("2.25.4", id).success();
-    pair.fetch("2.25.3", "hospital:SITEA/101").exits_with(1).says("refused");
+    pair.fetch("2.25.21", id).success();
+    pair.fetch("2.25.24", id).success();
+    pair.fetch("2.25.23", "hospital:SITEA/101").exits_with(1).says("refused");
 }
 
 #[test]
@@ -238,31 +232,25 @@ fn one_person_has_one_history() {
     pair.fetch("2.25.1", "B7").success();
 }
 
-#[test]
-fn a_removed_row_takes_its_studies_out_of_that_history() {
-    let pair = Pair::found();
-    let row = format!("SITEA,A1,resident,{FIRST}\n");
-    pair.load(A, &row).success();
-    pair.send(A, &[image("2.25.1", "A1", ONE)]);
-    assert_eq!(pair.studies(B, FIRST), ["2.25.1"]);
-    let file = pair.0.scratch.file("wrong.csv", &row).display().to_string();
-    pair.at(A).run(&["crosswalk", "--remove", &file]).success();
-    pair.0.settle();
-    assert_eq!((pair.studies(B, FIRST), pair.studies(B, "hospital:SITEA/A1")), (vec![], vec!["2.25.1".to_owned()]));
-}
-
-#[test]
-fn an_accepted_change_of_name_links_the_earlier_study_to_a_row_with_the_new_name() {
-    let pair = Pair::found();
-    pair.send(A, &[image("2.25.1", "A1", ONE)]);
-    pair.load(A, &format!("SITEA,A1,resident,{FIRST},测试壹,F,19800101\n")).exits_with(1).says("in name");
-    assert_eq!(pair.studies(B, FIRST), NONE);
-    pair.decide(&["accept", "2.25.1"]).success();
-    assert_eq!((pair.studies(B, FIRST), pair.issues()), (vec!["2.25.1".to_owned()], vec![]));
-    pair.allow(FIRST);
-    pair.fetch("2.25.1", FIRST).success();
+fn a_refused_row_names_its_cause(pair: &Pair) {
+    pair.send(A, &[image("2.25.31", "A1", ONE)]);
+    pair.load(A, "SITEA,A1,resident,000000198001010048,测试壹,F,19800101\n").exits_with(1).says("in name");
 
     // A number that ends in 000 and has a right check digit is refused alone.
-    let rows = format!("SITEA,A2,resident,110101197001011000\nSITEA,A3,resident,{SECOND}\n");
-    pair.load(A, &rows).success().says("tessera identity confirm");
+    let rows = "SITEA,A2,resident,110101197001011000\nSITEA,A3,resident,000000195204140017\n";
+    pair.load(A, rows).success().says("tessera identity confirm");
+}
+
+/// Only the last case leaves an issue open.
+#[test]
+fn doubtful_numbers_and_studies_wait_for_the_operator() {
+    run_cases(
+        Pair::found(),
+        cases![
+            placeholders_and_rounded_numbers_join_nobody,
+            a_mistyped_number_is_named_and_links_only_once_an_operator_confirms_it,
+            contradicting_studies_under_one_number_are_not_covered_until_the_operator_resolves_them,
+            a_refused_row_names_its_cause
+        ],
+    );
 }

@@ -6,7 +6,9 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Phantom, REGULATOR, Role, Scratch, Seat};
+use tessera_tests::{
+    A, ALLIANCE, B, C, D, Federation, Node, Phantom, REGULATOR, Role, Scratch, Seat, cases, run_cases,
+};
 use tessera_tests::{entries_of, let_pass, tessera, ticket, warns};
 
 const NEW: Seat = Seat::new("hospital-e", "SITEE", Role::Member).dials_out_only();
@@ -24,9 +26,7 @@ fn is_connected(status: &Value, name: &str) -> bool {
     peers.iter().any(|peer| peer["name"] == name && peer["connected"] == true)
 }
 
-#[test]
-fn a_hospital_joins_a_federation_at_work_and_is_sent_away_again() {
-    let federation = Federation::found(&ALLIANCE[..=D], &[]);
+fn a_hospital_joins_a_federation_at_work_and_is_sent_away_again(federation: &Federation) {
     let (a, b, d) = (&federation.nodes[A], &federation.nodes[B], &federation.nodes[D]);
     let elsewhere = Scratch::new();
     let phantom = Phantom::generate(elsewhere.path(), &["SITED", "SITEE"], &["--patients", "2", "--slices", "2"]);
@@ -276,14 +276,13 @@ fn a_protocol_begins_when_the_programs_know_it_and_an_old_one_waits_to_be_replac
     }
 }
 
-#[test]
-fn a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself() {
-    let federation = Federation::found(&ALLIANCE[..=D], &[]);
+fn a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself(federation: &Federation) {
     let more = ["quota", ALLIANCE[D].name, "5"];
     for (node, answer) in [(D, "2 more of the core"), (A, "1 more of the core"), (B, "done")] {
         federation.settle();
         federation.nodes[node].run(&more).success().says("5 times the default").says(answer);
     }
+    federation.settle();
 }
 
 #[test]
@@ -293,4 +292,15 @@ fn no_federation_is_founded_with_two_tickets_for_one_site() {
     let genesis = folders[0].path().join("genesis").display().to_string();
     let found = ["found", "--name", "Test alliance", "--out", &genesis, &tickets[0], &tickets[1]];
     tessera(&found).exits_with(1).says("both name the site hospital-a");
+}
+
+#[test]
+fn the_core_decides_on_quotas_and_members() {
+    run_cases(
+        Federation::found(&ALLIANCE[..=D], &[]),
+        cases![
+            a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself,
+            a_hospital_joins_a_federation_at_work_and_is_sent_away_again
+        ],
+    );
 }

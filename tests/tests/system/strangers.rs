@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tessera_tests::{
-    A, ALLIANCE, B, D, Federation, Node, Outcome, REGULATOR, Role, Scratch, Seat, Stored, WORK_DEADLINE, files_with,
-    python, run, stored_below, stored_with, tessera, ticket, wait_until,
+    A, ALLIANCE, B, D, Federation, Node, Outcome, REGULATOR, Role, Scratch, Seat, Stored, WORK_DEADLINE, cases,
+    files_with, python, run, run_cases, stored_below, stored_with, tessera, ticket, wait_until,
 };
 
 /// The stranger of these tests: a node of a federation of its own.
@@ -57,9 +57,7 @@ fn knock_with(port: u16, pair: &(PathBuf, PathBuf)) -> (String, String) {
     knock(port, &["--certificate", &certificate, "--key", &key])
 }
 
-#[test]
-fn a_key_that_is_not_in_the_core_is_turned_away_in_the_handshake_of_the_cores_port() {
-    let federation = Federation::found(&ALLIANCE, &[]);
+fn a_key_that_is_not_in_the_core_is_turned_away_in_the_handshake_of_the_cores_port(federation: &Federation) {
     let scratch = &federation.scratch;
     let port = federation.nodes[A].core;
     // The prober itself is not at fault: with a core member's key the port speaks.
@@ -95,19 +93,18 @@ fn rogue_that_knows(victims: [&Node; 2], scratch: &Scratch) -> Node {
     rogue
 }
 
-#[test]
-fn a_node_of_another_federation_is_refused_on_both_ports_though_it_knows_address_and_key() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+fn a_node_of_another_federation_is_refused_on_both_ports_though_it_knows_address_and_key(federation: &mut Federation) {
     // As it will be asked again: with the reasons of refused connections in its log.
     let victim = &mut federation.nodes[A];
     victim.kill();
     victim.log_filter("info,openraft=warn,tessera_federation=debug");
     victim.start();
     let before = federation.settle();
+    let logged = federation.nodes[A].log().len();
     let rogue = rogue_that_knows([&federation.nodes[A], &federation.nodes[B]], &federation.scratch);
     for (port, sentence) in [("libp2p", "connection refused"), ("gRPC", "refused an unauthenticated connection")] {
         wait_until(&format!("the refusal on the {port} port"), WORK_DEADLINE, || {
-            federation.nodes[A].log().contains(sentence).then_some(())
+            federation.nodes[A].log()[logged..].contains(sentence).then_some(())
         });
     }
     // The dialler finishes the handshake first, so on every attempt it counts as connected until the refusal arrives.
@@ -157,9 +154,7 @@ fn stands_in(folder: &Path, log: &Path, needle: &[u8]) -> Vec<PathBuf> {
     found
 }
 
-#[test]
-fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study(federation: &mut Federation) {
     let phantom = federation.phantom(&["--patients", "5", "--slices", "2"]);
     let crosswalk = phantom.crosswalk().display().to_string();
     federation.nodes[A].run(&["crosswalk", &crosswalk]).success();
@@ -171,7 +166,7 @@ fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study() {
     federation.allow(A, D, &shared);
     federation.settle();
 
-    let mut needles = needles(&federation);
+    let mut needles = needles(federation);
     for examination in phantom.examinations("SITEA") {
         needles.push((format!("study {}", examination.study), examination.study.into_bytes()));
     }
@@ -204,4 +199,16 @@ fn before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study() {
         assert!(!files_with(&node.directory, public).is_empty(), "no name of a member on {}'s disk", node.seat.name);
         assert!(!stored_with(stored, public).is_empty(), "no name of a member in {}'s databases", node.seat.name);
     }
+}
+
+#[test]
+fn strangers_are_refused_and_members_store_no_names() {
+    run_cases(
+        Federation::found(&ALLIANCE, &[]),
+        cases![
+            a_key_that_is_not_in_the_core_is_turned_away_in_the_handshake_of_the_cores_port,
+            a_node_of_another_federation_is_refused_on_both_ports_though_it_knows_address_and_key,
+            before_a_fetch_nothing_on_another_nodes_disk_names_a_patient_or_a_study
+        ],
+    );
 }
