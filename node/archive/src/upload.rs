@@ -17,8 +17,9 @@ use tessera_dicom::part10::{Part10, Part10Error};
 use tessera_dicom::syntax::TransferSyntax;
 use tessera_site::catalogue::annotations;
 use tessera_site::catalogue::{self, CatalogueError, Description, Disposition, LocalPatient, outside, summary};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::message;
+use tessera_storage::engine::EngineError;
 use tessera_storage::pixels::{LargeWriter, StoreError};
 
 use crate::access::{Access, AccessError};
@@ -248,11 +249,25 @@ impl Archive {
     }
 }
 
+impl Upload {
+    fn audit_detail(&self) -> &'static str {
+        if self.is_outside { "STOW-RS, outside images" } else { "STOW-RS" }
+    }
+}
+
 impl Access {
+    /// A gateway calls this before it stores a study's first object, and cancels it after [`Self::record_upload`].
+    pub async fn begin_upload(&self, upload: &Upload, study: String) -> Result<Option<PendingChange>, UploadError> {
+        let begun = self.recorder("").begin_import(Concerning::Study(study), upload.audit_detail().into()).await;
+        begun.map_err(|error| match error.is_disk_full() {
+            true => CatalogueError::from(EngineError::DiskFull { detail: error.to_string() }).into(),
+            false => UploadError::Interrupted(error.to_string()),
+        })
+    }
+
     /// A gateway calls this for each study that it has stored objects of, before it answers.
     pub async fn record_upload(&self, upload: &Upload, study: String) -> Result<(), AccessError> {
-        let detail = if upload.is_outside { "STOW-RS, outside images" } else { "STOW-RS" };
-        self.record(Action::Import, Concerning::Study(study), detail.into()).await
+        self.record(Action::Import, Concerning::Study(study), upload.audit_detail().into()).await
     }
 }
 

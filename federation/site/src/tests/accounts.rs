@@ -40,6 +40,11 @@ fn invalid_accounts_are_refused_and_valid_ones_survive_a_restart() {
         ("pacs@Token", PASSWORD, "account.name_reserved"),
         ("wang", "short", "account.password_length"),
         ("wang", "1212121212", "account.password_guessable"),
+        ("wang", "1234567890", "account.password_guessable"),
+        ("wang", "0987654321", "account.password_guessable"),
+        ("wang", "Qwerty123456", "account.password_guessable"),
+        ("wang", "1122334455", "account.password_guessable"),
+        ("wang", "hellohello", "account.password_guessable"),
         ("wang", "WANG-2026-12", "account.password_guessable"),
     ] {
         let added = ready(world[A].users.accounts.add(&world[A].caller(), new_account(name, password)));

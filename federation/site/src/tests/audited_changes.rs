@@ -3,8 +3,8 @@
 use futures::FutureExt;
 use tessera_policy::{Purpose, Role};
 
-use super::harness::{A, B, HOUR_MS, Node, World, error_code, ok, patient, ready, treatment_at_b};
-use crate::features::audit::{Action, AuditFilter, Concerning};
+use super::harness::{A, B, HOUR_MS, Node, World, error_code, image, ok, patient, ready, treatment_at_b};
+use crate::features::audit::{Action, AuditFilter, AuditRecord, Concerning, PendingChange};
 use crate::features::consent::{GrantConsent, RevokeConsent};
 use crate::features::contracts::ProposeContract;
 
@@ -102,4 +102,97 @@ fn details_keep_their_codes_in_one_chain_with_plain_text() {
     assert_eq!(details(node, Action::Search), ["cannot read a", "cannot read a", &cut]);
     let page = ok(node.users.audit.search(&node.caller(), AuditFilter { limit: 3, ..AuditFilter::default() }));
     assert_eq!(page.details, [(1, coded)].into());
+}
+
+const INTERRUPTED: &str = "interrupted; may have taken effect: import of files";
+
+fn begin_import(node: &Node) -> crate::Result<PendingChange> {
+    let about = Concerning::Study("1.2.3".into());
+    ready(node.users.audit.begin(&node.caller(), Action::Import, about, "import of files".into()))
+}
+
+fn of_patient(node: &Node, patient: &str, action: Action) -> Vec<AuditRecord> {
+    let filter = AuditFilter { patient: Some(patient.into()), limit: 99, ..AuditFilter::default() };
+    let records = ok(node.users.audit.search(&node.caller(), filter)).records;
+    records.into_iter().filter(|it| it.event.action == action).collect()
+}
+
+#[test]
+fn a_pending_change_leaves_its_records_or_none_or_an_interrupted_one() {
+    type End = fn(PendingChange);
+    let cases: [(End, &[&str], &[&str]); 4] = [
+        (|it| ready(it.finish(vec!["a".into(), "b".into()])), &["a", "b"], &["a", "b"]),
+        (PendingChange::cancel, &[], &[]),
+        (drop, &[INTERRUPTED], &[INTERRUPTED]),
+        (std::mem::forget, &[], &[INTERRUPTED]),
+    ];
+    for (end, at_once, after_restart) in cases {
+        let mut world = World::new();
+        let pending = begin_import(&world[A]).unwrap();
+        world[A].store_at("hospital-a", image("1.2.3", 1), 1);
+        end(pending);
+        assert_eq!(details(&world[A], Action::Import), at_once);
+        for _ in 0..2 {
+            world.restart(A);
+            assert_eq!(details(&world[A], Action::Import), after_restart);
+        }
+        assert_eq!(of_patient(&world[A], "hospital:TRIAL/1", Action::Import).len(), after_restart.len());
+        assert_eq!(world[A].lookups.log.verify(0).unwrap().events, after_restart.len() as u64);
+    }
+}
+
+#[test]
+fn a_crash_while_a_pending_change_ends_leaves_exactly_one_record() {
+    for (surviving_writes, expected) in [(0, INTERRUPTED), (1, "a"), (2, "a")] {
+        let mut world = World::new();
+        let (pending, disk) = (begin_import(&world[A]).unwrap(), world[A].host.disk.clone().auto_flush(false));
+        assert!(pending.finish(vec!["a".into()]).now_or_never().is_none());
+        assert_eq!((disk.unsynced(), disk.flush_next(surviving_writes)), (2, surviving_writes));
+        world.restart(A);
+        assert_eq!(details(&world[A], Action::Import), [expected]);
+    }
+}
+
+#[test]
+fn a_full_disk_refuses_a_new_change_and_keeps_the_record_of_a_running_one() {
+    let mut world = World::new();
+    let running = begin_import(&world[A]).unwrap();
+    world[A].host.disk.set_full(true);
+    assert_eq!(error_code(begin_import(&world[A]).map(drop)), Some("storage.disk_full"));
+    ready(running.finish(vec!["a".into()]));
+    world[A].host.disk.set_full(false);
+    world.restart(A);
+    assert_eq!(details(&world[A], Action::Import), [INTERRUPTED]);
+}
+
+#[test]
+fn a_crosswalk_load_is_found_by_its_patients_except_for_first_rows_in_bulk() {
+    let world = World::new();
+    let rows = Vec::from_iter((1..=1_001).map(|it| format!("TRIAL,P{it},passport,CHN/E1357{it:04}")));
+    let (node, mut rows) = (&world[A], Vec::from_iter(rows.iter().map(String::as_str)));
+    let found = |patient: &str| of_patient(node, patient, Action::CrosswalkChanged);
+    let counts = || [1, 20, 21].map(|it| found(&format!("hospital:TRIAL/P{it}")).len());
+    node.load_rows(&rows[..20]);
+    assert_eq!(counts(), [1, 1, 0]);
+    assert_eq!(
+        details(node, Action::CrosswalkChanged),
+        ["20 rows added, 0 removed", "20 rows added, 0 removed; further patients"]
+    );
+    assert_eq!(found("hospital:TRIAL/P1")[0].patient.len(), 2, "other patients are not shown");
+    rows.push("TRIAL,P1,resident,110101199003070003");
+    node.load_rows(&rows);
+    assert_eq!(counts(), [2, 1, 0]);
+    node.remove_rows(&rows);
+    assert_eq!(counts(), [3, 2, 1]);
+    assert_eq!(found("passport:CHN/E13570021").len(), 1, "the unlinked document finds the removal");
+}
+
+#[test]
+fn the_terms_of_a_search_are_translated_and_their_values_are_not() {
+    use crate::message;
+    use crate::text::{Message, wording};
+    let terms = [message!("{}={}", wording("PatientName"), "never"), message!("priors of {}", "1.2")];
+    let detail = message!("{} {}", wording("studies"), Message::join(terms, "; "));
+    assert_eq!(detail.as_str(), "studies PatientName=never; priors of 1.2");
+    assert_eq!(detail.chinese(), "检查列表：患者姓名=never；检查 1.2 的既往检查");
 }

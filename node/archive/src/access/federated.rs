@@ -11,7 +11,7 @@ use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::OnScreen;
 use tessera_site::text::Message;
@@ -117,6 +117,14 @@ pub trait Federated: Send + Sync + 'static {
     /// The same with a code.
     fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
         self.record(action, about, detail.into())
+    }
+    /// Writes the pending audit record of an upload, if there is a trail. After an error nothing may be stored.
+    fn begin_import(
+        &self,
+        _about: Concerning,
+        _what: Message,
+    ) -> BoxFuture<'_, tessera_site::Result<Option<PendingChange>>> {
+        Box::pin(std::future::ready(Ok(None)))
     }
     /// Refuses a study's export if it is part of a bulk export that lacks approval.
     fn admit_export<'a>(&'a self, _study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {

@@ -172,12 +172,18 @@ impl Access {
         about: Concerning,
         detail: Message,
     ) -> Result<(), AccessError> {
+        let federated = self.recorder(user);
+        federated.log(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
+    }
+
+    /// The handle that writes audit records in the user's name.
+    pub(super) fn recorder(&self, user: &str) -> Arc<dyn Federated> {
         let (user, mut federated) = (if user.is_empty() { &self.claimed_user } else { user }, self.federated.clone());
         if self.caller.is_none() && !user.is_empty() {
             let site = self.archive.config().default_site().id.clone();
             federated = federated.for_caller(&Caller::operator(site, user, Role::Service));
         }
-        federated.log(action, about, detail).await.map_err(|error| AccessError::Internal(format!("{error:#}")))
+        federated
     }
 
     /// Adds a refusal to the audit trail, which never waits.

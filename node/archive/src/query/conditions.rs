@@ -6,6 +6,8 @@
 use std::collections::BTreeSet;
 
 use tessera_site::catalogue::{Description, StudyRecord};
+use tessera_site::message;
+use tessera_site::text::{Message, wording};
 
 use super::attributes::{
     self, Attribute, ISSUER_OF_PATIENT_ID, Level, MODALITIES_IN_STUDY, MODALITY, PATIENT_ID, SERIES_DATE, SERIES_TIME,
@@ -50,7 +52,7 @@ pub struct Query {
     /// The studies that are open in the viewer. Empty in a standard search.
     priors_of: BTreeSet<String>,
     /// The conditions as they were given, for the audit trail.
-    pub(super) terms: Vec<String>,
+    pub(super) terms: Vec<Message>,
 }
 
 impl Default for Query {
@@ -71,6 +73,12 @@ impl Default for Query {
             terms: Vec::new(),
         }
     }
+}
+
+/// A condition on the attribute with this keyword or tag, for the audit trail.
+pub fn audit_term(name: &str, value: &str) -> Message {
+    let keyword = attributes::tag_of(name).map_or_else(|| name.to_owned(), attributes::keyword);
+    message!("{}={}", wording(&keyword), value.trim_end())
 }
 
 impl Query {
@@ -98,7 +106,7 @@ impl Query {
         for Condition { tag, rule } in alone.conditions {
             self.conditions.push(Condition { tag, rule: if holds { rule } else { Rule::Not(Box::new(rule)) } });
         }
-        self.terms.extend(alone.terms.into_iter().map(|term| if holds { term } else { format!("not {term}") }));
+        self.terms.extend(alone.terms.into_iter().map(|term| if holds { term } else { message!("excluding {term}") }));
         self.unmatched.extend(alone.unmatched);
         Ok(())
     }
@@ -111,7 +119,7 @@ impl Query {
         let rule = attributes::rule(tag, known.vr, value, fuzzy);
         let rule = rule.map_err(|problem| QueryError::InvalidValue { attribute: name.to_owned(), problem })?;
         let Some(rule) = rule else { return Ok(()) };
-        self.terms.push(format!("{name}={value}"));
+        self.terms.push(audit_term(name, value));
         match (self.conditions.iter_mut().find(|earlier| earlier.tag == tag), rule) {
             // Some clients send a list as one parameter for each value.
             (Some(Condition { rule: Rule::OneOf(values), .. }), Rule::OneOf(more)) => values.extend(more),
@@ -122,7 +130,7 @@ impl Query {
 
     fn ignore(&mut self, name: &str, value: &str) {
         if !matches!(value.trim(), "" | "*") {
-            self.terms.push(format!("{name}={value}"));
+            self.terms.push(audit_term(name, value));
             self.unmatched.push(name.to_owned());
         }
     }
@@ -142,7 +150,7 @@ impl Query {
         if !(1..=OPEN_STUDIES_MAX).contains(&open_studies.len()) {
             return Err(QueryError::OpenStudyCount);
         }
-        self.terms.extend(open_studies.iter().map(|uid| format!("priors of {uid}")));
+        self.terms.extend(open_studies.iter().map(|uid| message!("priors of {uid}")));
         self.priors_of = open_studies;
         Ok(())
     }

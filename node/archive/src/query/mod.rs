@@ -28,14 +28,14 @@ use std::sync::Arc;
 use tessera_site::catalogue::SeriesRecord;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
-use tessera_site::text::wording;
+use tessera_site::text::{Message, wording};
 
 use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, STUDY_INSTANCE_UID};
 use self::patient_studies::QueriedPatient;
 use self::search::{Hit, Search};
 use crate::access::{Access, AccessError, RequestContext, StudyAccess};
 
-pub use conditions::Query;
+pub use conditions::{Query, audit_term};
 pub use error::QueryError;
 pub use index::{StudyIndex, build_index};
 pub use matches::Matches;
@@ -171,9 +171,9 @@ async fn below_study(
 
 async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {
     let patient = patient_identifier(query).or(query.exact(PATIENT_ID).map(str::to_owned));
-    let detail = match query.terms.join("; ").trim_end() {
-        "" => level.into(),
-        terms => message!("{} {terms}", wording(level)),
+    let detail = match &query.terms[..] {
+        [] => level.into(),
+        terms => message!("{} {}", wording(level), Message::join(terms, "; ")),
     };
     Ok(access.record(Action::Search, patient.map_or(Concerning::Nobody, Concerning::Patient), detail).await?)
 }

@@ -18,8 +18,9 @@ use tessera_consensus::wire::v1::{Role, SignedJoin, SiteDeclaration};
 use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
-use tessera_site::message;
+use tessera_site::features::audit::Action;
 use tessera_site::text::{English, Message};
+use tessera_site::{Caller, message};
 
 use super::epochs;
 use super::following::active_peers;
@@ -306,6 +307,12 @@ impl Member {
 
     /// Writes this hospital's approval, and says how far the change has come.
     pub async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
+        let nobody = Caller::operator(self.config.default_site().id.clone(), "", tessera_policy::Role::Service);
+        self.change_membership_as(&nobody, call).await
+    }
+
+    /// The same, audited in the caller's name.
+    pub async fn change_membership_as(&self, caller: &Caller, call: MembershipCall) -> Result<ChangeDone> {
         require!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
         let concerns_others = !matches!(call, MembershipCall::Quota { .. } | MembershipCall::Protocol { .. });
         require!(
@@ -331,10 +338,15 @@ impl Member {
         let approved = || approved_at(self.replica.view(), &self.node, &proposed);
         let is_complete = |open: Proposal| anyhow::Ok(self.waits_for(&open)?.is_empty());
         let known = proposals(self.replica.view())?.into_iter().find(|open| open.proposed == proposed);
+        let audit = &self.site.users.audit;
+        let batch = audit.batch(caller, Action::MembershipChanged, &what)?;
         // Who approved says so again when nothing else is missing any more.
-        if approved()?.is_none() || known.map(is_complete).transpose()?.unwrap_or_default() {
-            self.site.base.store.durable(self.enqueue(KIND_MEMBERSHIP, proposed.to_bytes())?).await?;
-        }
+        let ticket = if approved()?.is_none() || known.map(is_complete).transpose()?.unwrap_or_default() {
+            self.enqueue_with(KIND_MEMBERSHIP, proposed.to_bytes(), batch)?
+        } else {
+            self.site.base.store.submit(batch)?
+        };
+        audit.durable(ticket).await?;
         let deadline = tokio::time::Instant::now() + CERTIFICATION_WAIT;
         while !approved()?.is_some_and(|index| self.ledger().is_certified(index)) {
             require!(

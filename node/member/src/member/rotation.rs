@@ -12,6 +12,8 @@ use tessera_consensus::kernel::rotation::NextKeys;
 use tessera_consensus::kernel::{self, KIND_KEYS};
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
+use tessera_site::Caller;
+use tessera_site::features::audit::Action;
 use tessera_storage::engine::{Batch, wait_durable};
 
 use crate::member::Member;
@@ -44,6 +46,12 @@ impl Member {
 
     /// Says what comes of it.
     pub async fn rotate_keys(&self) -> anyhow::Result<String> {
+        let nobody = Caller::operator(self.config.default_site().id.clone(), "", tessera_policy::Role::Service);
+        self.rotate_keys_as(&nobody).await
+    }
+
+    /// The same, audited in the caller's name.
+    pub async fn rotate_keys_as(&self, caller: &Caller) -> anyhow::Result<String> {
         ensure!(
             self.role != Role::Observer,
             "an observer cannot write to the ledger: to change its keys, join again with `tessera join --anew`"
@@ -62,7 +70,9 @@ impl Member {
             SealingKey::from_seed(&self.secrets.sealing).public(),
             signs,
         );
-        self.site.base.store.durable(self.enqueue(KIND_KEYS, next.to_bytes())?).await?;
+        let audit = &self.site.users.audit;
+        let batch = audit.batch(caller, Action::MembershipChanged, "key rotation")?;
+        audit.durable(self.enqueue_with(KIND_KEYS, next.to_bytes(), batch)?).await?;
         Ok(match tokio::time::timeout(CERTIFICATION_WAIT, self.until_next_keys_count()).await {
             Ok(done) => done.map(|()| "the new keys are certified; the node is restarting with them".into())?,
             Err(_) => "the new keys are saved and pending; the node restarts when they are certified".into(),

@@ -148,7 +148,7 @@ fn objects(node: &str, record: &AuditRecord) -> String {
     };
     // The schema demands a name or a query, and the trail holds no names.
     let (event, unnamed, mut objects) = (&record.event, "<ParticipantObjectName/>", String::new());
-    let per_patient = if event.action == Action::Listed { 1 } else { usize::MAX };
+    let per_patient = if event.action.names_several_patients() { 1 } else { usize::MAX };
     for patient in record.patient.chunks(per_patient) {
         let ids: Vec<String> = patient.iter().map(hl7_cx).collect();
         objects += &object(&ids.join("~"), ["1", "1"], "RFC-3881", ("2", "Patient Number"), unnamed);

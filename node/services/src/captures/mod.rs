@@ -68,12 +68,14 @@ impl Captures {
         let _storing = self.storing.lock().await;
         let (this, user, kind) = (self.clone(), caller.clone(), new.kind);
         let (stored, received) = spawn_blocking(move || this.wrap(&user, &new, file)).await??;
-        let filed = self.archive.clone().store_upload(caller.site.clone(), received).await.map_err(upload_failure)?;
-        if stored.is_new {
-            let action = if kind == CaptureKind::Report { Action::ReportAttached } else { Action::Import };
-            let about = Concerning::Study(stored.study_uid.clone());
-            self.site.users.audit.record_change(caller, action, about, stored.sop_instance_uid.clone()).await;
+        if !stored.is_new {
+            return Ok(stored);
         }
+        let action = if kind == CaptureKind::Report { Action::ReportAttached } else { Action::Import };
+        let (about, sop) = (Concerning::Study(stored.study_uid.clone()), &stored.sop_instance_uid);
+        let pending = self.site.users.audit.begin(caller, action, about, sop.into()).await?;
+        let filed = self.archive.clone().store_upload(caller.site.clone(), received).await.map_err(upload_failure);
+        let filed = crate::operations::settle(pending, filed, |_| vec![sop.into()]).await?;
         match filed.disposition {
             Disposition::New | Disposition::Known => Ok(stored),
             _ => Err(Error::refused("the file was held for review; see the quarantine list")),

@@ -18,6 +18,7 @@ use tessera_site::features::reports::{Admission, DEFAULT_TITLE, FeedKind, FeedMe
 use super::intake::digest;
 use super::reports::{completed, has_sections, order_of};
 use super::{Gateway, Sender};
+use crate::operations::settle;
 
 /// Ends the title of an addendum.
 const ADDENDUM: &str = "（补充）";
@@ -440,22 +441,20 @@ impl<'a> Translation<'a> {
             };
             let document =
                 Document { title: title.clone(), author: report.author.clone(), time: time.clone(), content };
+            let (audit, about) = (&self.gateway.site.users.audit, Concerning::Study(study.description.study.clone()));
+            let pending = audit.begin(&self.sender.caller, Action::ReportAttached, about, "attaching a report".into());
+            let pending = pending.await.map_err(fault_of)?;
             let attached = self.gateway.archive.attach_version(study, &document, replaces, outdated, is_reissued).await;
+            let attached = settle(pending, attached, |it| match it {
+                Some((sop, true)) => vec![sop.into()],
+                _ => Vec::new(),
+            })
+            .await;
             let attached = attached.map_err(|error| {
                 let condition = if error.field.is_some() { Condition::DataType } else { Condition::Internal };
                 Fault::new(condition, "OBX-5", error.to_string())
             })?;
-            let Some((sop, is_new)) = attached else { continue };
-            stored.push(sop.clone());
-            if is_new {
-                let about = Concerning::Study(study.description.study.clone());
-                self.gateway
-                    .site
-                    .users
-                    .audit
-                    .record_change(&self.sender.caller, Action::ReportAttached, about, sop)
-                    .await;
-            }
+            stored.extend(attached.map(|(sop, _)| sop));
         }
         Ok(stored)
     }

@@ -14,7 +14,7 @@ use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::validity::{Ground, OnScreen, Viewer};
 use tessera_site::text::Message;
@@ -155,6 +155,15 @@ impl Federated for Federation {
     fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
         let (audit, caller) = (&self.site.users.audit, self.operations.caller());
         async move { Ok(audit.log_access(&caller, action, about, detail).await?) }.boxed()
+    }
+
+    fn begin_import(
+        &self,
+        about: Concerning,
+        what: Message,
+    ) -> BoxFuture<'_, tessera_site::Result<Option<PendingChange>>> {
+        let (audit, caller) = (&self.site.users.audit, self.operations.caller());
+        async move { audit.begin(&caller, Action::Import, about, what).await.map(Some) }.boxed()
     }
 
     fn admit_export<'a>(&'a self, study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {

@@ -6,7 +6,6 @@ use tessera_api::ledger::{LedgerApi, RepairCall, RepairDone, SurveyAnswers, Witn
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipApi, MembershipCall};
 use tessera_consensus::replica::tiles::Tile;
 use tessera_member::{backup, recovery};
-use tessera_site::features::audit::{Action, Concerning};
 
 use super::Context;
 
@@ -17,9 +16,7 @@ impl MembershipApi for Context {
 
     async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
         self.require_single_site()?;
-        let done = self.node.member.change_membership(call).await?;
-        self.operations.log(Action::MembershipChanged, Concerning::Nobody, done.coded_what.clone()).await;
-        Ok(done)
+        self.node.member.change_membership_as(&self.operations.caller(), call).await
     }
 
     async fn approve(&self, proposal: String) -> Result<ChangeDone> {
@@ -27,9 +24,7 @@ impl MembershipApi for Context {
     }
 
     async fn rotate_keys(&self) -> Result<String> {
-        let done = self.node.member.rotate_keys().await?;
-        self.operations.record(Action::MembershipChanged, Concerning::Nobody, "key rotation".into()).await;
-        Ok(done)
+        Ok(self.node.member.rotate_keys_as(&self.operations.caller()).await?)
     }
 }
 

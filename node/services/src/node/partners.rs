@@ -10,6 +10,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 
 use super::Context;
+use crate::operations::settle;
 
 impl Context {
     async fn change_hosting<T: Send + 'static>(
@@ -17,11 +18,11 @@ impl Context {
         detail: Message,
         change: impl FnOnce(&Member) -> anyhow::Result<T> + Send + 'static,
     ) -> Result<T> {
+        let pending = self.operations.begin(Action::ContractChanged, Concerning::Nobody, detail.clone()).await?;
         let member = self.node.member.clone();
         let done = tokio::task::spawn_blocking(move || change(&member)).await?;
-        let done = done.map_err(|error| Error::refused(format_args!("{error:#}")))?;
-        self.operations.log(Action::ContractChanged, Concerning::Nobody, detail).await;
-        Ok(done)
+        let done = done.map_err(|error| Error::refused(format_args!("{error:#}")));
+        settle(pending, done, |_| vec![detail]).await
     }
 }
 

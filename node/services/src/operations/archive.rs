@@ -11,7 +11,7 @@ use tessera_api::archive::{
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
 
-use super::{Operations, joined};
+use super::{Operations, joined, settle};
 
 /// The patient whom the object itself names, who may not be its study's.
 fn patient_of(item: &QuarantineShown) -> Concerning {
@@ -46,13 +46,16 @@ impl Operations {
 
 impl ArchiveApi for Operations {
     async fn import(&self, call: ImportCall) -> Result<ImportDone> {
-        let done = self.archive.import(call, self.reporter.clone()).await?;
-        if done.stored + done.variants + done.quarantined > 0 {
-            let detail =
-                message!("{} stored, {} variants, {} quarantined", done.stored, done.variants, done.quarantined);
-            self.log(Action::Import, Concerning::Nobody, detail).await;
+        let pending = self.begin(Action::Import, Concerning::Nobody, "import of files".into()).await?;
+        let result = self.archive.import(call, self.reporter.clone()).await;
+        match &result {
+            Ok(ImportDone { stored, variants, quarantined, .. }) if stored + variants + quarantined > 0 => {
+                pending.finish(vec![message!("{stored} stored, {variants} variants, {quarantined} quarantined")]).await;
+            }
+            // An import fails only before its first file.
+            _ => pending.cancel(),
         }
-        Ok(done)
+        Ok(result?)
     }
 
     async fn list_quarantined(&self, call: QuarantineListCall) -> Result<QuarantineListDone> {
@@ -75,10 +78,12 @@ impl ArchiveApi for Operations {
         let detail =
             message!("{}: {}; objects {}", tessera_site::text::wording(verb), call.reason, joined(&call.items, ", "));
         let _unheld = if call.release { None } else { Some(self.site.retention.admit_discard(&call.items).await?) };
-        let mut done =
-            self.archive.decide_on(QuarantineDecideCall { by: by.clone(), ..call }, self.reporter.clone()).await?;
+        let (audit, caller) = (&self.site.users.audit, self.caller_named(&by));
+        let pending =
+            self.answer(audit.begin(&caller, Action::QuarantineDecided, Concerning::Nobody, detail.clone()).await)?;
+        let decided = self.archive.decide_on(QuarantineDecideCall { by, ..call }, self.reporter.clone()).await;
+        let mut done = settle(pending, decided, |_| vec![detail]).await?;
         done.refused.extend(refused);
-        self.record_for(&by, Action::QuarantineDecided, Concerning::Nobody, detail).await;
         Ok(done)
     }
 

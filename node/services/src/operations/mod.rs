@@ -47,14 +47,14 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use tessera_api::progress::{Progress, Reporter};
-use tessera_api::{Error, Result};
+use tessera_api::{Error, Kind, Result};
 use tessera_archive::Archive;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
-use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::transfers::Queue;
 use tessera_site::ports::{OnProgress, Stage};
 use tessera_site::text::Message;
@@ -101,6 +101,20 @@ fn joined<T: ToString>(items: impl IntoIterator<Item = T>, separator: &str) -> S
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
+/// Ends a change with the records that `details` gives. After a fault of this node, its outcome is unknown.
+pub(crate) async fn settle<T>(
+    pending: PendingChange,
+    result: Result<T>,
+    details: impl FnOnce(&T) -> Vec<Message>,
+) -> Result<T> {
+    match result.as_ref().map(details).map_err(|error| error.kind) {
+        Ok(details) if !details.is_empty() => pending.finish(details).await,
+        Err(Kind::Internal) => drop(pending),
+        _ => pending.cancel(),
+    }
+    result
+}
+
 impl Operations {
     pub fn new(site: Arc<Site>, archive: Arc<Archive>, home: Home) -> anyhow::Result<Arc<Self>> {
         Ok(Arc::new(Self {
@@ -139,7 +153,12 @@ impl Operations {
         self.site.identity.input.qualify(&self.caller(), typed)
     }
 
-    /// Adds what has happened to the audit trail.
+    /// Writes the pending audit record of a change. End it with [`settle`].
+    pub(crate) async fn begin(&self, action: Action, about: Concerning, what: Message) -> Result<PendingChange> {
+        self.answer(self.site.users.audit.begin(&self.caller(), action, about, what).await)
+    }
+
+    /// Adds an event that changes nothing to the audit trail.
     pub async fn record(&self, action: Action, about: Concerning, detail: String) {
         self.log(action, about, detail.into()).await;
     }

@@ -29,7 +29,7 @@ use tokio::task::spawn_blocking;
 
 use super::catalogue::{decode_file, invalid_file};
 use super::patient_details::stated_in;
-use super::{InvalidField, Operations, parse_field};
+use super::{InvalidField, Operations, parse_field, settle};
 
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
 const COMPOUND_FILE_MAGIC: &[u8] = b"\xd0\xcf\x11\xe0";
@@ -91,13 +91,12 @@ impl Operations {
         let field = if call.file.is_some() { "file" } else { "text" };
         // Other hospitals read the report, and do not know this one's user names.
         let author = self.answer(self.site.users.accounts.shown_name(&caller.user))?;
+        let about = Concerning::Study(study.description.study.clone());
+        let pending = self.begin(Action::ReportAttached, about, "attaching a report".into()).await?;
         let stored = self.store_report(&study, &author, call).await;
+        let stored = settle(pending, stored, |(sop, is_new)| Vec::from_iter(is_new.then(|| sop.into()))).await;
         let (sop_instance_uid, is_new) =
             stored.map_err(|error| if error.kind == Kind::Refused { Error::invalid(field, error) } else { error })?;
-        if is_new {
-            self.record(Action::ReportAttached, Concerning::Study(study.description.study), sop_instance_uid.clone())
-                .await;
-        }
         Ok(AttachedReport { sop_instance_uid, is_new })
     }
 

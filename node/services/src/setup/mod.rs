@@ -23,6 +23,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 
 use crate::node::{Context, Node};
+use crate::operations::settle;
 use crate::sms::SmsGateway;
 
 fn refused(code: &'static str, cause: impl Display) -> Error {
@@ -47,10 +48,8 @@ impl Context {
             return Err(Error::new(Kind::Conflict, "setup.restarting", "the node is restarting; retry afterwards"));
         }
         let node = self.node.clone();
-        let details = tokio::task::spawn_blocking(move || change(&node)).await??;
-        for detail in details {
-            self.operations.log(action, Concerning::Nobody, detail).await;
-        }
+        let pending = self.operations.begin(action, Concerning::Nobody, "set-up in the browser".into()).await?;
+        settle(pending, tokio::task::spawn_blocking(move || change(&node)).await?, Vec::clone).await?;
         self.node.restart.cancel();
         Ok(Restarting { origin: settings::stored(&self.node)?.http.origin() })
     }

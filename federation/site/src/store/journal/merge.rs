@@ -64,11 +64,15 @@ impl Store {
     }
 
     pub(crate) fn set_restore(&self, restore: Restore) -> Result<()> {
-        if self.restored() != Some(restore) {
-            LATEST_RESTORE.write(self, &(), &restore)?;
-            *lock(&self.journal.restore) = Some(restore);
-            self.journal.replayed.notify(usize::MAX);
-        }
+        if self.restored() == Some(restore) { Ok(()) } else { self.submit_restore(restore, Batch::new()) }
+    }
+
+    /// The same in one write with `batch`.
+    pub(crate) fn submit_restore(&self, restore: Restore, mut batch: Batch) -> Result<()> {
+        LATEST_RESTORE.put(self, &mut batch, &(), &restore);
+        self.submit(batch)?;
+        *lock(&self.journal.restore) = Some(restore);
+        self.journal.replayed.notify(usize::MAX);
         Ok(())
     }
 

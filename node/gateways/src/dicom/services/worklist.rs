@@ -5,12 +5,14 @@ use std::sync::Arc;
 use dicom_core::header::{Header, Tag, VR};
 use dicom_dictionary_std::tags::*;
 use dicom_object::InMemDicomObject;
+use tessera_archive::query::audit_term;
 use tessera_archive::query::matching::{Rule, date_and_time_match};
 use tessera_dicom::dimse::identifier::{self, Identifier, sequence, text_element};
 use tessera_dicom::elements::vr_of;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders::{Order, worklist_accession};
 use tessera_site::message;
+use tessera_site::text::Message;
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
@@ -84,7 +86,7 @@ struct Search {
     modalities: Vec<String>,
     rules: Vec<(Vec<Tag>, Rule)>,
     /// The conditions as they were given, for the audit trail.
-    terms: Vec<String>,
+    terms: Vec<Message>,
     ignores_keys: bool,
 }
 
@@ -98,9 +100,9 @@ pub(super) async fn answer(
         Search { request, station, modalities: Vec::new(), rules: Vec::new(), terms: Vec::new(), ignores_keys: false };
     search.add_rules(&keys, &[])?;
     let (site, caller) = (&requester.node.site, &requester.caller);
-    let detail = match search.terms.join("; ").trim_end() {
-        "" => "worklist".into(),
-        terms => message!("worklist {terms}"),
+    let detail = match &search.terms[..] {
+        [] => "worklist".into(),
+        terms => message!("worklist {}", Message::join(terms, "; ")),
     };
     site.users.audit.log_access(caller, Action::Search, Concerning::Nobody, detail).await?;
     let mut orders = site.orders.scheduled(&caller.site);
@@ -133,7 +135,7 @@ impl Search {
             } else if ATTRIBUTES.iter().all(|(known, _)| *known != path) {
                 self.ignores_keys |= !matches!(value.as_str(), "" | "*");
             } else if let Some(rule) = keys::rule(tag, vr_of(tag), &value)? {
-                self.terms.push(format!("{tag}={value}"));
+                self.terms.push(audit_term(&tag.to_string(), &value));
                 if path == STEP_MODALITY
                     && let Rule::OneOf(asked) = &rule
                 {

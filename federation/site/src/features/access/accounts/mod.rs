@@ -59,7 +59,7 @@ pub enum AccountError {
     InvalidDisplayName,
     #[error("a password must have {} to {} characters, on one line", password::CHARS_MIN, password::CHARS_MAX)]
     PasswordLength,
-    #[error("the password is too easy to guess: use more different characters, and leave out the user name")]
+    #[error("the password is too easy to guess: use more different characters, and leave out runs and the user name")]
     PasswordGuessable,
     #[error("you cannot disable your own account or remove your own administrator role")]
     OwnAccess,

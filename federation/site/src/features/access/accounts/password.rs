@@ -17,6 +17,20 @@ pub(super) const CHARS_MAX: usize = 256;
 const DIFFERENT_CHARS_MIN: usize = 5;
 /// Shorter names occur in good passwords by chance.
 const NAME_CHARS_CHECKED_MIN: usize = 4;
+/// Neighbours in one of these form a run, in either direction.
+const SEQUENCES: [&str; 5] = ["01234567890", "abcdefghijklmnopqrstuvwxyz", "qwertyuiop", "asdfghjkl", "zxcvbnm"];
+const RUNS_MIN: usize = 4;
+
+/// Whether a password consists of a few runs, such as `abc1234567`, or repeats a text that is too short.
+fn is_pattern(password: &str) -> bool {
+    let chars = Vec::from_iter(password.to_lowercase().chars());
+    let follows = |one: char, other: char| {
+        SEQUENCES.iter().any(|it| it.chars().zip(it.chars().skip(1)).any(|pair| pair == (one, other)))
+    };
+    let breaks = chars.windows(2).filter(|it| it[0] != it[1] && !follows(it[0], it[1]) && !follows(it[1], it[0]));
+    let repeats = |period: usize| 2 * period <= chars.len() && chars.starts_with(&chars[period..]);
+    breaks.count() + 1 < RUNS_MIN || (1..CHARS_MIN).any(repeats)
+}
 
 #[derive(Clone)]
 pub struct Password(Zeroizing<String>);
@@ -44,7 +58,7 @@ impl Password {
         }
         let has_name =
             user.chars().count() >= NAME_CHARS_CHECKED_MIN && self.0.to_lowercase().contains(&user.to_lowercase());
-        if has_name || BTreeSet::from_iter(self.0.chars()).len() < DIFFERENT_CHARS_MIN {
+        if has_name || is_pattern(&self.0) || BTreeSet::from_iter(self.0.chars()).len() < DIFFERENT_CHARS_MIN {
             return Err(AccountError::PasswordGuessable);
         }
         Ok(())

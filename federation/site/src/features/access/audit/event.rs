@@ -73,8 +73,8 @@ pub enum Action {
     ReportWithdrawn,
     AccessRefused,
     Recalled,
-    /// Patients whom a search or a list showed. Unlike any other record, it can name several. If it names none, the
-    /// list went on with patients who were not recorded.
+    /// Patients whom a search or a list showed. If it names none, the list went on with patients who were not
+    /// recorded.
     Listed,
     PacsCorrection,
     LegalHold,
@@ -90,6 +90,13 @@ pub enum Action {
     Research,
     CaptureWithdrawn,
     Teaching,
+}
+
+impl Action {
+    /// Whether the identifiers of one record can be those of different patients.
+    pub fn names_several_patients(self) -> bool {
+        matches!(self, Self::Listed | Self::CrosswalkChanged)
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -53,7 +53,11 @@ impl LookupLog {
         event: (Event, Message),
         identifiers: Vec<Identifier>,
     ) {
-        let (number, record) = (self.staged.fetch_add(1, Ordering::SeqCst), self.unchained(caller, event, identifiers));
+        self.stage_record(batch, self.unchained(caller, event, identifiers));
+    }
+
+    pub(super) fn stage_record(&self, batch: &mut Batch, record: Unchained) {
+        let number = self.staged.fetch_add(1, Ordering::SeqCst);
         STAGED_AUDIT_RECORDS.put(&self.store, batch, &(record.time_ms, number), &(number, record));
         self.appended.fire();
     }

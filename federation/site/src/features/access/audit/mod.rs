@@ -12,6 +12,7 @@ mod log_digest;
 mod log_index;
 mod log_staging;
 mod lookup_log;
+mod pending;
 mod search;
 mod subjects;
 mod unnamed;
@@ -33,6 +34,7 @@ pub use gaps::AuditGap;
 #[cfg(test)]
 pub(crate) use lookup_log::Head;
 pub use lookup_log::{ChainCheck, Lookup, LookupLog, LookupReport, Occasion};
+pub use pending::PendingChange;
 pub use search::{AuditFilter, AuditPage, AuditRecord};
 pub use subjects::Concerning;
 pub use unnamed::inferred_patient;
@@ -58,7 +60,7 @@ pub const LISTED_MAX: usize = 10_000;
 /// Results that are resolved before other tasks get a turn.
 const LISTED_BATCH: usize = 256;
 /// Identifiers at which a record of listed patients is full, so that it fits a syslog message.
-const LISTED_PER_RECORD: usize = 32;
+pub(crate) const LISTED_PER_RECORD: usize = 32;
 
 /// Recognises the repeat of a record. The same access for another patient is no repeat.
 struct Fingerprint {
@@ -204,7 +206,7 @@ impl Audit {
     }
 
     /// A new batch with the staged record of a change that concerns no patient.
-    pub(crate) fn batch(&self, caller: &Caller, action: Action, detail: impl Into<Message>) -> Result<Batch> {
+    pub fn batch(&self, caller: &Caller, action: Action, detail: impl Into<Message>) -> Result<Batch> {
         let mut batch = Batch::new();
         self.stage(&mut batch, caller, action, &Concerning::Nobody, detail).map(|()| batch)
     }
@@ -231,7 +233,7 @@ impl Audit {
         self.store.durable(ticket.max(self.log.try_chain_staged())).await
     }
 
-    /// Records what has happened outside this node's database, and so cannot be refused any more.
+    /// Records an event that stores nothing, such as a failure. A change uses [`Self::stage`] or [`Self::begin`].
     pub async fn log_change(&self, caller: &Caller, action: Action, about: Concerning, detail: Message) {
         let append = async { self.append(caller, action, self.subjects(caller, action, &about)?, &detail).await };
         log_failure(append.await, caller, action);

@@ -101,7 +101,7 @@ impl Audit {
             }
             let is_list = event.action == Action::Listed;
             if patient.is_none() || named.iter().any(is_wanted) || (is_list && named.is_empty()) {
-                named.retain(|it| !is_list || is_wanted(it));
+                named.retain(|it| !event.action.names_several_patients() || is_wanted(it));
                 let time = UnixMillis(stored.time_ms);
                 details.extend(stored.coded_detail().map(|it| (number, it.clone())));
                 records.push(AuditRecord { number, time, user: stored.user, patient: named, event });

@@ -2,6 +2,7 @@
 
 mod amend;
 mod merge;
+mod trail;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
@@ -10,10 +11,11 @@ use tessera_policy::{Defect, Disagreement, Identifier, Issuer};
 use tessera_storage::engine::{Batch, Ticket};
 
 pub(super) use self::amend::Amendment;
+use self::trail::{Changed, NAMED_ROWS_MAX};
 use super::lookalikes::Lookalikes;
 use super::{Merges, Reconciler};
 use crate::catalogue::{Catalogue, StudyRecord};
-use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::audit::Audit;
 use crate::features::patients::{Identities, IdentityError, Links, Row, Unlinked, crosswalk_from, links_for};
 use crate::features::registration::Registrations;
 use crate::ledger::AccessChanges;
@@ -159,10 +161,10 @@ impl CrosswalkLoader {
     ) -> Result<CrosswalkReport> {
         let undone = self.undo_merges(caller, &request).await?;
         let (this, remove) = (self.clone(), request.remove);
-        let (audit, user, of_undo) = (self.audit()?, caller.clone(), undone.as_ref().map(|it| source.audit_detail(it)));
-        let stage = move |batch: &mut Batch, report: &CrosswalkReport| {
+        let (loader, user, of_undo) = (self.clone(), caller.clone(), undone.as_ref().map(|it| source.audit_detail(it)));
+        let stage = move |batch: &mut Batch, report: &CrosswalkReport, changed| {
             let Some(detail) = of_undo.unwrap_or_else(|| source.audit_detail(report)) else { return Ok(()) };
-            audit.stage(batch, &user, Action::CrosswalkChanged, &Concerning::Nobody, &detail)
+            loader.stage_records(batch, &user, &detail, changed)
         };
         let (mut report, affected, ticket) = self.runtime.offload(move || this.store_rows(request, stage)).await?;
         if let Some(ticket) = ticket {
@@ -195,7 +197,7 @@ impl CrosswalkLoader {
         let merges = self.merges.get().and_then(Weak::upgrade).filter(|_| rows.iter().any(Row::is_merge));
         let Some(merges) = merges else { return Ok(None) };
         let (this, preview) = (self.clone(), LoadCrosswalk { rows: request.rows.clone(), remove: true, dry_run: true });
-        let (report, ..) = self.runtime.offload(move || this.store_rows(preview, |_, _| Ok(()))).await?;
+        let (report, ..) = self.runtime.offload(move || this.store_rows(preview, |_, _, _| Ok(()))).await?;
         merges.undo_by_rows(caller, &rows).await?;
         Ok(Some(report))
     }
@@ -204,10 +206,11 @@ impl CrosswalkLoader {
     fn store_rows(
         &self,
         request: LoadCrosswalk,
-        audit: impl FnOnce(&mut Batch, &CrosswalkReport) -> Result<()>,
+        audit: impl FnOnce(&mut Batch, &CrosswalkReport, Vec<Changed>) -> Result<()>,
     ) -> Result<(CrosswalkReport, Vec<Affected>, Option<Ticket>)> {
         let LoadCrosswalk { rows, remove, dry_run } = request;
         let (identities, mut report) = (&self.identities, CrosswalkReport::default());
+        let (is_bulk, mut changed) = (rows.len() > NAMED_ROWS_MAX, Vec::new());
         let patients = self.parse_rows(rows, remove, &mut report);
         if !remove {
             self.warn_of_unshared_documents(&patients, &mut report)?;
@@ -230,6 +233,9 @@ impl CrosswalkLoader {
             } else {
                 self.remember_dropped(&local, &before, &after)?;
                 edit.replace(&before, &after);
+                if !is_bulk || !before.is_empty() {
+                    changed.extend(Changed::of(&local, &rows, &before, &after));
+                }
                 let lines = || rows.iter().map(|(line, row)| (*line, row.parsed.identifier().clone())).collect();
                 affected.extend((remove || !studies.is_empty()).then(|| Affected { local, lines: lines() }));
             }
@@ -237,7 +243,7 @@ impl CrosswalkLoader {
         if dry_run {
             return Ok((report, affected, None));
         }
-        audit(edit.batch(), &report)?;
+        audit(edit.batch(), &report, changed)?;
         match edit.submit() {
             Ok(ticket) => Ok((report, affected, Some(ticket))),
             Err(error) => {

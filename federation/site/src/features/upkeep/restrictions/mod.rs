@@ -15,7 +15,7 @@ use futures::future;
 
 use crate::catalogue::quarantine::Justification;
 use crate::features::accounts::Accounts;
-use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::audit::{Action, Audit};
 use crate::features::consent::Recorder;
 use crate::features::consultation::referrals::Referrals;
 use crate::features::encounters::EncounterBook;
@@ -131,10 +131,10 @@ impl Restrictions {
         let Some(restore) = self.store.restored().filter(|it| it.is_waiting) else { return Ok(()) };
         let unread = if restore.awaits_ledger { " (ledger not read)" } else { "" };
         let detail = message!("{} restrictions replayed: {}{unread}", restore.replayed, why.reason);
-        self.audit.log_change(caller, Action::RestoreConfirmed, Concerning::Nobody, detail).await;
-        self.store.set_restore(Restore { is_waiting: false, ..restore })?;
+        let batch = self.audit.batch(caller, Action::RestoreConfirmed, detail)?;
+        self.store.submit_restore(Restore { is_waiting: false, ..restore }, batch)?;
         self.changes.local_change();
-        self.store.sync().await?;
+        self.audit.sync().await?;
         self.store.update_files().await
     }
 

@@ -104,6 +104,7 @@ fn disclosure(scene: &mut Scene) -> Vec<Probe> {
     for _ in 0..2 {
         assert!(node.consent.consents.opt_out(operator, PERSON, Some(scene[C].site_id())).now_or_never().is_none());
     }
+    std::mem::forget(ok(node.users.audit.begin(operator, Action::Import, Concerning::Nobody, "".into())));
     // As a crash before its chaining leaves it.
     node.base.store.submit(node.users.audit.batch(operator, Action::AccountChanged, "").unwrap()).unwrap();
     let shows_accesses = |scene: &Scene| {

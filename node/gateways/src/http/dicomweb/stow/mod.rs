@@ -7,7 +7,7 @@ mod parts;
 mod report;
 mod xml;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,11 +17,12 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
 use tessera_archive::upload::{Upload, UploadError};
+use tessera_site::features::audit::PendingChange;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
 
 use self::parts::{Parts, Rest};
-use self::report::{Outcome, Reference, Report};
+use self::report::{Outcome, Reference, Report, Wording};
 use super::{Pairs, Target, root};
 use crate::http::auth::Visitor;
 use crate::http::error::HttpError;
@@ -36,6 +37,9 @@ const IN_FLIGHT_MAX: usize = 32;
 /// What rewriting an outside file may take, if it is small and if it is large. Two slow large files leave room for the small.
 const REWRITE_BYTES: [usize; 2] = [16 << 20, 40 << 20];
 const MEMORY_WAIT: Duration = Duration::from_secs(120);
+
+/// The pending audit records of a request, by study.
+type Pending = BTreeMap<String, Option<PendingChange>>;
 
 /// Bytes that all uploads together hold in memory.
 pub struct UploadMemory {
@@ -75,15 +79,18 @@ pub async fn store(
     };
     let site = visitor.caller.map_or_else(|| service.archive.config().default_site().id.clone(), |caller| caller.site);
     let upload = Arc::new(Upload { site, study, is_outside });
-    let (mut parts, mut report) = (Parts::of(&headers, body)?, Report::new(root(&headers)));
-    let mut in_flight = VecDeque::new();
-    let received = receive_all(&service, &upload, &mut parts, &mut in_flight, &mut report).await;
+    let wants_codes = pairs.0.iter().any(|(name, value)| name == "messages" && value == "coded");
+    let wording = if wants_codes { Wording::Coded } else { Wording::English };
+    let (mut parts, mut report) = (Parts::of(&headers, body)?, Report::new(root(&headers), wording));
+    let (mut in_flight, mut pending) = (VecDeque::new(), Pending::new());
+    let received = receive_all(&service, &upload, &mut parts, &mut in_flight, &mut pending, &mut report).await;
     for storing in in_flight {
         report.add(finished(storing).await);
     }
     for study in report.studies() {
         service.access.record_upload(&upload, study).await?;
     }
+    pending.into_values().flatten().for_each(PendingChange::cancel);
     // No Accept header is refused: uploaders also send the one that they use for retrieval.
     report.respond(received, negotiation::prefers_xml(&negotiation::accepted(&headers)))
 }
@@ -93,6 +100,7 @@ async fn receive_all(
     upload: &Arc<Upload>,
     parts: &mut Parts,
     in_flight: &mut VecDeque<JoinHandle<Outcome>>,
+    pending: &mut Pending,
     report: &mut Report,
 ) -> Result<(), HttpError> {
     let mut files = 0;
@@ -103,7 +111,7 @@ async fn receive_all(
                 "only {FILES_MAX} files of a request are read; send the rest again"
             )));
         }
-        in_flight.push_back(receive(service, upload, parts).await?);
+        in_flight.push_back(receive(service, upload, parts, pending).await?);
         if in_flight.len() > IN_FLIGHT_MAX
             && let Some(oldest) = in_flight.pop_front()
         {
@@ -118,7 +126,12 @@ async fn receive_all(
 }
 
 /// Reads the current part to its end, and starts to store it.
-async fn receive(service: &Shared, upload: &Arc<Upload>, parts: &mut Parts) -> Result<JoinHandle<Outcome>, HttpError> {
+async fn receive(
+    service: &Shared,
+    upload: &Arc<Upload>,
+    parts: &mut Parts,
+    pending: &mut Pending,
+) -> Result<JoinHandle<Outcome>, HttpError> {
     let mut memory = reserve(&service.uploads.files, BUFFERED_BYTES_MAX).await?;
     let (beginning, is_whole) = parts.beginning(BUFFERED_BYTES_MAX).await?;
     drop(memory.split(BUFFERED_BYTES_MAX.saturating_sub(beginning.capacity())));
@@ -139,7 +152,16 @@ async fn receive(service: &Shared, upload: &Arc<Upload>, parts: &mut Parts) -> R
     if !is_whole {
         parts.forward(sender).await?;
     }
-    let (reference, received) = receiving.await.map_err(|error| HttpError::Internal(error.to_string()))?;
+    let (reference, mut received) = receiving.await.map_err(|error| HttpError::Internal(error.to_string()))?;
+    if received.is_ok()
+        && let Some(Reference { study, .. }) = &reference
+        && !pending.contains_key(study)
+    {
+        match service.access.begin_upload(upload, study.clone()).await {
+            Ok(begun) => _ = pending.insert(study.clone(), begun),
+            Err(error) => received = Err(error),
+        }
+    }
     let (archive, site, user) = (service.archive.clone(), upload.site.clone(), service.access.user(String::new()));
     Ok(tokio::spawn(async move {
         let _memory = memory;

@@ -7,10 +7,13 @@ use std::collections::BTreeSet;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
+use tessera_archive::ArchiveError;
 use tessera_archive::ingest::{Filed, IngestError};
 use tessera_archive::messages::{TOO_DEEP, quarantine_sentence};
 use tessera_archive::upload::UploadError;
 use tessera_site::catalogue::{Description, Disposition};
+use tessera_site::message;
+use tessera_site::text::{Coded, Message};
 
 use super::xml;
 use crate::http::error::HttpError;
@@ -22,7 +25,7 @@ const QUARANTINED: u16 = 0xB007;
 pub struct Reference {
     sop_class: String,
     sop_instance: String,
-    study: String,
+    pub study: String,
     series: String,
 }
 
@@ -39,9 +42,32 @@ pub struct Outcome {
     pub result: Result<Filed, UploadError>,
 }
 
+/// What an explanation's Text Value holds.
+#[derive(Clone, Copy, Default)]
+pub enum Wording {
+    #[default]
+    English,
+    /// The message as JSON, with its code and parameters.
+    Coded,
+}
+
+impl Wording {
+    fn text_value(self, message: &Message) -> Value {
+        match self {
+            Self::English => attribute("UT", message.as_str()),
+            Self::Coded => attribute("UT", json!(message).to_string()),
+        }
+    }
+
+    fn failure(self, reason: u16, message: &Message) -> Value {
+        json!({"00081197": attribute("US", reason), "0040A160": self.text_value(message)})
+    }
+}
+
 #[derive(Default)]
 pub struct Report {
     root: String,
+    wording: Wording,
     /// The items of the three sequences, as JSON text, which takes a tenth of the memory.
     referenced: Vec<String>,
     failed: Vec<String>,
@@ -70,30 +96,31 @@ fn failure_reason(error: &UploadError) -> u16 {
     }
 }
 
-fn warning(filed: &Filed) -> Option<String> {
+fn warning(filed: &Filed) -> Option<Message> {
     let why = match filed.disposition {
         Disposition::New | Disposition::Known => return None,
         Disposition::Variant => "its SOP Instance UID already exists with different content",
         Disposition::Quarantined(_) if filed.is_too_deep => TOO_DEEP,
         Disposition::Quarantined(reason) => quarantine_sentence(reason),
     };
-    Some(format!("kept in quarantine for an administrator: {why}"))
+    Some(message!("kept in quarantine for an administrator: {why}"))
 }
 
 impl Report {
-    pub fn new(root: String) -> Self {
-        Self { root, ..Self::default() }
+    pub fn new(root: String, wording: Wording) -> Self {
+        Self { root, wording, ..Self::default() }
     }
 
     pub fn add(&mut self, Outcome { reference, result }: Outcome) {
+        let wording = self.wording;
         let explain = |error: &UploadError| {
             let reason = failure_reason(error);
             if reason != PROCESSING_FAILURE {
-                return failure(reason, &error.to_string());
+                return wording.failure(reason, &message_of(error));
             }
             // The text may name files.
             tracing::error!(%error, "failed to store an upload");
-            failure(reason, "cannot store the object; see the node's log")
+            wording.failure(reason, &"cannot store the object; see the node's log".into())
         };
         let Some(Reference { sop_class, sop_instance, study, series }) = reference else {
             return self.other_failures.extend(result.err().map(|error| explain(&error).to_string()));
@@ -104,7 +131,7 @@ impl Report {
                 self.has_warnings = true;
                 (
                     &mut self.referenced,
-                    json!({"00081196": attribute("US", QUARANTINED), "0040A160": attribute("UT", text)}),
+                    json!({"00081196": attribute("US", QUARANTINED), "0040A160": wording.text_value(&text)}),
                 )
             }
             Ok(None) => {
@@ -127,7 +154,9 @@ impl Report {
     pub fn respond(mut self, received: Result<(), HttpError>, as_xml: bool) -> Result<Response, HttpError> {
         match received {
             Err(error) if self.referenced.is_empty() => return Err(error),
-            Err(error) => self.other_failures.push(failure(PROCESSING_FAILURE, &error.to_string()).to_string()),
+            Err(error) => {
+                self.other_failures.push(self.wording.failure(PROCESSING_FAILURE, &Message::of(&error)).to_string());
+            }
             Ok(()) => {}
         }
         let status = match self.referenced.is_empty() {
@@ -154,6 +183,10 @@ impl Report {
     }
 }
 
-fn failure(reason: u16, text: &str) -> Value {
-    json!({"00081197": attribute("US", reason), "0040A160": attribute("UT", text)})
+fn message_of(error: &UploadError) -> Message {
+    match error {
+        UploadError::Ingest(IngestError::Archive(ArchiveError::Store(cause))) => cause.coded(),
+        UploadError::Ingest(IngestError::Archive(ArchiveError::Engine(cause))) => cause.coded(),
+        _ => Message::of(error),
+    }
 }

@@ -1,0 +1,79 @@
+//! Names the patients of a load in its audit records.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tessera_consensus::SiteId;
+use tessera_policy::Identifier;
+use tessera_storage::engine::Batch;
+
+use super::CrosswalkLoader;
+use crate::features::audit::{Action, Concerning, LISTED_PER_RECORD};
+use crate::features::patients::Row;
+use crate::text::Message;
+use crate::{Caller, Result, message};
+
+/// A request with more rows is a bulk load, whose records omit the patients who get their first rows.
+pub(super) const NAMED_ROWS_MAX: usize = 1_000;
+
+/// A patient ID whose rows have changed.
+pub(super) struct Changed {
+    local: Identifier,
+    /// The identifier of each added or dropped row, and whether the request gave it.
+    linked: Vec<(Identifier, bool)>,
+}
+
+impl Changed {
+    pub fn of(local: &Identifier, given: &[(u64, Row)], before: &[Row], after: &[Row]) -> Option<Self> {
+        let has = |rows: &[Row], row: &Row| rows.iter().any(|it| it.parsed == row.parsed);
+        let changed = before.iter().chain(after).filter(|row| has(before, row) != has(after, row));
+        let is_given = |row: &Row| given.iter().any(|(_, it)| it.pair == row.pair);
+        let linked = Vec::from_iter(changed.map(|row| (row.parsed.identifier().unified(), is_given(row))));
+        (!linked.is_empty()).then(|| Self { local: local.clone(), linked })
+    }
+}
+
+impl CrosswalkLoader {
+    /// Stages the load's record, and continuations for the patients who do not fit it or are another site's.
+    pub(super) fn stage_records(
+        &self,
+        batch: &mut Batch,
+        caller: &Caller,
+        detail: &Message,
+        changed: Vec<Changed>,
+    ) -> Result<()> {
+        let mut records = BTreeMap::from([(caller.site.clone(), vec![Vec::new()])]);
+        // A replaced row may have come from another site of this node.
+        let shows_rows = !self.config.hides_sites_from(caller);
+        for Changed { local, linked } in changed {
+            let of_site = records.entry(self.auditing_site(caller, &local)?).or_default();
+            let linked = BTreeSet::from_iter(linked.into_iter().filter(|it| shows_rows || it.1).map(|it| it.0));
+            let named = std::iter::once(local).chain(linked);
+            match of_site.last_mut().filter(|it| it.len() < LISTED_PER_RECORD) {
+                Some(record) => record.extend(named),
+                None => of_site.push(named.collect()),
+            }
+        }
+        let (audit, continued) = (self.audit()?, message!("{detail}; further patients"));
+        for (site, of_site) in records {
+            let recorder = Caller { site, ..caller.clone() };
+            for (at, named) in of_site.into_iter().enumerate() {
+                let detail = if at == 0 && recorder.site == caller.site { detail } else { &continued };
+                audit.stage(batch, &recorder, Action::CrosswalkChanged, &Concerning::Identifiers(named), detail)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The operator loads rows for all sites of the node, and each site's auditors may see only their own patients.
+    fn auditing_site(&self, caller: &Caller, local: &Identifier) -> Result<SiteId> {
+        if !caller.is_confined && self.config.sites.len() > 1 {
+            for site in &self.config.sites {
+                let auditor = Caller { site: site.id.clone(), is_confined: true, ..caller.clone() };
+                if self.identities.is_managed_by(&self.config, &auditor, local)? {
+                    return Ok(auditor.site);
+                }
+            }
+        }
+        Ok(caller.site.clone())
+    }
+}
