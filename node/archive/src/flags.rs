@@ -84,13 +84,14 @@ in_english!(
 
 fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> Message {
     const CHECK: &str = "check that names and descriptions display correctly";
+    let note = Message::from_stored(note);
     if calling_ae.is_empty() {
         return message!(
             "{objects} imported objects have text in an ambiguous character set ({note}): {CHECK}, and that \
              dicom.default_character_set suits this site"
         );
     }
-    let problem = match note.ends_with(ASSUMED_NOTE) {
+    let problem = match note.as_str().ends_with(ASSUMED_NOTE) {
         true => "have text in an ambiguous character set",
         false => "do not match their declared character set",
     };

@@ -41,6 +41,7 @@ use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
 use crate::store::{Store, tables};
+use crate::text::Message;
 use crate::{Result, SiteError, lock, message};
 
 /// A study that is older than this, or undated, is registered as backfill.
@@ -115,19 +116,19 @@ pub struct PatientKeys {
 /// Why one core node supplied no keys.
 enum NoKeys {
     OverBudget(Cooldown),
-    Failed(String),
+    Failed(Message),
 }
 
 impl NoKeys {
     fn out_of_step() -> Self {
-        Self::Failed("its index keys differ from the others; retry when it has caught up".to_owned())
+        Self::Failed("its index keys differ from the others; retry when it has caught up".into())
     }
 }
 
 /// Why the nodes that were asked so far supplied no keys.
 #[derive(Default)]
 struct Failures {
-    last: Option<String>,
+    last: Option<Message>,
     exhausted: Option<Cooldown>,
 }
 
@@ -135,7 +136,7 @@ impl Failures {
     fn add(&mut self, ledger: &Ledger, node: &NodeId, why: NoKeys) {
         match why {
             NoKeys::OverBudget(cooldown) => self.exhausted = self.exhausted.or(Some(cooldown)),
-            NoKeys::Failed(why) => self.last = Some(format!("{}: {why}", ledger.node_name(node))),
+            NoKeys::Failed(why) => self.last = Some(message!("{}: {why}", Message::verbatim(ledger.node_name(node)))),
         }
     }
 }
@@ -376,26 +377,26 @@ impl PatientKeys {
             return Err(NoKeys::OverBudget(cooldown));
         }
         let answer = match node == self.ledger.node() {
-            true => self.evaluator.evaluate(node, request).await.map_err(|error| error.to_string()),
-            false => self.peers.evaluate(node, request.clone()).await.map_err(|error| error.to_string()),
+            true => self.evaluator.evaluate(node, request).await.map_err(|error| Message::of(&error)),
+            false => self.peers.evaluate(node, request.clone()).await.map_err(|error| Message::of(&error)),
         };
         match answer.map_err(NoKeys::Failed)? {
             BlindAnswer::Refused(BlindRefusal::OverBudget { allowed, resets_at, .. }) => {
                 let resets_in_ms = resets_at.since(self.clock.now());
                 Err(NoKeys::OverBudget(lock(cooldowns).start(node, now_ms, allowed, resets_at, resets_in_ms)))
             }
-            BlindAnswer::Refused(refusal) => Err(NoKeys::Failed(format!("the core refused the lookup: {refusal:?}"))),
+            BlindAnswer::Refused(refusal) => Err(NoKeys::Failed(message!("the core refused the lookup: {refusal:?}"))),
             evaluated => Ok(evaluated),
         }
     }
 
     fn accuse(&self, node: NodeId, error: &BlindError) -> NoKeys {
-        self.peers.report_fault(node, &format_args!("invalid blind evaluation: {error}"));
-        NoKeys::Failed(error.to_string())
+        self.peers.report_fault(node, &message!("invalid blind evaluation: {error}"));
+        NoKeys::Failed(Message::of(error))
     }
 
     fn error_of(&self, Failures { last, exhausted }: Failures, priority: Priority) -> SiteError {
-        let last = last.unwrap_or_else(|| "no core node is known".to_owned());
+        let last = last.unwrap_or_else(|| "no core node is known".into()).carried();
         let refused = |cooldown: Cooldown| self.budget.refused(priority, cooldown.error(self.runtime.monotonic().0));
         exhausted.map_or(KeyError::CoreUnreachable { last }, refused).into()
     }

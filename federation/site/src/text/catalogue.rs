@@ -41,6 +41,35 @@ pub(super) fn chinese(code: &str, parameters: &[String]) -> Option<String> {
     pieces.map(|(at, piece)| if at % 2 == 0 { Some(piece) } else { parameter(piece) }).collect()
 }
 
+/// The longest format string that begins with a literal and can produce `text`, and its parameters.
+pub(super) fn parse(text: &str) -> Option<(&'static str, Vec<&str>)> {
+    let templates = ENTRIES.keys().filter(|it| !it.starts_with("{}"));
+    templates.filter_map(|it| Some((it.as_str(), parameters(it, text)?))).max_by_key(|it| it.0.len())
+}
+
+fn parameters<'a>(template: &str, text: &'a str) -> Option<Vec<&'a str>> {
+    let literals = Vec::from_iter(template.split("{}"));
+    let [first, between @ .., last] = literals.as_slice() else { return None };
+    let mut values = vec![text.strip_prefix(first)?.strip_suffix(last)?];
+    for literal in between {
+        let (value, rest) = values.pop()?.split_once(literal)?;
+        values.extend([value, rest]);
+    }
+    Some(values)
+}
+
+/// Libraries quote the operating system's errors in their own texts, where no code can accompany them.
+pub(super) fn with_chinese_os_errors(text: &str) -> String {
+    let translated = |piece: &str| {
+        let (before, number) = piece.strip_suffix(')')?.rsplit_once(" (os error ")?;
+        rows(INDIRECT).find_map(|[_, english, chinese]| {
+            let before = before.strip_suffix(english.strip_suffix(" (os error {count})")?)?;
+            Some(format!("{before}{}", chinese.replace("{1}", number)))
+        })
+    };
+    text.split_inclusive(')').map(|piece| translated(piece).unwrap_or_else(|| piece.to_owned())).collect()
+}
+
 /// The code, the English and the Chinese of each entry.
 fn rows(file: &str) -> impl Iterator<Item = [&str; 3]> {
     file.lines().filter(|it| !it.starts_with('#')).filter_map(|it| Vec::from_iter(it.split(" | ")).try_into().ok())

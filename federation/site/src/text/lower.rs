@@ -10,6 +10,7 @@ use tessera_policy::{
     Defect, IDENTIFIER_VALUE_CHARS_MAX, ISSUER_CHARS_MAX, IdentifierError, IdentifierKind, NumberFault, UnlinkedReason,
 };
 use tessera_storage::engine::EngineError;
+use tessera_storage::pixels::StoreError;
 
 use super::Message;
 
@@ -67,6 +68,9 @@ coded! {
         Self::IssuerLength { chars } => "identity.issuer_characters_1_to"(chars, ISSUER_CHARS_MAX),
         Self::Number { kind, fault } => "identity.invalid_identifier"(kind, fault),
     }
+    StoreError {
+        Self::DiskFull { detail } => "health.disk_full_free_space"(detail),
+    }
     UnlinkedReason {
         Self::Disputed(kind) => "audit.crosswalk_two_identifiers_for"(kind),
         Self::Disagreement { kind, fields } =>
@@ -74,6 +78,7 @@ coded! {
     }
 }
 
+/// The cause has its code only on the thread that made the error.
 impl Coded for LineError {
     fn coded(&self) -> Message {
         Message::entry("imports.line", &[&self.line, &self.cause])

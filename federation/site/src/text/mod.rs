@@ -77,10 +77,12 @@ impl Message {
 
     /// The catalogue's entry `code`, for a text whose format string is in a crate without `message!`.
     pub fn entry(code: &str, parameters: &[&dyn Display]) -> Self {
-        let template = catalogue::template(code).unwrap_or(code);
-        let mut parameters = parameters.iter().map(|it| Self::concatenated(recorder::record(it)));
-        let spans = template.split("{}").flat_map(|it| [Some(Self::plain(it)), parameters.next()]);
-        Self::formatted(template, spans.flatten().collect())
+        Self::filled(catalogue::template(code).unwrap_or(code), parameters)
+    }
+
+    /// Recovers the code of one message that a released format stores in English.
+    pub fn from_stored(text: &str) -> Self {
+        catalogue::parse(text).map_or_else(|| text.into(), |(template, values)| Self::filled(template, &values))
     }
 
     /// The English, for a released `String` field of an error that is returned at once.
@@ -116,11 +118,13 @@ impl Message {
         self.code.is_some() || !self.parameters.is_empty()
     }
 
-    /// Whatever has no code, or one that this release does not know, stays as it is.
+    /// Whatever has no code, or one that this release does not know, stays as it is, except for the operating
+    /// system's errors.
     pub fn chinese(&self) -> String {
         let translated = match &self.code {
             Some(code) => catalogue::chinese(code, &Vec::from_iter(self.parameters.iter().map(Self::chinese))),
-            None => self.is_coded().then(|| self.parameters.iter().map(Self::chinese_part).collect()),
+            None if self.is_coded() => Some(self.parameters.iter().map(Self::chinese_part).collect()),
+            None => Some(catalogue::with_chinese_os_errors(&self.text)),
         };
         translated.unwrap_or_else(|| self.text.clone())
     }
@@ -153,13 +157,20 @@ impl Message {
         Self::concatenated(vec![Self::plain(before), coded, Self::plain(after)])
     }
 
-    /// Gives a text without parameters, or the carried one, its code.
+    /// Gives its code to a text without parameters, the carried one, or a recent cause from `tessera-clinical`.
     fn looked_up(self) -> Self {
         if self.is_coded() {
             return self;
         }
         let carried = CARRIED.with_borrow(|it| it.as_ref().filter(|it| it.text == self.text).cloned());
-        carried.unwrap_or_else(|| Self::formatted(&self.text.clone(), vec![self]))
+        let cause = || tessera_clinical::parts_of_cause(&self.text).map(|it| Self::filled(it.0, &it.1));
+        carried.or_else(cause).unwrap_or_else(|| Self::formatted(&self.text.clone(), vec![self]))
+    }
+
+    fn filled(template: &str, parameters: &[impl Display]) -> Self {
+        let mut parameters = parameters.iter().map(|it| Self::concatenated(recorder::record(it)));
+        let spans = template.split("{}").flat_map(|it| [Some(Self::plain(it)), parameters.next()]);
+        Self::formatted(template, spans.flatten().collect())
     }
 
     fn sequence(parts: Vec<Self>) -> Self {

@@ -8,6 +8,7 @@ use tessera_federation::history::{AuthorFault, Cause, Unread};
 use tessera_federation::retrieve::{Awaited, Failure};
 use tessera_policy::{Defect, Disagreement, IdentifierError, IdentifierKind, NumberFault, UnlinkedReason};
 use tessera_storage::engine::EngineError;
+use tessera_storage::pixels::StoreError;
 
 use super::{Coded, Message};
 use crate::features::consultation::ConsultationError;
@@ -90,6 +91,7 @@ fn errors_of_lower_crates_get_a_code_and_keep_their_english() {
         &IdentifierError::IssuerLength { chars: 99 },
         &IdentifierError::Number { kind, fault: NumberFault::CheckDigit },
         &LineError::new(3, "a"),
+        &StoreError::DiskFull { detail: "a".into() },
         &UnlinkedReason::Disputed(kind),
         &UnlinkedReason::Disagreement { kind, fields: vec![Disagreement::Name, Disagreement::Sex] },
     ];
@@ -109,4 +111,33 @@ fn only_the_text_that_was_carried_last_regains_its_code() {
     let draft = PolicyDocument::Catalogue.validate("\n\u{7}").map_err(DocumentError::InvalidText);
     assert!(Message::of(&draft.unwrap_err()).chinese().starts_with("第 2 行"));
     assert_eq!(Message::of(&error).chinese(), "x: cannot read b");
+}
+
+#[test]
+fn the_nested_causes_of_a_clinical_document_have_codes() {
+    for (rows, chinese) in [
+        ("A,x,CT,\nA,y,CT,", "第 3 行：code 列：编码 A 与第 2 行重复，请修改"),
+        ("{},x,CT,", "第 2 行：code 列：\"{}\" 无效，请填写1 至 "),
+        ("A,x,CT,B", "第 2 行：covers 列：没有编码 \"B\""),
+    ] {
+        let text = format!("code,name,modality,covers,validity_days\n{},30", rows.replace('\n', ",30\n"));
+        let error = tessera_clinical::catalogue::Catalogue::parse(&text).map(drop).unwrap_err();
+        assert_eq!(error.coded().as_str(), error.to_string());
+        assert!(error.coded().chinese().starts_with(chinese), "{}", error.coded().chinese());
+    }
+}
+
+#[test]
+fn stored_notes_and_errors_of_the_operating_system_are_translated() {
+    for (english, chinese) in [
+        (r#"declared "ISO_IR 100", is GB18030"#, r#"声明为 "ISO_IR 100"，实为 GB18030"#),
+        (r#"declared "", read as ISO_IR 192 by assumption"#, r#"声明为 ""，以 ISO_IR 192 读取（推测）"#),
+        (r#"declared "{}", and nothing fits"#, r#"声明为 "{}"，没有匹配的字符集"#),
+        ("and in other ways", "及其他情况"),
+        ("x (y): Connection refused (os error 111); z", "x (y): 连接被拒绝（系统错误 111）; z"),
+        ("Unheard of (os error 999)", "Unheard of (os error 999)"),
+    ] {
+        let message = Message::from_stored(english);
+        assert_eq!((message.as_str(), message.chinese().as_str()), (english, chinese));
+    }
 }

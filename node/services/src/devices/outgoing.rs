@@ -9,7 +9,8 @@ use tessera_dicom::correction::Correction;
 use tessera_dicom::syntax::DEFLATED;
 use tessera_dicom::transcode::{Target, can_transcode};
 use tessera_site::catalogue::{LocalPatient, ObjectRecord};
-use tessera_site::{Site, SiteError};
+use tessera_site::text::Message;
+use tessera_site::{Site, SiteError, message};
 
 use crate::dimse::scu::Outgoing;
 
@@ -96,7 +97,7 @@ impl Outgoing for Stored {
         let is_odd = !self.record.size.is_multiple_of(2);
         let target = match syntax == self.record.receipt.transfer_syntax {
             true => Target::of(syntax).filter(|_| is_odd),
-            false => Some(Target::of(syntax).ok_or_else(|| io::Error::other(format!("cannot convert to {syntax}")))?),
+            false => Some(Target::of(syntax).ok_or_else(|| failure(message!("cannot convert to {syntax}")))?),
         };
         let rewriting = self.export.rewriting.as_ref();
         self.export.access.archive().write_data_set(&self.record, target, rewriting, out)?;
@@ -104,7 +105,12 @@ impl Outgoing for Stored {
     }
 
     fn check(&self) -> io::Result<()> {
-        let ended = |reason| io::Error::other(format!("access to the study has ended: {reason}"));
+        let ended = |reason| failure(message!("access to the study has ended: {reason}"));
         self.export.access.recheck_audited(&self.export.proof).map_err(ended)
     }
+}
+
+/// An error that keeps the message's code.
+fn failure(message: Message) -> io::Error {
+    io::Error::other(anyhow::Error::msg(message))
 }

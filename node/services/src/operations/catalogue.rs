@@ -96,6 +96,7 @@ pub(super) fn read_rows(base64: &str, sheet: Option<&str>, kind: TableKind) -> a
     spreadsheet::read(decode_file(base64, TABLE_BYTES_MAX)?, sheet, kind)
 }
 
+/// Call it on the thread that made the error, or the cause of a [`LineError`] loses its code.
 pub(super) fn invalid_file(error: anyhow::Error) -> Error {
     let whole = tessera_base::say::coded(&error);
     let typed = error.downcast_ref().map(LineError::coded).or(error.downcast_ref().map(spreadsheet::table_message));
@@ -138,7 +139,7 @@ impl CatalogueApi for Operations {
                 false => Ok((accreditation_text(rows, &sites, &catalogue?.value)?, skipped)),
             }
         };
-        let (text, skipped) = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
+        let (text, skipped) = tokio::task::spawn_blocking(move || convert().map_err(invalid_file)).await??;
         let outcome =
             self.propose_policy(PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await?;
         Ok(PolicyOutcome { skipped: Some(skipped), ..outcome })

@@ -106,7 +106,7 @@ impl MappingApi for Operations {
             let (rows, _) = read_rows(&import.file, import.sheet.as_deref(), TableKind::LocalCodes)?;
             code_table(&rows)?.into_iter().map(change).collect()
         };
-        let changes = tokio::task::spawn_blocking(read).await?.map_err(invalid_file)?;
+        let changes = tokio::task::spawn_blocking(move || read().map_err(invalid_file)).await??;
         let count = changes.len() as u64;
         self.answer(self.site.quality.review.map(&self.caller(), site, changes).await).map(|()| count)
     }

@@ -1,5 +1,6 @@
 // Sends files by STOW-RS, one in each request and several at once, and tells what became of each.
 import { csrfHeader, sessionEvents } from '../../api/client';
+import type { Message } from '../../i18n/message';
 import { isZip, listZip, type Source } from './zip';
 
 export type Origin = 'own' | 'outside';
@@ -9,7 +10,7 @@ export interface Result {
   name: string;
   outcome: Outcome;
   /** The node's or the browser's explanation. */
-  detail?: string;
+  detail?: Message;
 }
 
 /** Browsers open six connections to a host, and the page needs one. */
@@ -45,7 +46,7 @@ async function mayBeDicom(content: Blob): Promise<boolean> {
 function post(content: Blob, origin: Origin, onProgress: (fraction: number) => void): Promise<XMLHttpRequest> {
   // Only XMLHttpRequest reports an upload's progress.
   const request = new XMLHttpRequest();
-  request.open('POST', `/dicom-web/studies?origin=${origin}`);
+  request.open('POST', `/dicom-web/studies?origin=${origin}&messages=coded`);
   for (const [name, value] of Object.entries({ 'Content-Type': 'application/dicom', ...csrfHeader() })) request.setRequestHeader(name, value);
   request.upload.onprogress = event => onProgress(event.loaded / event.total);
   request.send(content);
@@ -59,7 +60,8 @@ function outcomeOf(request: XMLHttpRequest): Omit<Result, 'name'> {
   }
   const report = JSON.parse(request.responseText) as Item;
   const item = (report['00081198'] ?? report['0008119A'] ?? report['00081199'])?.Value?.[0] as Item | undefined;
-  const detail = item?.['0040A160']?.Value?.[0] as string | undefined;
+  const coded = item?.['0040A160']?.Value?.[0] as string | undefined;
+  const detail = coded && (JSON.parse(coded) as Message);
   if (request.status === 200) return { outcome: 'stored' };
   if (request.status === 202) return { outcome: 'quarantined', detail };
   const outcome = FAILURES[Number(item?.['00081197']?.Value?.[0])] ?? 'refused';

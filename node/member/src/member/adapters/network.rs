@@ -11,6 +11,7 @@ use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{NodeId, kernel};
+use tessera_federation::net::NetError;
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
@@ -31,6 +32,14 @@ pub struct Network {
     /// Set while this node is a voter.
     core: Mutex<Option<CoreHandle>>,
     faults: Mutex<PeerFaults>,
+}
+
+fn message_of(error: &AskError) -> Message {
+    match error {
+        AskError::Net(NetError::Unreachable(why)) => message!("the peer cannot be reached: {why}"),
+        AskError::Net(NetError::NoReply(why)) => message!("the peer did not respond: {why}"),
+        _ => Message::of(error),
+    }
 }
 
 impl Network {
@@ -76,9 +85,9 @@ impl Network {
 
     /// Records that a member sent what no honest node sends.
     pub fn report_fault(&self, peer: NodeId, what: &dyn Display) {
-        let logged = locked(&self.faults).record(peer, &what.to_string(), now_ms());
+        let logged = locked(&self.faults).record(peer, what, now_ms());
         if let Some(fault) = logged {
-            let (name, times, what) = (self.name_of(&peer), fault.times, fault.what);
+            let (name, times, what) = (self.name_of(&peer), fault.times, fault.what.as_str());
             tracing::warn!(peer = name, node = peer.short(), times, what, "rejected invalid data from a member");
         }
     }
@@ -126,7 +135,7 @@ impl Network {
             let peers = self.peers().map_err(|error| PeerError(error.to_string()))?;
             send(peers).await.map_err(|error| {
                 self.request_failed(peer, &error);
-                PeerError(error.to_string())
+                PeerError(message_of(&error).carried())
             })
         })
     }

@@ -119,7 +119,7 @@ impl RosterApi for Operations {
             );
             Ok((roster.to_text(), skipped))
         };
-        let (text, skipped) = tokio::task::spawn_blocking(convert).await?.map_err(invalid_file)?;
+        let (text, skipped) = tokio::task::spawn_blocking(move || convert().map_err(invalid_file)).await??;
         let name = PolicyDocument::ExpertRoster.name().into();
         let outcome = self.propose_policy(PolicyDraft { name, site, text, note, replaces: None, dry_run }).await?;
         Ok(PolicyOutcome { skipped: Some(skipped), ..outcome })
