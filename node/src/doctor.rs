@@ -141,6 +141,8 @@ async fn examine(home: &Home) -> Vec<Check> {
             checks.extend(
                 status.warning_messages().into_iter().map(|warning| found("node", Finding::Attention, warning)),
             );
+            let delays = status.queues.into_iter().filter_map(|queue| queue.delay);
+            checks.extend(delays.map(|delay| found("delivery", Finding::Attention, delay)));
             status.peers.into_iter().filter(|peer| peer.name != own.join.name).collect()
         }
         Some(Err(why)) => {

@@ -1,6 +1,9 @@
 //! The messages that have not reached other hospitals. Nothing here names a patient.
 
 use serde::{Deserialize, Serialize};
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_site::message;
+use tessera_site::text::Message;
 use utoipa::ToSchema;
 
 use crate::operation::operations;
@@ -59,22 +62,50 @@ pub struct DeliveryQueue {
     /// Of an item that still waits.
     pub last_error: Option<String>,
     #[schema(value_type = Option<crate::message::MessageSchema>)]
-    pub coded_last_error: Option<tessera_site::text::Message>,
+    pub coded_last_error: Option<Message>,
     /// The items that were dropped undelivered. It returns to zero three days after the last one.
     pub expired: u64,
+    /// Set if an attempt has failed, or an item has waited for ten minutes.
+    #[schema(value_type = Option<crate::message::MessageSchema>)]
+    pub delay: Option<Message>,
+}
+
+/// A shorter wait without a failure needs no attention.
+const DELAY_MS_MIN: u64 = 10 * 60_000;
+
+fn delay(name: &str, waiting: usize, oldest_ms: u64, error: Option<&Message>) -> Option<Message> {
+    let waits = message!("{waiting} items wait in the queue {name}, the oldest since {}", rfc3339(oldest_ms));
+    match error {
+        Some(error) => Some(message!("{waits}: {error}")),
+        None => (now_ms().saturating_sub(oldest_ms) >= DELAY_MS_MIN).then_some(waits),
+    }
 }
 
 impl From<tessera_site::delivery::QueueStatus> for DeliveryQueue {
     fn from(it: tessera_site::delivery::QueueStatus) -> Self {
-        let (name, oldest) = (it.name.to_owned(), it.oldest.map(|at| tessera_base::time::rfc3339(at.0)));
+        let (name, oldest) = (it.name.to_owned(), it.oldest.map(|at| rfc3339(at.0)));
         let last_error = it.last_error.clone().map(String::from);
         Self {
             name,
             waiting: it.waiting as u64,
             oldest,
             last_error,
+            delay: it.oldest.and_then(|at| delay(it.name, it.waiting, at.0, it.last_error.as_ref())),
             coded_last_error: it.last_error,
             expired: it.expired,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_or_a_long_wait_is_a_delay() {
+        assert_eq!(delay("sms", 1, now_ms(), None), None);
+        assert!(delay("sms", 2, 0, None).expect("a delay").chinese().starts_with("“短信”队列中有 2 项"));
+        let failed = delay("sms", 1, now_ms(), Some(&"Connection refused (os error 111)".into()));
+        assert!(failed.expect("a delay").chinese().ends_with("：连接被拒绝（系统错误 111）"));
     }
 }

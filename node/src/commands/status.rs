@@ -1,5 +1,7 @@
 //! `tessera status`, in the language of the locale.
 
+use std::time::Duration;
+
 use tessera_api::status::RelayState;
 use tessera_base::say::say;
 use tessera_site::message;
@@ -9,12 +11,26 @@ use super::{allowance, call, harvest, json, off_site};
 use crate::cli;
 use crate::locale::{column, localised, localised_error};
 
+/// The socket of a suspended process still accepts connections.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+
+async fn within<T>(limit: Duration, answer: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    tokio::time::timeout(limit, answer).await.map_err(|_| {
+        anyhow::Error::msg(message!(
+            "the node did not answer within {} s: its process may be suspended or overloaded. Check its log and \
+             restart it",
+            limit.as_secs()
+        ))
+    })?
+}
+
 fn row(label: &str, text: impl Into<Message>) {
     say!("{} {}", column(label, 11), localised(&text.into()));
 }
 
 pub async fn run(options: cli::Status) -> anyhow::Result<()> {
-    let status = call(&options.dir, tessera_api::status::status()).await.map_err(localised_error)?;
+    let answer = call(&options.dir, tessera_api::status::status());
+    let status = within(ANSWER_TIMEOUT, answer).await.map_err(localised_error)?;
     if options.json {
         return json(&status);
     }
@@ -85,4 +101,19 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         row("attention", warning);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_node_that_never_answers_is_an_error() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let socket = directory.path().join("node.sock");
+        let _listener = tokio::net::UnixListener::bind(&socket).expect("a socket");
+        let answer = tessera_api::client::call(&socket, tessera_api::status::status(), |_| {});
+        let error = within(Duration::from_millis(50), answer).await.expect_err("a timeout");
+        assert!(tessera_base::say::coded(&error).chinese().contains("没有响应"), "{error}");
+    }
 }

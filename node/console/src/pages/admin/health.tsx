@@ -21,6 +21,7 @@ export function Health() {
 
 function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries'>; isCurrent: boolean }) {
   const { t, term } = useText();
+  const warnings = [...(status.coded_warnings ?? []), ...(status.queues ?? []).flatMap(it => it.delay ?? [])];
   const facts: [TextKey, string][] = [
     ['node', status.name],
     ['role', term('node', status.role)],
@@ -38,8 +39,8 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
       {status.harvests?.map(({ device, incomplete = [] }) => !!incomplete.length && (
         <Notice key={device} type="warning" title={t('harvestPartial', { device, count: incomplete.length })} lines={[t('harvestDecideAt')]} />
       ))}
-      {status.warnings.length
-        ? <Notice type="warning" title={t('warnings')} lines={status.coded_warnings} />
+      {warnings.length
+        ? <Notice type="warning" title={t('warnings')} lines={warnings} />
         : isCurrent && <Notice type="success" title={t('healthy')} />}
       <Tiles
         figures={[
