@@ -77,7 +77,7 @@ impl Operations {
             };
             message!(
                 "messages to {} are undelivered, and are retried: {why}",
-                joined(sites.iter().take(NAMED_MAX), ", ")
+                joined(sites.iter().take(NAMED_MAX), ", ") + if sites.len() > NAMED_MAX { ", …" } else { "" }
             )
         }));
         warnings.extend(self.delivery_queues()?.iter().filter(|it| it.expired > 0).map(|it| {

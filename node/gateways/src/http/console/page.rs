@@ -74,12 +74,18 @@ fn section(title: &str, note: &str, content: &str) -> String {
     format!("<section><h2>{title}</h2>{note}{content}</section>")
 }
 
+/// Counts the items beyond a list's limit.
+fn omitted(total: usize, limit: usize) -> String {
+    if total > limit { format!("<p class=\"quiet\">and {} more</p>", total - limit) } else { String::new() }
+}
+
 fn node(status: &StatusDone) -> String {
     let warnings: String =
         status.warnings.iter().take(WARNINGS_MAX).map(|warning| format!("<li>{}</li>", escape(warning))).collect();
+    let more = omitted(status.warnings.len(), WARNINGS_MAX);
     let warnings = match warnings.is_empty() {
         true => String::new(),
-        false => format!("<div class=\"notice\"><strong>Needs attention</strong><ul>{warnings}</ul></div>"),
+        false => format!("<div class=\"notice\"><strong>Needs attention</strong><ul>{warnings}</ul>{more}</div>"),
     };
     let (own, counted) = match status.role == NodeRole::Observer {
         true => (String::new(), volumes(status)),
@@ -180,8 +186,7 @@ fn peers(status: &StatusDone) -> String {
     let mut sorted: Vec<&PeerShown> = status.peers.iter().collect();
     sorted.sort_by(|a, b| a.name.cmp(&b.name));
     let rows = table(&COLUMNS, sorted.into_iter().take(PEERS_MAX).map(|other| peer(other, &status.name)));
-    let more = status.peers.len().saturating_sub(PEERS_MAX);
-    let more = if more == 0 { String::new() } else { format!("<p class=\"quiet\">and {more} more</p>") };
+    let more = omitted(status.peers.len(), PEERS_MAX);
     section("Federation nodes", "", &format!("{rows}{more}"))
 }
 
@@ -296,6 +301,12 @@ mod tests {
         for page in pages {
             assert!(!page.contains("<img") && page.contains("&lt;img"), "{page}");
         }
+    }
+
+    #[test]
+    fn warnings_beyond_the_limit_are_counted() {
+        let status = StatusDone { warnings: vec!["full".into(); WARNINGS_MAX + 3], ..Default::default() };
+        assert!(node(&status).contains("and 3 more"));
     }
 
     #[test]

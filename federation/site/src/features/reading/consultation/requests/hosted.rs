@@ -154,12 +154,7 @@ impl Requests {
         }
         let mut request = self.request_for(study, requester, &NewCase::default())?;
         request.hosting = Some((entry.provider.parse()?, entry.mode));
-        let history = self.laboratory.orders.reasons_for(study)?;
-        request.material.text = history.chars().take(super::HISTORY_CHARS_MAX).collect();
-        if request.material.text != history {
-            request.material.text.pop();
-            request.material.text.push('…');
-        }
+        request.material.text = super::shortened_history(self.laboratory.orders.reasons_for(study)?);
         self.open(None, request, &[], Vec::new(), self.cases.hosted_results(study)?).map(drop)
     }
 }

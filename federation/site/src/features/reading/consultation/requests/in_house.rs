@@ -7,7 +7,7 @@ use tessera_clinical::consultation::hosting::Mode;
 use tessera_clinical::consultation::routing::{Merits, Obstacle, may_sign};
 use tessera_clinical::consultation::{Duty, Service};
 
-use super::{HISTORY_CHARS_MAX, NewCase, Requests};
+use super::{NewCase, Requests, shortened_history};
 use crate::features::consultation::wire::{Event, Offer, Person, Request};
 use crate::features::consultation::{Case, CaseState, ConsultationError, Phase, Remark, Step, invalid};
 use crate::{Caller, Result, SiteError, catalogue};
@@ -46,11 +46,7 @@ impl Requests {
         request.hosting = Some((caller.site.clone(), Mode::Whole));
         let mut events = vec![Remark::Doubt.event()];
         if !self.cases.is_in_doubt(uid)? {
-            let history = self.laboratory.orders.reasons_for(&study)?;
-            request.material.text = history.chars().take(HISTORY_CHARS_MAX - 1).collect();
-            if request.material.text != history {
-                request.material.text.push('…');
-            }
+            request.material.text = shortened_history(self.laboratory.orders.reasons_for(&study)?);
             events = self.cases.hosted_results(&study)?;
         }
         events.push(Event::Assigned(Box::new(self.offer_to_requester(&request)?)));

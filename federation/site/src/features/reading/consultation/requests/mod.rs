@@ -42,7 +42,7 @@ use crate::store::Store;
 use crate::{Caller, InputError, Result, SiteConfig, SiteError, message};
 
 const QUESTION_CHARS_MAX: usize = 2_000;
-pub(super) const HISTORY_CHARS_MAX: usize = 4_000;
+const HISTORY_CHARS_MAX: usize = 4_000;
 const LABEL_CHARS_MAX: usize = 64;
 pub(super) const PRIORS_MAX: usize = 15;
 const PANEL_MAX: usize = 5;
@@ -157,8 +157,7 @@ impl Requests {
         request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;
         request.material = self.material(caller, &study, (&request, None), &new.material, &mut grounds).await?;
         if request.material.text.is_empty() {
-            let history = self.laboratory.orders.reasons_for(&study)?;
-            request.material.text = history.chars().take(HISTORY_CHARS_MAX).collect();
+            request.material.text = shortened_history(self.laboratory.orders.reasons_for(&study)?);
         }
         self.check_sensitivity(&study, request.agreement)?;
         let remark = if new.confirms_patient { Remark::Confirmed(&requester.name) } else { Remark::Doubt };
@@ -396,5 +395,26 @@ impl Requests {
                 Ok(Some(Event::Supplemented(material, due)))
             })
             .await
+    }
+}
+
+/// The clinical history from a study's orders, with an ellipsis if it does not fit a request.
+fn shortened_history(history: String) -> String {
+    match history.chars().count() > HISTORY_CHARS_MAX {
+        true => history.chars().take(HISTORY_CHARS_MAX - 1).chain(['…']).collect(),
+        false => history,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_shortened_history_ends_in_an_ellipsis() {
+        for (length, last) in [(HISTORY_CHARS_MAX, '咳'), (HISTORY_CHARS_MAX + 1, '…')] {
+            let text = shortened_history("咳".repeat(length));
+            assert_eq!((text.chars().count(), text.chars().last()), (HISTORY_CHARS_MAX, Some(last)));
+        }
     }
 }
