@@ -79,8 +79,13 @@ async function doubtAndResolve(desk, phone) {
 
 async function move(nurse, phone) {
   const viewer = await view(nurse);
+  const [entries, lookups] = [nurse.locator('.timeline > li'), []];
+  const listed = await entries.count();
+  nurse.on('request', it => it.url().endsWith('/patients/history') && lookups.push(it));
   atHolder('identity', 'move', study, '--patient-id', 'A-300', '--reason', '选错患者');
   await covered(viewer, /已改归其他患者/);
+  await see(nurse, '以下检查已从本列表移除');
+  assert.deepEqual([await entries.count(), lookups.length], [listed - 1, 0]);
   await viewer.close();
   await see(phone, '医院已更正或停止提供本次检查');
   assert.equal(await phone.getByText('张试一').count(), 0);
@@ -104,7 +109,7 @@ async function corrections() {
   await enter(phone);
   await see(phone, FINDING);
   await withdrawReport(nurse, doctor, phone);
-  await doubtAndResolve(nurse, phone);
+  await doubtAndResolve(await nurse.context().newPage(), phone);
   await move(nurse, phone);
   await readTrail(nurse);
 }

@@ -84,6 +84,21 @@ async function correct(page) {
   }
 }
 
+/** The referral is moved to the second page. */
+async function returnToLongList(page) {
+  await page.route(/patient-referrals\/search\/pages/, route => {
+    const [url, cursor] = route.request().url().split('?cursor=');
+    return cursor ? route.continue({ url }) : route.fulfill({ json: { items: [], next: 'second', truncated: false } });
+  });
+  await go(page, 'Referrals');
+  await button(page, 'Load more').click();
+  const link = page.getByRole('table').getByRole('link').first();
+  await link.click();
+  await see(page, ADVICE);
+  await page.goBack();
+  await link.waitFor();
+}
+
 async function referral() {
   const township = await signIn('doctor', 'zh-CN');
   await refer(township);
@@ -91,6 +106,7 @@ async function referral() {
   await receive(county);
   await correct(county);
   await leave(county);
+  await returnToLongList(county);
   await see(township, ADVICE);
   await see(township, `${NEXT_WEEK} 09:30`);
   await driver.captureBoth(township, 'referral');

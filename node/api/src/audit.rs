@@ -73,6 +73,9 @@ pub struct Disclosure {
     /// The rules that allowed it, as `LEVEL/ID`.
     pub rules: Vec<String>,
     pub policies: Vec<PolicyUsed>,
+    /// How many rows before this one, on any page, are otherwise identical. Absent if there is none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repeat: Option<u32>,
 }
 
 /// The result of recomputing the hash chain. An altered or missing record is an error instead.

@@ -1,6 +1,6 @@
 //! The lists that grow for years, which the site reads a page at a time.
 
-use crate::access::BreakGlassCase;
+use crate::access::{BreakGlassCase, OfferedStudy, RestrictedQuery};
 use crate::algorithms::AlgorithmJob;
 use crate::merges::{MergeSearch, PatientMerge};
 use crate::operation::operations;
@@ -26,6 +26,10 @@ operations! {
         /// This site's referrals in both directions, the most pressing first.
         #[http(Post "/patient-referrals/search/pages", Readings)]
         async fn referral_pages(body: ReferralSearch, window: Window) -> Page<ReferralSummary>;
+
+        /// Ask one holder for the patient's restricted studies, newest first. Before protocol 4, the list ends at 100.
+        #[http(Post "/patients/restricted-studies/pages", Images)]
+        async fn restricted_pages(body: RestrictedQuery, window: Window) -> Page<OfferedStudy>;
 
         /// The 200 studies that were checked last, or all of one `date` (YYYY-MM-DD). The newest check comes first.
         ///

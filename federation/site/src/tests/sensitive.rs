@@ -1,15 +1,17 @@
 //! What the ledger, other sites and the holder's own users see of a sensitive study.
 
+use std::sync::Arc;
+
 use tessera_policy::VisibilityClass::{self, ExistenceOnly, Hidden, Open};
 use tessera_policy::{Purpose, SensitiveMark, Uid};
 
 use super::harness::{A, B, STUDY, World, error_code, image, image_of, ok, patient, ready, treatment_at_b};
 use crate::catalogue::Description;
 use crate::features::consent::GrantScope;
-use crate::features::disclosure::Claim;
+use crate::features::disclosure::{Claim, FetchStudy};
 use crate::features::sensitivity::{Class, Rule};
 use crate::patient_keys::Priority;
-use crate::store::Prefix;
+use crate::store::{Paging, Prefix};
 
 fn set(world: &World, visibility: VisibilityClass) {
     let class = Some(Class { visibility, ..Class::default() });
@@ -166,6 +168,56 @@ fn a_holder_describes_a_concealed_study_only_to_whom_the_patient_allows() {
     let (named, caller) = (GrantScope { study: Uid::parse(STUDY).ok(), ..treatment_at_b() }, world[A].caller());
     world.while_committing(world[A].consent.consents.record_form(&caller, &id, named, "F-1")).expect("recorded");
     assert_eq!(offered(&world), 1);
+}
+
+/// The studies on all pages, and whether the list is truncated.
+fn all_offered(world: &World, limit: usize) -> (Vec<String>, bool) {
+    let (retrieval, id) = (&world[B].disclosure.retrieval, patient(1).reveal_command_form());
+    let (caller, mut all, mut paging) = (world[B].physician(), Vec::new(), Paging::new(None, limit));
+    loop {
+        let (page, is_cut) =
+            ok(retrieval.restricted_page(&caller, &id, world[A].site_id(), Purpose::Treatment, paging));
+        all.extend(page.items.iter().map(|it| it.study.study_uid.to_string()));
+        paging.after = page.next;
+        if page.next.is_none() {
+            return (all, is_cut);
+        }
+    }
+}
+
+#[test]
+fn restricted_studies_beyond_one_answer_are_listed_and_fetched_under_protocol_4() {
+    let world = World::with_study();
+    // The first answer ends within one day's studies.
+    let recent = (100..202).map(|number| (format!("1.3.{number}"), "20200101", ExistenceOnly));
+    let old = [("1.3.1".to_owned(), "20100101", ExistenceOnly), ("1.3.2".to_owned(), "20000101", Hidden)];
+    for (uid, date, visibility) in recent.chain(old) {
+        world[A].store_quiet(Description { study_date: date.into(), ..image(&uid, 1) });
+        let class = Some(Class { visibility, ..Class::default() });
+        ok(world[A].access.sensitivity.set_override(&world[A].caller(), &uid, class, "the patient asked"));
+    }
+    settle(&world);
+    world.grant(A, &patient(1));
+    let fetch = |study: &str| {
+        let (node, patient) = (&world[B], patient(1).reveal_command_form());
+        let request = FetchStudy { patient, study: study.into(), purpose: Purpose::Treatment, holder: None };
+        let lock = ready(node.base.catalogue.lock_study(study));
+        ready(node.disclosure.retrieval.fetch(&node.physician(), &request, Arc::new(drop), &lock)).map(|it| it.objects)
+    };
+    let (newest, is_cut) = all_offered(&world, 50);
+    assert_eq!((newest.len(), is_cut), (100, true));
+    let refusal = format!("{:?}", fetch("1.3.1"));
+    assert!(refusal.contains("older ones need protocol 4"), "{refusal}");
+
+    world.activate_protocol_3();
+    world.activate_protocol(4);
+    for limit in [50, 500] {
+        let (all, is_cut) = all_offered(&world, limit);
+        assert_eq!((all.len(), is_cut), (103, false));
+        assert_eq!((&all[..100], all[102].as_str()), (&newest[..], "1.3.1"));
+    }
+    assert_eq!(fetch("1.3.1").expect("the oldest study"), 1);
+    assert_eq!(fetch("1.3.2").expect_err("a hidden study").code(), "disclosure.study_not_found");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 // Tables, and lists that the API returns page by page.
-import { useInfiniteQuery } from '@tanstack/react-query';
+import { hashKey, type QueryClient, useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
 import { Button, Table, type TableProps } from 'antd';
-import type { ReactNode } from 'react';
+import { type ReactNode, useEffect } from 'react';
 import { type TextKey, useText } from '../i18n';
 import { Failure, Notice } from './feedback';
 
@@ -61,6 +61,21 @@ function distinctRows<Row>(pages: Page<Row>[] = [], keyOf: (row: Row) => string 
   return [...new Map(keyed.map(([row, key]) => [key, row])).values()];
 }
 
+const REMEMBERED_LISTS_MAX = 20;
+const pageCounts = new WeakMap<QueryClient, [list: string, count: number][]>();
+
+/** The most pages of this list that the user has loaded. Rows are not kept once a list is left, so they are read again. */
+function useRememberedCount(list: string, loaded: number): number {
+  const client = useQueryClient();
+  const remembered = pageCounts.get(client)?.find(([it]) => it === list)?.[1] ?? 1;
+  useEffect(() => {
+    if (loaded <= remembered) return;
+    const others = (pageCounts.get(client) ?? []).filter(([it]) => it !== list);
+    pageCounts.set(client, [[list, loaded], ...others.slice(0, REMEMBERED_LISTS_MAX - 1)]);
+  }, [client, list, loaded, remembered]);
+  return remembered;
+}
+
 export function usePages<Row>(
   queryKey: unknown[],
   read: (params: { query: { cursor?: string } }) => Promise<Page<Row>>,
@@ -73,6 +88,12 @@ export function usePages<Row>(
     initialPageParam: undefined as string | undefined,
     getNextPageParam: page => page.next,
   });
+  const [list, loaded] = [hashKey(queryKey), query.data?.pages.length ?? 0];
+  const isShort = loaded < useRememberedCount(list, loaded) && query.hasNextPage;
+  const isDue = isShort && query.isSuccess && !query.isFetching && options?.enabled !== false;
+  useEffect(() => {
+    if (isDue) void query.fetchNextPage({ cancelRefetch: false });
+  }, [isDue, list, loaded]);
   return { query, rows: distinctRows(query.data?.pages) };
 }
 

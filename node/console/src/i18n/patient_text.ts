@@ -17,6 +17,8 @@ export const PATIENT_TEXT = {
   previewedStudy: ['Report and images', '报告与图像'],
   previewStudy: ['Show', '查看'],
   previewShown: ['Shown', '正在查看'],
+  studiesMoved: ['Removed from this history after a correction of patient identity:', '患者身份已更正，以下检查已从本列表移除：'],
+  refreshHistory: ['Refresh the history', '刷新检查列表'],
   previewAgain: ['Open it again', '重新调阅'],
   previewNextSteps: ['Continue to open', '继续调阅'],
   thumbnailOf: ['Thumbnail: {name}', '缩略图：{name}'],

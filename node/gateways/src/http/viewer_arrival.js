@@ -113,6 +113,8 @@ function tesseraWatchStudies() {
   const TIMEOUT_MS = 15_000;
   const [cover, banner, studies, left] = [tesseraCover(), tesseraArrivalBanner(), new Map(), new Map()];
   let [address, isSignedOut, isInUse] = [new URL(window.location.href), false, false];
+  // The console's open histories listen (closures.ts).
+  const closures = new BroadcastChannel('tessera-closures');
   const isNotFound = () => window.location.pathname.startsWith('/notfound');
 
   /** The studies in the address. OHIF drops them when it cannot open one. */
@@ -145,6 +147,7 @@ function tesseraWatchStudies() {
     const answer = await fetch(path, { headers, signal: abort.signal }).catch(() => null);
     const status = answer?.ok ? await answer.json().catch(() => null) : null;
     if (status || answer?.status === 401) isSignedOut = !status;
+    if (study.stamp && status?.reason) closures.postMessage({ study: uid, reason: status.reason });
     // An incomplete study loses its mark only by becoming complete.
     const isIncomplete = ['arriving', 'interrupted'].includes(study.state);
     if (isClosed) study.reason = status?.reason ?? study.reason;

@@ -1,5 +1,7 @@
 //! Searching and exporting the audit trail and the site's disclosures.
 
+use std::collections::BTreeMap;
+
 use tessera_api::audit::{AuditApi, AuditEntry, AuditQuery, AuditVerification, Disclosure};
 use tessera_api::paging::{Page, Paging};
 use tessera_api::{Error, Kind, Result};
@@ -39,7 +41,7 @@ impl AuditApi for Context {
 
     async fn search_disclosures(&self, paging: Paging, query: AuditQuery) -> Result<Page<Disclosure>> {
         let (found, has_more) = disclosures(self, query, Action::AuditSearch, paging.items_needed() as usize).await?;
-        Ok(paging.page(found, has_more))
+        Ok(paging.page(with_repeats(found), has_more))
     }
 }
 
@@ -143,12 +145,51 @@ async fn disclosures(
         basis: it.grounds.as_ref().map(|grounds| grounds.kind().as_str()),
         rules: it.grounds.iter().flat_map(|it| &it.basis).map(|it| format!("{}/{}", it.level, it.rule)).collect(),
         policies: it.grounds.map(|grounds| policies_used(&grounds.versions)).unwrap_or_default(),
+        repeat: None,
     });
     Ok((shown.collect(), is_truncated))
+}
+
+/// Numbers identical disclosures, so that a client can tell them from one row that two pages both have.
+fn with_repeats(mut rows: Vec<Disclosure>) -> Vec<Disclosure> {
+    let mut counts = BTreeMap::new();
+    for row in &mut rows {
+        let earlier = counts.entry(serde_json::json!(row).to_string()).or_insert(0);
+        row.repeat = (*earlier > 0).then_some(*earlier);
+        *earlier += 1;
+    }
+    rows
 }
 
 /// The trail has no names, so a search for one would wrongly answer that nobody saw the patient.
 fn looks_like_name(text: &str) -> bool {
     let is_id_character = |it: char| it.is_ascii_digit() || matches!(it, '０'..='９' | ':' | '：');
     !text.contains(is_id_character) && text.trim().contains(|it: char| !it.is_ascii() || it == ' ' || it == '^')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn identical_disclosures_differ_across_a_page_boundary() {
+        let row = |user: &str| Disclosure {
+            time: "2026-01-01T08:00:00Z".into(),
+            study: "2.25.1".into(),
+            patient: Vec::new(),
+            requester: "hospital-b".into(),
+            requester_name: String::new(),
+            user: user.into(),
+            role: "physician",
+            title: None,
+            purpose: "treatment",
+            basis: None,
+            rules: Vec::new(),
+            policies: Vec::new(),
+            repeat: None,
+        };
+        let rows = with_repeats(["li", "li", "wu", "li"].map(row).into());
+        let second = Paging { cursor: Some(1), limit: 3 }.page(rows, false);
+        assert_eq!(Vec::from_iter(second.items.iter().map(|it| it.repeat)), [Some(1), None, Some(2)]);
+    }
 }

@@ -1,6 +1,6 @@
 //! Pages of the lists that grow for years.
 
-use tessera_api::access::BreakGlassCase;
+use tessera_api::access::{BreakGlassCase, OfferedStudy, RestrictedQuery};
 use tessera_api::algorithms::AlgorithmJob;
 use tessera_api::lists::ListApi;
 use tessera_api::merges::{MergeSearch, PatientMerge};
@@ -45,6 +45,11 @@ impl ListApi for Context {
         let undelivered = service.undelivered()?;
         let items = found.items.iter().map(|it| self.operations.referral_summary(it, undelivered.get(&it.id())));
         Ok(page(items, found.next))
+    }
+
+    async fn restricted_pages(&self, body: RestrictedQuery, window: Window) -> Result<Page<OfferedStudy>> {
+        let (found, truncated) = self.operations.restricted_page(body, paging(&window)?).await?;
+        Ok(Page { truncated, ..page(found.items.into_iter().map(OfferedStudy::from), found.next) })
     }
 
     async fn quality_pages(

@@ -8,11 +8,13 @@ use tessera_api::progress::{Progress, Reporter};
 use tessera_api::transfers::{FetchApi, FetchCall, FetchDone};
 use tessera_api::{Error, Result};
 use tessera_archive::export::export;
+use tessera_federation::wire::v2;
 use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::disclosure::{FetchStudy, Fetched};
 use tessera_site::features::transfers::{Attempted, Phase, Record, Snapshot, Source, Submitted, TransferError};
+use tessera_site::store::{Page, Paging};
 use tessera_site::{Caller, message};
 
 use super::{InvalidField, Operations, parse_field, parse_purpose};
@@ -50,6 +52,16 @@ impl FetchApi for Operations {
 }
 
 impl Operations {
+    pub(crate) async fn restricted_page(
+        &self,
+        query: RestrictedQuery,
+        paging: Paging,
+    ) -> Result<(Page<v2::OfferedStudy>, bool)> {
+        let (holder, purpose) = (parse_field("holder", &query.holder)?, parse_field("purpose", &query.purpose)?);
+        let (caller, patient) = (self.caller(), self.patient(&query.patient));
+        self.answer(self.site.disclosure.retrieval.restricted_page(&caller, &patient, holder, purpose, paging).await)
+    }
+
     fn progress_of(&self, transfer: &Snapshot) -> Progress {
         let counts = transfer.record.counts;
         let stage = match (transfer.phase, &transfer.record.holder) {

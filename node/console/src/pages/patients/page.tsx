@@ -12,8 +12,9 @@ import { BreakGlassDialog, type Step } from '../break_glass/dialog';
 import { Decisions } from '../recognition/decision';
 import { OrderCheck } from '../recognition/order_check';
 import { type Orders, useOrders } from '../recognition/orders';
-import { type Care, CareContext } from './care';
+import { type Care, CareContext, useCare } from './care';
 import { EncounterStatement, OpenEncounter } from './encounter';
+import { MovedStudies, useMovedStudies } from './moved';
 import './page.css';
 import { PatientBanner } from './person';
 import { StudyPreview } from './preview';
@@ -54,12 +55,16 @@ function CareProvider(props: Props) {
   const [reliesOnConsent, setReliesOnConsent] = useState(false);
   const [emergency, setEmergency] = useState<Step>();
   const queryKey = ['history', visit, patient];
-  const query = useQuery({ queryKey, queryFn: () => call(api.POST('/patients/history', { body: { patient } })) });
+  const query = useQuery({
+    queryKey,
+    queryFn: async () => ({ readAt: performance.now(), ...(await call(api.POST('/patients/history', { body: { patient } }))) }),
+  });
+  const moved = useMovedStudies(query.data?.studies ?? [], query.data?.readAt ?? 0);
   const care: Care = {
     patient,
     visit,
     isLaunch,
-    studies: query.data?.studies ?? [],
+    studies: query.data?.studies.filter(it => !moved.includes(it)) ?? [],
     purpose,
     setPurpose,
     hasEncounterAccess: isTreating && !!query.data?.encounter_access,
@@ -73,7 +78,7 @@ function CareProvider(props: Props) {
   usePreloadedViewer();
   return (
     <CareContext value={care}>
-      <Workbench {...props} query={query} onEncounterClosed={() => client.resetQueries({ queryKey })} />
+      <Workbench {...props} query={query} moved={moved} onEncounterClosed={() => client.resetQueries({ queryKey })} />
       {emergency && <BreakGlassDialog first={emergency} onClose={() => setEmergency(undefined)} />}
     </CareContext>
   );
@@ -102,16 +107,18 @@ function useShownStudy(studies: Study[], { prompts, answers, isLoading, setPromp
   };
 }
 
-function Workbench(props: Props & { query: UseQueryResult<History>; onEncounterClosed: () => unknown }) {
+function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study[]; onEncounterClosed: () => unknown }) {
   const { patient, orders: given = [], prompts: linked = [], query, onEncounterClosed } = props;
   const { may } = useAbilities();
   const history = query.data;
+  // The preview stays on a study that has moved, to show its warning.
+  const { studies } = useCare();
   const orders = useOrders(given.length ? given : history?.unchecked_orders ?? [], given.length || linked.length ? linked : history?.prompts ?? []);
   const { choose, ...showing } = useShownStudy(asOffered(history?.studies ?? [], orders.prompts), orders, props.study);
   const { study, persons } = showing.preview;
   const statements = [
     ...persons.map(person => ({ siteName: study?.site_name ?? '', person })),
-    ...(history?.studies ?? []).flatMap(({ site_name, person }) => (person ? [{ siteName: site_name, person }] : [])),
+    ...studies.flatMap(({ site_name, person }) => (person ? [{ siteName: site_name, person }] : [])),
   ];
   const decided = orders.prompts.flatMap(it => it.decision ?? []);
   const listed = history?.decisions?.filter(({ id }) => !decided.some(it => it.id === id)) ?? [];
@@ -128,7 +135,8 @@ function Workbench(props: Props & { query: UseQueryResult<History>; onEncounterC
         <div className="stack">
           {query.error ? <LookupFailure error={query.error} retry={query.refetch} /> : !history && <Waiting />}
           {study && <StudyPreview key={study.record} study={study} preview={showing.preview} onShow={choose} />}
-          {history && <Timeline history={history} />}
+          <MovedStudies studies={props.moved} onRefresh={query.refetch} />
+          {history && <Timeline history={{ ...history, studies }} />}
           <Decisions decisions={[...decided, ...listed].sort((one, other) => other.time.localeCompare(one.time))} />
         </div>
       </div>

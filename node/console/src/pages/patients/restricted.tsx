@@ -1,5 +1,4 @@
 // Asks one hospital for the studies that the timeline does not describe.
-import { useQuery } from '@tanstack/react-query';
 import { Spin } from 'antd';
 import { useState } from 'react';
 import { api, call } from '../../api/client';
@@ -7,6 +6,7 @@ import { useSites } from '../../api/sites';
 import { Notice } from '../../components/feedback';
 import { ActionForm, Dialog } from '../../components/form';
 import { OtherSiteField } from '../../components/site_field';
+import { PageControls, usePages } from '../../components/table';
 import { formatDate, formatModalities } from '../../format';
 import { useText } from '../../i18n';
 import { useCare } from './care';
@@ -33,10 +33,11 @@ export function RestrictedStudies({ holder: given, onClose }: { holder?: string;
 
 function Answer({ site, siteName }: { site: string; siteName: string }) {
   const { t } = useText();
-  const { patient, purpose } = useCare();
+  const { patient, purpose, visit } = useCare();
   const [target, setTarget] = useState<Target>();
   const body = { patient, holder: site, purpose };
-  const query = useQuery({ queryKey: ['restricted', body], queryFn: () => call(api.POST('/patients/restricted-studies', { body })) });
+  const pages = usePages(['restricted', visit, site, purpose], params => call(api.POST('/patients/restricted-studies/pages', { params, body })));
+  const { query, rows } = pages;
   // A new purpose asks again by itself.
   const retry = (chosen: string) => chosen === purpose && void query.refetch();
 
@@ -47,9 +48,8 @@ function Answer({ site, siteName }: { site: string; siteName: string }) {
   return (
     <div className="stack">
       {query.isFetching && <Spin />}
-      {query.data?.some(it => it.truncated) && <Notice type="warning" title={t('offersCut', { count: query.data.length, site: siteName })} />}
       {query.error ? <Refusal error={query.error} source={{ site, siteName, isRestricted: true }} retry={retry} />
-        : query.data?.length ? <OfferedStudies studies={query.data} onOpen={open} />
+        : rows.length ? <OfferedStudies studies={rows} onOpen={open} />
         : query.data && (
           <>
             <Notice type="warning" title={t('nothingOffered', { site: siteName })} lines={[t('ownConsentNeeded')]} />
@@ -57,6 +57,7 @@ function Answer({ site, siteName }: { site: string; siteName: string }) {
             <LastResort site={site} siteName={siteName} retry={() => retry(purpose)} />
           </>
         )}
+      {!query.error && <PageControls pages={pages} whyTruncated={t('offersCut', { count: rows.length, site: siteName })} />}
       {target && <Opening targets={[target]} onClose={() => setTarget(undefined)} />}
     </div>
   );

@@ -49,6 +49,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [printing, setPrinting] = useState<Study>();
   const [teaching, setTeaching] = useState<Study>();
   const [saving, setSaving] = useState<Study>();
+  const [reading, setReading] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
   const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
@@ -65,7 +66,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
     return (
       <>
         {may('consultations') && study.here && isUsable(study) && action('requestConsultation', () => setConsulting(study))}
-        <ReportActions study={study} />
+        <ReportActions study={study} onRead={() => setReading(study)} />
         {!isLaunch && recentOwn.includes(study) && <AlgorithmAction study={study.study_uid} />}
         {may('readings') && may('grading') && !isLaunch && study.here && isUsable(study) && <WriteReport study={study.study_uid} />}
         {!!destinations.length && action('sendToPacs', () => setSending(study))}
@@ -114,6 +115,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
       )}
       {mayOpen && !isLaunch && <div><Button type="link" size="small" onClick={() => setAsking({})}>{t('askDirectly')}</Button></div>}
       {opening && <Opening targets={opening.map(targetOf)} onClose={close} />}
+      {reading && <PatientReports target={targetOf(reading)} onClose={() => setReading(undefined)} />}
       {sending && <Sending target={targetOf(sending)} destinations={destinations} onClose={() => setSending(undefined)} />}
       {printing && <FilmSheets study={printing} onClose={() => setPrinting(undefined)} />}
       {teaching && <AddToTeaching study={teaching.study_uid} care={{ patient, purpose }} onClose={() => setTeaching(undefined)} />}
@@ -135,19 +137,18 @@ function FilmAction({ study }: { study: Study }): ReactNode {
   );
 }
 
-function ReportActions({ study }: { study: Study }) {
+function ReportActions({ study, onRead }: { study: Study; onRead: () => void }) {
   const target = useTargets()(study);
   const mayAttach = useAbilities().may('reports') && study.here;
-  const [step, setStep] = useState<'read' | 'attach'>();
+  const [isAttaching, setAttaching] = useState(false);
   const [isAttached, setAttached] = useState(false);
-  const close = () => setStep(undefined);
+  const close = () => setAttaching(false);
   const title = [formatName(study.patient_name ?? ''), target.title, study.description].filter(Boolean).join(' · ');
   return (
     <>
-      {mayAttach && <Action label="attachReport" onClick={() => setStep('attach')} />}
-      {(isAttached || hasReport(study)) && <Action label="report" onClick={() => setStep('read')} />}
-      {step === 'read' && <PatientReports target={target} onClose={close} />}
-      {step === 'attach' && <AttachDialog study={study.study_uid} title={title} onAttached={() => setAttached(true)} onClose={close} />}
+      {mayAttach && <Action label="attachReport" onClick={() => setAttaching(true)} />}
+      {(isAttached || hasReport(study)) && <Action label="report" onClick={onRead} />}
+      {isAttaching && <AttachDialog study={study.study_uid} title={title} onAttached={() => setAttached(true)} onClose={close} />}
     </>
   );
 }

@@ -4,6 +4,7 @@ import { Button, Spin, Tag } from 'antd';
 import { type ReactNode, useEffect, useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema, sessionEvents } from '../../api/client';
+import { announceClosure } from '../../api/closures';
 import { Failure, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, TextField } from '../../components/form';
 import { ReportText } from '../../components/report_text';
@@ -40,7 +41,9 @@ export function useClosure(study: string, stamp: string | null | undefined, atte
       if (answer.status === 401) sessionEvents.dispatchEvent(new Event('stale'));
       if (answer.status === 403) return 'restricted';
       if (!answer.ok) throw new Error(`HTTP ${answer.status}`);
-      return ((await answer.json()) as { reason?: string }).reason ?? client.getQueryData<string>(queryKey) ?? null;
+      const { reason } = (await answer.json()) as { reason?: string };
+      if (reason) announceClosure({ study, reason });
+      return reason ?? client.getQueryData<string>(queryKey) ?? null;
     },
     // The holder's recall may yet explain what the ledger has closed.
     enabled: ({ state }) => !!stamp && !isLocked && (!state.data || ['revised', 'withdrawn', 'revoked'].includes(state.data)),

@@ -5,17 +5,20 @@
 use std::sync::Arc;
 
 use tessera_consensus::{NodeId, SiteId};
-use tessera_federation::ledger_site;
+use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{
-    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, OfferedStudy, SiteReply, SiteRequest,
+    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, Message, OfferedStudy, SiteReply, SiteRequest,
 };
+use tessera_federation::{MessageId, ledger_site};
 use tessera_policy::{Identifier, Purpose, Reason, ReasonCode, UserAssertion};
 
+use super::wire::{OLDER_STUDIES, OlderStudies};
 use crate::Result;
 use crate::features::patients::PatientInput;
 use crate::features::provenance::DisclosureError;
 use crate::ledger::Ledger;
 use crate::ports::{PeerError, Peers};
+use crate::store::Cursor;
 
 pub(crate) struct Question {
     pub holder: SiteId,
@@ -30,6 +33,14 @@ pub struct DirectLookups {
     pub(crate) input: Arc<PatientInput>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) peers: Arc<dyn Peers>,
+}
+
+fn request(lookup: DirectLookup, after: Option<Cursor>) -> SiteRequest {
+    let Some(after) = after else { return SiteRequest::Lookup(lookup) };
+    let (from, to) = (ledger_site(lookup.user.site()), lookup.holder.clone());
+    let body = OlderStudies { after: (after.position(), after.tiebreak()), lookup }.to_bytes();
+    // A question is not stored, so its ID is unused.
+    SiteRequest::Deliver(Message { id: MessageId::from_bytes([0; 16]), from, to, topic: OLDER_STUDIES, body })
 }
 
 impl DirectLookups {
@@ -50,10 +61,19 @@ impl DirectLookups {
 
     /// The studies that the holder offers, and how many it withholds.
     pub(crate) async fn ask(&self, question: Question) -> Result<(Vec<OfferedStudy>, u32)> {
+        self.ask_after(question, None).await
+    }
+
+    /// A cursor needs protocol 4.
+    pub(super) async fn ask_after(
+        &self,
+        question: Question,
+        after: Option<Cursor>,
+    ) -> Result<(Vec<OfferedStudy>, u32)> {
         let Question { holder, user, purpose, patient, has_encounter, emergency } = question;
         let (node, seen) = (self.node_of(&ledger_site(user.site()), &holder)?, self.ledger.replica().certified_size());
         let lookup = DirectLookup { holder: holder.clone(), user, purpose, patient, seen, has_encounter, emergency };
-        match self.peers.ask_site(node, SiteRequest::Lookup(lookup)).await {
+        match self.peers.ask_site(node, request(lookup, after)).await {
             Ok(SiteReply::Studies { mut studies, withheld }) => {
                 studies.retain(|offered| offered.study.site == holder);
                 Ok((studies, withheld))

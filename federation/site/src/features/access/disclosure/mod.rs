@@ -26,9 +26,11 @@ mod pinning;
 mod priors;
 mod receipts;
 mod received;
+mod restricted;
 mod retrieval;
 mod running;
 mod watch_list;
+mod wire;
 
 pub use authoriser::{AccessRequest, Authoriser, Claim, HeldStudy, Review, Verdict};
 pub(crate) use authoriser::{ConsentCache, Need};
@@ -52,6 +54,7 @@ pub(crate) use receipts::SIGNED_RECEIPTS;
 pub(crate) use received::{OLDEST_RECEIVED, RECEIVED_DISCLOSURES, Received, offered_text};
 pub use retrieval::{FetchStudy, Fetched, Retrieval};
 pub(crate) use watch_list::{Disclosed, Watch, WatchList};
+pub(crate) use wire::OLDER_STUDIES;
 
 pub use crate::features::audit::Grounds;
 pub use crate::features::provenance::DisclosureError;

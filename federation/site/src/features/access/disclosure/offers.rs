@@ -11,6 +11,7 @@ use tessera_consensus::kernel::{self, NodeRecord};
 use tessera_consensus::{NodeId, SiteId, UnixMillis, wire};
 use tessera_federation::ledger_site;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
+use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{
     DirectLookup, Emergency, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX, OfferedStudy, SiteReply,
 };
@@ -18,6 +19,7 @@ use tessera_policy::{Action, BreakGlass, Decision, Defect, Purpose, ReasonCode, 
 use tessera_storage::engine::Batch;
 
 use super::authoriser::ConsentCache;
+use super::wire::{OlderStudies, offer_cursor};
 use super::{AccessRequest, Authoriser, Claim};
 use crate::catalogue::StudyRecord;
 use crate::clock::Clock;
@@ -26,7 +28,7 @@ use crate::features::emergencies::{Answer, Case, Cases};
 use crate::features::registration::modalities;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::Store;
+use crate::store::{Cursor, Store};
 use crate::{Caller, Result, SiteConfig, lock, message};
 
 /// How long a lookup waits for this replica to reach the requester's, which may hold a new consent or revocation.
@@ -77,13 +79,24 @@ pub(super) fn break_glass_of(case: &Case, budget: u32) -> Claim {
 impl Offers {
     /// Answers a request from the node that the transport has authenticated.
     pub async fn answer(&self, from: NodeId, lookup: &DirectLookup) -> SiteReply {
-        self.look_up(from, lookup).await.unwrap_or_else(|error| {
+        self.answer_after(from, lookup, None).await
+    }
+
+    pub(crate) async fn answer_older(&self, from: NodeId, body: &[u8]) -> SiteReply {
+        let Ok(OlderStudies { after, lookup }) = OlderStudies::from_bytes(body) else {
+            return refused(RefusalCode::MALFORMED);
+        };
+        self.answer_after(from, &lookup, Some(Cursor::new(after.0, after.1))).await
+    }
+
+    async fn answer_after(&self, from: NodeId, lookup: &DirectLookup, after: Option<Cursor>) -> SiteReply {
+        self.look_up(from, lookup, after).await.unwrap_or_else(|error| {
             tracing::error!(%error, "failed to answer a direct lookup");
             refused(RefusalCode::HOLDER_FAULT)
         })
     }
 
-    async fn look_up(&self, from: NodeId, lookup: &DirectLookup) -> Result<SiteReply> {
+    async fn look_up(&self, from: NodeId, lookup: &DirectLookup, after: Option<Cursor>) -> Result<SiteReply> {
         let requester = ledger_site(lookup.user.site());
         let is_hospital = |node: &NodeRecord| node.is_active() && node.role != wire::v1::Role::Observer;
         let Some(node) = kernel::node(self.ledger.state(), &from)?.filter(is_hospital) else {
@@ -101,7 +114,7 @@ impl Offers {
         let request = AccessRequest { user, requester, purpose, action: Action::Describe, claim };
         let reply = match &lookup.emergency {
             Some(emergency) => self.answer_emergency(lookup, emergency, request).await?,
-            None => self.answer_ordinary(lookup, &request).await?,
+            None => self.answer_ordinary(lookup, &request, after).await?,
         };
         self.record(lookup, &reply).await.map(|()| reply)
     }
@@ -116,7 +129,12 @@ impl Offers {
         *count <= LOOKUPS_MAX
     }
 
-    async fn answer_ordinary(&self, lookup: &DirectLookup, request: &AccessRequest) -> Result<SiteReply> {
+    async fn answer_ordinary(
+        &self,
+        lookup: &DirectLookup,
+        request: &AccessRequest,
+        after: Option<Cursor>,
+    ) -> Result<SiteReply> {
         let has_caught_up = || (self.ledger.replica().certified_size() >= lookup.seen).then_some(());
         if self.store.may_lack_restrictions()
             || self.runtime.timeout(CATCH_UP_WAIT, self.ledger.wait_for(has_caught_up)).await.is_none()
@@ -129,7 +147,7 @@ impl Offers {
             Some(age) if age > self.ledger.domain().freshness_limit_ms.max(agreed.limit_ms) => {
                 Ok(refused(RefusalCode::STALE))
             }
-            Some(_) => Ok(SiteReply::Studies { studies: self.describe(lookup, request).await?.0, withheld: 0 }),
+            Some(_) => Ok(SiteReply::Studies { studies: self.describe(lookup, request, after).await?.0, withheld: 0 }),
         }
     }
 
@@ -197,12 +215,18 @@ impl Offers {
         &self,
         lookup: &DirectLookup,
         request: &AccessRequest,
+        after: Option<Cursor>,
     ) -> Result<(Vec<OfferedStudy>, u32)> {
         let (authoriser, mut identifiers) = (&self.authoriser, lookup.patient.clone());
         identifiers.retain(|identifier| identifier.defect() != Some(Defect::Placeholder));
         let mut studies = authoriser.identities.studies_under(&identifiers)?;
         studies.retain(|study| study.site == lookup.holder.as_str() && (study.objects > 0 || study.is_declared()));
-        studies.sort_by(|one, other| other.description.study_date.cmp(&one.description.study_date));
+        let cursor = |it: &StudyRecord| offer_cursor(&it.description.study_date, &it.description.study);
+        studies.retain(|it| Some(cursor(it)) > after);
+        match lookup.emergency {
+            Some(_) => studies.sort_by(|one, other| other.description.study_date.cmp(&one.description.study_date)),
+            None => studies.sort_by_cached_key(cursor),
+        }
         let (mut offered, mut withheld, mut cache) = (Vec::new(), 0, ConsentCache::new());
         for study in &studies {
             let visibility = authoriser.classifier.visibility(study)?;

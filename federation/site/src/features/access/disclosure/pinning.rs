@@ -110,7 +110,7 @@ impl Offers {
         lookup: &DirectLookup,
         request: &AccessRequest,
     ) -> Result<(Vec<OfferedStudy>, u32)> {
-        let (catalogue, described) = (&self.authoriser.catalogue, self.describe(lookup, request).await?);
+        let (catalogue, described) = (&self.authoriser.catalogue, self.describe(lookup, request, None).await?);
         let is_old = |uid: &&str| !pacs::is_confirmed(catalogue.view(), uid, self.clock.wall().0).unwrap_or(false);
         let old = Vec::from_iter(described.0.iter().map(|it| it.study.study_uid.as_str()).filter(is_old));
         if old.is_empty() {
@@ -121,7 +121,7 @@ impl Offers {
         let unconfirmed = BTreeSet::from_iter(
             old.into_iter().zip(answers).filter(|(_, it)| !matches!(it, Ok(Confirmation::Current))).map(|(uid, _)| uid),
         );
-        let (mut studies, withheld) = self.describe(lookup, request).await?;
+        let (mut studies, withheld) = self.describe(lookup, request, None).await?;
         for it in studies.iter_mut().filter(|it| unconfirmed.contains(it.study.study_uid.as_str())) {
             it.description =
                 UNCONFIRMED_MARK.chars().chain(it.description.chars()).take(OFFERED_TEXT_CHARS_MAX).collect();

@@ -3,7 +3,6 @@
 //! The copy is never registered as this site's own study, and can be viewed while it arrives. An interrupted fetch
 //! resumes from the objects that have arrived.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tessera_consensus::SiteId;
@@ -11,18 +10,17 @@ use tessera_federation::history::{FoundConsent, FoundStudy};
 use tessera_federation::retrieve::wire::v1::{Basis, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Intent, Selection};
 use tessera_federation::wire::v1::EvidenceProof;
-use tessera_federation::wire::v2::OfferedStudy;
 use tessera_federation::{DisclosureId, RecordId, policy_site};
 use tessera_policy::{Identifier, Purpose, Uid};
 
 use super::download::{Download, Entitlement, Fetching};
 use super::grants::FetchScope;
 use super::grounds::in_encounter;
-use super::{DirectLookups, PinStage, PriorOf, Question, Receipts, WorkingCopies};
+use super::{DirectLookups, PinStage, PriorOf, Receipts, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::CopyId;
 use crate::clock::Clock;
-use crate::features::audit::{Action, Audit, Event, Occasion};
+use crate::features::audit::{Audit, Occasion};
 use crate::features::consent::blocking_denials;
 use crate::features::encounter_book::EncounterBook;
 use crate::features::patients::PatientInput;
@@ -32,7 +30,7 @@ use crate::features::provenance::{BlockingDenial, DisclosureError};
 use crate::features::validity::Limit;
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Peers, Priority, Runtime, Transfers};
-use crate::{Caller, Result, SiteConfig, SiteError, message};
+use crate::{Caller, Result, SiteConfig, SiteError};
 
 #[derive(Clone, Debug)]
 pub struct FetchStudy {
@@ -219,62 +217,6 @@ impl Retrieval {
             }
         }
         if denials.is_empty() { Ok(()) } else { Err(DisclosureError::OptedOut { denials }.into()) }
-    }
-
-    /// Asks one holder for the patient's studies that the ledger does not describe, and that the caller may see.
-    pub async fn restricted_studies(
-        &self,
-        caller: &Caller,
-        patient: &str,
-        holder: SiteId,
-        purpose: Purpose,
-    ) -> Result<Vec<OfferedStudy>> {
-        self.persons.gate.admit(caller, &self.input.parse(patient)?).await?;
-        self.ask_directly(caller, patient, holder, purpose).await
-    }
-
-    async fn ask_directly(
-        &self,
-        caller: &Caller,
-        patient: &str,
-        holder: SiteId,
-        purpose: Purpose,
-    ) -> Result<Vec<OfferedStudy>> {
-        let encounter = self.encounters.find(caller, &self.input.aliases(&self.input.parse(patient)?)?);
-        let (user, patient) = (caller.assertion()?, self.direct.identifiers(patient).await?);
-        self.direct.node_of(&caller.site, &holder)?;
-        let event = (Event::by(caller, Action::DirectLookup), message!("at {holder} for {purpose}"));
-        self.persons.log.append_event(caller, event, patient.clone()).await?;
-        let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());
-        Ok(self.direct.ask(Question { holder, user, purpose, patient, has_encounter, emergency: None }).await?.0)
-    }
-
-    /// A study that no record describes: at the named holder, or else at those with existence-only records.
-    async fn find_restricted(
-        &self,
-        caller: &Caller,
-        person: &Person,
-        request: &FetchStudy,
-    ) -> Result<Option<StudyRef>> {
-        let restricted = person.found.current().into_iter().filter(|found| found.details.shown.is_none());
-        let holders: BTreeSet<SiteId> = match &request.holder {
-            Some(holder) => {
-                holder.parse().into_iter().filter(|it| self.direct.node_of(&caller.site, it).is_ok()).collect()
-            }
-            None => restricted.map(|found| found.details.site.clone()).filter(|it| *it != caller.site).collect(),
-        };
-        let mut outcome = Ok(None);
-        for holder in holders {
-            match self.ask_directly(caller, &request.patient, holder, request.purpose).await {
-                Ok(offered) => {
-                    if let Some(found) = offered.into_iter().find(|it| it.study.study_uid.as_str() == request.study) {
-                        return Ok(Some(found.study));
-                    }
-                }
-                Err(error) => outcome = Err(error),
-            }
-        }
-        outcome
     }
 
     /// The reading or the encounter through which the caller has to do with the patient.
