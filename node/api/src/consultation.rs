@@ -585,6 +585,9 @@ pub struct Consultation {
     /// Laboratory and pathology results, each in its newest version.
     #[serde(default)]
     pub results: Vec<LabResult>,
+    /// Hosting sent as many results as it can, so the patient may have others.
+    #[serde(default)]
+    pub may_lack_results: bool,
     pub assignments: Vec<CaseAssignment>,
     pub vacancies: Vec<Vacancy>,
     /// Oldest first.

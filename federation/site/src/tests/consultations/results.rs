@@ -210,3 +210,38 @@ fn agreement_with_pathology_counts_until_its_merge_is_undone() {
     ok(node.feeds.merges.undo(&node.caller(), "hospital:TRIAL/P4Y", "two persons"));
     assert_eq!(counts(), [[1, 0, 0]]);
 }
+
+#[test]
+fn a_full_chart_warns_and_keeps_an_older_pathology_result() {
+    let alliance = Alliance::with_tested_patient();
+    alliance.send_result(&person("P4X"), version("PATH", Final, 9, "腺癌"));
+    let routine = (0..500).map(|number| {
+        let mut it = version(&format!("T{number}"), Final, 11, "1");
+        (it.result.kind, it.result.observed) = (Kind::Laboratory, "20260527100000".into());
+        it
+    });
+    let warnings = ok(alliance.at(CLINIC).take_results(&alliance[CLINIC].caller(), &person("P4X"), routine.collect()));
+    assert!(warnings[0].contains("over 500 results"), "{warnings:?}");
+    let offered = alliance.offered_results();
+    assert_eq!((offered.len(), offered[499].value.as_str()), (500, "腺癌"));
+}
+
+#[test]
+fn a_hosted_case_says_when_it_may_lack_results() {
+    for (count, expected) in [(29, (29, false)), (31, (30, true))] {
+        let alliance = Alliance::new();
+        let text = "[[hosting]]\nprovider = 'hospital-b'\nmode = 'whole'\nresponsible = 'doctor'";
+        alliance.propose(CLINIC, PolicyDocument::Hosting, text).map(drop).unwrap();
+        for number in 0..count {
+            alliance.send_result(&person("P4X"), version(&format!("T{number}"), Final, 9, "1"));
+        }
+        let (patient_id, patient_name) = ("P4X".into(), "Phantom^One".into());
+        let study = Description { patient_id, patient_name, ..scan(TESTED, 1, "胸部CT平扫") };
+        alliance[CLINIC].store_at(alliance[CLINIC].site_id().as_str(), study, alliance.now().0);
+        alliance.pass(1);
+        alliance.register(CLINIC);
+        alliance.pass(1);
+        let cases = alliance.at(CLINIC).page(&alliance.user("doctor").1, List::Requested, true, None).unwrap().cases;
+        assert_eq!((cases[0].results().len(), cases[0].may_lack_results()), expected);
+    }
+}

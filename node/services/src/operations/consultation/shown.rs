@@ -289,6 +289,7 @@ impl Operations {
             studies: self.case_studies(caller, state)?,
             priors: self.answer(self.case_priors(caller, case))?,
             results: self.lab_results(case.results()),
+            may_lack_results: case.may_lack_results(),
             attachments: attachments.collect::<Result<_>>()?,
             assignments: state.assignments.iter().filter_map(|it| self.case_assignment(state, it.id)).collect(),
             vacancies: vacancies

@@ -16,7 +16,7 @@ use crate::retry::retry_on_error;
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
-/// Results of one patient ID. The oldest specimens make room.
+/// Results of one patient ID. The oldest routine results make room, before any of pathology or kidney function.
 const CHART_MAX: usize = 500;
 const EXPIRY_CHECK: Duration = Duration::from_secs(6 * 3600);
 
@@ -122,7 +122,11 @@ impl Laboratory {
             chart.push(Stored { result, within, patient: patient.clone(), received_ms });
         }
         keep_newest(&mut chart, |it| &it.result);
-        chart.truncate(CHART_MAX);
+        if chart.len() > CHART_MAX {
+            warnings.push("the patient has over 500 results, so the oldest routine ones are no longer shown");
+            chart.sort_by_key(|it| it.result.kind == Kind::Laboratory && it.result.status != Status::Withdrawn);
+            chart.truncate(CHART_MAX);
+        }
         LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?;
         Ok((studies, warnings))
     }

@@ -42,6 +42,11 @@ impl Case {
         keep_newest(&mut all, |it| it);
         all
     }
+
+    /// Whether the patient may have more recent results than hosting sends. The reading site cannot know for certain.
+    pub fn may_lack_results(&self) -> bool {
+        self.state.request.hosting.is_some() && self.results().len() >= HOSTED_RESULTS_MAX
+    }
 }
 
 impl Cases {
