@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::catalogue::StudyRecord;
+use crate::features::consultation::List;
 use crate::features::identity::PatientRecord;
 use crate::features::laboratory::Status::{Corrected, Final, Preliminary, Withdrawn};
 use crate::features::laboratory::{Kind, LabResult, Reported, Status, Verdict};
