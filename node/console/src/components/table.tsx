@@ -34,7 +34,7 @@ export function DataTable<Row extends object>(props: Props<Row> & { rows: Row[];
     <Table<Row>
       size="middle"
       pagination={false}
-      locale={{ emptyText: t('empty') }}
+      locale={{ emptyText: table.loading ? ' ' : t('empty') }}
       dataSource={rows}
       rowKey={row => keys.get(row) ?? keyOf(row)}
       columns={columns.map(([key, cell]) => ({

@@ -22,7 +22,8 @@ export const PLACEHOLDER = /\{(\w+)\}/g;
 const SEPARATOR = /[;:,.] | (?=\()|\n/g;
 export const PUNCTUATION: Record<string, string> = { '; ': '；', ': ': '：', ', ': '，', '. ': '。' };
 const SHAPES: Record<string, string> = { count: '\\d+', word: '\\S*[^\\s,;:]', known: '\\S+', purpose: '[a-z-]+', text: '.*?', phrase: '.*?' };
-const GROUPS: Record<string, Record<string, Entry>> = TERMS;
+/** The access rules have their own name for the privacy officer. */
+const GROUPS: Record<string, Record<string, Entry>> = { ...TERMS, role: { ...TERMS.role, 'legal-officer': TERMS.role['privacy-officer'] } };
 /** Codes that messages quote. */
 const CODES = new Map<string, Entry>([TERMS.caseField, TERMS.visibility, TERMS.mark, TERMS.purpose, ERRORS].flatMap(it => Object.entries<Entry>(it)));
 

@@ -30,8 +30,8 @@ export function Question({ of }: { of: Case }) {
         {of.question && <div><h3>{t('question')}</h3><ReportText text={of.question} /></div>}
         {of.history && <div><h3>{t('clinicalHistory')}</h3><ReportText text={of.history} /></div>}
         {supplements.map((it, index) => <div key={index}><h3>{t('furtherInformation')}</h3><p className="written">{it.text}</p></div>)}
+        {of.may_lack_results && <p role="note"><strong>{t('labMayLack')}</strong></p>}
         <Results results={of.results} />
-        {of.may_lack_results && <p role="note">{t('labMayLack')}</p>}
         <div className="muted small messages">{[facts, terms].map((line, index) => <p key={index}>{line.filter(Boolean).join(' · ')}</p>)}</div>
       </div>
     </Card>

@@ -36,7 +36,7 @@ export function CaseTimeline({ of }: { of: Case }) {
           <li key={index}>
             <time className="muted">{formatTime(it.time)}</time>
             <div>
-              <p><strong>{term('caseEvent', it.kind)}</strong> {particulars(it).filter(Boolean).join(' · ')}</p>
+              <p><strong>{it.kind === 'note' && it.recorded ? t('noteRecorded') : term('caseEvent', it.kind)}</strong> {particulars(it).filter(Boolean).join(' · ')}</p>
               {it.text && <p className="written">{it.text}</p>}
               <p className="muted small">{it.by ? nameOf(it.by) : t('automatic')}</p>
             </div>
