@@ -47,7 +47,9 @@ fn events_are_found_by_patient_user_and_site() {
     let by = |name: &str, action| (name.to_owned(), action);
     let of_patient = AuditFilter { patient: Some("110101199003070003".into()), ..AuditFilter::default() };
     let of_user = AuditFilter { user: Some(" ZHAO".into()), ..AuditFilter::default() };
-    assert_eq!(found(node, &node.caller(), &of_patient), ["li", "wang", "li"].map(|name| by(name, Action::View)));
+    let views = ["li", "wang", "li"].map(|name| by(name, Action::View));
+    let expected = [&views[..], &[by("li.wei", Action::CrosswalkChanged)]].concat();
+    assert_eq!(found(node, &node.caller(), &of_patient), expected);
     assert_eq!(found(node, &li, &of_user), [by("zhao", Action::HistoryLookup)]);
     assert_eq!(found(node, &wang, &AuditFilter::default()), [by("wang", Action::View)]);
     let chain = ok(node.lookups.log.report(&node.caller(), None)).chain;
