@@ -108,9 +108,6 @@ impl PendingChange {
 
 impl Drop for PendingChange {
     fn drop(&mut self) {
-        // A panic may have poisoned the trail's lock, so the next start records it.
-        if !std::thread::panicking() {
-            log_failure(self.audit.record_interrupted(self.key), &self.caller, self.action);
-        }
+        log_failure(self.audit.record_interrupted(self.key), &self.caller, self.action);
     }
 }
