@@ -44,7 +44,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting
+	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting rehearsal
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -175,6 +175,12 @@ soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --c
 	$(CARGO_TARGET_DIR)/soak/tessera-simnet --backfill 100
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
 	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
+
+# Each console holds a connection, so the usual limit of 1,024 open files is too low.
+rehearsal: $(if $(filter dev,$(PROFILE)),build,release) ## A county's day on real nodes, compared with the truth (ARGS="--size small --seed 2", PROFILE=dev)
+	@tests/bootstrap.sh test
+	$(CARGO_FRESH) build --locked --workspace --example rehearsal
+	ulimit -Sn hard; TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/rehearsal $(ARGS)
 
 fuzz: ## Fuzz the parsers for ten minutes each (ARGS="--seconds 30 dicom hl7")
 	@tests/bootstrap.sh fuzz

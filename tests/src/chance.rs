@@ -16,6 +16,10 @@ impl Chance {
         let seed = std::env::var("TESSERA_SEED").ok();
         let seed = seed.map_or(SEED, |text| text.parse().unwrap_or_else(|e| panic!("TESSERA_SEED={text}: {e}")));
         println!("TESSERA_SEED={seed}");
+        Chance::seeded(seed)
+    }
+
+    pub fn seeded(seed: u64) -> Chance {
         Chance { state: seed }
     }
 

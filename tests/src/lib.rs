@@ -22,6 +22,7 @@ mod orthanc;
 mod port;
 mod process;
 mod program;
+pub mod rehearsal;
 mod s3;
 mod samples;
 mod scratch;

@@ -20,6 +20,17 @@ impl Scratch {
         self.folder.as_ref().expect("taken only on drop").path()
     }
 
+    /// Keeps the folder although nothing has panicked.
+    pub fn keep(mut self) {
+        self.persist();
+    }
+
+    fn persist(&mut self) {
+        if let Some(folder) = self.folder.take() {
+            eprintln!("the test's folder is kept: {}", folder.keep().display());
+        }
+    }
+
     /// A folder of this name inside, made if it is not there.
     pub fn folder(&self, name: &str) -> PathBuf {
         let path = self.path().join(name);
@@ -37,10 +48,8 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        if let Some(folder) = self.folder.take()
-            && (std::thread::panicking() || std::env::var_os("TESSERA_KEEP").is_some())
-        {
-            eprintln!("the test's folder is kept: {}", folder.keep().display());
+        if std::thread::panicking() || std::env::var_os("TESSERA_KEEP").is_some() {
+            self.persist();
         }
     }
 }

@@ -65,6 +65,7 @@ mod real_files;
 mod reception;
 mod recognition;
 mod recovery;
+mod rehearsal;
 mod repair;
 mod reports;
 mod research;

@@ -1,0 +1,146 @@
+//! Sets up the nodes and the PACS, and causes their outages. Only this file uses the command line.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::driver::{Account, Driver, Endpoint, Host, office, reader};
+use super::options::{Options, seconds};
+use super::truth::{Doctor, Site};
+use super::wire::dicom::modality_title;
+use super::wire::links::Links;
+use crate::{Client, Federation, Node, Orthanc, Role, Scratch, Seat, free_port, let_pass};
+
+/// In the order of [`Host`]. The core is a node of its own, so that both hospitals can lose it.
+const SEATS: [Seat; 4] = [
+    Seat::new("core", "CORE", Role::Core),
+    Seat::new("county", "COUNTY", Role::Member),
+    Seat::new("city", "CITY", Role::Member),
+    Seat::new("regulator", "REGULATOR", Role::Observer),
+];
+const PASSWORD: &str = "generated-for-a-rehearsal";
+
+/// The node that is killed and the node that is cut off, in successive rounds.
+const OUTAGES: [(Host, Host); 4] = [
+    (Host::County, Host::Regulator),
+    (Host::Regulator, Host::County),
+    (Host::City, Host::Core),
+    (Host::Core, Host::City),
+];
+
+pub struct Alliance {
+    pub federation: Federation,
+    pacs: Orthanc,
+    links: Links,
+}
+
+impl Alliance {
+    pub fn found(options: &Options, doctors: &[Doctor]) -> (Alliance, Driver) {
+        let scratch = Scratch::new();
+        let nodes = Vec::from(SEATS.map(|seat| Node::init(&scratch, seat)));
+        let round_trip = Duration::from_millis(options.round_trip_ms as u64);
+        let links = Links::new(nodes.iter().map(|node| node.peer).collect(), round_trip);
+        let endpoints = Host::ALL.map(|host| configure(&nodes[host as usize], host, &links, options));
+        let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], json!({}));
+        let mut alliance = Alliance { federation: Federation::of(scratch, nodes, &[]), pacs, links };
+        let accounts = alliance.add_accounts(options, doctors);
+        alliance.prepare(options);
+        let driver = Driver::new(options, endpoints, alliance.pacs.http_port, accounts);
+        Host::ALL.into_iter().for_each(|host| alliance.publish_process(&driver, host));
+        (alliance, driver)
+    }
+
+    fn node(&self, host: Host) -> &Node {
+        &self.federation.nodes[host as usize]
+    }
+
+    fn run(&self, host: Host, command: &str) -> String {
+        self.node(host).run(&Vec::from_iter(command.split(' '))).success().stdout
+    }
+
+    fn add_accounts(&self, options: &Options, doctors: &[Doctor]) -> BTreeMap<String, Account> {
+        let mut accounts = BTreeMap::new();
+        let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
+        for (host, site) in sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string()))) {
+            let roles = if host == Host::Regulator { "regulator" } else { "registrar --role quality-reviewer" };
+            let name = office(&site);
+            let printed = self.run(host, &format!("user add {name} --site {site} --role administrator --role {roles}"));
+            let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
+            let client = Client::anonymous(self.node(host)).signed_in(&name, password);
+            accounts.insert(name, Account::new(host, password));
+            let doctors = doctors.iter().filter(|doctor| doctor.site.to_string() == site);
+            let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
+            let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
+            for (name, role) in doctors.map(|doctor| (doctor.to_string(), "physician")).chain(readers) {
+                let user = json!({"name": name, "password": PASSWORD, "roles": [role], "title": "associate-chief"});
+                client.post("/api/v1/users", &user).json();
+                accounts.insert(name, Account::new(host, PASSWORD));
+            }
+        }
+        accounts
+    }
+
+    fn prepare(&self, options: &Options) {
+        self.run(Host::Core, "policy set --encounter-access true");
+        self.run(Host::Core, &format!("quota city {}", 2 + options.backlog / 20_000));
+        self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
+        let mut roster = String::from("user,name,title,level,hospital_grade,licence,ct_certificate,specialties\n");
+        for site in Site::all(options.townships) {
+            let device = format!("ae add {} --site {site} --address 127.0.0.1", modality_title(site));
+            self.run(Host::of(site), &format!("{device} --allow store,worklist"));
+            if let Site::Township(number) = site {
+                roster +=
+                    &format!("{},测试医师{number},associate-chief,county,2A,permanent,permanent,chest\n", reader(site));
+                let hosting = format!("consult hosting --site {site} --provider county --mode whole");
+                self.run(Host::County, &format!("{hosting} --responsible {}", Doctor::first(site)));
+            }
+        }
+        let roster = self.federation.scratch.file("roster.csv", roster).display().to_string();
+        self.node(Host::County).run(&["consult", "roster", &roster]).success();
+        self.federation.settle();
+        let proposal = &self.node(Host::Core).ask(&["policy", "list"])["proposals"][0]["id"];
+        self.run(Host::Core, &format!("policy approve {}", proposal.as_str().expect("the roster's proposal")));
+        self.federation.settle();
+    }
+
+    fn publish_process(&mut self, driver: &Driver, host: Host) {
+        driver.endpoint(host).set_process(Some(self.federation.nodes[host as usize].process().id()));
+    }
+
+    /// Kills one node and cuts another off, and returns when both are back.
+    pub fn outage(&mut self, driver: &Driver, round: usize) {
+        let (killed, cut) = OUTAGES[(driver.options.seed % OUTAGES.len() + round) % OUTAGES.len()];
+        driver.journal.begin_outage(&format!("{killed} is killed and {cut} is cut off"));
+        self.links.cut(Some(cut as usize));
+        driver.endpoint(killed).set_process(None);
+        self.federation.nodes[killed as usize].kill();
+        let_pass(seconds(driver.options.outage_seconds));
+        self.federation.nodes[killed as usize].start();
+        self.publish_process(driver, killed);
+        self.links.cut(None);
+        driver.journal.end_outage();
+    }
+}
+
+fn configure(node: &Node, host: Host, links: &Links, options: &Options) -> Endpoint {
+    node.configure(&[("quiet_period_ms", &options.quiet_ms.to_string()), ("accept_unknown_senders", "false")]);
+    let (file, hl7) = (node.directory.join("tessera.toml"), free_port());
+    let (mut text, mut senders) = (std::fs::read_to_string(&file).expect("the configuration"), String::new());
+    for site in Site::all(options.townships).into_iter().filter(|site| Host::of(*site) == host) {
+        let issuer = site.issuer();
+        if let Site::Township(number) = site {
+            text += &format!("\n[[site]]\nid = '{site}'\nlegal_name = '测试第{number}卫生院'\n");
+            text += &format!("issuer = '{issuer}'\nae_title = '{issuer}'\n");
+        }
+        senders += "[[sender]]\napplication = 'HIS'\naddress = '127.0.0.1'\nnotice_given = true\n";
+        senders += &format!("facility = '{issuer}'\nsite = '{site}'\n");
+    }
+    std::fs::write(file, text).expect("written");
+    if !senders.is_empty() {
+        node.replace_section("hl7", &format!("listen = '127.0.0.1:{hl7}'\n{senders}"));
+    }
+    let proxy = links.ports[host as usize];
+    node.replace_section("peer", &format!("listen = ['127.0.0.1:{}']\nproxy = '127.0.0.1:{proxy}'", node.peer));
+    Endpoint::new(node, hl7)
+}

@@ -1,0 +1,46 @@
+//! Dates in the federation's default time zone, UTC+8.
+
+use std::sync::LazyLock;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+const DAY_SECONDS: usize = 86_400;
+
+/// Fixed at the start, so that a study keeps its date if the rehearsal runs past midnight.
+static TODAY: LazyLock<usize> = LazyLock::new(|| local_seconds() / DAY_SECONDS);
+
+fn local_seconds() -> usize {
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() as usize + 8 * 3600
+}
+
+/// `YYYYMMDD` of a day since 1970. The calculation begins each year in March.
+pub fn date(day: usize) -> String {
+    let (era, day) = ((day + 719_468) / 146_097, (day + 719_468) % 146_097);
+    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
+    let day = day - (365 * year + year / 4 - year / 100);
+    let month = (5 * day + 2) / 153;
+    format!("{}{:02}{:02}", era * 400 + year + month / 10, (month + 2) % 12 + 1, day - (153 * month + 2) / 5 + 1)
+}
+
+pub fn days_ago(days: usize) -> String {
+    date(*TODAY - days)
+}
+
+/// `YYYY-MM`.
+pub fn month(age_days: usize) -> String {
+    let date = days_ago(age_days);
+    format!("{}-{}", &date[..4], &date[4..6])
+}
+
+/// `YYYYMMDDHHMMSS`.
+pub fn now() -> String {
+    let now = local_seconds();
+    format!("{}{:02}{:02}{:02}", date(now / DAY_SECONDS), now / 3600 % 24, now / 60 % 60, now % 60)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn knows_leap_days_and_the_turn_of_the_year() {
+        assert_eq!([0, 364, 11_016, 11_017].map(super::date), ["19700101", "19701231", "20000229", "20000301"]);
+    }
+}

@@ -1,0 +1,55 @@
+//! The doctors' open consoles at the county's node, which make the requests that the real console makes by itself.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use super::driver::Driver;
+use super::journal::Kind;
+use super::truth::{Doctor, Site};
+use super::{End, list, lock, text};
+
+pub fn is_critical(case: &Value) -> bool {
+    list(&case["alerts"]).iter().any(|alert| alert == "critical" || alert == "critical-escalated")
+}
+
+/// The townships and the county hospital get consoles in turn.
+pub fn doctors(driver: &Driver) -> impl Iterator<Item = Doctor> {
+    let townships = driver.options.townships;
+    let sites = move || (0..townships).map(Site::Township).chain([Site::County]);
+    (0..).flat_map(move |number| sites().map(move |site| Doctor { site, number })).take(driver.options.consoles)
+}
+
+/// Waits until every console of the site shows the case's critical finding.
+pub fn await_finding(driver: &Driver, site: Site, case: &str, raised: Instant) {
+    let shown = doctors(driver).filter(|doctor| doctor.site == site).try_for_each(|doctor| {
+        let key = (doctor.to_string(), case.to_owned());
+        let shown =
+            driver.retry(|| lock(&driver.journal.shown).get(&key).copied().ok_or(format!("{doctor} never saw it")));
+        driver.journal.time_between("Critical finding until its console shows it", raised, shown.clone().ok());
+        shown.map(drop)
+    });
+    if let Err(problem) = shown {
+        driver.journal.differ(Kind::Alert, &format!("critical finding of case {case}"), vec![problem]);
+    }
+}
+
+fn show(driver: &Driver, doctor: Doctor, changes: &Value) {
+    for case in list(&changes["alerts"]) {
+        if case["requester"]["site"] != doctor.site.to_string() {
+            driver.journal.differ(Kind::Alert, &format!("console of {doctor}"), vec![format!("untrue: {case}")]);
+        } else if is_critical(case) {
+            lock(&driver.journal.shown).entry((doctor.to_string(), text(&case["id"]))).or_insert_with(Instant::now);
+        }
+    }
+}
+
+pub fn keep_open(driver: &Driver, doctor: Doctor, end: &End) {
+    let mut query = String::new();
+    while !end.comes_within(Duration::from_millis(300)) {
+        if let Ok(changes) = driver.user(doctor).get(&format!("/consultations/changes{query}")) {
+            show(driver, doctor, &changes);
+            query = format!("?after={}", changes["revision"]);
+        }
+    }
+}

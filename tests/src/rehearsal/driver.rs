@@ -1,0 +1,228 @@
+//! Acts as the hospitals' people, HIS and modalities, over HTTP, HL7 and DICOM. Times every request.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::io;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::time::Instant;
+
+use serde_json::{Value, json};
+
+use super::journal::{Journal, Kind};
+use super::options::{Options, seconds};
+use super::truth::{Exam, Person, Site};
+use super::wire::http::{Pool, Request};
+use super::wire::{dicom, hl7};
+use super::{Attempt, list, lock, text};
+use crate::{Node, Reply, poll};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Host {
+    Core,
+    County,
+    City,
+    Regulator,
+}
+
+impl Host {
+    pub const ALL: [Host; 4] = [Host::Core, Host::County, Host::City, Host::Regulator];
+
+    pub fn of(site: Site) -> Host {
+        if site == Site::City { Host::City } else { Host::County }
+    }
+}
+
+impl Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        f.write_str(["core", "county", "city", "regulator"][*self as usize])
+    }
+}
+
+/// The account of a site's administrator, who also serves its desk.
+pub fn office(site: impl Display) -> String {
+    format!("{site}.office")
+}
+
+/// The account of the county's radiologist who reads a township's studies.
+pub fn reader(township: Site) -> String {
+    format!("reader.{township}")
+}
+
+pub struct Endpoint {
+    pub directory: PathBuf,
+    pub dicom: u16,
+    pub http: Pool,
+    feed: Mutex<hl7::Feed>,
+    process: Mutex<Option<u32>>,
+}
+
+impl Endpoint {
+    pub fn new(node: &Node, hl7: u16) -> Endpoint {
+        let (http, feed) = (Pool::new(node.http), Mutex::new(hl7::Feed::new(hl7)));
+        Endpoint { directory: node.directory.clone(), dicom: node.dicom, http, feed, process: Mutex::default() }
+    }
+
+    /// `None` from before the node is killed until it answers again.
+    pub fn process(&self) -> Option<u32> {
+        *lock(&self.process)
+    }
+
+    pub fn set_process(&self, id: Option<u32>) {
+        *lock(&self.process) = id;
+    }
+}
+
+pub struct Account {
+    host: Host,
+    password: String,
+    /// The headers that carry the session.
+    session: Mutex<Option<String>>,
+}
+
+impl Account {
+    pub fn new(host: Host, password: &str) -> Account {
+        Account { host, password: password.to_owned(), session: Mutex::default() }
+    }
+}
+
+pub struct Driver {
+    pub options: Options,
+    pub journal: Journal,
+    endpoints: [Endpoint; 4],
+    pacs: Pool,
+    accounts: BTreeMap<String, Account>,
+}
+
+impl Driver {
+    pub fn new(options: &Options, endpoints: [Endpoint; 4], pacs: u16, accounts: BTreeMap<String, Account>) -> Driver {
+        Driver { options: options.clone(), journal: Journal::new(), endpoints, pacs: Pool::new(pacs), accounts }
+    }
+
+    pub fn endpoint(&self, host: Host) -> &Endpoint {
+        &self.endpoints[host as usize]
+    }
+
+    pub fn user(&self, name: impl Display) -> User<'_> {
+        let (name, account) = self.accounts.get_key_value(&name.to_string()).expect("an account");
+        User { driver: self, name, account }
+    }
+
+    /// Repeats an attempt for longer than an outage lasts, as a person or an interface engine would.
+    pub fn retry<T>(&self, mut attempt: impl FnMut() -> Attempt<T>) -> Attempt<T> {
+        let (deadline, mut last) = (self.options.patience_seconds + self.options.outage_seconds, String::new());
+        poll(seconds(deadline), || attempt().map_err(|error| last = error).ok()).ok_or(last)
+    }
+
+    pub fn timed<T>(&self, name: &str, request: impl FnOnce() -> io::Result<T>) -> Attempt<T> {
+        let began = Instant::now();
+        let result = request().map_err(|error| format!("{name}: {error}"));
+        self.journal.time(name, began, result.is_ok());
+        result
+    }
+
+    pub fn hl7(&self, kind: &str, site: Site, person: Person, segments: &str) -> Attempt {
+        let message = hl7::message(kind, site, person, segments);
+        self.retry(|| {
+            let mut feed = lock(&self.endpoint(Host::of(site)).feed);
+            self.timed(&format!("HL7 {kind}"), || feed.send(&message))
+        })
+    }
+
+    /// The city's images go to its PACS, and all others to the county's node.
+    pub fn scan(&self, exam: &Exam) -> Attempt {
+        if exam.site != Site::City {
+            return self.retry(|| self.timed("C-STORE", || dicom::store(self.endpoint(Host::County).dicom, exam)));
+        }
+        let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };
+        self.retry(|| parse(&self.pacs.send(&request).map_err(|error| format!("Orthanc: {error}"))?).map(drop))
+    }
+
+    pub fn status(&self, host: Host) -> Attempt<Value> {
+        self.user(office(host)).get("/status")
+    }
+}
+
+/// Makes one attempt at each request, and signs in when necessary.
+#[derive(Clone, Copy)]
+pub struct User<'a> {
+    driver: &'a Driver,
+    name: &'a str,
+    account: &'a Account,
+}
+
+impl User<'_> {
+    pub fn get(&self, path: &str) -> Attempt<Value> {
+        parse(&self.send("GET", path, "")?).map_err(|error| format!("{path}: {error}"))
+    }
+
+    pub fn post(&self, path: &str, body: &Value) -> Attempt<Value> {
+        parse(&self.send("POST", path, &body.to_string())?).map_err(|error| format!("{path}: {error}"))
+    }
+
+    /// The items of all pages. The path has a query already.
+    pub fn pages(&self, path: &str) -> Attempt<Vec<Value>> {
+        let (mut items, mut page) = (Vec::new(), self.get(path)?);
+        loop {
+            items.extend_from_slice(list(&page["items"]));
+            if page["next"].is_null() {
+                return Ok(items);
+            }
+            let cursor = String::from_iter(text(&page["next"]).bytes().map(|byte| format!("%{byte:02X}")));
+            page = self.get(&format!("{path}&cursor={cursor}"))?;
+        }
+    }
+
+    pub fn send(&self, method: &str, path: &str, body: &str) -> Attempt<Reply> {
+        let session = self.session()?;
+        let reply = self.exchange(method, path, &session, body)?;
+        if reply.status != 401 {
+            return Ok(reply);
+        }
+        lock(&self.account.session).take_if(|current| *current == session);
+        self.exchange(method, path, &self.session()?, body)
+    }
+
+    pub fn session(&self) -> Attempt<String> {
+        let mut session = lock(&self.account.session);
+        if let Some(headers) = &*session {
+            return Ok(headers.clone());
+        }
+        let credentials = json!({"name": self.name, "password": self.account.password});
+        let reply = self.exchange("POST", "/session", "", &credentials.to_string())?;
+        let token = text(&parse(&reply)?["session"]["csrf_token"]);
+        let cookie = reply.set_cookie.split(';').next().unwrap_or_default();
+        Ok(session.insert(format!("Cookie: {cookie}\r\nX-CSRF-Token: {token}\r\n")).clone())
+    }
+
+    fn exchange(&self, method: &str, path: &str, session: &str, body: &str) -> Attempt<Reply> {
+        let (host, journal) = (self.account.host, &self.driver.journal);
+        let (endpoint, name) = (self.driver.endpoint(host), format!("{method} {}", route(path)));
+        let (path, headers) = (format!("/api/v1{path}"), format!("{session}Content-Type: application/json\r\n"));
+        let (process, began) = (endpoint.process(), Instant::now());
+        let reply = endpoint.http.send(&Request { method, path: &path, headers: &headers, body: body.as_bytes() });
+        journal.time(&name, began, reply.as_ref().is_ok_and(|reply| reply.status < 500 && reply.status != 429));
+        let fault = match &reply {
+            Ok(reply) => (reply.status == 500).then(|| reply.text.clone()),
+            Err(error) => (process.is_some() && process == endpoint.process()).then(|| format!("dropped: {error}")),
+        };
+        if let Some(fault) = fault {
+            journal.differ(Kind::Request, &format!("{name} at {host}"), vec![fault]);
+        }
+        reply.map_err(|error| format!("{name}: {error}"))
+    }
+}
+
+/// A path without its query and its IDs.
+fn route(path: &str) -> String {
+    let parts = path.split('?').next().unwrap_or(path).split('/');
+    Vec::from_iter(parts.map(|part| if part.matches(char::is_numeric).count() > 1 { "{id}" } else { part })).join("/")
+}
+
+fn parse(reply: &Reply) -> Attempt<Value> {
+    match reply.status {
+        204 => Ok(Value::Null),
+        200 => serde_json::from_str(&reply.text).map_err(|error| error.to_string()),
+        status => Err(format!("{status} {}", reply.text)),
+    }
+}

@@ -1,0 +1,137 @@
+//! What a rehearsal has observed.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+use std::time::Instant;
+
+use super::lock;
+
+/// The five kinds of answer, and requests that could not be carried out as the manual says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    History,
+    Offer,
+    Worklist,
+    Alert,
+    Figure,
+    Request,
+}
+
+#[derive(Default)]
+pub struct Latencies {
+    pub milliseconds: Vec<f64>,
+    pub failed: usize,
+    /// These are neither timed nor counted as failed.
+    pub in_outages: usize,
+}
+
+#[derive(Default)]
+pub struct Tally {
+    pub exact: usize,
+    /// Answers that said what they lacked.
+    pub incomplete: usize,
+}
+
+/// A node's use of the machine.
+#[derive(Clone, Copy, Default)]
+pub struct Usage {
+    /// Since the rehearsal began, over all of the node's processes.
+    pub cpu_seconds: f64,
+    pub memory_mb: f64,
+    pub disk_mb: f64,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct Sample {
+    pub second: f64,
+    pub nodes: [Usage; 4],
+}
+
+/// Times are seconds since the nodes were set up.
+#[derive(Default)]
+pub struct Report {
+    /// The first difference of each subject.
+    pub differences: BTreeMap<(Kind, String), Vec<String>>,
+    pub answers: BTreeMap<Kind, Tally>,
+    /// Each planted fault, and the difference by which it was caught; empty if it was missed.
+    pub planted: Vec<(Kind, &'static str, Vec<String>)>,
+    pub(super) arguments: String,
+    pub(super) figures: Vec<[String; 2]>,
+    pub(super) latencies: BTreeMap<String, Latencies>,
+    pub(super) samples: Vec<Sample>,
+    /// How many of the backlog's studies the regulator counted at each time.
+    pub(super) backfill: Vec<(f64, f64)>,
+    pub(super) timeline: Vec<(f64, String)>,
+    pub(super) outages: Vec<(f64, f64)>,
+}
+
+impl Report {
+    pub fn has_passed(&self) -> bool {
+        self.differences.is_empty() && self.planted.iter().all(|(_, _, caught)| !caught.is_empty())
+    }
+}
+
+pub struct Journal {
+    began: Instant,
+    report: Mutex<Report>,
+    /// When a doctor's console first showed a case's critical finding, by account and case.
+    pub shown: Mutex<BTreeMap<(String, String), Instant>>,
+}
+
+impl Journal {
+    pub fn new() -> Journal {
+        Journal { began: Instant::now(), report: Mutex::default(), shown: Mutex::default() }
+    }
+
+    pub fn report(&self) -> MutexGuard<'_, Report> {
+        lock(&self.report)
+    }
+
+    pub fn second(&self) -> f64 {
+        self.began.elapsed().as_secs_f64()
+    }
+
+    pub fn note(&self, what: &str) {
+        println!("{:>6.0} s  {what}", self.second());
+        self.report().timeline.push((self.second(), what.to_owned()));
+    }
+
+    pub fn figure(&self, name: &str, value: String) {
+        println!("          {name}: {value}");
+        self.report().figures.push([name.to_owned(), value]);
+    }
+
+    pub fn differ(&self, kind: Kind, subject: &str, lines: Vec<String>) {
+        self.report().differences.entry((kind, subject.to_owned())).or_insert_with(|| {
+            println!("{:>6.0} s  DIFFERENCE {kind:?}, {subject}: {:.600}", self.second(), lines.join("; "));
+            lines
+        });
+    }
+
+    pub fn begin_outage(&self, what: &str) {
+        self.note(what);
+        self.report().outages.push((self.second(), f64::INFINITY));
+    }
+
+    pub fn end_outage(&self) {
+        self.report().outages.last_mut().expect("an outage").1 = self.second();
+    }
+
+    pub fn had_outage_since(&self, time: Instant) -> bool {
+        self.report().outages.last().is_some_and(|(_, end)| *end >= (time - self.began).as_secs_f64())
+    }
+
+    pub fn time(&self, name: &str, began: Instant, has_succeeded: bool) {
+        self.time_between(name, began, has_succeeded.then(Instant::now));
+    }
+
+    pub fn time_between(&self, name: &str, began: Instant, succeeded: Option<Instant>) {
+        let (had_outage, mut report) = (self.had_outage_since(began), self.report());
+        let latencies = report.latencies.entry(name.to_owned()).or_default();
+        match succeeded {
+            _ if had_outage => latencies.in_outages += 1,
+            Some(end) => latencies.milliseconds.push((end - began).as_secs_f64() * 1e3),
+            None => latencies.failed += 1,
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Tests the comparison itself. After the day, the nodes are changed without telling the truth, and an answer of each
+//! kind that was right must now be found wrong.
+
+use serde_json::json;
+
+use super::driver::{Driver, office};
+use super::events::acknowledge;
+use super::questions::{self, Question};
+use super::truth::{Doctor, Exam, Finding, Outcome, Site, Truth};
+use super::wire::hl7;
+use super::{Attempt, text};
+
+pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
+    let open = truth.orders().find(|order| order.outcome == Outcome::Open).expect("a story leaves an order open");
+    let (exam, doctor) = (open.exam, open.doctor);
+    let offer = questions::offer(truth, exam, doctor);
+    let prompt = text(&offer.await_answer(driver)?["prompt"]["id"]);
+
+    let history =
+        questions::history(truth, truth.charts.keys().next().copied().expect("a patient"), Doctor::first(Site::City));
+    plant(driver, "A stranger's study is filed under a patient", &history, || {
+        let own = truth.studies().next().expect("that patient's study").exam;
+        driver.scan(&Exam { number: 0, site: Site::County, ..own })
+    })?;
+    plant(driver, "An open order is lost", &questions::modality_worklist(truth, exam.site), || {
+        driver.hl7("ORM^O01", exam.site, exam.person, &hl7::order("CA", &exam, doctor))
+    })?;
+    let critical =
+        truth.studies().find(|it| it.finding == Some(Finding::Unacknowledged)).expect("a story has one").exam;
+    plant(driver, "A critical finding is silenced", &questions::case_alerts(truth, critical.site), || {
+        acknowledge(driver, &critical)
+    })?;
+    let post = |user: String, path: String, body| driver.retry(|| driver.user(&user).post(&path, &body)).map(drop);
+    plant(driver, "The regulator counts one repeat too many", &questions::recognition_figures(truth, None), || {
+        post(
+            doctor.to_string(),
+            format!("/recognition/prompts/{prompt}/decision"),
+            json!({"accept": false, "reason": "01"}),
+        )
+    })?;
+    plant(driver, "A good study is not offered", &offer, || {
+        let study = truth.offer(&exam).expect("an open order has an offer");
+        post(
+            office(study.site),
+            format!("/quality/studies/{}/grade", study.uid()),
+            json!({"grade": "D", "note": "演练"}),
+        )
+    })
+}
+
+fn plant(driver: &Driver, name: &'static str, question: &Question, fault: impl FnOnce() -> Attempt) -> Attempt {
+    question.await_answer(driver)?;
+    fault()?;
+    let caught = question.await_difference(driver).unwrap_or_default();
+    driver.journal.note(&format!("planted and {}: {name}", if caught.is_empty() { "MISSED" } else { "caught" }));
+    driver.journal.report().planted.push((question.kind, name, caught));
+    Ok(())
+}

@@ -1,0 +1,293 @@
+//! Invents the patients and their stories from a seed. A person has at most one event in a round.
+
+use super::events::{EarlierStudy, Event, Intent, LateReport, OptOut, Reading, UndoMerge, Visit, WrongMerge};
+use super::options::{Options, ROUNDS_MIN};
+use super::truth::{CHEST_CT, Doctor, Exam, Finding, HEAD_CT, ITEMS, Item, Person, Site, Truth};
+use crate::Chance;
+
+/// Adds one patient's events, from the given round on.
+type Story = fn(&mut Planner, Person, usize);
+
+/// Each story, and how often it occurs in a thousand visits. It occurs at least once.
+const STORIES: [(Story, usize); 8] = [
+    (returns, 100),
+    (is_referred_before_the_reading, 10),
+    (is_examined_again, 10),
+    (opts_out, 10),
+    (is_merged_with_a_namesake, 4),
+    (gets_a_late_report, 15),
+    (leaves_undecided, 10),
+    (has_critical_findings, 5),
+];
+
+/// Either side of each validity, with a day to spare for a rehearsal that runs past midnight.
+const AGES_DAYS: [usize; 8] = [9, 14, 21, 29, 31, 80, 130, 400];
+/// No study is of the month in which the harvest's checks end, so each month is checked wholly or not at all.
+const UNUSED_AGES_DAYS: std::ops::Range<usize> = 85..125;
+
+pub type Events = Vec<Box<dyn Event>>;
+
+pub struct Plan {
+    /// Those of the county's node come first.
+    pub doctors: Vec<Doctor>,
+    /// What happened before the day.
+    pub past: Events,
+    /// The visit of a patient whose CT of three weeks ago is in the backlog.
+    pub first: Events,
+    pub rounds: Vec<Events>,
+}
+
+struct Planner {
+    plan: Plan,
+    chance: Chance,
+    /// At the end of the stories so far.
+    truth: Truth,
+    townships: usize,
+    persons: usize,
+    exams: usize,
+    visits: usize,
+    readings: usize,
+    backlog: usize,
+}
+
+impl Plan {
+    pub fn new(options: &Options) -> Plan {
+        let rounds = (0..options.rounds).map(|_| Events::new()).collect();
+        let mut planner = Planner {
+            plan: Plan { doctors: doctors(options), past: Vec::new(), first: Vec::new(), rounds },
+            chance: Chance::seeded(options.seed as u64),
+            truth: Truth::default(),
+            townships: options.townships,
+            persons: 0,
+            exams: 0,
+            visits: 0,
+            readings: 0,
+            backlog: 0,
+        };
+        planner.add_first_visit();
+        for (story, frequency) in STORIES {
+            for _ in 0..(options.visits * frequency).div_ceil(1000).max(1) {
+                let (person, round) = (planner.person(), planner.chance.below(options.rounds - ROUNDS_MIN + 1));
+                story(&mut planner, person, round);
+            }
+        }
+        planner.add_single_visits(options);
+        planner.add_backlog(options.backlog);
+        for round in &mut planner.plan.rounds {
+            (1..round.len()).for_each(|index| round.swap(index, planner.chance.below(index + 1)));
+        }
+        planner.plan
+    }
+}
+
+/// A doctor for each console, and enough of them for lists of today's patients to stay below their limit of 200.
+fn doctors(options: &Options) -> Vec<Doctor> {
+    let sites = Vec::from_iter((0..options.townships).map(Site::Township).chain([Site::County]));
+    let each = options.consoles.div_ceil(sites.len()).max(1 + options.visits / 100 / sites.len().min(4));
+    let county = (0..each).flat_map(|number| sites.iter().map(move |&site| Doctor { site, number }));
+    county.chain((0..each).map(|number| Doctor { site: Site::City, number })).collect()
+}
+
+impl Planner {
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.chance.below(choices.len())]
+    }
+
+    fn person(&mut self) -> Person {
+        self.persons += 1;
+        Person { number: self.persons, is_namesake: false }
+    }
+
+    fn township(&mut self) -> Site {
+        Site::Township(self.chance.below(self.townships))
+    }
+
+    fn exam(&mut self, person: Person, site: Site, item: &'static Item) -> Exam {
+        self.exams += 1;
+        Exam { number: self.exams, person, site, item, age_days: 0, is_thick: false }
+    }
+
+    fn add(&mut self, round: usize, event: impl Event + 'static) {
+        event.record(&mut self.truth);
+        self.plan.rounds[round].push(Box::new(event));
+    }
+
+    fn add_earlier(&mut self, exam: Exam) {
+        self.backlog += usize::from(exam.site == Site::City);
+        EarlierStudy(exam).record(&mut self.truth);
+        self.plan.past.push(Box::new(EarlierStudy(exam)));
+    }
+
+    fn earlier(&mut self, person: Person, site: Site, item: &'static Item, age_days: usize) {
+        let exam = self.exam(person, site, item);
+        self.add_earlier(Exam { age_days, ..exam });
+    }
+
+    fn add_visit(&mut self, round: usize, exam: Exam, intent: Intent) {
+        let doctors = Vec::from_iter(self.plan.doctors.iter().copied().filter(|doctor| doctor.site == exam.site));
+        let doctor = self.pick(&doctors);
+        self.visits += 1;
+        self.add(round, Visit { exam, doctor, intent });
+    }
+
+    fn visit(&mut self, round: usize, person: Person, site: Site, item: &'static Item, intent: Intent) -> Exam {
+        let exam = self.exam(person, site, item);
+        self.add_visit(round, exam, intent);
+        exam
+    }
+
+    /// Reports on the examination, if it took place and the day has that round.
+    fn report(&mut self, round: usize, exam: Exam, finding: Finding) {
+        if round >= self.plan.rounds.len() || self.truth.history(exam.person).all(|study| study.exam != exam) {
+            return;
+        }
+        if exam.is_hosted() {
+            self.readings += 1;
+            self.add(round, Reading { exam, finding });
+        } else {
+            self.add(round, LateReport(exam));
+        }
+    }
+
+    fn add_first_visit(&mut self) {
+        let person = self.person();
+        self.earlier(person, Site::City, CHEST_CT, 21);
+        self.earlier(person, Site::City, CHEST_CT, 3650);
+        self.visit(0, person, Site::County, CHEST_CT, Intent::Accept);
+        self.plan.first = std::mem::take(&mut self.plan.rounds[0]);
+    }
+
+    /// New patients make up the day's numbers. The first comes too late to be read.
+    fn add_single_visits(&mut self, options: &Options) {
+        let (person, township) = (self.person(), self.township());
+        self.visit(options.rounds - 1, person, township, HEAD_CT, Intent::Examine);
+        while self.visits < options.visits {
+            let (site, rounds) = if self.readings < options.readings {
+                (self.township(), options.rounds - 1)
+            } else {
+                (self.pick(&[Site::County, Site::County, Site::City]), options.rounds)
+            };
+            let (person, item, round) = (self.person(), self.pick(&ITEMS), self.chance.below(rounds));
+            let exam = Exam { is_thick: self.chance.below(10) == 0, ..self.exam(person, site, item) };
+            self.add_visit(round, exam, Intent::Examine);
+            self.report(round + 1, exam, Finding::Ordinary);
+        }
+    }
+
+    fn add_backlog(&mut self, studies: usize) {
+        let mut person = self.person();
+        while self.backlog < studies {
+            let (item, age_days) = (self.pick(&ITEMS), 9 + self.chance.below(3640));
+            if !UNUSED_AGES_DAYS.contains(&age_days) {
+                self.earlier(person, Site::City, item, age_days);
+            }
+            if self.chance.below(2) == 0 {
+                person = self.person();
+            }
+        }
+    }
+}
+
+/// Has earlier studies of any age and quality, and visits two hospitals.
+fn returns(planner: &mut Planner, person: Person, round: usize) {
+    let (mut sites, usual) = ([planner.township(), Site::County, Site::City], planner.pick(&ITEMS));
+    for _ in 0..=planner.chance.below(3) {
+        let (site, other) = (planner.pick(&sites), planner.pick(&ITEMS));
+        let (item, age_days) = (planner.pick(&[usual, usual, other]), planner.pick(&AGES_DAYS));
+        let is_thick = age_days < UNUSED_AGES_DAYS.start && planner.chance.below(4) == 0;
+        let exam = planner.exam(person, site, item);
+        planner.add_earlier(Exam { age_days, is_thick, ..exam });
+    }
+    sites.rotate_left(planner.pick(&[0, 0, 1, 2]));
+    for (round, site) in [round, round + 2].into_iter().zip(sites) {
+        let intent = planner.pick(&[Intent::Accept, Intent::Repeat("01"), Intent::Repeat("99"), Intent::Examine]);
+        let exam = planner.visit(round, person, site, usual, intent);
+        planner.report(round + 1, exam, Finding::Ordinary);
+    }
+}
+
+fn is_referred_before_the_reading(planner: &mut Planner, person: Person, round: usize) {
+    let (township, item) = (planner.township(), planner.pick(&ITEMS));
+    let exam = planner.visit(round, person, township, item, Intent::Examine);
+    planner.visit(round + 1, person, Site::City, item, Intent::Accept);
+    planner.report(round + 2, exam, Finding::Ordinary);
+}
+
+fn is_examined_again(planner: &mut Planner, person: Person, round: usize) {
+    let (township, item) = (planner.township(), planner.pick(&ITEMS));
+    planner.earlier(person, township, item, 29);
+    planner.visit(round + 1, person, Site::City, item, Intent::Repeat("02"));
+    planner.visit(round + 3, person, Site::County, item, Intent::Examine);
+}
+
+/// The opt-out is recorded at neither the holder nor the requester.
+fn opts_out(planner: &mut Planner, person: Person, round: usize) {
+    let (site, item) = (planner.township(), planner.pick(&ITEMS));
+    let (holder, requester) = planner.pick(&[(Site::City, Site::County), (Site::County, Site::City)]);
+    planner.earlier(person, holder, item, 14);
+    planner.add(round + 1, OptOut { person, site });
+    planner.visit(round + 2, person, requester, item, Intent::Accept);
+}
+
+/// Another hospital accepts the namesake's study before the mistake is noticed.
+fn is_merged_with_a_namesake(planner: &mut Planner, person: Person, round: usize) {
+    let (namesake, township) = (Person { is_namesake: true, ..person }, planner.township());
+    let (first, second) = planner.pick(&[(township, Site::City), (Site::City, township)]);
+    planner.earlier(person, Site::County, CHEST_CT, 14);
+    planner.earlier(namesake, Site::County, HEAD_CT, 9);
+    planner.add(round, WrongMerge { survivor: person, retired: namesake });
+    planner.visit(round + 1, person, first, HEAD_CT, Intent::Accept);
+    planner.add(round + 2, UndoMerge { survivor: person, retired: namesake });
+    planner.visit(round + 3, person, second, HEAD_CT, Intent::Accept);
+}
+
+fn gets_a_late_report(planner: &mut Planner, person: Person, round: usize) {
+    let (holder, township, item) =
+        (planner.pick(&[Site::County, Site::City]), planner.township(), planner.pick(&ITEMS));
+    let exam = planner.visit(round, person, holder, item, Intent::Examine);
+    planner.visit(round + 2, person, township, item, Intent::Accept);
+    planner.report(round + 3, exam, Finding::Ordinary);
+}
+
+fn leaves_undecided(planner: &mut Planner, person: Person, round: usize) {
+    let (township, item) = (planner.township(), planner.pick(&ITEMS));
+    planner.earlier(person, Site::County, item, 21);
+    planner.visit(round + 1, person, township, item, Intent::Leave);
+}
+
+fn has_critical_findings(planner: &mut Planner, person: Person, round: usize) {
+    let township = planner.township();
+    for (round, item, finding) in
+        [(round, HEAD_CT, Finding::Acknowledged), (round + 2, CHEST_CT, Finding::Unacknowledged)]
+    {
+        let exam = planner.visit(round, person, township, item, Intent::Examine);
+        planner.report(round + 1, exam, finding);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_seed_chooses_the_day() {
+        let day = |seed| format!("{:?}", Plan::new(&Options { seed, ..Options::small() }).rounds);
+        assert_eq!(day(1), day(1));
+        assert_ne!(day(1), day(2));
+    }
+
+    #[test]
+    fn a_full_day_has_its_numbers_and_nobody_twice_in_a_round() {
+        let (plan, mut truth) = (Plan::new(&Options::parse(&[]).expect("valid")), Truth::default());
+        [&plan.past, &plan.first].into_iter().chain(&plan.rounds).flatten().for_each(|it| it.record(&mut truth));
+        assert_eq!(truth.orders().count(), 3000);
+        assert_eq!(truth.studies().filter(|it| it.finding.is_some()).count(), 2000);
+        assert_eq!(truth.studies().filter(|it| it.exam.site == Site::City && it.exam.age_days > 0).count(), 20_000);
+        for round in &plan.rounds {
+            assert_eq!(BTreeSet::from_iter(round.iter().map(|it| it.person())).len(), round.len());
+        }
+        assert!(plan.doctors.iter().all(|doctor| truth.orders().filter(|it| it.doctor == *doctor).count() < 200));
+    }
+}

@@ -1,0 +1,153 @@
+//! Worklists and alerts.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::Question;
+use crate::rehearsal::consoles::is_critical;
+use crate::rehearsal::driver::{Host, office, reader};
+use crate::rehearsal::journal::Kind;
+use crate::rehearsal::truth::{Doctor, Exam, Finding, Order, Outcome, Site, Study, Truth};
+use crate::rehearsal::wire::dicom;
+use crate::rehearsal::{calendar, count, fields, list, text};
+
+pub fn lists(truth: &Truth, sites: &[Site], doctors: &[Doctor]) -> Vec<Question> {
+    let of_site =
+        [modality_worklist, requested_cases, quality_list, kept_messages, case_alerts, recognition_alerts, recalls];
+    let mut questions = vec![pool(truth)];
+    questions.extend(sites.iter().flat_map(|site| of_site.map(|question| question(truth, *site))));
+    let orders = Vec::from_iter(truth.orders());
+    for doctor in doctors {
+        let orders = Vec::from_iter(orders.iter().copied().filter(|order| order.doctor == *doctor));
+        questions.extend([todays_patients(&orders, *doctor), pending_prompts(&orders, *doctor)]);
+    }
+    questions
+}
+
+fn orders_at(truth: &Truth, site: Site) -> impl Iterator<Item = &Order> {
+    truth.orders().filter(move |order| order.exam.site == site)
+}
+
+fn cases_of(truth: &Truth, site: Site) -> impl Iterator<Item = &Study> {
+    truth.studies().filter(move |study| study.exam.site == site && study.exam.is_hosted())
+}
+
+fn true_case(exam: &Exam) -> String {
+    format!("{} {} {} {}", exam.site, exam.patient_id(), exam.person.name(), exam.item.name)
+}
+
+fn listed_case(case: &Value) -> String {
+    format!("{} {}", text(&case["requester"]["site"]), fields(case, &["patient_id", "patient_name", "description"]))
+}
+
+pub fn modality_worklist(truth: &Truth, site: Site) -> Question {
+    let open = orders_at(truth, site).filter(|order| order.outcome == Outcome::Open);
+    let expected = open.map(|order| format!("{} {}", order.exam.accession(), order.exam.patient_id()));
+    Question::new(Kind::Worklist, format!("modality worklist of {site}"), expected, move |driver| {
+        let items = driver.timed("C-FIND worklist", || dicom::worklist(driver.endpoint(Host::of(site)).dicom, site))?;
+        Ok(items.iter().map(|item| item.join(" ")).collect())
+    })
+}
+
+fn pool(truth: &Truth) -> Question {
+    let unread = truth.studies().filter(|study| study.exam.is_hosted() && study.finding.is_none());
+    Question::new(Kind::Worklist, "readers' pool".into(), unread.map(|study| true_case(&study.exam)), |driver| {
+        Ok(driver.user(reader(Site::Township(0))).pages("/consultations?list=pool")?.iter().map(listed_case).collect())
+    })
+}
+
+fn requested_cases(truth: &Truth, site: Site) -> Question {
+    let state = |study: &Study| if study.finding.is_some() { "reported" } else { "offered" };
+    let expected = cases_of(truth, site).map(|study| format!("{} {}", true_case(&study.exam), state(study)));
+    Question::new(Kind::Worklist, format!("cases of {site}"), expected, move |driver| {
+        let cases = driver.user(Doctor::first(site)).pages("/consultations?all=true")?;
+        Ok(cases.iter().map(|case| format!("{} {}", listed_case(case), text(&case["state"]))).collect())
+    })
+}
+
+fn quality_list(truth: &Truth, site: Site) -> Question {
+    let today = truth.studies().map(|study| study.exam).filter(|exam| exam.site == site && exam.age_days == 0);
+    let expected = today.map(|exam| format!("{} {} {}", exam.uid(), exam.patient_id(), exam.quality()));
+    let path = format!("/quality/studies/pages?date={}-{}", calendar::month(0), &calendar::days_ago(0)[6..]);
+    Question::new(Kind::Worklist, format!("quality list of {site}"), expected, move |driver| {
+        let studies = driver.user(office(site)).pages(&path)?;
+        Ok(studies.iter().map(|study| fields(study, &["study_uid", "patient_id", "result"])).collect())
+    })
+}
+
+/// Every message is valid, so none is left for review.
+fn kept_messages(_: &Truth, site: Site) -> Question {
+    Question::new(Kind::Worklist, format!("HL7 messages for review at {site}"), [], move |driver| {
+        let messages = driver.user(office(site)).pages("/hl7/messages?limit=500")?;
+        Ok(messages.iter().map(|message| fields(message, &["kind", "state", "cause"])).collect())
+    })
+}
+
+fn todays_patients(orders: &[&Order], doctor: Doctor) -> Question {
+    let expected = orders.chunk_by(|one, next| one.exam.person == next.exam.person).map(|orders| {
+        format!("{}, undecided: {}", orders[0].exam.person.name(), orders.iter().any(|it| it.outcome == Outcome::Open))
+    });
+    Question::new(Kind::Worklist, format!("today's patients of {doctor}"), expected, move |driver| {
+        let fact = |it: &Value| format!("{}, undecided: {}", text(&it["person"]["name"]), it["awaits_decision"]);
+        Ok(list(&driver.user(doctor).get("/patients/today")?["patients"]).iter().map(fact).collect())
+    })
+}
+
+fn pending_prompts(orders: &[&Order], doctor: Doctor) -> Question {
+    let open = orders.iter().filter(|order| order.outcome == Outcome::Open);
+    let expected = open.map(|order| format!("{} {}", order.exam.person.name(), order.exam.item.code));
+    Question::new(Kind::Alert, format!("prompts of {doctor}"), expected, move |driver| {
+        let fact = |it: &Value| format!("{} {}", text(&it["person"]["name"]), text(&it["item"]["code"]));
+        Ok(list(&driver.user(doctor).get("/recognition/pending")?).iter().map(fact).collect())
+    })
+}
+
+/// Nobody marks a report as seen, so each remains an alert. Those beyond 50 are only counted.
+pub fn case_alerts(truth: &Truth, site: Site) -> Question {
+    let critical = cases_of(truth, site).filter(|study| study.finding == Some(Finding::Unacknowledged));
+    let mut expected = Vec::from_iter(critical.map(|study| format!("critical: {}", true_case(&study.exam))));
+    expected.push(format!("the alarm rings for {}", expected.len()));
+    expected.push(format!("{} cases", cases_of(truth, site).filter(|study| study.finding.is_some()).count()));
+    Question::new(Kind::Alert, format!("case alerts of {site}"), expected, move |driver| {
+        let doctor = driver.user(Doctor::first(site));
+        let (changes, ticket) = (doctor.get("/consultations/changes")?, doctor.get("/alarm/ticket")?);
+        let critical = list(&changes["alerts"]).iter().filter(|case| is_critical(case));
+        let mut facts = Vec::from_iter(critical.map(|case| format!("critical: {}", listed_case(case))));
+        facts.push(format!("the alarm rings for {}", doctor.post("/alarm", &ticket)?["findings"]));
+        facts.push(format!("{} cases", list(&changes["alerts"]).len() as u64 + count(&changes["more_requested"])));
+        Ok(facts)
+    })
+}
+
+fn alerted_studies(truth: &Truth, site: Site) -> impl Iterator<Item = (String, &str)> {
+    orders_at(truth, site).filter_map(|order| match order.outcome {
+        Outcome::Accepted(study) => Some((study.uid(), order.alert?)),
+        _ => None,
+    })
+}
+
+/// An undone merge both removes a link and withdraws a record, and either alert ends the citation.
+fn recognition_alerts(truth: &Truth, site: Site) -> Question {
+    let expected = alerted_studies(truth, site).map(|(uid, alert)| format!("{uid} {alert}"));
+    Question::new(Kind::Alert, format!("recognition alerts of {site}"), expected, move |driver| {
+        let fact = |prompt: &Value| {
+            let kinds = list(&prompt["alerts"]).iter().map(|it| text(&it["kind"]).replace("unlinked", "withdrawn"));
+            let mut kinds = Vec::from_iter(kinds);
+            kinds.dedup();
+            format!("{} {}", text(&prompt["decision"]["study_uid"]), kinds.join(", "))
+        };
+        Ok(list(&driver.user(Doctor::first(site)).get("/recognition/alerts")?).iter().map(fact).collect())
+    })
+}
+
+/// A study may have a notice for each of those two causes.
+fn recalls(truth: &Truth, site: Site) -> Question {
+    let expected =
+        alerted_studies(truth, site).filter(|(_, alert)| *alert == "withdrawn").map(|(uid, it)| format!("{uid} {it}"));
+    Question::new(Kind::Alert, format!("recalls at {site}"), expected, move |driver| {
+        let notices = driver.user(Doctor::first(site)).get("/recalls")?;
+        let fact = |it| fields(it, &["study_uid", "cause"]).replace("unlinked", "withdrawn");
+        Ok(Vec::from_iter(BTreeSet::from_iter(list(&notices).iter().map(fact))))
+    })
+}

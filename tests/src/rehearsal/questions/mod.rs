@@ -1,0 +1,182 @@
+//! Compares answers with the truth. Both are reduced to *facts*: lines whose order does not matter, but whose number does.
+
+mod figures;
+mod lists;
+mod patients;
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Instant;
+
+use serde_json::Value;
+
+pub use figures::{figures, recognition_figures};
+pub use lists::{case_alerts, lists, modality_worklist};
+pub use patients::{histories, history, offer, standing_offers};
+
+use super::driver::Driver;
+use super::journal::Kind;
+use super::options::seconds;
+use super::{Attempt, in_parallel, lock};
+use crate::poll;
+
+#[derive(Default)]
+struct Answer {
+    facts: Vec<String>,
+    /// It says that it may lack anything, for example because the core is unreachable.
+    is_partial: bool,
+    /// It says that it may lack the city's studies from before this date, `YYYYMMDD`.
+    complete_from: Option<String>,
+    body: Value,
+}
+
+#[derive(Debug, PartialEq)]
+enum Verdict {
+    Exact,
+    /// It lacks at most the old part of the backlog, and says so.
+    AwaitsBacklog,
+    /// It says what it lacks, and has nothing untrue.
+    Partial,
+    Wrong,
+}
+
+type Ask = Box<dyn Fn(&Driver) -> Attempt<Answer> + Sync>;
+
+pub struct Question {
+    pub kind: Kind,
+    subject: String,
+    expected: Vec<String>,
+    /// The expected facts that rest on a study of the backlog, with its date.
+    backlog: BTreeMap<String, String>,
+    ask: Ask,
+}
+
+impl Question {
+    /// A question whose answer cannot be incomplete.
+    fn new(
+        kind: Kind,
+        subject: String,
+        expected: impl IntoIterator<Item = String>,
+        ask: impl Fn(&Driver) -> Attempt<Vec<String>> + Sync + 'static,
+    ) -> Question {
+        let ask = Box::new(move |driver: &Driver| Ok(Answer { facts: ask(driver)?, ..Answer::default() }));
+        Question { kind, subject, expected: Vec::from_iter(expected), backlog: BTreeMap::new(), ask }
+    }
+
+    /// Also returns how the answer differs from the exact one.
+    fn judge(&self, answer: &Answer) -> (Verdict, Vec<String>) {
+        let mut surplus = BTreeMap::<&String, i32>::new();
+        answer.facts.iter().for_each(|fact| *surplus.entry(fact).or_default() += 1);
+        self.expected.iter().for_each(|fact| *surplus.entry(fact).or_default() -= 1);
+        surplus.retain(|_, count| *count != 0);
+        let lacks_only_before =
+            |date: &String| surplus.keys().all(|fact| self.backlog.get(*fact).is_some_and(|it| it < date));
+        let recent = super::calendar::days_ago(super::truth::RECENT_DAYS);
+        let verdict = match &answer.complete_from {
+            _ if surplus.values().any(|count| *count > 0) => Verdict::Wrong,
+            _ if answer.is_partial => Verdict::Partial,
+            Some(date) if lacks_only_before(date.min(&recent)) => Verdict::AwaitsBacklog,
+            Some(date) if lacks_only_before(date) => Verdict::Partial,
+            None if surplus.is_empty() => Verdict::Exact,
+            _ => Verdict::Wrong,
+        };
+        let lines =
+            surplus.iter().map(|(fact, count)| format!("{}: {fact}", if *count > 0 { "untrue" } else { "lacks" }));
+        let is_marked = answer.is_partial || answer.complete_from.is_some();
+        (verdict, lines.chain(is_marked.then(|| format!("says: {}", answer.body["missing"]))).collect())
+    }
+
+    fn record(&self, driver: &Driver, verdict: &Verdict, lines: Vec<String>) {
+        match verdict {
+            Verdict::Wrong => driver.journal.differ(self.kind, &self.subject, lines),
+            Verdict::Exact => driver.journal.report().answers.entry(self.kind).or_default().exact += 1,
+            _ => driver.journal.report().answers.entry(self.kind).or_default().incomplete += 1,
+        }
+    }
+
+    /// Asks about what was settled before the round. The first answer must be right or say what it lacks, and only an
+    /// outage excuses the node from giving the rest.
+    pub fn ask_now(&self, driver: &Driver) -> Attempt<Value> {
+        self.ask_until(driver, |asked| driver.journal.had_outage_since(asked))
+    }
+
+    /// The same for a doctor who waits until the outage is over.
+    pub fn await_answer(&self, driver: &Driver) -> Attempt<Value> {
+        self.ask_until(driver, |_| false)
+    }
+
+    fn ask_until(&self, driver: &Driver, may_be_partial: impl Fn(Instant) -> bool) -> Attempt<Value> {
+        driver.retry(|| {
+            let (asked, answer) = (Instant::now(), (self.ask)(driver)?);
+            let (verdict, lines) = self.judge(&answer);
+            let problem = format!("{} stays incomplete: {}", self.subject, lines.join("; "));
+            self.record(driver, &verdict, lines);
+            if verdict == Verdict::Partial && !may_be_partial(asked) { Err(problem) } else { Ok(answer.body) }
+        })
+    }
+
+    /// Waits for a wrong answer, and returns its differences without recording them.
+    pub fn await_difference(&self, driver: &Driver) -> Attempt<Vec<String>> {
+        driver.retry(|| match self.judge(&(self.ask)(driver)?) {
+            (Verdict::Wrong, lines) => Ok(lines),
+            _ => Err(format!("{} still agrees with the truth", self.subject)),
+        })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Backlog {
+    MayWait,
+    Registered,
+}
+
+/// Asks each question until its answer is right. Once none has become right for too long, the rest are differences.
+pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
+    let (progress, patience) = (Mutex::new(Instant::now()), seconds(driver.options.patience_seconds));
+    in_parallel(driver.options.workers.min(8), questions, |_, question| {
+        if driver.journal.report().differences.contains_key(&(question.kind, question.subject.clone())) {
+            return;
+        }
+        poll(std::time::Duration::MAX, || {
+            let judged = (question.ask)(driver).map(|answer| question.judge(&answer));
+            let (verdict, lines) = judged.unwrap_or_else(|error| (Verdict::Wrong, vec![error]));
+            let is_right =
+                verdict == Verdict::Exact || (verdict == Verdict::AwaitsBacklog && backlog == Backlog::MayWait);
+            let mut progress = lock(&progress);
+            let has_given_up = progress.elapsed() > patience;
+            if is_right && !has_given_up {
+                *progress = Instant::now();
+            }
+            let verdict = if is_right { verdict } else { Verdict::Wrong };
+            (is_right || has_given_up).then(|| question.record(driver, &verdict, lines))
+        });
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rehearsal::calendar::days_ago;
+
+    #[test]
+    fn an_answer_is_right_or_says_what_it_lacks() {
+        let facts = |words: &str| Vec::from_iter(words.split(' ').map(str::to_owned));
+        let mut question = Question::new(Kind::History, String::new(), facts("own recent old"), |_| Ok(Vec::new()));
+        question.backlog = [("recent".to_owned(), days_ago(21)), ("old".to_owned(), days_ago(400))].into();
+        for (words, is_partial, complete_days, verdict) in [
+            ("old own recent", false, None, Verdict::Exact),
+            ("own recent", false, None, Verdict::Wrong),
+            ("own own recent old", false, None, Verdict::Wrong),
+            ("own", true, None, Verdict::Partial),
+            ("own foreign", true, None, Verdict::Wrong),
+            ("own recent", false, Some(399), Verdict::AwaitsBacklog),
+            ("own recent", false, Some(400), Verdict::Wrong),
+            ("own", false, Some(0), Verdict::Partial),
+            ("recent old", false, Some(0), Verdict::Wrong),
+        ] {
+            let complete_from = complete_days.map(days_ago);
+            let answer = Answer { facts: facts(words), is_partial, complete_from, body: Value::Null };
+            assert_eq!(question.judge(&answer).0, verdict, "{words}, {is_partial}, {complete_days:?}");
+        }
+    }
+}

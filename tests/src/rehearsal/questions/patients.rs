@@ -1,0 +1,123 @@
+//! Histories and offers.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{Answer, Ask, Question};
+use crate::rehearsal::driver::Driver;
+use crate::rehearsal::journal::Kind;
+use crate::rehearsal::truth::{Doctor, Exam, Outcome, Person, Site, Truth};
+use crate::rehearsal::{fields, list, text};
+
+/// A fact, and the study on which it rests.
+type Facts = Vec<(String, Exam)>;
+
+fn question(kind: Kind, subject: String, facts: Facts, ask: Ask) -> Question {
+    let backlog = facts.iter().filter(|(_, exam)| exam.site == Site::City && exam.age_days > 0);
+    let backlog = backlog.map(|(fact, exam)| (fact.clone(), exam.date())).collect();
+    Question { kind, subject, expected: facts.into_iter().map(|(fact, _)| fact).collect(), backlog, ask }
+}
+
+fn answer(facts: Vec<String>, body: Value) -> Answer {
+    let is_partial = body["partial"] == true || !list(&body["missing"]).is_empty();
+    Answer { facts, is_partial, complete_from: None, body }
+}
+
+fn uids(truth: &Truth, person: Person, is_wanted: impl Fn(&Exam) -> bool) -> BTreeSet<String> {
+    truth.history(person).filter(|study| is_wanted(&study.exam)).map(|study| study.exam.uid()).collect()
+}
+
+/// Each person's history at both hospitals' nodes. Somebody without a document is known only at the county hospital.
+pub fn histories(truth: &Truth, persons: impl IntoIterator<Item = Person>) -> Vec<Question> {
+    let pairs = persons.into_iter().flat_map(|person| [(person, Site::County), (person, Site::City)]);
+    let pairs = pairs.filter(|(person, site)| !person.is_namesake || *site == Site::County);
+    pairs.map(|(person, site)| history(truth, person, Doctor::first(site))).collect()
+}
+
+pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
+    let mut facts = Facts::new();
+    for study in truth.history(person) {
+        let (exam, uid, reports) = (study.exam, study.exam.uid(), study.report_objects);
+        facts.push((format!("{uid} {} {}, objects: {}", exam.site, exam.date(), 1 + reports), exam));
+        facts.extend(study.decisions.iter().map(|(site, it)| (format!("{uid} {site} accepted: {it}"), exam)));
+        if !exam.is_archived() {
+            facts.push((format!("{uid} is {}, {}, report: {}", exam.item.code, exam.quality(), reports > 0), exam));
+        }
+    }
+    let (own, archived) = (uids(truth, person, |_| true), uids(truth, person, Exam::is_archived));
+    let ask = move |driver: &Driver| {
+        let body =
+            driver.user(doctor).post("/patients/history", &json!({"patient": person.identifier(doctor.site)}))?;
+        let mut facts = Vec::new();
+        for study in list(&body["studies"]) {
+            let (uid, date) = (text(&study["study_uid"]), text(&study["study_date"]).replace('-', ""));
+            facts.push(format!("{uid} {} {date}, objects: {}", text(&study["site"]), study["objects"]));
+            let assessment = &study["assessment"];
+            if let Some(result) = assessment["result"].as_str().filter(|_| !archived.contains(&uid)) {
+                let items = Vec::from_iter(list(&assessment["items"]).iter().map(|item| text(&item["code"])));
+                facts.push(format!("{uid} is {}, {result}, report: {}", items.join("+"), assessment["has_report"]));
+            }
+            let marks = ["identity_in_doubt", "incomplete", "collides"].into_iter().filter(|mark| study[mark] == true);
+            facts.extend(marks.map(|mark| format!("{uid} {mark}")));
+        }
+        // A decision on a study that has left the history shows as an alert instead.
+        let decisions = list(&body["decisions"]).iter().filter(|it| own.contains(&text(&it["study_uid"])));
+        facts
+            .extend(decisions.map(|it| format!("{} accepted: {}", fields(it, &["study_uid", "site"]), it["accepted"])));
+        Ok(answer(facts, body))
+    };
+    question(Kind::History, format!("{} at {}", person.identifier(doctor.site), doctor.site), facts, Box::new(ask))
+}
+
+/// The orders that are still open. Checking any other again could raise a prompt, and so change the figures.
+pub fn standing_offers(truth: &Truth) -> impl Iterator<Item = Question> {
+    truth.orders().filter(|order| order.outcome == Outcome::Open).map(|order| offer(truth, order.exam, order.doctor))
+}
+
+pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
+    let exams = Vec::from_iter(truth.history(order.person).map(|study| study.exam));
+    let mut facts = Facts::from_iter(truth.offer(&order).map(|study| ("prompt".to_owned(), study)));
+    for exam in exams.iter().filter(|exam| exam.item == order.item) {
+        let obstacles = exam.obstacles(order.site);
+        facts.extend(obstacles.iter().map(|reason| (format!("{} {reason}", exam.uid()), *exam)));
+        if obstacles.is_empty() {
+            facts.push((format!("{} recognisable", exam.uid()), *exam));
+            let newer =
+                exams.iter().find(|it| it.item.body_part() == exam.item.body_part() && it.age_days < exam.age_days);
+            facts.extend(newer.map(|newer| (format!("{} has a newer study", exam.uid()), *newer)));
+        }
+    }
+    let (others, patient) =
+        (uids(truth, order.person, |it| it.item != order.item), order.person.identifier(order.site));
+    let subject = format!("{} for {patient} at {}", order.item.code, order.site);
+    let ask = move |driver: &Driver| {
+        let body =
+            driver.user(doctor).post("/recognition/checks", &json!({"patient": patient, "item": order.item.name}))?;
+        let mut facts = Vec::from_iter(list(&body["candidates"]).iter().flat_map(|it| candidate_facts(it, &others)));
+        match (text(&body["state"]).as_str(), body["prompt"].is_object()) {
+            ("recognisable", true) => facts.push("prompt".to_owned()),
+            ("none" | "unknown", false) => {}
+            (state, has_prompt) => facts.push(format!("{state}, prompt: {has_prompt}")),
+        }
+        let mut answer = answer(facts, body);
+        answer.is_partial |= answer.body["state"] == "unknown" && answer.complete_from.is_none();
+        Ok(answer)
+    };
+    question(Kind::Offer, subject, facts, Box::new(ask))
+}
+
+/// The patient's studies of other items may be listed as related, but not as recognisable.
+fn candidate_facts(candidate: &Value, other_items: &BTreeSet<String>) -> Vec<String> {
+    /// These reasons say only what is not known yet.
+    const PENDING: [&str; 2] = ["not-assessed", "quality-not-checked"];
+    let (uid, mut facts) = (text(&candidate["study_uid"]), Vec::new());
+    if candidate["recognisable"] == true {
+        facts.push(format!("{uid} recognisable"));
+        facts.extend(candidate["newer"].is_object().then(|| format!("{uid} has a newer study")));
+    } else if !other_items.contains(&uid) {
+        let reasons = list(&candidate["reasons"]).iter().map(text).filter(|it| !PENDING.contains(&it.as_str()));
+        facts.extend(reasons.map(|reason| format!("{uid} {reason}")));
+    }
+    facts
+}

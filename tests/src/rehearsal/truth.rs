@@ -1,0 +1,296 @@
+//! What has really happened, and what the manual says follows from it. Nothing here depends on a node's answer.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::calendar;
+
+/// A harvest retrieves and checks the studies of this many days (docs/harvest.md).
+pub const RECENT_DAYS: usize = 90;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Site {
+    County,
+    City,
+    Township(usize),
+}
+
+impl Site {
+    pub fn all(townships: usize) -> Vec<Site> {
+        [Site::County, Site::City].into_iter().chain((0..townships).map(Site::Township)).collect()
+    }
+
+    /// Also its AE title and its HL7 facility.
+    pub fn issuer(self) -> String {
+        self.to_string().to_uppercase()
+    }
+}
+
+impl fmt::Display for Site {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            Site::County => write!(f, "county"),
+            Site::City => write!(f, "city"),
+            Site::Township(number) => write!(f, "town{number}"),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Doctor {
+    pub site: Site,
+    pub number: usize,
+}
+
+impl Doctor {
+    pub fn first(site: Site) -> Doctor {
+        Doctor { site, number: 0 }
+    }
+}
+
+impl fmt::Display for Doctor {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "{}.doctor{}", self.site, self.number)
+    }
+}
+
+/// A row of the starter catalogue. None of these covers another.
+#[derive(Debug, PartialEq)]
+pub struct Item {
+    pub code: &'static str,
+    pub name: &'static str,
+    pub validity_days: usize,
+    pub price_yuan: u64,
+}
+
+pub const CHEST_CT: &Item = &Item { code: "CT-CHEST", name: "胸部CT平扫", validity_days: 30, price_yuan: 200 };
+pub const HEAD_CT: &Item = &Item { code: "CT-HEAD", name: "头颅CT平扫", validity_days: 30, price_yuan: 180 };
+pub const ITEMS: [&Item; 4] = [
+    CHEST_CT,
+    HEAD_CT,
+    &Item { code: "DX-CHEST", name: "胸部正位DR", validity_days: 30, price_yuan: 60 },
+    &Item { code: "CT-LSPINE", name: "腰椎CT平扫", validity_days: 90, price_yuan: 200 },
+];
+
+impl Item {
+    pub fn modality(&self) -> &'static str {
+        &self.code[..2]
+    }
+
+    pub fn body_part(&self) -> &'static str {
+        &self.code[3..]
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Person {
+    pub number: usize,
+    /// Has the name, sex and birth date of the other person with this number, and brings no document.
+    pub is_namesake: bool,
+}
+
+impl Person {
+    const BIRTH_DAYS: usize = 12_000;
+
+    pub fn name(self) -> String {
+        let digits = ['零', '一', '二', '三', '四', '五', '六', '七', '八', '九'];
+        let number = format!("{:05}", self.number);
+        format!("测试{}", String::from_iter(number.bytes().map(|digit| digits[usize::from(digit - b'0')])))
+    }
+
+    pub fn sex(self) -> &'static str {
+        ["F", "M"][self.number % 2]
+    }
+
+    pub fn birth_date(self) -> String {
+        calendar::date(self.number % Person::BIRTH_DAYS)
+    }
+
+    /// In the district 000000, which does not exist.
+    pub fn resident_id(self) -> Option<String> {
+        let sequence = 2 + self.number / Person::BIRTH_DAYS * 10 + self.number % 2;
+        let digits = format!("000000{}{sequence:03}", self.birth_date());
+        let sum = digits.bytes().fold(0, |sum, digit| (sum + usize::from(digit - b'0')) * 2 % 11);
+        (!self.is_namesake).then(|| format!("{digits}{}", char::from(b"10X98765432"[sum])))
+    }
+
+    /// Each site counts from another start, so one ID means different people at different sites.
+    pub fn patient_id(self, site: Site) -> String {
+        let start = match site {
+            Site::County => 0,
+            Site::City => 1,
+            Site::Township(number) => 2 + number,
+        };
+        format!("{}{}", if self.is_namesake { 'N' } else { 'P' }, 7_000_000 + start + self.number)
+    }
+
+    /// What a doctor at this site enters to find the person.
+    pub fn identifier(self, site: Site) -> String {
+        self.resident_id().unwrap_or_else(|| self.patient_id(site))
+    }
+}
+
+/// An examination as it is ordered, whether or not it takes place.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Exam {
+    pub number: usize,
+    pub person: Person,
+    pub site: Site,
+    pub item: &'static Item,
+    pub age_days: usize,
+    /// A CT has 10 mm slices, which the national rules fail.
+    pub is_thick: bool,
+}
+
+impl Exam {
+    /// UIDs sort neither by date nor by arrival.
+    pub fn uid(&self) -> String {
+        format!("2.25.{}.{}", 1000 + self.number * 7919 % 9000, self.number)
+    }
+
+    pub fn accession(&self) -> String {
+        format!("A{:07}", self.number)
+    }
+
+    pub fn date(&self) -> String {
+        calendar::days_ago(self.age_days)
+    }
+
+    pub fn patient_id(&self) -> String {
+        self.person.patient_id(self.site)
+    }
+
+    /// The technical result (docs/quality.md). A generated CT states no slice position, which draws a warning.
+    pub fn quality(&self) -> &'static str {
+        match (self.item.modality(), self.is_thick) {
+            ("CT", true) => "fail",
+            ("CT", false) => "warning",
+            _ => "pass",
+        }
+    }
+
+    /// Its images stay in the PACS until somebody wants them, so it may or may not have been checked.
+    pub fn is_archived(&self) -> bool {
+        self.site == Site::City && self.age_days > RECENT_DAYS
+    }
+
+    pub fn is_hosted(&self) -> bool {
+        matches!(self.site, Site::Township(_)) && self.age_days <= 7
+    }
+
+    /// Why this study cannot stand for an order of its item at `site` (docs/recognition.md).
+    pub fn obstacles(&self, site: Site) -> Vec<&'static str> {
+        let rules = [
+            ("expired", self.age_days > self.item.validity_days),
+            ("own-site", self.site == site),
+            ("quality-failed", self.quality() == "fail"),
+        ];
+        rules.into_iter().filter_map(|(reason, applies)| applies.then_some(reason)).collect()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Finding {
+    Ordinary,
+    Acknowledged,
+    Unacknowledged,
+}
+
+#[derive(Debug)]
+pub struct Study {
+    pub exam: Exam,
+    pub report_objects: usize,
+    /// Of its hosted reading, once that is signed.
+    pub finding: Option<Finding>,
+    /// The sites that have decided on it, and whether they accepted it.
+    pub decisions: Vec<(Site, bool)>,
+}
+
+/// What became of an order.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Outcome {
+    /// The doctor accepted this study, and cancelled the order.
+    Accepted(Exam),
+    /// It was performed, after the doctor gave this reason.
+    Repeated(&'static str),
+    /// It was performed without a decision.
+    Performed,
+    Open,
+}
+
+#[derive(Debug)]
+pub struct Order {
+    pub exam: Exam,
+    pub doctor: Doctor,
+    pub is_prompted: bool,
+    pub outcome: Outcome,
+    /// The gravest thing that has happened to the accepted study since.
+    pub alert: Option<&'static str>,
+}
+
+#[derive(Debug, Default)]
+pub struct Chart {
+    pub studies: Vec<Study>,
+    pub orders: Vec<Order>,
+    pub has_opted_out: bool,
+    pub merged_with: Option<Person>,
+}
+
+impl Chart {
+    pub fn add_study(&mut self, exam: Exam) {
+        self.studies.push(Study { exam, report_objects: 0, finding: None, decisions: Vec::new() });
+    }
+
+    pub fn study(&mut self, exam: Exam) -> &mut Study {
+        self.studies.iter_mut().find(|study| study.exam == exam).expect("one of this person's studies")
+    }
+
+    /// A report is a new revision, of which those who accepted the study are alerted.
+    pub fn add_report(&mut self, exam: Exam, objects: usize) -> &mut Study {
+        for order in self.orders.iter_mut().filter(|order| order.outcome == Outcome::Accepted(exam)) {
+            order.alert.get_or_insert("revised");
+        }
+        let study = self.study(exam);
+        study.report_objects += objects;
+        study
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Truth {
+    pub charts: BTreeMap<Person, Chart>,
+}
+
+impl Truth {
+    pub fn chart(&mut self, person: Person) -> &mut Chart {
+        self.charts.entry(person).or_default()
+    }
+
+    pub fn studies(&self) -> impl Iterator<Item = &Study> {
+        self.charts.values().flat_map(|chart| &chart.studies)
+    }
+
+    pub fn orders(&self) -> impl Iterator<Item = &Order> {
+        self.charts.values().flat_map(|chart| &chart.orders)
+    }
+
+    pub fn has_opted_out(&self, person: Person) -> bool {
+        self.charts.get(&person).is_some_and(|chart| chart.has_opted_out)
+    }
+
+    /// The charts that a lookup finds. No node can know that a merge is wrong until it is undone.
+    pub fn linked(&self, person: Person) -> impl Iterator<Item = &Chart> {
+        let own = self.charts.get(&person);
+        own.into_iter().chain(own.and_then(|chart| self.charts.get(&chart.merged_with?)))
+    }
+
+    pub fn history(&self, person: Person) -> impl Iterator<Item = &Study> {
+        self.linked(person).flat_map(|chart| &chart.studies)
+    }
+
+    /// The newest study that can stand for an order.
+    pub fn offer(&self, order: &Exam) -> Option<Exam> {
+        let exams = self.history(order.person).map(|study| study.exam);
+        exams.filter(|it| it.item == order.item && it.obstacles(order.site).is_empty()).min_by_key(|it| it.age_days)
+    }
+}

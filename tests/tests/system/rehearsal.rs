@@ -1,0 +1,19 @@
+//! The small size of `make rehearsal`. `TESSERA_SEED` chooses another day.
+
+use tessera_tests::Scratch;
+use tessera_tests::rehearsal::{Kind, Options, rehearse};
+
+#[test]
+fn a_small_county_s_day_agrees_with_the_truth_and_planted_faults_do_not() {
+    let scratch = Scratch::new();
+    let seed = std::env::var("TESSERA_SEED").map_or(1, |seed| seed.parse().expect("TESSERA_SEED is a number"));
+    let options = Options { seed, out: scratch.path().join("rehearsal.html"), ..Options::small() };
+    let report = rehearse(&options);
+    assert!(report.differences.is_empty(), "{:#?}", report.differences);
+    let page = std::fs::read_to_string(&options.out).expect("the page");
+    for kind in [Kind::History, Kind::Offer, Kind::Worklist, Kind::Alert, Kind::Figure] {
+        assert!(report.answers[&kind].exact > 0, "no answer of the kind {kind:?} was exact");
+        let (_, fault, caught) = report.planted.iter().find(|it| it.0 == kind).expect("a planted fault");
+        assert!(caught.first().is_some_and(|difference| page.contains(difference)), "missed: {fault}");
+    }
+}
