@@ -210,7 +210,17 @@ async function keyImage(resident, doctor) {
   await hideImages(doctor);
 }
 
+async function lostStream(doctor) {
+  const [stream, warning] = [/v1\/changes/, doctor.getByText('本机可能漏收危急值')];
+  await doctor.route(stream, route => route.abort());
+  await doctor.reload();
+  await warning.waitFor();
+  await doctor.unroute(stream);
+  await warning.waitFor({ state: 'detached' });
+}
+
 async function lockedConsole(doctor) {
+  await lostStream(doctor);
   const cookies = await doctor.context().cookies();
   await doctor.context().clearCookies();
   await doctor.reload();

@@ -10,6 +10,7 @@
 pub mod address;
 mod backup;
 mod cds;
+mod connections;
 mod consultation;
 mod hl7;
 pub mod keys;
@@ -39,6 +40,7 @@ use tessera_site::message;
 
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
+pub use self::connections::ConnectionsConfig;
 pub use self::consultation::{ConsultationConfig, mobile_number};
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
 pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
@@ -126,6 +128,8 @@ pub struct Config {
     /// The systems that are sent reports, critical findings and recognition decisions. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub results: Vec<ResultsConfig>,
+    /// Limits on HTTP connections. Without this section, these defaults apply, which suit 1,500 consoles.
+    pub connections: Option<ConnectionsConfig>,
     /// Bandwidth and compression of image transfers between nodes. The section is optional.
     pub transfers: Option<TransfersConfig>,
     /// The patient portal for cloud films and consents. Without this section, it is off.
@@ -573,6 +577,7 @@ impl Config {
         self.consultation.as_ref().map(ConsultationConfig::sms_gateway).transpose()?;
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
+        self.connections.as_ref().map(ConnectionsConfig::validate).transpose()?;
         self.transfers.as_ref().map(TransfersConfig::validate).transpose()?;
         self.portal.as_ref().map(PortalConfig::validate).transpose()?;
         self.audit_export.as_ref().map(AuditExportConfig::server).transpose()?;

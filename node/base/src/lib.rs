@@ -2,6 +2,7 @@
 
 pub mod accounts_marker;
 pub mod cache;
+pub mod capacity;
 pub mod config;
 pub mod connections;
 pub mod encryption;

@@ -8,7 +8,7 @@ use tessera_base::{accounts_marker, tls};
 use tessera_services::Node;
 
 use crate::http::auth::{Authenticator, Gate};
-use crate::http::{Limits, router, serve};
+use crate::http::{Limits, router, serve_within};
 use crate::monitoring::{Endpoints, count_request};
 use crate::oidc::Oidc;
 use crate::{api, cds};
@@ -37,6 +37,6 @@ pub async fn start(node: &Arc<Node>, monitoring: &Endpoints) -> anyhow::Result<(
     let counting = from_fn_with_state(monitoring.traffic.clone(), count_request);
     let viewer = config.viewer.clone().or_else(crate::web_files::viewer);
     let routes = router(&gate, api, viewer).layer(counting).merge(monitoring.health_routes());
-    tokio::spawn(serve(listener, routes, Limits::default(), tls));
+    tokio::spawn(serve_within(node.http_capacity.clone(), listener, routes, Limits::default(), tls));
     Ok(())
 }

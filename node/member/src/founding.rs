@@ -144,6 +144,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         consultation: None,
         signature: None,
         results: Vec::new(),
+        connections: None,
         transfers: None,
         portal: None,
         backup: None,

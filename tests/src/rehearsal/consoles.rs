@@ -2,12 +2,23 @@
 
 use std::time::{Duration, Instant};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::driver::Driver;
 use super::journal::Kind;
 use super::truth::{Doctor, Site};
 use super::{End, list, lock, text};
+
+/// The topics of a console that shows today's patients, and the routes from which it reads them.
+const TOPICS: [(&str, &str); 7] = [
+    ("case-alerts", "/consultations/changes"),
+    ("session", "/alarm/ticket"),
+    ("patients", "/patients/today"),
+    ("prompts", "/recognition/pending"),
+    ("alerts", "/recognition/alerts"),
+    ("recalls", "/recalls"),
+    ("referrals", "/patient-referrals/pending"),
+];
 
 pub fn is_critical(case: &Value) -> bool {
     list(&case["alerts"]).iter().any(|alert| alert == "critical" || alert == "critical-escalated")
@@ -45,11 +56,23 @@ fn show(driver: &Driver, doctor: Doctor, changes: &Value) {
 }
 
 pub fn keep_open(driver: &Driver, doctor: Doctor, end: &End) {
-    let mut query = String::new();
+    let (user, mut seen, mut ticket) = (driver.user(doctor), json!({}), json!({}));
     while !end.comes_within(Duration::from_millis(300)) {
-        if let Ok(changes) = driver.user(doctor).get(&format!("/consultations/changes{query}")) {
-            show(driver, doctor, &changes);
-            query = format!("?after={}", changes["revision"]);
+        let after = TOPICS.map(|(topic, _)| format!("{topic}.{}", seen[topic].as_str().unwrap_or_default())).join(",");
+        let Ok(answer) = user.post(&format!("/changes?after={after}"), &ticket) else { continue };
+        for (topic, route) in TOPICS {
+            let stamp = &answer["stamps"][topic];
+            // Without a session there is no stamp, and the read signs in again.
+            if (stamp.is_null() || *stamp != seen[topic])
+                && let Ok(read) = user.get(route)
+            {
+                seen[topic] = stamp.clone();
+                match topic {
+                    "case-alerts" => show(driver, doctor, &read),
+                    "session" => ticket = read,
+                    _ => {}
+                }
+            }
         }
     }
 }

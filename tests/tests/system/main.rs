@@ -8,6 +8,7 @@ mod backup;
 mod bench_gateway;
 mod browser;
 mod cds_hooks;
+mod change_stream;
 mod charset;
 mod ci_checkout;
 mod clients;

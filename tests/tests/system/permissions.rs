@@ -44,7 +44,7 @@ const API: &[(&str, &str)] = &[
     ("token", "POST /launches, POST /launches/checks"),
     (UPLOADS.0, "POST /captures, POST /captures/preview, POST /captures/targets, GET /captures/waiting"),
     (UPLOADS.0, "POST /captures/withdrawals"),
-    (PUBLIC, "POST /session/launch, POST /alarm"),
+    (PUBLIC, "POST /session/launch, POST /alarm, POST /changes"),
     (
         CONSENTS,
         "POST /consents/search, POST /consents, GET /bookings, POST /bookings, PUT /bookings/{accession}, \
@@ -63,6 +63,7 @@ const API: &[(&str, &str)] = &[
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
          POST /user-imports, GET /user-imports/template, PUT /quality-reports/committee, \
          GET /results, POST /results/{id}/retry, DELETE /results/{id}, \
+         POST /backlog-allowances, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
          GET /hl7/senders, POST /hl7/preview, PUT /site/phone, \
          GET /hl7/messages, GET /hl7/messages/{id}, DELETE /hl7/messages/{id}, POST /hl7/messages/{id}/retry, \

@@ -33,6 +33,7 @@ use crate::features::algorithms::Algorithms;
 use crate::features::assessment::Assessor;
 use crate::features::audit::Audit;
 use crate::features::committee::Committee;
+use crate::features::consoles::Consoles;
 use crate::features::consultation::CaseBook;
 use crate::features::consultation::PRIORITIES;
 use crate::features::consultation::meetings::wire::GUEST;
@@ -188,6 +189,7 @@ impl Site {
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality, &feeds.follow_up.orders)?;
         users.audit.upgrade_views(|| note_foreign_cases(&users.audit, &exchange.consultations.book))?;
         users.audit.recover();
+        users.audit.fetchers.add_missing_ids(catalogue.view())?;
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
         let contracts = contracts(&base, audit);
         let statistics =
@@ -301,6 +303,10 @@ impl Site {
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
+    }
+
+    pub fn consoles(&self) -> Consoles {
+        Consoles { worklists: self.exchange.consultations.worklists.clone() }
     }
 
     /// The node runs this service with its own port.

@@ -15,6 +15,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 mod vault;
+pub(crate) mod wakeups;
 
 use std::sync::Arc;
 
@@ -39,13 +40,14 @@ use crate::Result;
 
 pub struct Store {
     pub(crate) journal: journal::Journal,
+    pub(crate) wakeups: wakeups::Wakeups,
     engine: Arc<dyn Engine>,
     vault: Vault,
 }
 
 impl Store {
     pub fn new(engine: Arc<dyn Engine>, vault: Vault) -> Arc<Self> {
-        Arc::new(Self { journal: Default::default(), engine, vault })
+        Arc::new(Self { journal: Default::default(), wakeups: Default::default(), engine, vault })
     }
 
     pub fn engine(&self) -> &Arc<dyn Engine> {

@@ -341,7 +341,7 @@ fn removing_a_wrong_link_stops_an_acceptance_and_alerts_to_an_earlier_one() {
             continue;
         }
         world.commit_times(3);
-        ok(world[B].recognition.alerts.round());
+        world[B].wakes(&world[B].caller(), "alerts", || ok(world[B].recognition.alerts.round()));
         let open = ok(world[B].recognition.alerts.open(&world[B].caller()));
         assert_eq!(Vec::from_iter(open.iter().flat_map(|it| &it.alerts).map(|it| it.kind)), [AlertKind::Unlinked]);
         assert!(check().prompt.is_none());

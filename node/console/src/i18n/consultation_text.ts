@@ -188,6 +188,7 @@ export const CONSULTATION_TEXT = {
   alarmOnMainScreen: ['Critical findings are waiting: {count}. See the main screen now.', '有 {count} 项危急值待处理，请立即在主屏查看！'],
   alarmEmergency: ['Emergencies are waiting for a reader: {count}. Open the worklist now.', '有 {count} 例急诊待接诊，请立即阅片！'],
   alarmUnanswered: ['Emergency requests that nobody has accepted: {count}. Telephone the reading hospital.', '有 {count} 例急诊尚无人接诊，请立即电话联系阅片医院！'],
+  alarmsMayBeMissing: ['Critical findings and emergencies may be missing on this screen. Reconnecting…', '本机可能漏收危急值和急诊提醒，正在重新连接……'],
   alarmInterrupted: ['This computer is not receiving critical findings. Check the network, and sign in again.', '本机暂时收不到危急值提醒，请检查网络并重新登录。'],
   alarmSilent: ['Click anywhere to turn on the sound for critical findings.', '请点击页面任意位置，开启危急值提示音。'],
   criticalNamed: ['Critical finding: {name}', '危急值：{name}'],

@@ -3,6 +3,7 @@ import { QueryClientProvider } from '@tanstack/react-query';
 import { ConfigProvider } from 'antd';
 import { useEffect, useRef, useState } from 'react';
 import { newQueryClient } from '../api/client';
+import { followTopics } from '../api/topics';
 import { Boundary } from '../components/boundary';
 import { Loaded } from '../components/feedback';
 import { ViewerFrame } from '../components/viewer_frame';
@@ -48,6 +49,7 @@ export function SessionGate() {
 /** Owns one user's cached answers and dialogs, so that they are hidden and discarded together. */
 function Workspace({ state, isLocked }: { state: SignedIn; isLocked: boolean }) {
   const [queries] = useState(newQueryClient);
+  useEffect(() => (isLocked ? undefined : followTopics(queries)), [queries, isLocked]);
   useViewedStudies(state.session.user.name);
   const container = useRef<HTMLDivElement>(null);
   return (

@@ -40,6 +40,13 @@ async function readSession() {
   return node;
 }
 
+/** The change stream reports on a console's session, which is therefore polled only as it nears its end. */
+function pauseSeconds(session: Node['session'], hasFailed: boolean) {
+  const left = session?.expires_in_s ?? POLL_S;
+  const isReported = !IS_LAUNCH && !hasFailed && !session?.step;
+  return isReported && left > 3 * POLL_S ? left - 2 * POLL_S : Math.min(POLL_S, left + 1);
+}
+
 export function useNode() {
   const client = useQueryClient();
   const query = useQuery({
@@ -47,7 +54,7 @@ export function useNode() {
     queryFn: readSession,
     refetchOnWindowFocus: true,
     refetchIntervalInBackground: true,
-    refetchInterval: ({ state }) => Math.min(POLL_S, (state.data?.session?.expires_in_s ?? POLL_S) + 1) * 1000,
+    refetchInterval: ({ state }) => pauseSeconds(state.data?.session, !!state.error) * 1000,
   });
   useEffect(() => {
     const refresh = () => void client.invalidateQueries();

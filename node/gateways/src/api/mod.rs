@@ -6,6 +6,7 @@
 
 mod audit;
 mod captures;
+mod changes;
 mod consultations;
 mod context;
 mod crosswalk;
@@ -52,6 +53,7 @@ fn translating() -> Vec<UtoipaMethodRouter<Backend>> {
     vec![
         routes!(session::current),
         routes!(session::sign_in),
+        routes!(changes::await_changes),
         routes!(oidc::begin_oidc),
         routes!(oidc::finish_oidc),
         routes!(launch::create_launch),

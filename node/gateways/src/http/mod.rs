@@ -43,6 +43,7 @@ pub use dicomweb::{
 };
 pub use error::HttpError;
 pub use public::{Confinement, PublicImages};
+pub(crate) use server::serve_within;
 pub use server::{ClientAddress, Limits, serve};
 pub use stream::{Sink, StreamError, Streams};
 pub use viewer::Viewer;

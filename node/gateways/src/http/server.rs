@@ -1,32 +1,34 @@
 //! The connections of browsers and scripts: how many there are at once, and how long each may take to say what it wants
 //! and to take what it gets.
 //!
-//! Bounds: [`Limits::connections_max`] connections, half of them from one address (behind a proxy all have one); a
+//! Bounds: the connections that the listener's [`Capacity`] admits, of which a reserved one serves one alarm request; a
 //! request's head within [`Limits::request_patience`], which is also how long a connection may idle, and its body, which
 //! is small, within the same again. A client that takes nothing of what was sent for [`Limits::answer_patience`], or that
 //! has vanished, is cut off by the kernel. Beyond the bounds a connection is closed; the node goes on.
 
 use std::net::{IpAddr, SocketAddr};
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
-use axum::http::{HeaderValue, Method, StatusCode};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
-use tessera_base::connections::{ACCEPT_PAUSE, Place, Places, TurnedAway};
+use tessera_base::capacity::{Capacity, Slot};
+use tessera_base::connections::{ACCEPT_PAUSE, TurnedAway};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
 use super::origin;
+use super::problem::Problem;
 
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
@@ -41,6 +43,26 @@ const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// Bytes that the kernel takes of an answer before it has sent what it took earlier.
 const UNSENT_BYTES: u32 = 256 << 10;
+
+/// Connections that wait to be accepted. All consoles reconnect at once after a restart.
+const BACKLOG: i32 = 4_096;
+/// How long a reserved connection may take to send its request.
+const RESERVED_PATIENCE: Duration = Duration::from_secs(5);
+/// What it takes to hear of a critical finding, sign in, read it and acknowledge it, and to monitor the node.
+const RESERVED_ROUTES: [(&str, &str); 12] = [
+    ("POST", "/api/v1/changes"),
+    ("POST", "/api/v1/alarm"),
+    ("GET", "/api/v1/alarm/ticket"),
+    ("GET", "/api/v1/session"),
+    ("POST", "/api/v1/session"),
+    ("POST", "/api/v1/session/{step}"),
+    ("GET", "/api/v1/consultations/changes"),
+    ("GET", "/api/v1/consultations/{id}"),
+    ("POST", "/api/v1/consultations/{id}/actions"),
+    ("GET", "/healthz"),
+    ("GET", "/readyz"),
+    ("GET", "/metrics"),
+];
 
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -65,7 +87,22 @@ pub struct ClientAddress(pub IpAddr);
 
 /// Serves until it is dropped; with `tls`, only HTTPS.
 pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, tls: Option<TlsAcceptor>) {
-    let places = Places::new(limits.connections_max, limits.connections_max.div_ceil(2));
+    serve_within(Capacity::without_reserve(limits.connections_max), listener, routes, limits, tls).await;
+}
+
+/// The same, with `capacity` in the place of [`Limits::connections_max`].
+pub(crate) async fn serve_within(
+    capacity: Arc<Capacity>,
+    listener: TcpListener,
+    routes: Router,
+    limits: Limits,
+    tls: Option<TlsAcceptor>,
+) {
+    if let Err(error) = socket2::SockRef::from(&listener).listen(BACKLOG) {
+        tracing::debug!(%error, "failed to enlarge the HTTP backlog");
+    }
+    let brief = Limits { request_patience: RESERVED_PATIENCE, ..limits };
+    let reserved = routes.clone().layer(from_fn(only_alarms)).layer(from_fn_with_state(brief, whole_request));
     let turned_away = TurnedAway::from("HTTP");
     let routes = routes.layer(from_fn_with_state(limits, whole_request));
     loop {
@@ -77,8 +114,11 @@ pub async fn serve(listener: TcpListener, routes: Router, limits: Limits, tls: O
                 continue;
             }
         };
-        match places.take(peer.ip()) {
-            Ok(place) => drop(tokio::spawn(answer(stream, peer, routes.clone(), limits, tls.clone(), place))),
+        match capacity.admit(peer.ip()) {
+            Ok(slot) => {
+                let (routes, limits) = if slot.is_reserved() { (&reserved, brief) } else { (&routes, limits) };
+                tokio::spawn(answer(stream, peer, routes.clone(), limits, tls.clone(), slot));
+            }
             Err(full) => turned_away.tell(peer, &full),
         }
     }
@@ -90,7 +130,7 @@ async fn answer(
     routes: Router,
     limits: Limits,
     tls: Option<TlsAcceptor>,
-    _place: Place,
+    _slot: Slot,
 ) {
     if let Err(error) = configure(&stream, limits) {
         tracing::debug!(%peer, %error, "failed to set the options of an HTTP connection");
@@ -153,6 +193,21 @@ fn matches_route(route: &str, path: &str) -> bool {
     let (wanted, given) = (route.split('/'), path.split('/'));
     wanted.clone().count() == given.clone().count()
         && wanted.zip(given).all(|(wanted, given)| wanted == given || wanted.starts_with('{'))
+}
+
+/// Answers a reserved connection's one request.
+async fn only_alarms(request: Request, next: Next) -> Response {
+    let (method, path) = (request.method().as_str(), request.uri().path());
+    let mut response = if RESERVED_ROUTES.iter().any(|it| it.0 == method && matches_route(it.1, path)) {
+        next.run(request).await
+    } else {
+        let why =
+            tessera_site::message!("the HTTP connection limit was reached recently: raise the limits in [connections]");
+        let problem = Problem::coded(StatusCode::SERVICE_UNAVAILABLE, "request.busy", why);
+        ([(header::RETRY_AFTER, "3")], problem).into_response()
+    };
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+    response
 }
 
 /// Takes the whole body before anything is done for the request, unless it is an upload.

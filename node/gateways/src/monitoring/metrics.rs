@@ -34,6 +34,7 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     member.voters.write(member, &mut out)?;
     node.audit_export.write(member, &mut out)?;
     traffic.write(&mut out);
+    node.http_capacity.write_metrics(&mut out);
     tessera_services::transfers::write_metrics(&node.site.transfer_queue, &mut out);
     node.hl7.write_metrics(member.site.orders.open_count(), &mut out);
     Ok(out.0)

@@ -36,6 +36,7 @@ use std::sync::Arc;
 
 use tessera_archive::Archive;
 use tessera_archive::access::Access;
+use tessera_base::capacity::Capacity;
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_member::Member;
@@ -74,6 +75,7 @@ pub struct Node {
     pub audit_export: Arc<audit_export::Progress>,
     pub films: Arc<Desk>,
     pub backup_jobs: Arc<Jobs>,
+    pub http_capacity: Arc<Capacity>,
     /// Cancelled to make the process start again.
     pub restart: CancellationToken,
     /// Held while the set-up changes the node's directory.
@@ -100,6 +102,7 @@ impl Node {
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
             backup_jobs: Jobs::open(member.clone()),
+            http_capacity: Capacity::new(config.connections.unwrap_or_default()),
             restart: CancellationToken::new(),
             setting_up: Mutex::default(),
             films: Arc::new(Desk::new(config.portal.clone(), site.clone())),

@@ -89,7 +89,7 @@ impl Node {
         let totals = catalogue::totals(engine)?;
         let progress = self.member.ledger().progress();
         // In this order, because a study is closed in the write that queues its command: both are never zero too early.
-        let receiving = catalogue::receiving(engine, RECEIVING_MAX)?.len() as u64;
+        let receiving = self.site.base.catalogue.open_studies()?;
         // A registration's outcome queues its study for assessment, which then queues a command.
         let is_assessed = || catalogue::changed_after(engine, "", 1).map(|studies| studies.is_empty());
         let (before, commands) = (is_assessed()?, self.site.pending_commands()?);
@@ -125,6 +125,7 @@ impl Node {
             carried: self.member.carried_shown(),
             lookup_budget: self.operations.lookup_budget()?,
             index_keys: tessera_member::index_keys::status(&self.member)?,
+            backlog: self.operations.backlog_progress()?,
             harvests: self.harvests.list()?,
             queues: self.operations.delivery_queues()?,
             entries: self.member.entries_by_kind()?,
@@ -161,6 +162,7 @@ impl Node {
         warnings.add("core", self.member.coded_seat_warning()?);
         warnings.add("core", self.member.voters.coded_warnings(&self.member)?);
         warnings.add("records", operations.coded_statistics_warning());
+        warnings.add("records", operations.figure_limit_warnings()?);
         warnings.add("quarantine", aside::coded_warnings(engine, &self.config.dicom)?);
         warnings.add("registration", operations.coded_rejection_warning()?);
         warnings.add("identity", operations.coded_identity_warning()?);
@@ -171,6 +173,7 @@ impl Node {
         warnings.add("results", operations.coded_result_warning()?);
         warnings.add("harvest", self.harvests.coded_warnings()?);
         warnings.add("transfer", crate::transfers::coded_warning(&self.site));
+        warnings.add("connections", self.http_capacity.warnings());
         warnings.add("portal", self.films.coded_warning());
         warnings.add("hl7", self.hl7.coded_warnings());
         warnings.add("damage", missed::coded_warnings(engine)?);

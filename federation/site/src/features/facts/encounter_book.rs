@@ -12,10 +12,12 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use crate::clock::Clock;
 use crate::store::journal::wire::Kind;
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock, message};
 
-const OPEN_MAX: usize = 200_000;
+/// Of one site.
+const OPEN_MAX: usize = if cfg!(test) { 5_000 } else { 200_000 };
 pub(crate) const REFERENCE_CHARS_MAX: usize = 64;
 
 tables! {
@@ -73,6 +75,7 @@ impl Encounter {
 struct Index {
     by_id: BTreeMap<EncounterId, Encounter>,
     by_patient: BTreeMap<Identifier, BTreeSet<EncounterId>>,
+    by_clinician: BTreeSet<(String, EncounterId)>,
     by_expiry: BTreeSet<(UnixMillis, EncounterId)>,
 }
 
@@ -80,12 +83,14 @@ impl Index {
     fn insert(&mut self, encounter: Encounter) {
         self.remove(&encounter.id);
         self.by_patient.entry(encounter.patient.clone()).or_default().insert(encounter.id);
+        self.by_clinician.insert((encounter.clinician.clone(), encounter.id));
         self.by_expiry.insert((encounter.expires, encounter.id));
         self.by_id.insert(encounter.id, encounter);
     }
 
     fn remove(&mut self, id: &EncounterId) {
         let Some(encounter) = self.by_id.remove(id) else { return };
+        self.by_clinician.remove(&(encounter.clinician.clone(), *id));
         self.by_expiry.remove(&(encounter.expires, *id));
         if self.by_patient.get_mut(&encounter.patient).is_some_and(|ids| ids.remove(id) && ids.is_empty()) {
             self.by_patient.remove(&encounter.patient);
@@ -146,6 +151,14 @@ impl EncounterBook {
         }
     }
 
+    /// The caller's own open encounters.
+    pub(crate) fn of_clinician(&self, caller: &Caller) -> Vec<Encounter> {
+        let (now, index) = (self.now(), lock(&self.index));
+        let [first, last] = [0, u8::MAX].map(|byte| (caller.user.clone(), EncounterId([byte; 16])));
+        let own = index.by_clinician.range(first..=last).filter_map(|(_, id)| index.by_id.get(id));
+        own.filter(|it| it.site == caller.site && now < it.expires).cloned().collect()
+    }
+
     /// Remembers a visit beyond its encounter, because retention periods run from the last one.
     pub(crate) fn note_visit(&self, patient: &Identifier, is_inpatient: bool) -> Result<()> {
         let mut batch = Batch::new();
@@ -174,7 +187,8 @@ impl EncounterBook {
         }
         let expired = index.by_expiry.iter().take_while(|(expires, _)| *expires <= certainly_past);
         let expired: Vec<EncounterId> = expired.map(|(_, id)| *id).collect();
-        if index.by_id.len() - expired.len() >= OPEN_MAX {
+        let competes = |it: &&Encounter| it.site == new.site && it.id != new.id && it.expires > certainly_past;
+        if index.by_id.len() >= OPEN_MAX && index.by_id.values().filter(competes).count() >= OPEN_MAX {
             return Err(EncounterError::TooMany.into());
         }
         expired.iter().for_each(|id| ENCOUNTERS.delete(&self.store, &mut batch, id));
@@ -184,6 +198,7 @@ impl EncounterBook {
         let ticket = self.store.submit(batch)?;
         expired.iter().for_each(|id| index.remove(id));
         index.insert(new.clone());
+        self.announce(&new);
         Ok((new, ticket))
     }
 
@@ -203,8 +218,13 @@ impl EncounterBook {
         }
         ENCOUNTERS.delete(&self.store, &mut batch, id);
         let ticket = self.store.submit(batch)?;
+        index.by_id.get(id).inspect(|it| self.announce(it));
         index.remove(id);
         Ok(ticket)
+    }
+
+    fn announce(&self, encounter: &Encounter) {
+        self.store.wakeups.announce(Audience::User(&encounter.site, &encounter.clinician), &[Topic::Patients]);
     }
 }
 
@@ -221,7 +241,7 @@ pub enum EncounterError {
     InvalidHours(u32),
     #[error("the visit number must have at most {} characters, on one line", REFERENCE_CHARS_MAX)]
     InvalidReference,
-    #[error("this node has {} open encounters, which is the limit", OPEN_MAX)]
+    #[error("this site has {} open encounters, which is the limit", OPEN_MAX)]
     TooMany,
     #[error("no such encounter is open; it may have expired")]
     NotFound,

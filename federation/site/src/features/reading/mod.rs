@@ -3,6 +3,7 @@
 pub mod activity;
 pub mod algorithms;
 pub mod committee;
+pub mod consoles;
 pub mod consultation;
 pub mod peer_review;
 pub mod results;

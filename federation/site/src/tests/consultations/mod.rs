@@ -3,6 +3,7 @@
 mod access;
 mod alarms;
 mod annotations;
+mod consoles;
 mod corrections;
 mod editor;
 mod emergencies;

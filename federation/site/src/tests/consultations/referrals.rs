@@ -75,7 +75,7 @@ impl Alliance {
 #[test]
 fn images_go_with_the_patient_and_the_result_comes_back() {
     let world = Alliance::new();
-    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    let id = world[B].wakes(&world.party(B), "referrals", || world.refer(letter("hospital-b", &[CHEST])).unwrap());
     let pending = || [CLINIC, B].map(|node| world[node].exchange.referrals.pending(&world.party(node)).unwrap());
     assert_eq!(pending(), [0, 1]);
     for (node, step) in [(CLINIC, accept()), (B, complete("", &[]))] {
@@ -304,6 +304,8 @@ fn a_plan_deletes_a_closed_referral_for_good_unless_it_is_held() {
     assert!(matches!(ready(node.answer(world[B].id(), SiteRequest::Deliver(message))), SiteReply::Delivered));
     let kept = [closed, open].map(|id| world.at(CLINIC).book.referral(&id.parse().unwrap()).unwrap().is_some());
     assert_eq!(kept, [false, true]);
+    let figures = node.exchange.referrals.figures(&node.caller()).unwrap();
+    assert_eq!(Vec::from_iter(figures.into_values()), [Counts { waiting: 1, ..Counts::default() }]);
 }
 
 #[test]

@@ -119,10 +119,10 @@ fn a_withdrawn_report_is_told_once_and_is_not_served_again() {
     scene.fetch(&scene[B].signed_in("colleague", Role::Physician), PERSON).unwrap();
     ok(scene[A].reports.withdraw(&scene[A].caller(), EXAMINED, REPORT, "wrong"));
     assert_eq!(error_code(scene.fetch(&doctor, PERSON)), Some("disclosure.refused"), "the ledger has the old revision");
-    scene.recall();
+    scene[B].wakes(&doctor, "recalls", || scene.recall());
     let notice = ok(notices.list(&doctor)).remove(0);
     assert_eq!((scene.notices(&doctor), notice.users.len()), (vec![Cause::ReportWithdrawn], 2));
-    ok(notices.acknowledge(&doctor, &notice.id));
+    scene[B].wakes(&doctor, "recalls", || ok(notices.acknowledge(&doctor, &notice.id)));
     scene.replicate();
     scene.fetch(&doctor, PERSON).unwrap();
     scene.recall();

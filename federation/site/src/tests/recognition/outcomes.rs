@@ -183,11 +183,11 @@ fn a_performed_order_leaves_the_waiting_list_and_takes_a_late_reason() {
         };
         let (study_uid, sent) = (SCAN.to_owned(), String::new());
         let request = OrderRequest { change: OrderChange::New, details, study_uid, sent, prefetch_max: 0 };
-        ok(node.orders.apply(&node.caller(), &[request]));
+        node.wakes(&doctor, "patients", || ok(node.orders.apply(&node.caller(), &[request])));
         assert!(node.feeds.follow_up.clone().run(Step::Check, node.transfer_queue.clone()).now_or_never().is_none());
         let raised = ok(node.feeds.follow_up.pending_prompts(&doctor)).remove(0);
         fetch(&world, B, &raised);
-        scan(&world, uid, description, 0);
+        node.wakes(&doctor, "prompts", || scan(&world, uid, description, 0));
         assert!(ok(node.feeds.follow_up.pending_prompts(&doctor)).is_empty(), "{description}");
         assert_eq!(figures(&world), "0 yuan none");
         assert_eq!(error_code(decide(&world, B, &raised, None)), Some("recognition.outdated"));

@@ -1,17 +1,13 @@
-// Follows the node's changes to cases with one long poll, for the lists, the open case and the alerts.
-import { type QueryClient, useQueryClient } from '@tanstack/react-query';
-import { createContext, type ReactNode, useContext, useEffect, useState, useSyncExternalStore } from 'react';
+// Provides the cases with alerts, and the numbers of cases that wait.
+import { useQuery } from '@tanstack/react-query';
+import { createContext, type ReactNode, useContext, useMemo, useSyncExternalStore } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
-import { CASES } from '../../api/consultation';
+import { RETRY_MS, TIMEOUT_MS, useStream } from '../../api/stream';
+import { TOPICS } from '../../api/topics';
+import { InAlertBar } from '../../components/alert_bar';
+import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
-
-/** Limits how often a busy node is read again. */
-const PAUSE_MS = 300;
-const HIDDEN_PAUSE_MS = 20_000;
-const RETRY_MS = 3000;
-/** The node answers within 20 s. */
-const TIMEOUT_MS = 30_000;
 
 interface Changes extends Pick<Schema['CaseChanges'], 'worklist' | 'pool' | 'held' | 'alerts' | 'more_requested' | 'more_assigned'> {
   /** How far the node's clock is ahead of the browser's. */
@@ -31,49 +27,30 @@ function subscribeToVisibility(changed: () => void) {
 
 export const useIsVisible = () => useSyncExternalStore(subscribeToVisibility, () => !document.hidden);
 
-/** A read that is under way may have missed the change. Cancelling it could starve the page on a busy node. */
-async function readAgain(client: QueryClient) {
-  const invalidate = () => client.invalidateQueries({ queryKey: [CASES] }, { cancelRefetch: false });
-  if (client.isFetching({ queryKey: [CASES] })) await invalidate();
-  await invalidate();
-}
-
-/** A hidden tab does not wait at the node, because all tabs share the browser's six connections. Returns what stops it. */
-function follow(isVisible: boolean, onAnswer: (changes?: Schema['CaseChanges']) => void, onChange: () => void) {
-  let [request, isStopped] = [new AbortController(), false];
-  let timer: number | undefined;
-
-  async function poll(after?: number) {
-    request = new AbortController();
-    timer = setTimeout(() => request.abort(), TIMEOUT_MS);
-    const options = { params: { query: { after } }, signal: request.signal, ...BACKGROUND };
-    const changes = await call(api.GET('/consultations/changes', options)).catch(() => undefined);
-    if (isStopped) return;
-    clearTimeout(timer);
-    onAnswer(changes);
-    if (isVisible && changes && changes.revision !== after) onChange();
-    timer = isVisible ? setTimeout(() => poll(changes?.revision), changes ? PAUSE_MS : RETRY_MS) : setTimeout(() => poll(), HIDDEN_PAUSE_MS);
-  }
-
-  void poll();
-  return () => {
-    isStopped = true;
-    clearTimeout(timer);
-    request.abort();
-  };
+async function readAlerts() {
+  const request = new AbortController();
+  setTimeout(() => request.abort(), TIMEOUT_MS);
+  const answer = await call(api.GET('/consultations/changes', { ...BACKGROUND, signal: request.signal }));
+  return { ...answer, clockOffsetMs: Date.parse(answer.now) - Date.now() };
 }
 
 export function CaseChanges({ children }: { children: ReactNode }) {
-  const client = useQueryClient();
+  const { t } = useText();
   const { isLocked, is_observer } = useSession();
-  const isEnabled = useAbilities().may('consultations') && !isLocked && !is_observer;
-  const isVisible = useIsVisible();
-  const [changes, setChanges] = useState(NONE);
-  useEffect(() => {
-    if (!isEnabled) return;
-    const onAnswer = (answer?: Schema['CaseChanges']) =>
-      setChanges(answer ? { ...answer, clockOffsetMs: Date.parse(answer.now) - Date.now(), isInterrupted: false } : old => ({ ...old, isInterrupted: true }));
-    return follow(isVisible, onAnswer, () => void readAgain(client));
-  }, [isEnabled, isVisible]);
-  return <ChangesContext value={changes}>{children}</ChangesContext>;
+  const enabled = useAbilities().may('consultations') && !isLocked && !is_observer;
+  const { data, dataUpdatedAt, errorUpdatedAt } = useQuery({
+    queryKey: TOPICS['case-alerts'],
+    queryFn: readAlerts,
+    enabled,
+    refetchInterval: ({ state }) => !!state.error && RETRY_MS,
+    refetchIntervalInBackground: true,
+  });
+  const isInterrupted = (useStream().isInterrupted || errorUpdatedAt > dataUpdatedAt) && enabled;
+  const changes = useMemo(() => ({ ...(data ?? NONE), isInterrupted }), [data, isInterrupted]);
+  return (
+    <ChangesContext value={changes}>
+      {children}
+      {isInterrupted && <InAlertBar count={0}><p className="alarm-state">{t('alarmsMayBeMissing')}</p></InAlertBar>}
+    </ChangesContext>
+  );
 }

@@ -1,20 +1,18 @@
 // The doctor's patients of today.
 import { useQuery } from '@tanstack/react-query';
 import { api, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Loaded } from '../../components/feedback';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel } from './person';
 
-const POLL_MS = 30_000;
-
 export function TodaysPatients({ onPick }: { onPick: (patient: string) => void }) {
   const { t } = useText();
   const query = useQuery({
-    queryKey: ['todays-patients'],
+    queryKey: TOPICS.patients,
     queryFn: () => call(api.GET('/patients/today', BACKGROUND)),
-    refetchInterval: POLL_MS,
     refetchOnWindowFocus: true,
     enabled: !useSession().isLocked,
   });

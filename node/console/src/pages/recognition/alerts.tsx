@@ -4,6 +4,7 @@ import { Alert, Badge, Button, Popconfirm } from 'antd';
 import { useAbilities } from '../../abilities';
 import { useNames } from '../../api/catalogue';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Failure, Loaded } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { formatMinute } from '../../format';
@@ -17,14 +18,12 @@ import { ReferenceSearch } from './reference';
 
 type Prompt = Schema['Prompt'];
 
-const ALERTS = ['recognition-alerts'];
-const POLL_MS = 20_000;
+const ALERTS = TOPICS.alerts;
 
 function useAlerts() {
   return useQuery({
     queryKey: ALERTS,
     queryFn: () => call(api.GET('/recognition/alerts', BACKGROUND)),
-    refetchInterval: POLL_MS,
     refetchOnWindowFocus: true,
     enabled: !useSession().isLocked,
   });

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { useNames } from '../../api/catalogue';
 import { api, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Failure } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { formatMinute } from '../../format';
@@ -11,13 +12,10 @@ import { useSession } from '../../session/state';
 import { PatientLabel } from '../patients/person';
 import { promptRoute } from './link';
 
-const POLL_MS = 10_000;
-
 export function usePendingPrompts() {
   return useQuery({
-    queryKey: ['pending-prompts'],
+    queryKey: TOPICS.prompts,
     queryFn: () => call(api.GET('/recognition/pending', BACKGROUND)),
-    refetchInterval: POLL_MS,
     refetchOnWindowFocus: true,
     enabled: !useSession().isLocked,
   });

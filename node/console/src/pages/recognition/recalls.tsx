@@ -2,6 +2,7 @@
 import { useMutation, useQuery, useQueryClient } from '@tanstack/react-query';
 import { Button, Popconfirm } from 'antd';
 import { api, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Failure } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { formatDate, formatMinute, formatName } from '../../format';
@@ -9,14 +10,12 @@ import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { plainId } from '../patients/person';
 
-const RECALLS = ['recalls'];
-const POLL_MS = 20_000;
+const RECALLS = TOPICS.recalls;
 
 export function useRecalls() {
   return useQuery({
     queryKey: RECALLS,
     queryFn: () => call(api.GET('/recalls', BACKGROUND)),
-    refetchInterval: POLL_MS,
     refetchOnWindowFocus: true,
     enabled: !useSession().isLocked,
   });

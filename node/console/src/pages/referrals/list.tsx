@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Badge } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { type Search, SearchBox } from '../../components/search_box';
 import { type Column, PagedTable, usePages } from '../../components/table';
 import { formatDate, formatMinute } from '../../format';
@@ -12,13 +13,10 @@ import { PatientLabel } from '../patients/person';
 import { appointmentOf, POLL_MS, REFERRALS, type Summary, Tags } from './parts';
 import { Refer } from './request';
 
-const COUNT_POLL_MS = 30_000;
-
 export function ReferralCount() {
   const { data } = useQuery({
-    queryKey: [REFERRALS, 'pending'],
+    queryKey: TOPICS.referrals,
     queryFn: () => call(api.GET('/patient-referrals/pending', BACKGROUND)),
-    refetchInterval: COUNT_POLL_MS,
     enabled: !useSession().isLocked,
   });
   return <Badge className="count" count={data?.count ?? 0} />;

@@ -20,6 +20,7 @@ use crate::features::disclosure::{Received, SIGNED_RECEIPTS};
 use crate::features::messages::MessageHandler;
 use crate::features::provenance::{Cause, Recall};
 use crate::features::validity::{COPY_RECALLS, CopyOrigins};
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, message};
 
@@ -93,7 +94,9 @@ impl RecallNotices {
         let (caller, about) = (Caller { site, ..caller.clone() }, Concerning::Identifiers(patient));
         let mut batch = self.audit.batch_about(&caller, Action::AlertAcknowledged, &about, &detail)?;
         RECALL_NOTICES.delete(&self.store, &mut batch, &id);
-        self.audit.durable(self.store.submit(batch)?).await
+        let ticket = self.store.submit(batch)?;
+        self.store.wakeups.announce(Audience::Site(&caller.site), &[Topic::Recalls]);
+        self.audit.durable(ticket).await
     }
 
     /// Takes the patient's name off a study's open notices. They stay, because a doctor may still have to act.
@@ -144,7 +147,9 @@ impl MessageHandler for RecallNotices {
         // A restore may have taken both the copy and the receipt of a study that doctors have seen.
         let was_received = is_here
             || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);
+        let mut audience = Audience::Site(&message.to);
         if recall.cause == Cause::Restricted && recall.only_for.is_empty() {
+            audience = Audience::Everybody;
             self.remove_names(&mut batch, &recall)?;
             Received::remove_name(&self.store, &mut batch, &recall)?;
         }
@@ -156,6 +161,8 @@ impl MessageHandler for RecallNotices {
         if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted {
             self.put_notice(&mut batch, &message.to, recall, self.origins.fetchers.identifiers(&copy)?)?;
         }
-        self.store.submit(batch).map(|_| true)
+        self.store.submit(batch)?;
+        self.store.wakeups.announce(audience, &[Topic::Recalls]);
+        Ok(true)
     }
 }

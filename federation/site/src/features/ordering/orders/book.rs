@@ -4,19 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use event_listener::{Event, EventListener};
-use tessera_consensus::UnixMillis;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-use super::{Order, OrderError, OrderState};
+use super::reception::CODING_SCHEME;
+use super::service::is_open;
+use super::{Order, OrderError, Step};
 use crate::clock::Clock;
 use crate::features::validity::{Derived, Validity};
 use crate::features::work_items::OrderId;
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
-use crate::{Result, lock};
+use crate::{Caller, Result, lock};
 
-pub(super) const ORDERS_MAX: usize = 50_000;
+/// Of one site, with the closed ones that have not expired.
+pub(super) const ORDERS_MAX: usize = 200_000;
 
 tables! {
     /// Order: its patient, procedure and state.
@@ -32,11 +36,45 @@ tables! {
     }
 }
 
+/// The orders that a poll or a worker needs.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum List {
+    Open(SiteId),
+    /// The open orders at a step.
+    Step(u8),
+    /// By the name in lower case.
+    Clinician(SiteId, String),
+    /// Registered at a site's reception.
+    Booked(SiteId),
+}
+
+impl List {
+    pub fn of_clinician(caller: &Caller) -> Self {
+        Self::Clinician(caller.site.clone(), caller.user.to_lowercase())
+    }
+
+    pub const fn at(step: Step) -> Self {
+        Self::Step(step as u8)
+    }
+
+    fn with(order: &Order) -> impl Iterator<Item = Self> {
+        let lists = [
+            is_open(order).then(|| Self::Open(order.site.clone())),
+            is_open(order).then(|| Self::at(order.step)),
+            Some(Self::Clinician(order.site.clone(), order.details.clinician.to_lowercase())),
+            (order.details.procedure_scheme == CODING_SCHEME).then(|| Self::Booked(order.site.clone())),
+        ];
+        lists.into_iter().flatten()
+    }
+}
+
 #[derive(Default)]
 struct Index {
     by_id: BTreeMap<OrderId, Arc<Order>>,
     by_number: BTreeSet<(String, OrderId)>,
     by_patient: BTreeSet<(Identifier, OrderId)>,
+    by_list: BTreeSet<(List, OrderId)>,
+    by_expiry: BTreeMap<SiteId, BTreeSet<(UnixMillis, OrderId)>>,
 }
 
 impl Index {
@@ -46,12 +84,25 @@ impl Index {
         if !order.is_tombstone() {
             self.by_patient.insert((order.patient.clone(), order.id));
         }
+        self.by_list.extend(List::with(&order).map(|list| (list, order.id)));
+        self.by_expiry.entry(order.site.clone()).or_default().insert((order.expires, order.id));
         self.by_id.insert(order.id, Arc::new(order));
+    }
+
+    /// The closed and expired orders of a site that must make room for `added` new ones.
+    fn to_evict(&self, site: &SiteId, added: usize, now: UnixMillis) -> Result<Vec<(UnixMillis, OrderId)>> {
+        let own = self.by_expiry.get(site);
+        let excess = (own.map_or(0, BTreeSet::len) + added).saturating_sub(ORDERS_MAX);
+        let done = own.into_iter().flatten().filter(|(expires, id)| *expires <= now || !is_open(&self.by_id[id]));
+        let done = Vec::from_iter(done.take(excess).copied());
+        if done.len() < excess { Err(OrderError::TooMany.into()) } else { Ok(done) }
     }
 
     fn remove(&mut self, id: &OrderId) {
         let Some(order) = self.by_id.remove(id) else { return };
         order.details.numbers().for_each(|number| _ = self.by_number.remove(&(number.clone(), *id)));
+        List::with(&order).for_each(|list| _ = self.by_list.remove(&(list, *id)));
+        self.by_expiry.entry(order.site.clone()).or_default().remove(&(order.expires, *id));
         self.by_patient.remove(&(order.patient.clone(), *id));
     }
 }
@@ -96,6 +147,13 @@ impl OrderBook {
         lock(&self.index).by_id.values().filter(|it| now < it.expires && is_wanted(it)).cloned().collect()
     }
 
+    /// The same within one list.
+    pub(super) fn listed(&self, list: &List, is_wanted: impl Fn(&Order) -> bool) -> Vec<Arc<Order>> {
+        let mut orders = self.select(|index| BTreeSet::from_iter(ids_under(&index.by_list, list)));
+        orders.retain(|it| is_wanted(it));
+        orders
+    }
+
     fn select(&self, ids: impl FnOnce(&Index) -> BTreeSet<OrderId>) -> Vec<Arc<Order>> {
         let (now, index) = (self.now(), lock(&self.index));
         ids(&index).iter().filter_map(|id| index.by_id.get(id)).filter(|it| now < it.expires).cloned().collect()
@@ -116,22 +174,22 @@ impl OrderBook {
     /// Stores orders in one write with `batch`. At the limit, closed and expired ones make room.
     pub(super) fn put(&self, orders: Vec<Order>, mut batch: Batch) -> Result<Ticket> {
         let (now, mut index) = (self.now(), lock(&self.index));
-        let added = orders.iter().filter(|it| !index.by_id.contains_key(&it.id)).count();
-        let (excess, mut evicted) = ((index.by_id.len() + added).saturating_sub(ORDERS_MAX), Vec::new());
-        if excess > 0 {
-            let done = index.by_id.values().filter(|it| it.state != OrderState::Scheduled || it.expires <= now);
-            evicted.extend(done.map(|it| (it.expires, it.id)));
-            evicted.sort_unstable();
-            evicted.truncate(excess);
-        }
-        if evicted.len() < excess {
-            return Err(OrderError::TooMany.into());
+        let added = Vec::from_iter(orders.iter().filter(|it| !index.by_id.contains_key(&it.id)).map(|it| &it.site));
+        let mut evicted = Vec::new();
+        for site in BTreeSet::from_iter(&added).into_iter().filter(|_| index.by_id.len() + added.len() > ORDERS_MAX) {
+            evicted.extend(index.to_evict(site, added.iter().filter(|it| *it == site).count(), now)?);
         }
         evicted.iter().try_for_each(|(_, id)| self.delete(&mut batch, &index.by_id[id]))?;
         orders.iter().for_each(|order| ORDERS.put(&self.store, &mut batch, &order.id, order));
         let ticket = self.store.submit(batch)?;
         evicted.iter().for_each(|(_, id)| index.remove(id));
+        let patients = Vec::from_iter(orders.iter().map(|it| it.patient.clone()));
+        // An order may have had another clinician. Whoever is woken waits for the index.
+        for it in orders.iter().filter_map(|it| index.by_id.get(&it.id)).map(|it| &**it).chain(&orders) {
+            self.store.wakeups.announce(Audience::User(&it.site, &it.details.clinician), Topic::OF_ORDERS);
+        }
         orders.into_iter().for_each(|order| index.insert(order));
+        self.validity.catalogue.feed.remind_of_patients(&patients);
         self.changed.notify(usize::MAX);
         Ok(ticket)
     }
@@ -181,7 +239,8 @@ impl OrderBook {
     pub(super) fn delete_expired(&self) -> Result<()> {
         let (certainly_past, _updating) = (self.clock.lower_bound(), self.lock());
         let (mut index, mut batch) = (lock(&self.index), Batch::new());
-        let expired: Vec<_> = index.by_id.values().filter(|it| it.expires <= certainly_past).map(|it| it.id).collect();
+        let expired = index.by_expiry.values().flat_map(|own| own.iter().take_while(|it| it.0 <= certainly_past));
+        let expired = Vec::from_iter(expired.map(|it| it.1));
         if !expired.is_empty() {
             expired.iter().try_for_each(|id| self.delete(&mut batch, &index.by_id[id]))?;
             self.store.submit(batch)?;

@@ -1,7 +1,7 @@
 //! Alerts a site when a study that it accepted is revised, reassessed, withdrawn or unlinked from its patient.
 //!
 //! The accepted records are watched in the replica, so the holder need not be reachable. All are checked at startup,
-//! and when a link or crosswalk row is removed; otherwise those which new entries name.
+//! and afterwards only those whose record, links or patient have changed.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -11,27 +11,29 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::v1::{CommandBody, Leaf};
 use tessera_consensus::{LedgerIndex, LedgerSize};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, AmendmentPublic, ErasurePublic, StudyPublic, Tag};
+use tessera_federation::wire::v1::{self, AmendmentPublic, ErasurePublic, StudyPublic, Tag, UnlinkPublic};
 use tessera_federation::wire::v2::{self, AssessmentPublic};
 use tessera_federation::{RecognitionId, history, machine};
 use tessera_storage::engine::Batch;
 
-use super::book::OPEN_ALERTS;
+use super::book::{BY_IDENTITY, OPEN_ALERTS, PROMPTS};
 use super::changes::Change;
 use super::citation::accepted_study;
 use super::decisions::about;
 use super::{Alert, AlertKind, PriorStudy, Prompt, PromptBook, StudyChanges};
+use crate::catalogue::feed::{self, Feed, Follower};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
+use crate::features::patients::patient_term;
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
-use crate::store::{Store, tables};
+use crate::store::{Ordered, Store, tables};
 use crate::text::Message;
 use crate::{Caller, InputError, Result, lock};
 
-/// Alerts that one prompt keeps; the oldest makes room.
+/// Beyond this many alerts of one prompt, a new one supersedes the oldest of its own kind.
 const OF_PROMPT_MAX: usize = 32;
 
 /// The acceptances that rest on a study record, or on a revision before it.
@@ -43,11 +45,17 @@ struct Watch {
     prompts: Vec<RecognitionId>,
 }
 
+static BY_PROMPT: Ordered<Watch> = Ordered {
+    name: "prompt",
+    terms: |it| it.prompts.iter().map(|id| id.as_bytes().to_vec()).collect(),
+    position: |_| 0,
+};
+
 tables! {
     /// A study record's tag: the acceptances that rest on it.
     ACCEPTED_RECORDS: Table<Tag, Watch> {
         number: Prefix::AcceptedRecords, scope: Federation, key: By(|it| it.to_key().to_vec()), format: Frozen,
-        indexes: [], owner: Node, restore: Backup, correction: Follows,
+        indexes: [BY_PROMPT], owner: Node, restore: Backup, correction: Follows,
         deletion: When("the record is revised or withdrawn, or its acceptances are corrected"),
     }
 }
@@ -56,8 +64,6 @@ tables! {
 pub(crate) struct Progress {
     /// The entries that were read; `None` if all records must be checked.
     read: Option<LedgerSize>,
-    /// The removals of crosswalk rows that were taken into account.
-    row_removals: u64,
     /// The records to check, by their tags' keys.
     due: BTreeMap<Vec<u8>, Tag>,
 }
@@ -85,6 +91,23 @@ fn record_named(body: &CommandBody) -> Option<Tag> {
         v2::ASSESSMENT => AssessmentPublic::from_bytes(&body.public).ok().map(|it| it.of),
         _ => None,
     }
+}
+
+/// The keys of the links that an entry may end.
+fn links_named(body: &CommandBody) -> Vec<Vec<u8>> {
+    let tags = match body.kind {
+        v1::UNLINK => UnlinkPublic::from_bytes(&body.public).map(|it| it.link.to_vec()).unwrap_or_default(),
+        v1::ERASURE => Vec::from_iter(record_named(body)),
+        _ => Vec::new(),
+    };
+    tags.iter().map(|tag| tag.to_key().to_vec()).collect()
+}
+
+fn push_alert(alerts: &mut Vec<Alert>, new: Alert) {
+    if let Some(oldest) = alerts.iter().position(|it| it.kind == new.kind).filter(|_| alerts.len() >= OF_PROMPT_MAX) {
+        alerts.remove(oldest);
+    }
+    alerts.push(new);
 }
 
 impl Alerts {
@@ -164,10 +187,37 @@ impl Alerts {
         lock(&self.progress).due.insert(tag.to_key().to_vec(), tag);
     }
 
+    /// Makes the records due whose acceptances have one of these terms of [`BY_IDENTITY`].
+    fn make_due_under(&self, terms: Vec<Vec<u8>>) -> Result<()> {
+        if terms.is_empty() {
+            return Ok(());
+        }
+        for prompt in PROMPTS.ordered(&self.store, &BY_IDENTITY, terms, None)? {
+            let id = prompt?.1.id.as_bytes().to_vec();
+            for watch in ACCEPTED_RECORDS.ordered(&self.store, &BY_PROMPT, vec![id], None)? {
+                self.make_due(watch?.1.tag);
+            }
+        }
+        Ok(())
+    }
+
+    fn feed(&self) -> &Feed {
+        &self.changes.validity.catalogue.feed
+    }
+
+    async fn on_change(self: &Arc<Self>, change: feed::Change) -> Result<()> {
+        let this = self.clone();
+        let note = move || {
+            let patient = this.changes.validity.identities.affected_by(&change)?;
+            this.make_due_under(patient.iter().map(patient_term).collect())
+        };
+        self.runtime.offload(note).await
+    }
+
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         self.ledger.caught_up().await;
         loop {
-            let grew = future::select(self.ledger.on_growth(), self.changes.validity.identities.on_row_removal());
+            let grew = future::select(self.ledger.on_growth(), self.feed().on_growth());
             let pause = match self.round().await {
                 Ok(true) => None,
                 Ok(false) => {
@@ -189,6 +239,7 @@ impl Alerts {
 
     /// Returns whether any record is watched.
     pub(crate) async fn round(self: &Arc<Self>) -> Result<bool> {
+        self.feed().catch_up(Follower::Alerts, &*self.runtime, |it| self.on_change(it)).await?;
         let this = self.clone();
         let (is_watching, unsalted) = self.runtime.offload(move || this.check_due()).await?;
         for (at, watch) in unsalted.iter().enumerate() {
@@ -204,6 +255,7 @@ impl Alerts {
         };
         if !is_watching {
             *lock(&self.progress) = Progress::default();
+            self.feed().leave(Follower::Alerts);
             return Ok((false, Vec::new()));
         }
         let (mut unsalted, restart) = (Vec::new(), |_: &_| lock(&self.progress).read = None);
@@ -217,13 +269,11 @@ impl Alerts {
     fn read_entries(&self) -> Result<()> {
         let replica = self.ledger.replica();
         let (until, read) = (replica.certified_size().min(replica.size()), lock(&self.progress).read);
-        let (mut from, mut needs_all) = (read.unwrap_or(until), read.is_none_or(|read| read < replica.kept().entries));
-        let removals = self.changes.validity.identities.row_removals();
-        needs_all |= std::mem::replace(&mut lock(&self.progress).row_removals, removals) != removals;
+        let (mut from, needs_all) = (read.unwrap_or(until), read.is_none_or(|read| read < replica.kept().entries));
         while from < until && !needs_all {
             let leaves = replica.leaves_here(from, until)?;
             for body in leaves.iter().map(|(_, leaf)| &leaf.command.body) {
-                needs_all |= body.kind == v1::UNLINK;
+                self.make_due_under(links_named(body))?;
                 record_named(body).into_iter().for_each(|tag| self.make_due(tag));
             }
             from = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
@@ -244,11 +294,13 @@ impl Alerts {
         if end.is_some_and(|index| !self.ledger.is_certified(index)) {
             return Ok(None);
         }
+        let mut alerted = Vec::new();
         for mut prompt in
             watch.prompts.iter().filter_map(|id| self.acceptance(id).transpose()).collect::<Result<Vec<_>>>()?
         {
             let has_new_alert = self.raise(&mut prompt, &watch)?;
             self.put(&mut batch, &prompt, has_new_alert)?;
+            alerted.extend(has_new_alert.then_some(prompt));
         }
         if end.is_some() {
             ACCEPTED_RECORDS.delete(&self.store, &mut batch, tag);
@@ -261,6 +313,7 @@ impl Alerts {
         if batch.operations().next().is_some() {
             self.store.submit(batch)?;
             self.results.wake();
+            alerted.iter().for_each(|it| self.book.announce(it));
         }
         Ok((end.is_none() && watch.salt.is_none()).then_some(watch))
     }
@@ -289,9 +342,8 @@ impl Alerts {
         let has_any = !changes.is_empty();
         for (kind, assessed) in changes {
             tracing::warn!(prompt = %prompt.id, ?kind, "a study that this hospital accepted has changed");
-            prompt.alerts.push(Alert { kind, at: self.clock.now(), acknowledged_by: None, assessed });
+            push_alert(&mut prompt.alerts, Alert { kind, at: self.clock.now(), acknowledged_by: None, assessed });
         }
-        prompt.alerts.drain(..prompt.alerts.len().saturating_sub(OF_PROMPT_MAX));
         has_any
     }
 
@@ -309,17 +361,38 @@ impl Alerts {
             let studies = history::look_up(self.ledger.replica(), &keys)?.studies;
             if let Some(found) = studies.iter().find(|found| found.place.tag == watch.tag) {
                 let (_updating, mut batch) = (self.book.lock(), Batch::new());
+                let mut alerted = Vec::new();
                 for id in watch.prompts.iter().filter(|_| found.details.is_in_doubt()) {
                     if let Some(mut prompt) = self.acceptance(id)?
                         && self.add_alerts(&mut prompt, vec![(AlertKind::InDoubt, None)])
                     {
                         self.put(&mut batch, &prompt, true)?;
+                        alerted.push(prompt);
                     }
                 }
                 self.add(&mut batch, Watch { tag: watch.tag, salt: Some(found.details.salt), prompts: Vec::new() })?;
-                return self.store.submit(batch).map(|_| self.results.wake());
+                self.store.submit(batch)?;
+                self.results.wake();
+                alerted.iter().for_each(|it| self.book.announce(it));
+                break;
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tessera_consensus::UnixMillis;
+
+    use super::*;
+
+    #[test]
+    fn at_the_limit_an_alert_never_replaces_one_of_another_kind() {
+        let mut alerts = Vec::new();
+        for kind in [AlertKind::InDoubt].into_iter().chain([AlertKind::Reassessed; 40]).chain([AlertKind::Revised]) {
+            push_alert(&mut alerts, Alert { kind, at: UnixMillis(0), acknowledged_by: None, assessed: None });
+        }
+        assert_eq!((alerts[0].kind, alerts[OF_PROMPT_MAX].kind), (AlertKind::InDoubt, AlertKind::Revised));
     }
 }

@@ -22,21 +22,37 @@ use super::{Prompt, RecognitionError};
 use crate::features::assessment::{Published, Standards};
 use crate::features::history::recognitions::{Recognitions, RecordedDecision};
 use crate::features::indicators::{LocalCounts, two_part_body};
+use crate::features::patients::patient_term;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::store::{Store, tables};
+use crate::store::wakeups::{Audience, Topic};
+use crate::store::{Ordered, Store, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, Result, lock};
 
-/// The prompts that are listed under one identifier. Decisions on open studies remain in the ledger beyond that.
-const OF_PATIENT_MAX: usize = 256;
-
 pub(crate) type Step = (PromptStep, Option<DecisionStatistics>);
+
+/// Lists the decided prompts by the links and identifiers that led to their studies. A corrected decision may be for
+/// any of the candidates.
+pub(super) static BY_IDENTITY: Ordered<Prompt> = Ordered {
+    name: "identity",
+    terms: |it| {
+        let Some(decision) = &it.decision else { return Vec::new() };
+        let mut terms = BTreeSet::from([patient_term(&it.patient)]);
+        for study in it.candidates.iter().chain([&decision.study]) {
+            terms.extend(study.links.iter().map(|tag| tag.to_key().to_vec()));
+            terms.extend(study.mapped_to.iter().map(patient_term));
+        }
+        Vec::from_iter(terms)
+    },
+    position: |_| 0,
+};
 
 tables! {
     /// Prompt: its patient, the offered studies, the first decision and its alerts.
     pub(crate) PROMPTS: Table<RecognitionId, Prompt> {
-        number: Prefix::Prompts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        number: Prefix::Prompts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
+        indexes: [BY_IDENTITY],
         owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
     }
     /// Identifier: the patient's prompts.
@@ -104,7 +120,7 @@ impl PromptBook {
     }
 
     /// Stores a prompt that has taken these steps, none of which is a decision.
-    pub(super) fn submit(&self, prompt: &Prompt, steps: &[Step], mut batch: Batch) -> Result<Ticket> {
+    pub(crate) fn submit(&self, prompt: &Prompt, steps: &[Step], mut batch: Batch) -> Result<Ticket> {
         if prompt.decision.is_none() {
             let outcome = self.outcome(prompt)?;
             self.recount(&mut batch, steps, (prompt, &outcome), (prompt, &outcome), None)?;
@@ -128,14 +144,22 @@ impl PromptBook {
     fn write(&self, prompt: &Prompt, steps: &[Step], corrections: usize, mut batch: Batch) -> Result<Ticket> {
         self.put(&mut batch, prompt)?;
         if steps.is_empty() {
-            return self.store.submit(batch);
+            return self.store.submit(batch).inspect(|_| self.announce(prompt));
         }
         for identifier in prompt.identifiers.iter().filter(|_| steps[0].0 == PromptStep::Prompted) {
-            let ids: Vec<_> = [prompt.id].into_iter().chain(self.ids_under(identifier)?).take(OF_PATIENT_MAX).collect();
+            let ids: Vec<_> = [prompt.id].into_iter().chain(self.ids_under(identifier)?).collect();
             PATIENT_PROMPTS.put(&self.store, &mut batch, identifier, &ids);
         }
         let drafts = steps.iter().map(|step| self.draft(prompt, step, corrections));
-        self.commands.enqueue(drafts.collect::<Result<_>>()?, batch)
+        self.commands.enqueue(drafts.collect::<Result<_>>()?, batch).inspect(|_| self.announce(prompt))
+    }
+
+    /// Wakes the consoles that show a prompt, once its change is submitted.
+    pub(super) fn announce(&self, prompt: &Prompt) {
+        self.store.wakeups.announce(Audience::User(&prompt.site, &prompt.user), Topic::OF_ORDERS);
+        if !prompt.alerts.is_empty() {
+            self.store.wakeups.announce(Audience::Site(&prompt.site), &[Topic::Alerts]);
+        }
     }
 
     fn draft(&self, prompt: &Prompt, (step, decision): &Step, corrections: usize) -> Result<Draft> {

@@ -22,6 +22,7 @@ use crate::features::consultation::wire::{Agreement, Digest, Entry, EntryId};
 use crate::features::consultation::{Alert, CaseState, Identity};
 use crate::features::disclosure::CaseClaim;
 use crate::features::validity::Validity;
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteError, lock};
 
@@ -139,8 +140,12 @@ impl Case {
 #[derive(Default)]
 struct Active {
     cases: BTreeMap<ConsultationId, Arc<Case>>,
+    /// Most active cases are closed, and only wait to be seen.
+    open: BTreeMap<ConsultationId, Arc<Case>>,
     /// The cases in which each expert has an open assignment.
     loads: BTreeMap<ExpertKey, BTreeSet<ConsultationId>>,
+    /// The cases that can count towards an alarm.
+    ringing: BTreeSet<ConsultationId>,
     revision: u32,
 }
 
@@ -155,12 +160,21 @@ impl Active {
                 self.loads.remove(&key);
             }
         }
+        self.open.remove(&case.id());
+        self.ringing.remove(&case.id());
         if is_active {
+            self.ringing.extend(case.may_ring().then(|| case.id()));
+            self.open.extend(case.state.is_open.then(|| (case.id(), case.clone())));
             experts(case).into_iter().for_each(|key| _ = self.loads.entry(key).or_default().insert(case.id()));
             self.cases.insert(case.id(), case.clone());
         }
         self.revision = self.revision.wrapping_add(1);
     }
+}
+
+fn by_claim(mut cases: Vec<Arc<Case>>) -> Vec<Arc<Case>> {
+    cases.sort_by_cached_key(|it| (it.state.request.urgency, it.state.request.service, it.state.due));
+    cases
 }
 
 pub struct CaseBook {
@@ -199,9 +213,20 @@ impl CaseBook {
 
     /// In the order of their claim on capacity, and then of their deadlines.
     pub fn active(&self) -> Vec<Arc<Case>> {
-        let mut cases = Vec::from_iter(lock(&self.active).cases.values().cloned());
-        cases.sort_by_key(|it| (it.state.request.urgency, it.state.request.service, it.state.due));
-        cases
+        let cases = Vec::from_iter(lock(&self.active).cases.values().cloned());
+        by_claim(cases)
+    }
+
+    /// The open ones of [`Self::active`], in the same order.
+    pub(crate) fn open_cases(&self) -> Vec<Arc<Case>> {
+        let cases = Vec::from_iter(lock(&self.active).open.values().cloned());
+        by_claim(cases)
+    }
+
+    /// The cases with an untold critical finding, and the emergencies that nobody has accepted.
+    pub(crate) fn ringing(&self) -> Vec<Arc<Case>> {
+        let active = lock(&self.active);
+        active.ringing.iter().filter_map(|id| active.cases.get(id)).cloned().collect()
     }
 
     /// The cases in which an expert or a pool has an open assignment.
@@ -248,7 +273,8 @@ impl CaseBook {
     }
 
     /// Wakes those who wait for a change, although no case has changed.
-    pub(crate) fn announce(&self) {
+    pub(crate) fn announce(&self, audience: Audience<'_>) {
+        self.store.wakeups.announce(audience, &[Topic::Cases, Topic::CaseAlerts]);
         let mut active = lock(&self.active);
         active.revision = active.revision.wrapping_add(1);
         self.changed.notify(usize::MAX);

@@ -190,6 +190,7 @@ impl CaseWriter {
         let ticket =
             if drafts.is_empty() { self.store.submit(batch)? } else { self.commands.enqueue(drafts, batch)? };
         self.book.publish(&case, is_active);
+        before.iter().chain([&case]).for_each(|it| it.announce(&self.store.wakeups, self.clock.now()));
         self.messages.wake();
         let access = |it: &Case| {
             Vec::from_iter(it.state.assignments.iter().filter(|it| it.has_access && !it.is_pool()).map(|it| it.id))

@@ -1,7 +1,5 @@
 //! Stores referrals, sends them, and merges those that arrive.
 
-use std::sync::atomic::Ordering;
-
 use serde::Serialize;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
@@ -12,9 +10,11 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::wire::{Letter, Listing, REFERRAL, REFERRAL_FIGURES, Referral, Tagged};
 use super::{RECENT_REFERRALS, REFERRALS, Referrals, Side};
+use crate::catalogue::feed::{Change, Follower};
 use crate::features::consultation::CaseWriter;
 use crate::features::deletions::{Item, was_deleted};
 use crate::features::messages::{MessageHandler, Parties};
+use crate::store::wakeups::{Audience, Topic};
 use crate::{Result, lock};
 
 /// It leaves room in a message for this site's next entry.
@@ -73,17 +73,22 @@ impl Referrals {
         let (cases, id, now) = (&self.cases, referral.id(), self.clock.now());
         let before = cases.book.referral(&id)?;
         before.iter().try_for_each(|before| cases.follow_referred(&mut batch, before, referral))?;
-        let ends_access = before.is_some_and(|before| {
+        let ends_access = before.as_ref().is_some_and(|before| {
             let mut sites = Side::BOTH.into_iter().map(|side| referral.site(side));
             sites.any(|site| !referral.shared_with(site, now).starts_with(before.shared_with(site, now)))
         });
         REFERRALS.put(&cases.store, &mut batch, &id, referral);
         RECENT_REFERRALS.put(&cases.store, &mut batch, &id, &id);
         let ticket = cases.messages.submit(batch)?;
+        for side in Side::BOTH {
+            cases.store.wakeups.announce(Audience::Site(referral.site(side)), &[Topic::Referrals]);
+        }
         if ends_access {
             cases.writer.changes.local_change();
         }
-        self.revision.fetch_add(1, Ordering::SeqCst);
+        self.recount(before.as_ref(), Some(referral));
+        let patient = Change::Patient(referral.letter().enclosure.patient.id.clone());
+        cases.catalogue.feed.remind(Follower::Referrals, [patient]);
         self.changed.notify(usize::MAX);
         Ok(ticket)
     }

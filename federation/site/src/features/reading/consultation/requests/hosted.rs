@@ -13,6 +13,7 @@ use crate::features::consultation::{Notice, NoticeKind};
 use crate::features::policy::PolicyDocument;
 use crate::features::reports;
 use crate::store::tables;
+use crate::store::wakeups::Audience;
 use crate::{Caller, DAY_MS, Result};
 
 /// An older study is taken to be part of an archive that is being imported, and is not sent for hosted reading.
@@ -53,13 +54,13 @@ impl Requests {
         self.writer
             .notices
             .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
-        self.messages.submit(batch).map(|_| self.book.announce())
+        self.messages.submit(batch).map(|_| self.book.announce(Audience::Everybody))
     }
 
     pub(crate) fn forget_held(&self, uid: &str) -> Result<()> {
         if self.is_held(uid)? {
             HELD_READINGS.remove(&self.store, uid)?;
-            self.book.announce();
+            self.book.announce(Audience::Everybody);
         }
         Ok(())
     }

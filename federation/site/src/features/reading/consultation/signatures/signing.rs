@@ -27,6 +27,7 @@ use crate::features::consultation::wire::{Digest, Event, Person};
 use crate::features::consultation::{Case, CaseState, ConsultationError, IssuedReport, MINUTE_MS, Signing};
 use crate::ports::{PeerError, PeerReply};
 use crate::store::tables;
+use crate::store::wakeups::Audience;
 use crate::{Caller, DAY_MS, Result, message};
 
 const DECLINED: &str = "declined";
@@ -175,9 +176,9 @@ impl Signing {
     }
 
     fn write_signing(&self, job: Job) -> Result<()> {
-        let mut batch = Batch::new();
+        let (mut batch, signer) = (Batch::new(), job.signer.clone());
         self.signings.put(&mut batch, job);
-        self.messages.submit(batch).map(|_| self.book.announce())
+        self.messages.submit(batch).map(|_| self.book.announce(Audience::User(&signer.site, &signer.user)))
     }
 
     fn is_signing_overdue(&self, job: &Job) -> bool {

@@ -64,7 +64,7 @@ impl Worklists {
         is_valid.then_some(Caller { site, user, role, title: None, is_confined: true })
     }
 
-    pub(super) fn present_holder(&self, ticket: &str) -> Result<Option<Caller>> {
+    pub(crate) fn present_holder(&self, ticket: &str) -> Result<Option<Caller>> {
         let Some(holder) = self.ticket_holder(ticket) else { return Ok(None) };
         present_caller(&self.store, &holder)
     }
@@ -73,7 +73,7 @@ impl Worklists {
     pub fn alarm(&self, ticket: &str) -> Result<Option<usize>> {
         let Some(caller) = self.present_holder(ticket)? else { return Ok(None) };
         let (now, mut count) = (self.clock.now(), 0);
-        for case in self.book.active() {
+        for case in self.book.ringing() {
             let is_undelivered = case.record.news.contains_key(&Alert::CriticalUndelivered);
             for it in case.state.critical.iter().filter(|it| it.told.is_none()) {
                 count += usize::from(match it.by.is(&caller.site, &caller.user) {

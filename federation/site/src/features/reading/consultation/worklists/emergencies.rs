@@ -50,7 +50,7 @@ impl Worklists {
     /// What rings for the holder of an alarm ticket. Nothing does if the ticket is not valid.
     pub fn emergencies(&self, ticket: &str) -> Result<Emergencies> {
         let Some(caller) = self.present_holder(ticket)? else { return Ok(Emergencies::default()) };
-        let mut cases = self.book.active();
+        let mut cases = self.book.ringing();
         cases.retain(|it| it.state.is_waiting_emergency());
         let requested = cases.iter().filter(|it| it.is_requested_by(&caller));
         let unanswered = requested.filter(|it| it.state.was_missed() || it.state.vacancies.contains_key(&0)).count();

@@ -4,6 +4,7 @@
 //! page costs the same however many there are.
 
 pub(super) mod alarm;
+mod audience;
 pub(super) mod emergencies;
 pub(super) mod filter;
 mod taking;

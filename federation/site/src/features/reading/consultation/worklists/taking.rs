@@ -26,7 +26,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(8);
 /// How long a reader whom the owner has refused is not shown the case.
 const REFUSED_MS: u64 = 2 * MINUTE_MS;
 /// A younger reservation may be that of a reader who is just taking the case.
-const EXCLUSIVE_MS: u64 = 15_000;
+pub(super) const EXCLUSIVE_MS: u64 = 15_000;
 /// Cases that are tried for the next one, since colleagues take them too.
 const ATTEMPTS_MAX: usize = 16;
 

@@ -21,6 +21,7 @@ use crate::features::consultation::{Case, CaseBook, MINUTE_MS};
 use crate::features::messages::{Messages, Parties, Unanswered};
 use crate::ports::Runtime;
 use crate::retry::run_checks;
+use crate::store::wakeups::Audience;
 use crate::{Result, SiteConfig, lock};
 
 pub(crate) const PRIORITIES: Topic = Topic(14);
@@ -75,7 +76,7 @@ impl Triage {
 
     /// Has the open lists fetched again.
     pub(crate) fn reorder(&self) {
-        self.book.announce();
+        self.book.announce(Audience::Everybody);
     }
 
     /// Whether the case's owner at another node has put it first.

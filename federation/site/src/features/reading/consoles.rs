@@ -1,0 +1,75 @@
+//! Tells a console which of its topics have changed. A stamp says nothing about the change, so the console reads the
+//! topic again through its authorised and audited operation.
+//!
+//! What time alone changes is announced when a console asks, so a node without consoles does no work.
+
+use std::sync::Arc;
+
+use event_listener::EventListener;
+use strum::VariantArray;
+
+use crate::features::consultation::Worklists;
+pub use crate::store::wakeups::Topic;
+use crate::{Caller, lock};
+
+/// Every topic changes this often, for what nothing announces: an expired encounter, or a reader's new qualification.
+const REFRESH_MS: u64 = 5 * 60_000;
+/// A correction or a consent can concern any clinician's patients, whose topics then change at most this often.
+const ACCESS_PAUSE_MS: u64 = 60_000;
+const DEADLINE_PAUSE_MS: u64 = 1_000;
+
+#[non_exhaustive]
+pub struct Watch {
+    pub topic: Topic,
+    /// Differs after each change that concerns the user, and after a restart.
+    pub stamp: u32,
+    /// Completes once the stamp differs.
+    pub changed: EventListener,
+}
+
+pub struct Consoles {
+    pub(crate) worklists: Arc<Worklists>,
+}
+
+impl Consoles {
+    /// A signed-in user's topics.
+    pub fn watch(&self, caller: &Caller) -> Vec<Watch> {
+        self.announce_deadlines();
+        let Worklists { standards, store, runtime, writer, .. } = &*self.worklists;
+        // A document that cannot be loaded must not stop the alarms.
+        let is_reader = standards.roster(&caller.site).is_ok_and(|it| it.value.expert(&caller.user).is_some());
+        let (now, today, access) = (runtime.monotonic(), standards.today().ok(), writer.changes.current().access);
+        store.wakeups.with(caller, |watcher| {
+            let is_fresh = watcher.refreshed.is_some_and(|(at, day)| now.since(at) < REFRESH_MS && day == today);
+            if !is_fresh || watcher.is_reader != is_reader {
+                watcher.advance(Topic::VARIANTS, u32::from_be_bytes(runtime.random()).max(1));
+                watcher.is_reader = is_reader;
+                (watcher.refreshed, watcher.access) = (Some((now, today)), Some((now, access)));
+            } else if watcher.access.is_some_and(|(at, seen)| seen != access && now.since(at) >= ACCESS_PAUSE_MS) {
+                watcher.advance(Topic::OF_ORDERS, 1);
+                watcher.access = Some((now, access));
+            }
+            let watch = |&topic: &Topic| {
+                let (stamp, changed) = watcher.watch(topic);
+                Watch { topic, stamp, changed }
+            };
+            Topic::VARIANTS.iter().map(watch).collect()
+        })
+    }
+
+    /// Completes when the counts of a ticket's alarm may have changed. `None` if the ticket is not valid.
+    pub fn watch_alarm(&self, ticket: &str) -> Option<EventListener> {
+        let holder = self.worklists.present_holder(ticket).ok()??;
+        self.watch(&holder).into_iter().find(|it| it.topic == Topic::Alarm).map(|it| it.changed)
+    }
+
+    fn announce_deadlines(&self) {
+        let mut until = lock(&self.worklists.store.wakeups.announced_until);
+        let now = self.worklists.clock.now();
+        let before = *until.get_or_insert(now);
+        if now.0.abs_diff(before.0) >= DEADLINE_PAUSE_MS {
+            *until = Some(now);
+            self.worklists.announce_deadlines(before, now);
+        }
+    }
+}
