@@ -18,8 +18,10 @@ use super::{Done, Step, key, own, read, rejections, speaks_for};
 use crate::ids::ContractId;
 use crate::wire::v1::{CONTRACT_FRESHNESS_MS_MAX, ContractEndPublic, ContractPublic};
 
-/// Contracts of one site that are looked through, and that are read at a time.
+/// Contracts that are read at a time.
 pub const CONTRACTS_MAX: usize = 1024;
+/// With this many contracts in force, a revocation states the longest time that any contract may allow.
+const BELIEVED_MAX: usize = 100_000;
 /// How many of those that nobody believes in any more a new one removes.
 const FORGOTTEN_AT_ONCE: usize = 4;
 
@@ -65,8 +67,8 @@ fn believed_key(until: UnixMillis, contract: &ContractId) -> Vec<u8> {
 
 /// Until when, by contract, a holder may go on that knows nothing of what was recorded at `recorded`: at the latest.
 pub fn unaware_until(state: &(impl StateRead + ?Sized), recorded: UnixMillis) -> Result<UnixMillis, EngineError> {
-    let pairs = state.read_prefix(&key(b'm', &[]), CONTRACTS_MAX)?;
-    if pairs.len() == CONTRACTS_MAX {
+    let pairs = state.read_prefix(&key(b'm', &[]), BELIEVED_MAX)?;
+    if pairs.len() == BELIEVED_MAX {
         return Ok(recorded.plus_ms(CONTRACT_FRESHNESS_MS_MAX));
     }
     let until = pairs.iter().map(|(_, value)| {
@@ -100,7 +102,7 @@ pub fn contracts_naming(view: &dyn View, sites: &[SiteId]) -> Result<Vec<Contrac
 
 /// The contracts that a site itself agreed to and that have not ended: nobody fills them but the site.
 pub fn contracts_of(state: &(impl StateRead + ?Sized), site: &SiteId) -> Result<Vec<ContractRecord>, EngineError> {
-    let pairs = state.read_prefix(&party_prefix(site), CONTRACTS_MAX)?;
+    let pairs = state.read_prefix(&party_prefix(site), usize::MAX)?;
     let ids = pairs.iter().map(|(_, value)| own::<ContractId>(value));
     ids.filter_map(|id| contract(state, &id).transpose()).collect()
 }

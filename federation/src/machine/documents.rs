@@ -8,19 +8,20 @@
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::checkpoint::threshold;
-use tessera_consensus::kernel::{self, Rejection, StateRead};
+use tessera_consensus::kernel::{self, Rejection, StateRead, gates};
 use tessera_consensus::wire::{encode, own};
 use tessera_consensus::{Hash, LedgerIndex, NodeId, UnixMillis};
 use tessera_storage::engine::EngineError;
 
 use super::{Done, Step, key, node_key, rejections, speaks_for};
 use crate::wire::v2::{DocumentHeader, DocumentPart, DocumentVote, Scope, Subject};
+use crate::wire::v4;
 
-/// A node's open proposals. One more replaces a lapsed one, or else the oldest.
-const PROPOSALS_EACH_MAX: usize = 8;
+/// A node's open proposals in one scope; one more is rejected. Before protocol 4, in all scopes together, and one
+/// more replaces the oldest.
+pub const PROPOSALS_EACH_MAX: usize = 8;
 /// The versions of a document that the state keeps. Older ones remain in the ledger's entries.
 const VERSIONS_KEPT: u32 = 32;
-const LISTED_MAX: usize = 16_384;
 
 /// A proposal, or the version that it became.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +99,7 @@ pub fn version(
 /// The complete proposals that have not lapsed, oldest first.
 pub fn proposals(state: &(impl StateRead + ?Sized)) -> Result<Vec<Document>, EngineError> {
     let mut open = Vec::new();
-    for (_, value) in state.read_prefix(&key(b'P', &[]), LISTED_MAX)? {
+    for (_, value) in state.read_prefix(&key(b'P', &[]), usize::MAX)? {
         let proposal: Document = own(&value);
         if proposal.is_complete() && !proposal.is_lapsed(state)? {
             open.push(proposal);
@@ -106,6 +107,42 @@ pub fn proposals(state: &(impl StateRead + ?Sized)) -> Result<Vec<Document>, Eng
     }
     open.sort_by_key(|proposal| proposal.index);
     Ok(open)
+}
+
+/// One node's proposals, with the incomplete and the lapsed ones.
+pub fn proposals_of(state: &(impl StateRead + ?Sized), node: &NodeId) -> Result<Vec<Document>, EngineError> {
+    Ok(state.read_prefix(&key(b'P', &node_key(node)), usize::MAX)?.iter().map(|(_, value)| own(value)).collect())
+}
+
+/// Whether a node can make `count` more proposals in a scope, with none rejected and no complete one replaced.
+pub fn has_room(
+    state: &(impl StateRead + ?Sized),
+    node: &NodeId,
+    scope: &Scope,
+    count: usize,
+) -> Result<bool, EngineError> {
+    let (competing, _) = competing_and_lapsed(state, node, scope)?;
+    let replaceable = competing.iter().take_while(|it| !it.is_complete()).count();
+    Ok(competing.len() - replaceable + count <= PROPOSALS_EACH_MAX)
+}
+
+/// A node's proposals that count against a new one in `scope`, the next to be replaced first; and its lapsed ones.
+fn competing_and_lapsed(
+    state: &(impl StateRead + ?Sized),
+    node: &NodeId,
+    scope: &Scope,
+) -> Result<(Vec<Document>, Vec<Document>), EngineError> {
+    let (is_by_scope, mut competing, mut lapsed) = (gates::protocol(state)? >= v4::PROTOCOL, Vec::new(), Vec::new());
+    for proposal in proposals_of(state, node)? {
+        if proposal.is_lapsed(state)? {
+            lapsed.push(proposal);
+        } else if !is_by_scope || proposal.header.subject.scope == *scope {
+            competing.push(proposal);
+        }
+    }
+    // An incomplete proposal cannot be withdrawn, so it must not keep its place.
+    competing.sort_by_key(|it| (is_by_scope && it.is_complete(), it.index));
+    Ok((competing, lapsed))
 }
 
 /// How many versions of all documents were enacted, and the entry of the last.
@@ -151,8 +188,8 @@ impl Step<'_, '_, '_> {
         if proposal.parts_received != part {
             return Ok(Err(rejections::NO_SUCH_RECORD));
         }
-        if part == 0 {
-            self.make_room_for_proposal()?;
+        if part == 0 && !self.make_room_for_proposal(&proposal.header.subject.scope)? {
+            return Ok(Err(rejections::TOO_MANY_PROPOSALS));
         }
         self.state.put(part_key(b'T', &id, part), bytes);
         self.state.put(part_key(b'S', &id, part), encode(&index));
@@ -220,20 +257,16 @@ impl Step<'_, '_, '_> {
         Ok(())
     }
 
-    fn make_room_for_proposal(&mut self) -> Result<(), EngineError> {
+    /// Returns whether there is room now.
+    fn make_room_for_proposal(&mut self, scope: &Scope) -> Result<bool, EngineError> {
         let node = self.entry.node;
-        let mut open = Vec::new();
-        for (_, value) in self.state.read_prefix(&key(b'P', &node_key(&node)), PROPOSALS_EACH_MAX)? {
-            let proposal: Document = own(&value);
-            match proposal.is_lapsed(self.state)? {
-                true => self.delete_document(&proposal, proposal_key(&node, &proposal.id)),
-                false => open.push(proposal),
-            }
+        let (competing, lapsed) = competing_and_lapsed(self.state, &node, scope)?;
+        let replaced = competing.first().filter(|_| competing.len() >= PROPOSALS_EACH_MAX);
+        if replaced.is_some_and(Document::is_complete) && gates::protocol(self.state)? >= v4::PROTOCOL {
+            return Ok(false);
         }
-        if let Some(oldest) = open.iter().min_by_key(|it| it.index).filter(|_| open.len() == PROPOSALS_EACH_MAX) {
-            self.delete_document(oldest, proposal_key(&node, &oldest.id));
-        }
-        Ok(())
+        lapsed.iter().chain(replaced).for_each(|it| self.delete_document(it, proposal_key(&node, &it.id)));
+        Ok(true)
     }
 
     fn delete_document(&mut self, document: &Document, place: Vec<u8>) {

@@ -25,6 +25,8 @@ pub const WITHDRAWN: Rejection = Rejection(263);
 pub const WITH_ITSELF: Rejection = Rejection(264);
 /// Another version of the document was enacted since this one was written.
 pub const DOCUMENT_CHANGED: Rejection = Rejection(265);
+/// From protocol 4: the node has as many open proposals in this scope as it may.
+pub const TOO_MANY_PROPOSALS: Rejection = Rejection(266);
 
 /// Never the machine's: a writer's own note that a record lost its place and that no other is left.
 pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
@@ -67,6 +69,7 @@ const SENTENCES: &[(Rejection, &str)] = &[
     (WITHDRAWN, "the study is permanently withdrawn; register it again to make it visible"),
     (WITH_ITSELF, "all parties are sites of the same node, so they need no contract"),
     (DOCUMENT_CHANGED, "another version of the document was enacted in the meantime"),
+    (TOO_MANY_PROPOSALS, "too many proposals await approval; withdraw one, or have it approved"),
     (NO_PLACE_LEFT, "its index slot was taken, and no slot that other hospitals would read is left this year"),
 ];
 

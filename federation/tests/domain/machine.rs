@@ -5,7 +5,7 @@ use tessera_consensus::kernel::{Outcome, Rejection};
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{Hash, UnixMillis};
 use tessera_federation::ids::*;
-use tessera_federation::machine::contracts::unaware_until;
+use tessera_federation::machine::contracts::{contracts_of, unaware_until};
 use tessera_federation::machine::rejections::*;
 use tessera_federation::machine::{self, applied_at, registrations_per_day};
 use tessera_federation::wire::Format;
@@ -320,6 +320,18 @@ fn who_may_be_unaware_is_told_by_the_contracts_that_hold_or_ended_unheard() {
     assert_eq!((until(hours(1)), until(hours(60))), (hours(49), hours(100)));
     let ended = apply(C, CONTRACT_END, contract_end(2).to_bytes());
     assert_eq!((until(hours(1)), until(hours(47))), (ended.plus_ms(48 * 3_600_000), hours(71)));
+}
+
+#[test]
+fn over_a_thousand_contracts_all_count() {
+    let (world, engine) = (World::new(), engine());
+    let (replica, terms) = (world.replica(&engine), contract(0, &["hospital-b", "hospital-c"], 24));
+    for (id, node) in (0..1_025u128).flat_map(|id| [(id, B), (id, C)]) {
+        let public = ContractPublic { contract: ContractId::from_bytes(id.to_be_bytes()), ..terms.clone() };
+        assert_eq!(world.apply(&replica, node, CONTRACT, public.to_bytes(), None).1, APPLIED);
+    }
+    assert_eq!(unaware_until(replica.view(), AT).expect("state"), AT.plus_ms(24 * 3_600_000));
+    assert_eq!(contracts_of(replica.view(), &site("hospital-b")).expect("state").len(), 1_025);
 }
 
 #[test]
