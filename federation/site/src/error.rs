@@ -140,6 +140,8 @@ pub enum InputError {
     InvalidRow(#[from] CrosswalkRowError),
     #[error(transparent)]
     TooManyRows(#[from] CrosswalkFull),
+    #[error("too many proposals await approval; withdraw one, or have it approved")]
+    TooManyProposals,
 }
 
 /// Reading or writing this node's own data failed.

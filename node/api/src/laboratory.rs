@@ -49,6 +49,9 @@ pub struct StudyResults {
     /// Newest first. Empty while the study's identity is under review.
     pub results: Vec<LabResult>,
     pub review: Option<PathologyReview>,
+    /// The patient has as many results as are kept, so older routine ones may be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_lack_results: bool,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

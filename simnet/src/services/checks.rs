@@ -77,8 +77,8 @@ impl OutcomeHandler for OutcomeCheck {
             (Err(rejection), _) if REPEATED.contains(&rejection) => {
                 self.world.journal.event("command rejected as a conflict or repeat", &[&self.host.bytes()]);
             }
-            // The proposal was enacted or overtaken first.
-            (Err(rejections::DOCUMENT_CHANGED | rejections::NO_SUCH_RECORD), _)
+            // The proposal was enacted or overtaken first, or the replica did not show the node's other proposals yet.
+            (Err(rejections::DOCUMENT_CHANGED | rejections::NO_SUCH_RECORD | rejections::TOO_MANY_PROPOSALS), _)
                 if matches!(settled.kind, v2::DOCUMENT | v2::DOCUMENT_VOTE) => {}
             // The node left the core while its vote was pending.
             (Err(rejections::NOT_YOURS), _) if settled.kind == v2::DOCUMENT_VOTE && self.may_lose_seat() => {}

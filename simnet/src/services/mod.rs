@@ -356,7 +356,7 @@ impl Services {
         let is_own_fault = match error {
             SiteError::Storage(StorageError::OutboxFull(_)) => false,
             SiteError::Storage(_) | SiteError::Identity(_) => true,
-            SiteError::Input(_) => error.code() != "input.unknown_site",
+            SiteError::Input(_) => !matches!(error.code(), "input.unknown_site" | "input.too_many_proposals"),
             SiteError::Consent(_) => matches!(error.code(), "consent.rejected" | "consent.foreign_denial"),
             _ => false,
         };

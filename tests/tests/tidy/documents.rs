@@ -68,6 +68,30 @@ fn finds_claims_without_a_test() {
     assert_eq!(found, missing.map(|name| format!("docs/attacks.md: {name} is in no test and no error")));
 }
 
+/// Values in docs/limits.md that differ from their constants. Each is written as `1,024<!-- path/end.rs NAME -->`.
+pub fn outdated_limits(tree: &Tree) -> Vec<String> {
+    let digits = |text: &str| text.replace(|it: char| !it.is_ascii_digit(), "");
+    let marks = tree.files["docs/limits.md"].split(" -->").filter_map(|it| it.rsplit_once("<!-- "));
+    let outdated = marks.filter_map(|(before, mark)| {
+        let (stated, (file, name)) = (digits(before.rsplit(' ').next()?), mark.split_once(' ').unwrap_or_default());
+        let values = tree.rust_files().filter(|(path, _)| path.ends_with(file)).filter_map(|(_, text)| {
+            let value = text.split_once(&format!("const {name}:"))?.1.split_once('=')?.1.split([';', ',']).next()?;
+            // A unit test's smaller value comes first.
+            value.rsplit("else").next().map(digits)
+        });
+        let values = Vec::from_iter(values);
+        (values != [stated.as_str()]).then(|| format!("docs/limits.md: {mark} is {values:?}, not {stated}"))
+    });
+    outdated.collect()
+}
+
+#[test]
+fn finds_outdated_limits() {
+    let manual = "| 1,024<!-- a.rs SAME --> | 8<!-- a.rs CHANGED --> | 8<!-- a.rs GONE --> |";
+    let code = "const SAME: u64 = 1_024;\nconst CHANGED: u64 = 9;";
+    assert_eq!(outdated_limits(&Tree::of(&[("docs/limits.md", manual), ("node/src/a.rs", code)])).len(), 2);
+}
+
 fn paths(text: &str) -> Vec<(usize, String)> {
     let mut found = Vec::new();
     let mut in_block = false;

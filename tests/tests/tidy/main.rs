@@ -90,6 +90,11 @@ fn links_in_the_manual_resolve() {
 }
 
 #[test]
+fn the_manual_has_the_limits_of_the_code() {
+    none(documents::outdated_limits(&Tree::workspace()));
+}
+
+#[test]
 fn the_map_stays_three_pages() {
     none(documents::too_long(&Tree::workspace()));
 }

@@ -34,7 +34,7 @@ pub const COPIES: Table = "copies";
 /// The version byte of every value but manifests.
 const VERSION: u8 = 1;
 const RECORD_BYTES_MAX: usize = 64 * 1024;
-/// The most copies that one listing reads. Copies expire within days, so there are far fewer.
+/// The most copies of one study that are read. Copies expire within days, so there are far fewer.
 pub const COPIES_MAX: usize = 100_000;
 /// The expiry of an authorisation that the holder's refusal has ended.
 pub(super) const REFUSED_MS: u64 = 0;
@@ -261,9 +261,9 @@ pub fn copy(view: &dyn View, id: &CopyId) -> Result<Option<CopyRecord>, Catalogu
     view.get(COPIES, &copy_key(id))?.map(|bytes| load(&bytes)).transpose()
 }
 
-/// Returns all copies, up to [`COPIES_MAX`].
+/// Returns all copies.
 pub fn all(view: &dyn View) -> Result<Vec<CopyRecord>, CatalogueError> {
-    view.scan_prefix(COPIES, b"c", COPIES_MAX)?.iter().map(|(_, value)| load(value)).collect()
+    view.scan_prefix(COPIES, b"c", usize::MAX)?.iter().map(|(_, value)| load(value)).collect()
 }
 
 /// Sorts copies by their latest fetch, newest first.

@@ -207,6 +207,7 @@ const CODES: &[&str] = &[
     "input.invalid_uid",
     "input.invalid_user",
     "input.site_not_member",
+    "input.too_many_proposals",
     "input.too_many_rows",
     "input.unknown_site",
     "input.user_required",

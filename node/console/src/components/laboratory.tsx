@@ -52,7 +52,8 @@ export function ResultsField({ study }: { study: string }) {
   const { t } = useText();
   const { data, error, refetch } = useResults(study);
   if (!data?.results.length) return <Failure error={error} retry={refetch} />;
-  return <Field name="results" label="labResults" extra={t('labChoose')}><Checkbox.Group options={choices(data.results)} /></Field>;
+  const extra = data.may_lack_results ? `${t('labChoose')} ${t('labChartFull')}` : t('labChoose');
+  return <Field name="results" label="labResults" extra={extra}><Checkbox.Group options={choices(data.results)} /></Field>;
 }
 
 export function StudyResults({ study }: { study: string }) {
@@ -72,6 +73,7 @@ export function StudyResults({ study }: { study: string }) {
   return (
     <>
       <Failure error={error} retry={refetch} />
+      {data?.may_lack_results && <p role="note">{t('labChartFull')}</p>}
       <Results results={data?.results} />
       {review && (
         <section className="stack tight">

@@ -117,6 +117,10 @@ export const ACCESS_TEXT = {
   caseEmpty: ['{site} found no study for this patient', '{site}未找到该患者的检查'],
   caseEmptyHelp: ['Check the ID, or ask another hospital.', '请核对号码，或向其他医院请求。'],
   withheld: ['Further studies not shown: {count}', '另有 {count} 项检查未显示'],
+  identifiersCut: [
+    'Only four of the patient’s numbers were searched. If a study is missing, ask again with the number used at that hospital.',
+    '本次仅按患者的 4 个号码查询。如缺少所需检查，请用患者在该院就诊时使用的号码重新申请。',
+  ],
   withheldHelp: [
     "There are too many, or the patient's identity on them is under review. If you need them, telephone {site}.",
     '检查数量过多，或其患者身份正在核对。如有需要，请致电{site}。',

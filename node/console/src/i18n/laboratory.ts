@@ -4,6 +4,7 @@ import type { Entry } from '.';
 export const LAB_TEXT = {
   labResults: ['Laboratory and pathology results', '检验与病理结果'],
   labMayLack: ['Only a limited number of results is sent automatically. Ask the requester for any that you miss.', '自动发送的检验结果条数有限，可能不全；如需其他结果，请联系申请医师。'],
+  labChartFull: ['This patient has too many results to keep. Look for older routine ones in the laboratory system.', '该患者的结果条数已达上限，较早的常规检验结果可能未显示，请到检验系统查询。'],
   labChoose: ['Only the ticked results are sent. Their corrections follow automatically.', '仅发送勾选的结果；结果如有更正，将自动同步给会诊专家。'],
   labRange: ['Reference range {range}', '参考范围 {range}'],
   labTaken: ['Taken {time}', '采样时间 {time}'],

@@ -122,6 +122,7 @@ export const CORRECTION_REASONS = {
     "The patient's details in this study conflict with the hospital's other records. Ask it to resolve that, or obtain a consent for this study alone.",
     '此检查的患者信息与该医院的其他记录不一致。请该医院先核实，或由患者单独授权此次检查。',
   ],
+  'fetch-limit': ['This study was fetched too often within a year. Telephone the hospital.', '该检查一年内的调阅次数已达上限，请致电该院。'],
   'list-cut': [
     'Only the newest restricted studies were searched: 100, or 10,000 once protocol 4 is active. Ask your administrator, or telephone the holder.',
     '仅查找了最近的受限检查（100 项，启用第 4 版协议后为 10,000 项）。请联系管理员，或致电该院。',

@@ -43,7 +43,9 @@ impl Gateway {
         let unlisted = unlisted.map(|(address, _)| {
             message!("an HL7 connection from {address} was refused: if it is a sender, add it under [[hl7.sender]]")
         });
-        (count > 0).then_some(review).into_iter().chain(unlisted)
+        let evicted = self.kept.evicted.load(Ordering::Relaxed);
+        let lost = message!("{evicted} older HL7 messages were deleted unreviewed to make room; have them sent again");
+        (count > 0).then_some(review).into_iter().chain((count > 0 && evicted > 0).then_some(lost)).chain(unlisted)
     }
 
     pub fn warnings(&self) -> impl Iterator<Item = String> {

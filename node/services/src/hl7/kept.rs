@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
@@ -15,9 +16,9 @@ use tessera_site::store::{Store, Table};
 use tessera_storage::engine::Batch;
 use tokio::sync::Notify;
 
-/// Messages and bytes for review. Beyond either, the oldest are deleted.
+/// Messages and bytes for review from one address. Beyond either, the oldest are deleted.
 const REVIEW_MAX: (usize, u64) = (1_000, 128 << 20);
-/// Reports that wait. They were acknowledged, so none is deleted; further ones are refused.
+/// One sender's reports that wait. They were acknowledged, so none is deleted; further ones are refused.
 const WAITING_MAX: (usize, u64) = (10_000, 1 << 30);
 
 static HL7_KEPT: Table<KeptId, Kept> = node_tables::HL7_KEPT.holding();
@@ -79,6 +80,8 @@ pub fn split_cause(cause: &str) -> Option<(&str, u16)> {
 pub struct KeptMessages {
     store: Arc<Store>,
     summaries: Mutex<BTreeMap<KeptId, Arc<Kept>>>,
+    /// Messages for review that have made room since the node started.
+    pub(super) evicted: AtomicUsize,
     /// Notified when a message is kept.
     pub added: Notify,
 }
@@ -86,7 +89,7 @@ pub struct KeptMessages {
 impl KeptMessages {
     pub fn open(store: Arc<Store>) -> Result<Self> {
         let summaries = HL7_KEPT.all(&store)?.into_iter().map(|kept| (kept.id, Arc::new(kept))).collect();
-        Ok(Self { store, summaries: Mutex::new(summaries), added: Notify::new() })
+        Ok(Self { store, summaries: Mutex::new(summaries), evicted: AtomicUsize::new(0), added: Notify::new() })
     }
 
     /// In the order of their arrival.
@@ -123,6 +126,9 @@ impl KeptMessages {
         let is_waiting = kept.state == State::Waiting;
         let (count_max, bytes_max) = if is_waiting { WAITING_MAX } else { REVIEW_MAX };
         let others = summaries.values().filter(|it| it.id != kept.id && (it.state == State::Waiting) == is_waiting);
+        // A rejected message may name any application.
+        let others =
+            others.filter(|it| it.address == kept.address && (!is_waiting || it.application == kept.application));
         let (mut others, mut bytes): (Vec<_>, _) = (others.collect(), kept.bytes);
         others.sort_by_key(|it| std::cmp::Reverse(it.since_ms));
         let fit = others.iter().take(count_max - 1).take_while(|it| {
@@ -138,6 +144,7 @@ impl KeptMessages {
         HL7_KEPT_MESSAGES.put(&self.store, &mut batch, &kept.id, &ByteBuf::from(message));
         self.store.submit(batch)?;
         evicted.iter().for_each(|id| drop(summaries.remove(id)));
+        self.evicted.fetch_add(evicted.len(), Ordering::Relaxed);
         summaries.insert(kept.id, Arc::new(kept));
         self.added.notify_one();
         Ok(true)
@@ -191,6 +198,12 @@ mod tests {
         let reopened = KeptMessages::open(store).expect("opened");
         assert_eq!(reopened.all().iter().map(|it| it.id[0]).collect::<Vec<_>>(), [1, 4, 5]);
         assert_eq!([3, 4].map(|it| reopened.message(&[it; 8]).expect("read")), [None, Some(vec![4])]);
+        for id in [1, 4] {
+            let full = Kept::clone(&messages.get(&[id; 8]).expect("kept"));
+            let sibling = Kept { id: [id + 10; 8], address: [127, 0, 0, 2].into(), ..full };
+            assert!(messages.put(sibling, &[]).expect("stored"), "another sender has its own room");
+        }
+        assert_eq!(messages.evicted.load(Ordering::Relaxed), 1);
     }
 
     #[test]

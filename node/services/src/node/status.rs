@@ -15,9 +15,6 @@ use tessera_storage::pixels::StoreError;
 
 use super::{Context, Node};
 
-/// Studies in reception that are counted.
-const RECEIVING_MAX: usize = 100_000;
-
 #[derive(Default)]
 struct Warnings {
     messages: Vec<Message>,

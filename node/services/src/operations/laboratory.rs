@@ -23,7 +23,8 @@ impl LaboratoryApi for Operations {
             time: rfc3339(it.at.0),
             outdated: it.is_outdated,
         });
-        Ok(StudyResults { results: self.lab_results(results), review })
+        let may_lack_results = !results.is_empty() && self.answer(self.laboratory().may_lack_results(&study))?;
+        Ok(StudyResults { results: self.lab_results(results), review, may_lack_results })
     }
 
     async fn review_pathology(&self, study: String, body: NewPathologyReview) -> Result<StudyResults> {

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strum::{IntoStaticStr, VariantNames};
-use tessera_consensus::kernel::{DOMAIN, StateRead};
-use tessera_consensus::wire::own;
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{Hash, Lane, LedgerIndex};
 use tessera_federation::machine::documents::{self, Document};
+use tessera_federation::outbox::URGENT_COMMANDS_MAX;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{self, DocumentPart, DocumentVote, Subject};
 use tessera_storage::engine::Batch;
@@ -17,12 +16,10 @@ use tessera_storage::engine::Batch;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::submission::{CommandContext, Commands};
-use crate::{Result, SiteError, message};
+use crate::{InputError, Result, SiteError, message};
 
 /// How long an operation waits for certification.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
-/// More than the state keeps of one node's proposals.
-const OWN_PROPOSALS_MAX: usize = 64;
 /// Bytes of a proposal's hash that people type.
 const ID_BYTES: usize = 12;
 pub const NOTE_CHARS_MAX: usize = 250;
@@ -117,11 +114,8 @@ impl Documents {
 
     /// This node's proposals that lost to a different text. The state keeps them until the node proposes again.
     pub fn superseded(&self) -> Result<Vec<Document>> {
-        // The keys are those of `machine::documents`.
-        let (mut prefix, mut lapsed) = (vec![DOMAIN, b'P'], Vec::new());
-        prefix.extend_from_slice(self.ledger.node().hash().as_bytes());
-        for (_, value) in self.ledger.state().read_prefix(&prefix, OWN_PROPOSALS_MAX)? {
-            let proposal: Document = own(&value);
+        let mut lapsed = Vec::new();
+        for proposal in documents::proposals_of(self.ledger.state(), &self.ledger.node())? {
             let header = &proposal.header;
             let in_force = self.in_force(&header.subject)?;
             if in_force.is_some_and(|it| it.number() > header.replaces && it.header.text != header.text) {
@@ -171,6 +165,7 @@ impl Documents {
         if let Some(open) = self.proposals()?.into_iter().find(is_same) {
             return Ok((open.id, Standing::Proposed { approvals_missing: self.approvals_missing(&open)? }));
         }
+        self.require_room(&header.subject.scope)?;
         let applied = || Ok(documents::submitted_at(self.ledger.state(), &node, last)?);
         let commands = parts.iter().map(Format::to_bytes).collect();
         self.submit(v2::DOCUMENT, commands, change(&id)?, &header.subject, replaces, applied).await?;
@@ -203,6 +198,20 @@ impl Documents {
         let applied = || Ok(documents::voted_at(self.ledger.state(), &self.ledger.node(), &vote)?);
         self.submit(v2::DOCUMENT_VOTE, vec![vote.to_bytes()], change, subject, replaces, applied).await?;
         self.standing(&proposal.id, subject, replaces)
+    }
+
+    /// Refuses a proposal that the ledger would reject, or that would replace another. Those in the outbox count too.
+    fn require_room(&self, scope: &v2::Scope) -> Result<()> {
+        let (state, node, is_by_scope) = (self.ledger.state(), self.ledger.node(), self.ledger.has_protocol_4()?);
+        let competes = |other: &v2::Scope| !matches!(other, v2::Scope::Site(_)) && (!is_by_scope || other == scope);
+        let (queued, mut count) = (self.commands.outbox().untold(URGENT_COMMANDS_MAX as usize)?, 1);
+        for (_, _, public) in queued.iter().filter(|it| it.1 == v2::DOCUMENT) {
+            let part = DocumentPart::from_bytes(public)?;
+            if part.part + 1 == part.header.parts && competes(&part.header.subject.scope) {
+                count += usize::from(documents::submitted_at(state, &node, &part)?.is_none());
+            }
+        }
+        if documents::has_room(state, &node, scope, count)? { Ok(()) } else { Err(InputError::TooManyProposals.into()) }
     }
 
     fn require_writable(&self) -> Result<()> {

@@ -4,7 +4,7 @@
 //! longer counted. Statistics that cannot be opened, or that name a site their author does not represent, are counted as
 //! unreadable. Nothing here identifies a patient.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, AmendmentPublic, StudyPublic, StudySealed, StudyStatistics, Tag};
 use tessera_storage::engine::Batch;
 
-use crate::features::indicators::{Change, FederationCounts, Indicators};
+use crate::features::indicators::{Change, FederationCounts, Indicators, SiteMonth, SiteMonths};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -47,22 +47,28 @@ pub struct MonthlyVolume {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Totals {
+pub(crate) struct Totals {
     counted: LedgerSize,
     saved: LedgerSize,
-    volumes: BTreeMap<(u32, SiteId), Volume>,
+    pub volumes: BTreeMap<(u32, SiteId), Volume>,
     unreadable: u64,
 }
 
 tables! {
     /// A regulator's totals of studies, and how far the ledger was counted.
-    REGULATOR_VOLUMES: Table<(), Totals> {
+    pub(crate) REGULATOR_VOLUMES: Table<(), Totals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"volumes"), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
         correction: Impersonal, deletion: Never("there is only one"),
     }
-    /// A regulator's recognition and quality figures.
-    REGULATOR_INDICATORS: Table<(), Indicators> {
+    /// Month and site: a regulator's recognition and quality figures.
+    MONTHLY_INDICATORS: Table<SiteMonth, (SiteMonth, Indicators)> {
+        number: 385, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
+        correction: Impersonal, deletion: When("it counts nothing"),
+    }
+    /// Those figures as releases up to 0.3 kept them. The first save empties it.
+    pub(crate) REGULATOR_INDICATORS: Table<(), Indicators> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"indicators"), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
         correction: Impersonal, deletion: Never("there is only one"),
@@ -105,7 +111,7 @@ pub struct Statistics {
     totals: Mutex<Totals>,
     counts: FederationCounts,
     /// Counted and saved with the totals.
-    indicators: Mutex<Indicators>,
+    indicators: Mutex<SiteMonths<Indicators>>,
 }
 
 impl Statistics {
@@ -116,14 +122,28 @@ impl Statistics {
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
         let totals = Mutex::new(REGULATOR_VOLUMES.get(&store, &())?.unwrap_or_default());
-        let indicators = Mutex::new(REGULATOR_INDICATORS.get(&store, &())?.unwrap_or_default());
+        let mut indicators = SiteMonths::open(&MONTHLY_INDICATORS, &store)?;
+        indicators.migrate(REGULATOR_INDICATORS.get(&store, &())?.unwrap_or_default());
         let counts = FederationCounts { ledger: ledger.clone(), sealing: sealing.clone() };
-        Ok(Self { store, ledger, sealing, runtime, totals, counts, indicators })
+        Ok(Self { store, ledger, sealing, runtime, totals, counts, indicators: Mutex::new(indicators) })
     }
 
     /// All hospitals' recognition and quality figures. Empty on every node but an observer.
     pub fn indicators(&self) -> Indicators {
-        lock(&self.indicators).clone()
+        let months = lock(&self.indicators);
+        let prompts = months.parts().flat_map(|it| it.prompts.clone()).collect();
+        let quality = months.parts().flat_map(|it| it.quality.clone()).collect();
+        Indicators { prompts, quality }
+    }
+
+    /// The sites with so many groups that their further figures are not counted.
+    pub fn uncounted_sites(&self) -> BTreeSet<SiteId> {
+        lock(&self.indicators).full.clone()
+    }
+
+    /// How many active regulators there are beyond those to which a record can seal its statistics.
+    pub fn unserved_regulators(&self) -> Result<usize> {
+        Ok(self.ledger.regulators()?.len().saturating_sub(v1::REGULATORS_MAX))
     }
 
     /// The newest months first. Empty on every node but an observer.
@@ -191,8 +211,8 @@ impl Statistics {
             let mut batch = Batch::new();
             current.saved = current.counted;
             REGULATOR_VOLUMES.put(&self.store, &mut batch, &(), &current);
-            REGULATOR_INDICATORS.put(&self.store, &mut batch, &(), &indicators);
-            self.store.submit(batch)?;
+            REGULATOR_INDICATORS.put(&self.store, &mut batch, &(), &Indicators::default());
+            indicators.save(&self.store, batch)?;
         }
         Ok(!awaits_body)
     }

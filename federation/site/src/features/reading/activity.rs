@@ -1,7 +1,7 @@
 //! A regulator's counts of disclosures, break-glass cases and consultations, from the public parts of certified entries.
 //! Critical findings come from the tallies that hospitals seal to it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
@@ -13,8 +13,10 @@ use tessera_federation::machine;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, BreakGlassPublic, DisclosurePublic};
 use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic, DisclosureBasisPublic};
+use tessera_storage::engine::Batch;
 
 use crate::features::consultation::{Figures, Findings, Group, Series, Tally, count_step, open_tally};
+use crate::features::indicators::{Grouped, SiteMonth, SiteMonths};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -22,17 +24,21 @@ use crate::{Result, lock};
 
 /// The totals are saved after this many entries; the rest is counted again after a restart.
 const SAVE_INTERVAL_ENTRIES: u64 = if cfg!(test) { 8 } else { 10_000 };
-/// Later groups are not counted, so that no member can exhaust a regulator's memory with invented times.
-const GROUPS_MAX: usize = 250_000;
 
 tables! {
-    /// At a regulator: the counts of disclosures, break-glass cases and consultations.
-    ACTIVITY_TOTALS: Table<(), ActivityTotals> {
+    /// Month and site: at a regulator, the counts of disclosures, break-glass cases, consultations and findings.
+    MONTHLY_ACTIVITY: Table<SiteMonth, (SiteMonth, Part)> {
+        number: 386, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
+        restore: Recovered("Counted again from the ledger"), correction: Impersonal,
+        deletion: Never("there is one for each month and site"),
+    }
+    /// How far the ledger was counted. Releases up to 0.3 kept the counts here too.
+    pub(crate) ACTIVITY_TOTALS: Table<(), ActivityTotals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"activity and consultations"), format: Frozen,
         indexes: [], owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
         deletion: Never("there is only one"),
     }
-    /// At a regulator: the counts of critical findings that each node has reported.
+    /// The counts of critical findings as release 0.3 kept them. The first save empties it.
     RECEIVED_TALLIES: Table<(), BTreeMap<(Series, NodeId), Findings>> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"tallies"), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
@@ -70,8 +76,15 @@ pub struct ActivityTotals {
     pub disclosures: BTreeMap<DisclosureGroup, u64>,
     pub break_glass: BTreeMap<Flow, CaseCounts>,
     pub consultations: Figures,
-    /// The highest counts that each node has reported. Stored apart, because the format of this record is frozen.
-    #[serde(skip)]
+}
+
+/// What one site's entries say about one month. The order of fields is part of the disk format.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Part {
+    disclosures: BTreeMap<DisclosureGroup, u64>,
+    break_glass: BTreeMap<Flow, CaseCounts>,
+    consultations: Figures,
+    /// The highest counts that each node has reported.
     tallies: BTreeMap<(Series, NodeId), Findings>,
 }
 
@@ -97,39 +110,92 @@ fn group(disclosure: DisclosurePublic, basis: Option<u16>) -> DisclosureGroup {
     DisclosureGroup { flow: flow(at, holder, requester), purpose, basis }
 }
 
-fn slot<K: Ord, V: Default>(groups: &mut BTreeMap<K, V>, key: K) -> Option<&mut V> {
-    (groups.len() < GROUPS_MAX || groups.contains_key(&key)).then(|| groups.entry(key).or_default())
+impl Grouped for Part {
+    fn groups(&self) -> usize {
+        self.disclosures.len() + self.break_glass.len() + self.consultations.len() + self.tallies.len()
+    }
+}
+
+struct Counter {
+    counted: LedgerSize,
+    months: SiteMonths<Part>,
+}
+
+impl Counter {
+    /// Also takes over the counts of an earlier release.
+    fn open(store: &Store) -> Result<Self> {
+        let mut months = SiteMonths::open(&MONTHLY_ACTIVITY, store)?;
+        let earlier = ACTIVITY_TOTALS.get(store, &())?.unwrap_or_default();
+        for (group, count) in earlier.disclosures {
+            months.load((group.flow.month, group.flow.holder.clone()), |it| _ = it.disclosures.insert(group, count));
+        }
+        for (flow, counts) in earlier.break_glass {
+            months.load((flow.month, flow.requester.clone()), |it| _ = it.break_glass.insert(flow, counts));
+        }
+        for (group, counts) in earlier.consultations {
+            months.load((group.month, group.requester.clone()), |it| _ = it.consultations.insert(group, counts));
+        }
+        for ((series, node), findings) in RECEIVED_TALLIES.get(store, &())?.unwrap_or_default() {
+            let key = (series.0.month, series.0.requester.clone());
+            months.load(key, |it| _ = it.tallies.insert((series, node), findings));
+        }
+        Ok(Self { counted: earlier.counted, months })
+    }
+
+    fn save(&mut self, store: &Store) -> Result<()> {
+        let mut batch = Batch::new();
+        RECEIVED_TALLIES.put(store, &mut batch, &(), &BTreeMap::new());
+        ACTIVITY_TOTALS.put(store, &mut batch, &(), &ActivityTotals { counted: self.counted, ..Default::default() });
+        self.months.save(store, batch)
+    }
+
+    fn add(&mut self, counted: Counted) {
+        let months = &mut self.months;
+        match counted {
+            Counted::Disclosure(group) => months.count((group.flow.month, group.flow.holder.clone()), |it| {
+                *it.disclosures.entry(group).or_default() += 1;
+            }),
+            Counted::Basis(group) => months.count((group.flow.month, group.flow.holder.clone()), |it| {
+                let unrecorded = DisclosureGroup { basis: None, ..group.clone() };
+                let Some(count) = it.disclosures.remove(&unrecorded) else { return };
+                it.disclosures.extend((count > 1).then(|| (unrecorded, count - 1)));
+                *it.disclosures.entry(group).or_default() += 1;
+            }),
+            Counted::Case(flow) => months.count((flow.month, flow.requester.clone()), |it| {
+                it.break_glass.entry(flow).or_default().cases += 1;
+            }),
+            Counted::Review(flow, is_justified) => months.count((flow.month, flow.holder.clone()), |it| {
+                let counts = it.break_glass.entry(flow).or_default();
+                counts.reviewed += 1;
+                counts.unjustified += u64::from(!is_justified);
+            }),
+            Counted::Consultation(group, step) => months.count((group.month, group.requester.clone()), |it| {
+                count_step(it.consultations.entry(group).or_default(), step);
+            }),
+            Counted::Tally(node, rows) => {
+                for (series, findings) in rows {
+                    months.count((series.0.month, series.0.requester.clone()), |it| {
+                        it.tallies.entry((series, node)).or_default().merge(findings, u64::max);
+                    });
+                }
+            }
+        }
+    }
 }
 
 impl ActivityTotals {
-    fn add(&mut self, counted: Counted) -> Option<()> {
-        match counted {
-            Counted::Disclosure(group) => *slot(&mut self.disclosures, group)? += 1,
-            Counted::Basis(group) => {
-                let unrecorded = DisclosureGroup { basis: None, ..group.clone() };
-                let left = self.disclosures.remove(&unrecorded)? - 1;
-                self.disclosures.extend((left > 0).then_some((unrecorded, left)));
-                *slot(&mut self.disclosures, group)? += 1;
-            }
-            Counted::Case(flow) => slot(&mut self.break_glass, flow)?.cases += 1,
-            Counted::Consultation(group, step) => count_step(slot(&mut self.consultations, group)?, step),
-            Counted::Tally(node, rows) => {
-                for (series, findings) in rows {
-                    slot(&mut self.tallies, (series, node))?.merge(findings, u64::max);
-                }
-            }
-            Counted::Review(flow, is_justified) => {
-                let counts = slot(&mut self.break_glass, flow)?;
-                counts.reviewed += 1;
-                counts.unjustified += u64::from(!is_justified);
-            }
+    fn with_part(mut self, part: Part) -> Self {
+        self.disclosures.extend(part.disclosures);
+        self.consultations.extend(part.consultations);
+        // The requester reports a case, and the holder its review.
+        for (flow, counts) in part.break_glass {
+            let sum = self.break_glass.entry(flow).or_default();
+            sum.cases += counts.cases;
+            sum.reviewed += counts.reviewed;
+            sum.unjustified += counts.unjustified;
         }
-        Some(())
-    }
-
-    fn with_findings(mut self) -> Self {
         let mut sums = BTreeMap::<Group, Findings>::new();
-        for (((group, _), _), findings) in std::mem::take(&mut self.tallies) {
+        for (((group, _), _), findings) in part.tallies {
             sums.entry(group).or_default().merge(findings, u64::saturating_add);
         }
         for (group, mut sum) in sums {
@@ -147,7 +213,7 @@ pub struct Activity {
     ledger: Arc<Ledger>,
     sealing: Arc<SealingKey>,
     runtime: Arc<dyn Runtime>,
-    totals: Mutex<ActivityTotals>,
+    totals: Mutex<Counter>,
 }
 
 impl Activity {
@@ -157,14 +223,20 @@ impl Activity {
         sealing: Arc<SealingKey>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
-        let mut totals: ActivityTotals = ACTIVITY_TOTALS.get(&store, &())?.unwrap_or_default();
-        totals.tallies = RECEIVED_TALLIES.get(&store, &())?.unwrap_or_default();
+        let totals = Counter::open(&store)?;
         Ok(Self { store, ledger, sealing, runtime, totals: Mutex::new(totals) })
     }
 
     /// Empty on every node but an observer.
     pub fn totals(&self) -> ActivityTotals {
-        lock(&self.totals).clone().with_findings()
+        let counter = lock(&self.totals);
+        let empty = ActivityTotals { counted: counter.counted, ..Default::default() };
+        counter.months.parts().cloned().fold(empty, ActivityTotals::with_part)
+    }
+
+    /// The sites with so many groups that their further entries are not counted.
+    pub fn uncounted_sites(&self) -> BTreeSet<SiteId> {
+        lock(&self.totals).months.full.clone()
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
@@ -192,9 +264,7 @@ impl Activity {
             }
             totals.counted = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
             if from.0 / SAVE_INTERVAL_ENTRIES < totals.counted.0 / SAVE_INTERVAL_ENTRIES {
-                // First, because a tally may be counted again but must not be skipped.
-                RECEIVED_TALLIES.write(&self.store, &(), &totals.tallies)?;
-                ACTIVITY_TOTALS.write(&self.store, &(), &totals)?;
+                totals.save(&self.store)?;
             }
         }
         Ok(())

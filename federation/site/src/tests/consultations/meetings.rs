@@ -149,6 +149,15 @@ impl Conference {
 }
 
 #[test]
+fn warnings_about_minutes_beyond_the_limit_are_counted() {
+    let it = Conference::new();
+    (0..26).for_each(|number| assert_eq!(it.minute("doctor", &format!("意见{number}")), None));
+    let text = Text { impression: "意见0".into(), ..Text::default() };
+    let warnings = it.alliance.seen_by("doctor", &it.id).state.meeting.warnings(&text);
+    assert_eq!((warnings.len(), &warnings[19].message[..9]), (20, "6 further"));
+}
+
+#[test]
 fn signing_warns_of_minutes_that_changed_after_the_draft_took_them() {
     let it = Conference::new();
     assert_eq!([it.minute("doctor", "不建议手术"), it.minute("doctor", "随访")], [None; 2]);

@@ -216,6 +216,8 @@ fn agreement_with_pathology_counts_until_its_merge_is_undone() {
 fn a_full_chart_warns_and_keeps_an_older_pathology_result() {
     let alliance = Alliance::with_tested_patient();
     alliance.send_result(&person("P4X"), version("PATH", Final, 9, "腺癌"));
+    let is_told = || alliance.at(CLINIC).laboratory.may_lack_results(&alliance.tested()).unwrap();
+    assert!(!is_told());
     let routine = (0..500).map(|number| {
         let mut it = version(&format!("T{number}"), Final, 11, "1");
         (it.result.kind, it.result.observed) = (Kind::Laboratory, "20260527100000".into());
@@ -225,6 +227,7 @@ fn a_full_chart_warns_and_keeps_an_older_pathology_result() {
     assert!(warnings[0].contains("over 500 results"), "{warnings:?}");
     let offered = alliance.offered_results();
     assert_eq!((offered.len(), offered[499].value.as_str()), (500, "腺癌"));
+    assert!(is_told());
 }
 
 #[test]

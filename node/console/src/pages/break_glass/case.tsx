@@ -36,6 +36,7 @@ export function CaseView({ shown, onAnswer, onOtherHolder }: Props) {
       {shown.state === 'answered' && !shown.studies.length && !shown.withheld && (
         <Notice type="info" title={t('caseEmpty', { site })} lines={[t('caseEmptyHelp')]} />
       )}
+      {shown.state === 'answered' && shown.patient.length >= 4 && <Notice type="info" title={t('identifiersCut')} />}
       {!!shown.withheld && <Notice type="warning" title={t('withheld', { count: shown.withheld })} lines={[t('withheldHelp', { site })]} />}
       {fetch.isPending && <Transfer study={fetch.variables} siteName={site} />}
       {fetch.error && <><RefusalNotice error={fetch.error} /><Continuing study={fetch.variables} /><p className="muted">{telephone}</p></>}

@@ -173,7 +173,10 @@ fn volumes(status: &StatusDone) -> String {
     let note = "Based on statistics that hospitals encrypt for this regulator; they identify no patient.";
     let content = match status.volumes.is_empty() {
         true => "<p class=\"none\">None registered yet.</p>".to_owned(),
-        false => table(&COLUMNS, status.volumes.iter().take(VOLUMES_MAX).map(row)),
+        false => {
+            table(&COLUMNS, status.volumes.iter().take(VOLUMES_MAX).map(row))
+                + &omitted(status.volumes.len(), VOLUMES_MAX)
+        }
     };
     section("Studies by month and site", note, &content)
 }
@@ -307,6 +310,12 @@ mod tests {
     fn warnings_beyond_the_limit_are_counted() {
         let status = StatusDone { warnings: vec!["full".into(); WARNINGS_MAX + 3], ..Default::default() };
         assert!(node(&status).contains("and 3 more"));
+    }
+
+    #[test]
+    fn volumes_beyond_the_limit_are_counted() {
+        let status = StatusDone { volumes: vec![VolumeShown::default(); VOLUMES_MAX + 3], ..Default::default() };
+        assert!(volumes(&status).contains("and 3 more"));
     }
 
     #[test]

@@ -68,7 +68,9 @@ impl BreakGlass {
         if !caller.is_confined || !matches!(caller.role, Role::Physician | Role::Radiologist) {
             return Err(BreakGlassError::NotAClinician.into());
         }
-        let patient = self.direct.identifiers(&request.patient).await?;
+        let mut patient = self.direct.identifiers(&request.patient).await?;
+        // A holder ties a case to one question. Document numbers come first.
+        patient.truncate(v2::LOOKUP_IDENTIFIERS_MAX);
         self.direct.node_of(&caller.site, &request.holder)?;
         let reason = parse_reason(&request.reason)?;
         let id = BreakGlassId::from_bytes(self.runtime.random());

@@ -6,9 +6,7 @@ use std::sync::Arc;
 
 use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v2::{
-    DirectLookup, Emergency, LOOKUP_IDENTIFIERS_MAX, Message, OfferedStudy, SiteReply, SiteRequest,
-};
+use tessera_federation::wire::v2::{DirectLookup, Emergency, Message, OfferedStudy, SiteReply, SiteRequest};
 use tessera_federation::{MessageId, ledger_site};
 use tessera_policy::{Identifier, Purpose, Reason, ReasonCode, UserAssertion};
 
@@ -44,11 +42,11 @@ fn request(lookup: DirectLookup, after: Option<Cursor>) -> SiteRequest {
 }
 
 impl DirectLookups {
-    /// The identifiers by which a typed patient is named to a holder.
+    /// The identifiers by which a typed patient is named to a holder. They may need several questions.
     pub(crate) async fn identifiers(&self, patient: &str) -> Result<Vec<Identifier>> {
         let typed = self.input.parse(patient)?;
         self.input.ensure_identifies(&self.input.meanings(&typed)?[0]).await?;
-        Ok(self.input.shared_identifiers(&typed)?.into_iter().take(LOOKUP_IDENTIFIERS_MAX).collect())
+        self.input.shared_identifiers(&typed)
     }
 
     pub(crate) fn node_of(&self, requester: &SiteId, holder: &SiteId) -> Result<NodeId> {

@@ -39,6 +39,7 @@ use crate::{Result, SiteError, lock};
 
 const GROUNDS_REMEMBERED: usize = 4 * SESSIONS_MAX;
 const PAUSED: &str = "identity-review: the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
+const TOO_OFTEN: &str = "fetch-limit: this study was fetched too often within a year; telephone the holder";
 const IN_DOUBT: &str = "identity-conflict: the patient data in this study conflict with the holder's other records, so \
                         a patient-wide \
                         consent does not cover it; ask the holder to resolve the conflict, or obtain a consent for \
@@ -162,6 +163,9 @@ impl Holder {
                 refusal(RefusalCode::NOT_HERE, REVISION_GONE)
             });
         };
+        if then.is_some() && !self.watched.has_room(request)? {
+            return Ok(refusal(RefusalCode::DENIED, TOO_OFTEN));
+        }
         // No registration keeps this manifest, and a recall needs it.
         if wanted.revision == UNREGISTERED && self.registrations.manifest(wanted.record, UNREGISTERED)?.is_none() {
             let mut batch = Batch::new();

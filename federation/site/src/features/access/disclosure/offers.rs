@@ -33,7 +33,7 @@ use crate::{Caller, Result, SiteConfig, lock, message};
 
 /// How long a lookup waits for this replica to reach the requester's, which may hold a new consent or revocation.
 const CATCH_UP_WAIT: Duration = Duration::from_secs(5);
-/// Lookups by one node, emergencies apart, in one window.
+/// Lookups by one site, emergencies apart, in one window.
 const LOOKUPS_MAX: u32 = 120;
 const WINDOW_MS: u64 = 60_000;
 
@@ -49,8 +49,8 @@ pub struct Offers {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) runtime: Arc<dyn Runtime>,
-    /// By node, and whether the lookups are emergencies.
-    pub(crate) windows: Mutex<BTreeMap<(NodeId, bool), Window>>,
+    /// By site, and whether the lookups are emergencies.
+    pub(crate) windows: Mutex<BTreeMap<(SiteId, bool), Window>>,
 }
 
 fn refused(code: RefusalCode) -> SiteReply {
@@ -106,7 +106,7 @@ impl Offers {
         if !is_theirs || !self.config.is_own(&lookup.holder) || requester == lookup.holder {
             return Ok(refused(RefusalCode::WRONG_PARTY));
         }
-        if !self.is_within_limit(from, lookup.emergency.is_some()) {
+        if !self.is_within_limit(requester.clone(), lookup.emergency.is_some()) {
             return Ok(refused(RefusalCode::BUSY));
         }
         let (user, purpose) = (lookup.user.clone(), lookup.purpose);
@@ -119,7 +119,7 @@ impl Offers {
         self.record(lookup, &reply).await.map(|()| reply)
     }
 
-    fn is_within_limit(&self, from: NodeId, is_emergency: bool) -> bool {
+    fn is_within_limit(&self, from: SiteId, is_emergency: bool) -> bool {
         let (now, mut windows) = (self.runtime.monotonic(), lock(&self.windows));
         let (started, count) = windows.entry((from, is_emergency)).or_insert((now, 0));
         if now.since(*started) >= WINDOW_MS {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tessera_consensus::SiteId;
 use tessera_federation::retrieve::wire::v1::{RefusalCode, StudyRef};
-use tessera_federation::wire::v2::{OFFERED_MAX, OfferedStudy};
+use tessera_federation::wire::v2::{LOOKUP_IDENTIFIERS_MAX, OFFERED_MAX, OfferedStudy};
 use tessera_policy::Purpose;
 
 use super::wire::offer_cursor;
@@ -77,8 +77,17 @@ impl Retrieval {
         let event = (Event::by(caller, Action::DirectLookup), message!("at {holder} for {purpose}"));
         self.persons.log.append_event(caller, event, patient.clone()).await?;
         let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());
-        let question = Question { holder, user, purpose, patient, has_encounter, emergency: None };
-        Ok(self.direct.ask_after(question, after).await?.0)
+        let mut offered = Vec::new();
+        for some in patient.chunks(LOOKUP_IDENTIFIERS_MAX) {
+            let (holder, user, patient) = (holder.clone(), user.clone(), some.to_vec());
+            let question = Question { holder, user, purpose, patient, has_encounter, emergency: None };
+            offered.extend(self.direct.ask_after(question, after).await?.0);
+        }
+        // As one answer for all identifiers would be, so that `cut_at` finds where it ends.
+        offered.sort_by_cached_key(cursor);
+        offered.dedup_by(|one, other| one.study == other.study);
+        offered.truncate(OFFERED_MAX);
+        Ok(offered)
     }
 
     /// A study that no record describes: at the named holder, or else at those with existence-only records.

@@ -15,16 +15,25 @@ use crate::catalogue::StudyRecord;
 use crate::features::classification::Class;
 use crate::features::provenance::{Cause, Ground, Label, Position};
 use crate::features::validity::Validity;
-use crate::store::{Store, tables};
+use crate::store::{Ordered, Store, tables};
 use crate::{Result, lock};
 
-/// Disclosures of one study; the oldest makes room.
-const OF_STUDY_MAX: usize = 1_024;
+/// Watched disclosures of one study to one site, and to all. Further requests are refused, except in an emergency.
+const TO_SITE_MAX: usize = 1_024;
+const OF_STUDY_MAX: usize = 16_384;
+
+/// Lists the studies by their oldest disclosure.
+static OLDEST: Ordered<Vec<Watch>> = Ordered {
+    name: "oldest",
+    terms: |all| Vec::from_iter(all.first().map(|_| Vec::new())),
+    position: |all| all.iter().map(|it| it.at.0).min().unwrap_or(0),
+};
 
 tables! {
     /// Study UID: its disclosures that may still be recalled.
     WATCHED_DISCLOSURES: Table<str, Vec<Watch>> {
-        number: Prefix::WatchedDisclosures, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
+        number: Prefix::WatchedDisclosures, scope: Federation, key: By(text), format: Frozen,
+        indexes: [OLDEST], owner: Study,
         restore: Recovered("The requesters return them"), correction: Follows,
         deletion: When("the study is erased or deleted and the requesters are told, or after a year"),
     }
@@ -108,6 +117,25 @@ impl WatchList {
         WATCHED_DISCLOSURES.scan(&self.store).filter_map(|found| found.map(study).transpose()).collect()
     }
 
+    /// The UIDs of the studies with a disclosure before this time.
+    pub(crate) fn studies_before(&self, time_ms: u64) -> Result<Vec<String>> {
+        let mut studies = Vec::new();
+        for found in WATCHED_DISCLOSURES.ordered(&self.store, &OLDEST, vec![Vec::new()], None)? {
+            let Some(old) = found?.1.into_iter().find(|it| it.at.0 < time_ms) else { break };
+            studies.push(old.request.study.study_uid.to_string());
+        }
+        Ok(studies)
+    }
+
+    /// A running transfer is decided again, and has its place already.
+    pub(super) fn has_room(&self, request: &RetrievalRequest) -> Result<bool> {
+        let all = self.of(request.study.study_uid.as_str())?;
+        let to_site = all.iter().filter(|it| it.request.requester_site == request.requester_site).count();
+        Ok((to_site < TO_SITE_MAX && all.len() < OF_STUDY_MAX)
+            || request.break_glass.is_some()
+            || all.iter().any(|it| it.request == *request))
+    }
+
     /// Does nothing if the disclosure is watched already.
     pub fn add(&self, id: DisclosureId, at: UnixMillis, request: &RetrievalRequest, then: Disclosed) -> Result<()> {
         self.update(request.study.study_uid.as_str(), Batch::new(), |all| {
@@ -121,7 +149,6 @@ impl WatchList {
                     told: BTreeSet::new(),
                     refused: Default::default(),
                 });
-                all.drain(..all.len().saturating_sub(OF_STUDY_MAX));
             }
         })
     }

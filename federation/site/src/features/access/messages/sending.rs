@@ -24,7 +24,7 @@ use crate::store::{Store, tables};
 use crate::{Result, lock};
 use event_listener::{Event, EventListener};
 
-/// Undelivered messages to one site.
+/// Undelivered messages from one site to another.
 pub(super) const QUEUED_MAX: usize = 2_000;
 const SENDING: Policy = Policy {
     name: "messages",
@@ -139,10 +139,12 @@ impl Messages {
     }
 
     /// Refuses new work for a site that has a long backlog. Replies need not ask.
-    pub(crate) fn require_room(&self, to: &SiteId) -> Result<()> {
+    pub(crate) fn require_room(&self, from: &SiteId, to: &SiteId) -> Result<()> {
         // Recalls wait for as long as the site runs release 0.2.
-        let (all, recalls) = (encode(to), encode(&(to, Topic::RECALL)));
-        let waiting = self.queue.waiting(|lane| lane.starts_with(&all) && !lane.starts_with(&recalls))?;
+        let (all, recalls, sender) = (encode(to), encode(&(to, Topic::RECALL)), encode(from));
+        let waiting = self
+            .queue
+            .waiting(|lane| lane.starts_with(&all) && lane.ends_with(&sender) && !lane.starts_with(&recalls))?;
         if waiting < QUEUED_MAX { Ok(()) } else { Err(MessageError::QueueFull.into()) }
     }
 

@@ -17,12 +17,9 @@ use tessera_federation::wire::v2::{
 };
 
 use super::sealing::open_statistics;
-use super::{Indicators, PromptGroup, QualityCounts, QualityGroup, QualityMark};
+use super::{Grouped, Indicators, PromptGroup, QualityCounts, QualityGroup, QualityMark, SiteMonths};
 use crate::Result;
 use crate::ledger::Ledger;
-
-/// Further groups of a site are not counted, so that no member can exhaust a regulator's memory or crowd out another.
-const GROUPS_OF_SITE_MAX: usize = 10_000;
 
 pub(crate) enum Change {
     Step(PromptGroup, PromptStep, Option<DecisionStatistics>),
@@ -34,26 +31,33 @@ pub(crate) struct FederationCounts {
     pub sealing: Arc<SealingKey>,
 }
 
-impl Indicators {
-    pub(crate) fn apply(&mut self, change: Change) {
-        let is_full = |groups: usize, of_site: &dyn Fn() -> usize| {
-            groups >= GROUPS_OF_SITE_MAX && of_site() >= GROUPS_OF_SITE_MAX
-        };
+impl Grouped for Indicators {
+    fn groups(&self) -> usize {
+        self.prompts.len() + self.quality.len()
+    }
+}
+
+impl SiteMonths<Indicators> {
+    pub fn apply(&mut self, change: Change) {
         match change {
-            Change::Step(group, step, decision) => {
-                let of_site = || self.prompts.keys().filter(|it| it.site == group.site).count();
-                if self.prompts.contains_key(&group) || !is_full(self.prompts.len(), &of_site) {
-                    self.prompts.entry(group).or_default().count(step, decision.as_ref());
-                }
-            }
-            Change::Study(mark, by) => {
-                let of_site = || self.quality.keys().filter(|it| it.site == mark.group.site).count();
-                if self.quality.contains_key(&mark.group) || !is_full(self.quality.len(), &of_site) {
-                    let mut counts = self.quality.remove(&mark.group).unwrap_or_default();
-                    counts.count(&mark, by);
-                    self.quality.extend((counts != QualityCounts::default()).then_some((mark.group, counts)));
-                }
-            }
+            Change::Step(group, step, decision) => self.count((group.month, group.site.clone()), |it| {
+                it.prompts.entry(group).or_default().count(step, decision.as_ref());
+            }),
+            Change::Study(mark, by) => self.count((mark.group.month, mark.group.site.clone()), |it| {
+                let mut counts = it.quality.remove(&mark.group).unwrap_or_default();
+                counts.count(&mark, by);
+                it.quality.extend((counts != QualityCounts::default()).then_some((mark.group, counts)));
+            }),
+        }
+    }
+
+    /// Takes over the figures that an earlier release kept in one record.
+    pub fn migrate(&mut self, earlier: Indicators) {
+        for (group, counts) in earlier.prompts {
+            self.load((group.month, group.site.clone()), |it| _ = it.prompts.insert(group, counts));
+        }
+        for (group, counts) in earlier.quality {
+            self.load((group.month, group.site.clone()), |it| _ = it.quality.insert(group, counts));
         }
     }
 }

@@ -7,6 +7,7 @@
 mod federation;
 mod local;
 mod sealing;
+mod site_months;
 
 use std::collections::BTreeMap;
 
@@ -18,6 +19,7 @@ use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
 pub(crate) use federation::{Change, FederationCounts};
 pub use local::LocalCounts;
 pub(crate) use sealing::two_part_body;
+pub(crate) use site_months::{Grouped, SiteMonth, SiteMonths};
 
 /// Distinct reasons that one group tells apart.
 const REASONS_MAX: usize = 128;

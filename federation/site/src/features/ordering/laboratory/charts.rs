@@ -55,6 +55,8 @@ tables! {
 /// What is known of one person, with the old and the withdrawn results.
 pub(crate) struct Known {
     pub results: Vec<LabResult>,
+    /// A chart is full, so it may have lost routine results.
+    pub is_cut: bool,
     charts: BTreeSet<u64>,
     /// For each pathology result, an ID that a conclusion shares with its addenda.
     conclusions: BTreeMap<u64, u64>,
@@ -160,9 +162,11 @@ impl Laboratory {
     }
 
     fn known(&self, site: &SiteId, identifiers: &[Identifier], studies: &[StudyRecord]) -> Result<Known> {
-        let (mut all, mut charts) = (Vec::<Stored>::new(), BTreeSet::new());
+        let (mut all, mut charts, mut is_cut) = (Vec::<Stored>::new(), BTreeSet::new(), false);
         for name in identifiers.iter().filter(|it| !it.kind().is_person_wide()).map(|it| chart_name(site, it)) {
-            all.extend(self.chart(&name)?);
+            let chart = self.chart(&name)?;
+            is_cut |= chart.len() >= CHART_MAX;
+            all.extend(chart);
             charts.insert(LAB_RESULTS.name_hash(&self.store, &name));
         }
         keep_newest(&mut all, |it| &it.result);
@@ -172,7 +176,7 @@ impl Laboratory {
         };
         let pathology = all.iter().filter(|it| it.result.kind == Kind::Pathology);
         let conclusions = pathology.map(|it| (it.result.id, it.within[2])).collect();
-        Ok(Known { results: all.iter().map(standing).collect(), charts, conclusions })
+        Ok(Known { results: all.iter().map(standing).collect(), is_cut, charts, conclusions })
     }
 
     /// Deletes what has expired even if the wall clock is ahead.

@@ -65,6 +65,11 @@ impl Laboratory {
         self.only_recent(all)
     }
 
+    /// Whether a study's patient has so many results that older routine ones may have been dropped.
+    pub fn may_lack_results(&self, study: &StudyRecord) -> Result<bool> {
+        Ok(self.of_study(study)?.is_cut)
+    }
+
     fn only_recent(&self, mut all: Vec<LabResult>) -> Result<Vec<LabResult>> {
         let today = self.orders.standards.today()?;
         all.retain(|it| it.status != Status::Withdrawn && is_recent(it.age_days(today)));

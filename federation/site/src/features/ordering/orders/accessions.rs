@@ -16,7 +16,6 @@ use crate::features::patients::{compete, is_other_reading};
 const HASH_BYTES: usize = 4;
 /// How far back a report without a date of examination looks.
 const UNDATED_DAYS_MAX: i32 = 30;
-const DAY_STUDIES_MAX: usize = 20_000;
 const CACHED_DAYS_MAX: usize = 128;
 
 /// A number that is too long for DICOM becomes a hash, followed by its last characters.
@@ -57,7 +56,7 @@ pub(super) fn mismatches(one: &Demographics, other: &Demographics) -> Vec<Disagr
 impl Orders {
     fn accessions_on(&self, day: Day) -> Result<Numbered> {
         let (date, mut numbered) = (day.compact(), Numbered::new());
-        for (_, uid) in catalogue::studies_by_date(self.catalogue.view(), &date, &date, DAY_STUDIES_MAX)? {
+        for (_, uid) in catalogue::studies_by_date(self.catalogue.view(), &date, &date, usize::MAX)? {
             if let Some(study) = catalogue::study(self.catalogue.view(), &uid)? {
                 numbered.entry(worklist_accession(&study.description.accession)).or_default().push(uid);
             }

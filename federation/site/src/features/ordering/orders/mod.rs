@@ -8,6 +8,7 @@ mod accessions;
 mod answered;
 mod book;
 mod captures;
+mod closing;
 mod contacts;
 mod follow_up;
 mod grounds;
@@ -44,7 +45,7 @@ pub use studies::ReportSubject;
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "order.", serialize_all = "snake_case")]
 pub enum OrderError {
-    #[error("{}", message!("this node has {} open orders, which is the limit", book::ORDERS_MAX))]
+    #[error("{}", message!("this site has {} open orders, which is the limit", book::ORDERS_MAX))]
     TooMany,
     #[error("the number belongs to another patient's order; cancel that order, or use a new number")]
     OtherPatient,

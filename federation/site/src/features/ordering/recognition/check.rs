@@ -20,6 +20,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
+use crate::features::completeness::{Completeness, IncompleteSite};
 use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::ledger::Ledger;
@@ -31,7 +32,6 @@ pub(super) const ORDER_CHARS_MAX: usize = 1_000;
 const LOOKUP_WAIT: Duration = Duration::from_secs(5);
 /// An order entry system asks at every keystroke and again at signing. Within this time that is one prompt.
 pub(super) const SAME_PROMPT_MS: u64 = DAY_MS;
-const LINKS_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
@@ -102,9 +102,34 @@ pub struct CheckedPart {
     /// The candidates whose report was withdrawn.
     pub withdrawn: Vec<RecordId>,
     pub newest: NewestStudy,
+    pub backlogs: Backlogs,
+}
+
+impl CheckedPart {
+    fn new(text: String, check: OrderCheck) -> Self {
+        Self { text, check, withdrawn: Vec::new(), newest: NewestStudy::default(), backlogs: Backlogs::default() }
+    }
+
+    /// [`OrderCheck::state`], but unknown if a recognisable study may be in a site's backlog.
+    pub fn state(&self) -> CheckState {
+        match self.check.state() {
+            CheckState::None if !self.backlogs.relevant.is_empty() => CheckState::Unknown,
+            state => state,
+        }
+    }
+}
+
+/// The sites that are still registering their earlier studies.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Backlogs {
+    pub all: Vec<IncompleteSite>,
+    /// Those that may lack a study within the ordered item's validity period.
+    pub relevant: Vec<IncompleteSite>,
 }
 
 pub struct OrderChecks {
+    pub(crate) completeness: Arc<Completeness>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) standards: Arc<Standards>,
     pub(crate) mappings: Arc<Mappings>,
@@ -186,8 +211,7 @@ impl OrderChecks {
         let (patient, as_of) = (self.input.parse(patient)?, self.ledger.certified_at());
         let (suggestions, candidates, gaps) = (Vec::new(), Vec::new(), Vec::new());
         let check = OrderCheck { patient, item: None, suggestions, candidates, gaps, as_of, prompt: None };
-        let mut part =
-            CheckedPart { text: order.to_owned(), check, withdrawn: Vec::new(), newest: NewestStudy::default() };
+        let mut part = CheckedPart::new(order.to_owned(), check);
         let (mut outcome, mut logged) = (Ok(()), None);
         match mapping.and_then(|mapping| self.items(&caller.site, order, mapping, &mut part.check)) {
             Ok(items) if items.is_empty() => {}
@@ -200,7 +224,7 @@ impl OrderChecks {
         {
             let check =
                 OrderCheck { gaps: vec![CheckGap::Failed(error)], candidates: Vec::new(), prompt: None, ..part.check };
-            return Ok(CheckedPart { text: part.text, check, withdrawn: Vec::new(), newest: NewestStudy::default() });
+            return Ok(CheckedPart::new(part.text, check));
         }
         outcome.map(|()| part)
     }
@@ -252,6 +276,7 @@ impl OrderChecks {
         let check = &mut part.check;
         let (ordered, patient) = (check.item.clone(), check.patient.clone());
         let look_up = async {
+            part.backlogs = self.backlogs(&items)?;
             let (person, ticket) = self.persons.look_up_unsynced(caller, &patient).await?;
             *logged = Some(ticket);
             self.book.published.restore(&person.found.studies).await?;
@@ -289,6 +314,13 @@ impl OrderChecks {
             check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered)?;
         }
         Ok(())
+    }
+
+    fn backlogs(&self, ordered: &[Item]) -> Result<Backlogs> {
+        let days = ordered.iter().map(|it| i32::from(it.validity_days)).max().unwrap_or(0);
+        let (all, oldest) = (self.completeness.incomplete_sites()?, self.standards.today()?.plus(-days));
+        let relevant = all.iter().filter(|it| days > 0 && it.complete_from > Some(oldest)).cloned().collect();
+        Ok(Backlogs { all, relevant })
     }
 
     /// A study as the ledger shows it, before it is judged for an order.
@@ -348,7 +380,7 @@ impl OrderChecks {
             let links =
                 person.found.links.iter().filter(|link| link.ended.is_none() && linking.contains(&link.details.site));
             let study = PriorStudy {
-                links: links.map(|link| link.place.tag).take(LINKS_MAX).collect(),
+                links: links.map(|link| link.place.tag).collect(),
                 mapped_to: if linking.is_empty() { Vec::new() } else { mapped_to.to_vec() },
                 valid_until: judged.valid_until,
                 ..study

@@ -84,7 +84,7 @@ impl PeerReview {
             if contract.is_none() && !self.config.are_siblings(&site, other) {
                 return Err(PeerReviewError::NoContract(other.clone()).into());
             }
-            self.messages.require_room(other)?;
+            self.messages.require_room(&site, other)?;
         }
         let (this, is_dry_run) = (self.clone(), request.is_dry_run);
         let mut draw = self.runtime.offload(move || this.select(&site, &request)).await?;

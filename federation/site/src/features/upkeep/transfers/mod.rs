@@ -43,7 +43,7 @@ pub use estimate::Estimate;
 pub use record::{Counts, End, Record, Source};
 pub use upkeep::{STUCK_MINUTES, Totals};
 
-/// Unfinished transfers. Background ones may fill half of it, and an emergency is never refused.
+/// One site's unfinished transfers. Background ones may fill half of it, and an emergency is never refused.
 const UNFINISHED_MAX: usize = 1_000;
 /// A transfer is given up this long after it was requested.
 const AGE_HOURS_MAX: u64 = 24;
@@ -204,7 +204,8 @@ fn failure_detail(request: &FetchStudy, code: &str) -> Message {
 
 fn check_room(table: &Table, record: &Record) -> Result<(), TransferError> {
     let limit = if record.is_background { UNFINISHED_MAX / 2 } else { UNFINISHED_MAX };
-    let has_room = table.values().filter(|it| it.now.record.end.is_none()).count() < limit;
+    let has_room =
+        table.values().filter(|it| it.now.record.end.is_none() && it.now.record.site == record.site).count() < limit;
     if has_room || matches!(record.source, Source::Emergency { .. }) { Ok(()) } else { Err(TransferError::QueueFull) }
 }
 

@@ -19,7 +19,7 @@ use tessera_consensus::{Lane, NodeId, UnixMillis};
 use tessera_federation::blind::envelope::Envelope;
 use tessera_federation::blind::{SealingKey, open_sealed, seal_to};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{HpkeSealed, REGULATORS_MAX};
+use tessera_federation::wire::v1::HpkeSealed;
 use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
@@ -196,7 +196,7 @@ impl CaseFigures {
             let payload = [LABEL, sealed.to_bytes().as_slice()].concat();
             Some(CommandContext::None.draft(Lane::Bulk, KIND_NOTHING, payload, None))
         });
-        let drafts = Vec::from_iter(drafts.take(REGULATORS_MAX));
+        let drafts = Vec::from_iter(drafts);
         if drafts.is_empty() {
             return Ok(());
         }

@@ -213,7 +213,7 @@ impl Meetings {
         if state.identity == Identity::InDoubt {
             return Err(invalid("site", IN_DOUBT));
         }
-        self.messages.require_room(site)?;
+        self.messages.require_room(state.owner(), site)?;
         let evidence = self.cases.evidence(case, true).await?;
         let refusal = self.holder.authoriser.case_refusal(&evidence, &assertion(guest, Role::Physician)?)?;
         refusal.map_or(Ok(()), |it| Err(invalid("site", it.text)))

@@ -58,7 +58,19 @@ impl Meeting {
             message: format!("the report still has a struck item of the minutes, by {}: {content}", by.name),
             message_zh: format!("{}的这条会议纪要已划除，但仍在报告中：{content}", by.name),
         });
-        missing.chain(struck).take(WARNINGS_MAX).collect()
+        let mut warnings = Vec::from_iter(missing.chain(struck));
+        if warnings.len() > WARNINGS_MAX {
+            let more = warnings.split_off(WARNINGS_MAX - 1).len();
+            warnings.push(Warning {
+                kind: "minutes",
+                message: crate::message!(
+                    "{more} further items of the minutes are missing from the report, or were struck"
+                )
+                .carried(),
+                message_zh: format!("另有 {more} 条会议纪要未被报告引用，或已划除但仍在报告中，请逐条核对"),
+            });
+        }
+        warnings
     }
 }
 

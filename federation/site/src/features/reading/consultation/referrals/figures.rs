@@ -9,13 +9,15 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
-use super::wire::{Counts, Flow, REFERRAL_FIGURES, SiteFigures};
+use super::wire::{Counts, Flow, REFERRAL_FIGURES, Referral, SiteFigures};
 use super::{Referrals, State};
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
 /// A site's newest rows, which fit a message.
 const REPORTED_MAX: usize = 1_500;
+/// The rows that a regulator keeps of one site. A report that would exceed it is rejected.
+const KEPT_MAX: usize = 100_000;
 
 tables! {
     /// Site: at a regulator, the counts of the referrals that it has sent.
@@ -26,22 +28,55 @@ tables! {
     }
 }
 
+pub(super) type Totals = BTreeMap<Flow, Counts>;
+
+fn add(totals: &mut Totals, referral: &Referral, change: i32) {
+    let it = referral.letter();
+    let flow = Flow { month: it.month, from: it.by.site.clone(), to: it.to.clone(), kind: it.kind };
+    let counts = totals.entry(flow.clone()).or_default();
+    let count = match referral.state() {
+        State::Waiting => &mut counts.waiting,
+        State::Accepted => &mut counts.accepted,
+        State::Declined => &mut counts.declined,
+        State::Cancelled => &mut counts.cancelled,
+        State::Completed => &mut counts.completed,
+    };
+    *count = count.saturating_add_signed(change);
+    if *counts == Counts::default() {
+        totals.remove(&flow);
+    }
+}
+
+/// A full report says nothing about the rows before its oldest, so those stay as they were last reported.
+fn with_older(SiteFigures(mut rows): SiteFigures, known: Option<SiteFigures>) -> SiteFigures {
+    if let Some(oldest) = rows.iter().map(|it| &it.0).min().filter(|_| rows.len() >= REPORTED_MAX).cloned() {
+        rows.extend(known.into_iter().flat_map(|it| it.0).filter(|it| it.0 < oldest));
+    }
+    SiteFigures(rows)
+}
+
 impl Referrals {
-    fn count(&self) -> Result<BTreeMap<Flow, Counts>> {
-        let mut figures = BTreeMap::<Flow, Counts>::new();
-        self.cases.book.for_each_referral(|referral| {
-            let it = referral.letter();
-            let flow = Flow { month: it.month, from: it.by.site.clone(), to: it.to.clone(), kind: it.kind };
-            let counts = figures.entry(flow).or_default();
-            match referral.state() {
-                State::Waiting => counts.waiting += 1,
-                State::Accepted => counts.accepted += 1,
-                State::Declined => counts.declined += 1,
-                State::Cancelled => counts.cancelled += 1,
-                State::Completed => counts.completed += 1,
-            }
-        })?;
-        Ok(figures)
+    /// Reads all referrals after a start, and again only if one changed meanwhile.
+    fn count(&self) -> Result<Totals> {
+        if let Some(totals) = &*lock(&self.totals) {
+            return Ok(totals.clone());
+        }
+        let (revision, mut totals) = (self.revision.load(Ordering::SeqCst), Totals::new());
+        self.cases.book.for_each_referral(|it| add(&mut totals, &it, 1))?;
+        let _updating = lock(&self.updating);
+        if self.revision.load(Ordering::SeqCst) == revision {
+            *lock(&self.totals) = Some(totals.clone());
+        }
+        Ok(totals)
+    }
+
+    /// Counts a change that was submitted. Hold the lock.
+    pub(super) fn recount(&self, before: Option<&Referral>, after: Option<&Referral>) {
+        if let Some(totals) = &mut *lock(&self.totals) {
+            before.into_iter().for_each(|it| add(totals, it, -1));
+            after.into_iter().for_each(|it| add(totals, it, 1));
+        }
+        self.revision.fetch_add(1, Ordering::SeqCst);
     }
 
     /// What the caller's site has sent and received, or at a regulator what all sites have reported. It blocks.
@@ -86,7 +121,27 @@ impl Referrals {
         if !self.cases.ledger.is_observer() || report.0.iter().any(|it| it.0.from != message.from) {
             return Ok(false);
         }
+        let report = with_older(report, REPORTED_REFERRALS.get(&self.cases.store, &message.from)?);
+        if report.0.len() > KEPT_MAX {
+            return Ok(false);
+        }
         REPORTED_REFERRALS.put(&self.cases.store, &mut batch, &message.from, &report);
         self.cases.store.submit(batch).map(|_| true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::wire::Kind;
+    use super::*;
+
+    #[test]
+    fn a_regulator_keeps_the_rows_beyond_a_reports_limit() {
+        let site: SiteId = "county".parse().unwrap();
+        let row =
+            |month| (Flow { month, from: site.clone(), to: site.clone(), kind: Kind::Treatment }, Counts::default());
+        let report = |months: std::ops::Range<u32>| SiteFigures(months.map(row).collect());
+        let kept = [100..1_600, 100..200].map(|it| with_older(report(it), Some(report(0..1_500))).0.len());
+        assert_eq!(kept, [1_600, 100]);
     }
 }

@@ -224,7 +224,7 @@ impl Referrals {
         if !self.experts.partners(&caller.site)?.contains(&new.to) {
             return Err(ConsultationError::NoContract(new.to).into());
         }
-        cases.messages.require_room(&new.to)?;
+        cases.messages.require_room(&caller.site, &new.to)?;
         let letter = self.letter(caller, &new)?;
         let mut referral =
             Referral { letter: self.tagged("letter", &letter, letter.clone()), parts: Default::default() };

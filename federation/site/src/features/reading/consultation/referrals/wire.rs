@@ -178,7 +178,7 @@ pub struct Counts {
     pub cancelled: u32,
 }
 
-/// What one site has sent, for a regulator. It replaces that site's earlier figures.
+/// What one site has sent, for a regulator. It replaces that site's earlier figures, as far back as it reaches.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SiteFigures(pub Vec<(Flow, Counts)>);
 

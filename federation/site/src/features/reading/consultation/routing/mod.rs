@@ -145,7 +145,7 @@ impl Routing {
 
     /// Returns whether any own case is open.
     pub(crate) async fn route_all(&self) -> Result<bool> {
-        let mut open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.is_own() && it.state.is_open));
+        let mut open = Vec::from_iter(self.book.open_cases().into_iter().filter(|it| it.is_own()));
         // A claimant is waiting at the screen.
         open.sort_by_key(|it| (it.state.request.urgency, it.state.claimant().is_none()));
         for case in open.iter().filter(|it| !self.messages.may_return(it.state.requested)) {
@@ -238,7 +238,7 @@ impl Routing {
             let user = assertion(&offer.expert, Role::Radiologist)?;
             let refusal_of = |evidence| {
                 if !offer.merits.is_reachable {
-                    self.messages.require_room(&offer.expert.site)?;
+                    self.messages.require_room(case.state.owner(), &offer.expert.site)?;
                 }
                 self.holder.authoriser.case_refusal(evidence, &user)
             };
