@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::driver::Driver;
 use super::journal::Kind;
 use super::truth::{Doctor, Site};
-use super::{End, list, lock, text};
+use super::{Attempt, End, list, lock, text};
 
 /// The topics of a console that shows today's patients, and the routes from which it reads them.
 const TOPICS: [(&str, &str); 7] = [
@@ -45,6 +45,14 @@ pub fn await_finding(driver: &Driver, site: Site, case: &str, raised: Instant) {
     }
 }
 
+/// What the doctor's console shows, so that a missed change is a difference. A doctor without one asks the node.
+pub fn screen(driver: &Driver, doctor: Doctor, route: &'static str) -> Attempt<Value> {
+    if doctors(driver).all(|other| other != doctor) {
+        return driver.user(doctor).get(route);
+    }
+    lock(&driver.journal.screens).get(&(doctor, route)).cloned().ok_or(format!("the console has not read {route}"))
+}
+
 fn show(driver: &Driver, doctor: Doctor, changes: &Value) {
     for case in list(&changes["alerts"]) {
         if case["requester"]["site"] != doctor.site.to_string() {
@@ -70,7 +78,7 @@ pub fn keep_open(driver: &Driver, doctor: Doctor, end: &End) {
                 match topic {
                     "case-alerts" => show(driver, doctor, &read),
                     "session" => ticket = read,
-                    _ => {}
+                    _ => drop(lock(&driver.journal.screens).insert((doctor, route), read)),
                 }
             }
         }

@@ -96,6 +96,8 @@ impl Day<'_> {
             self.perform_all(&plan.first);
         } else {
             let began = Instant::now();
+            questions::history(&self.truth, plan.first[0].person(), Doctor::first(Site::County))
+                .await_backlog_notice(driver)?;
             self.perform_all(&plan.first);
             let waiting = backlog::size(&self.truth).saturating_sub(driver.retry(|| backlog::registered(driver))?);
             let value = format!("after {} s, with {waiting} studies waiting", began.elapsed().as_secs());

@@ -201,7 +201,10 @@ impl User<'_> {
         let (path, headers) = (format!("/api/v1{path}"), format!("{session}Content-Type: application/json\r\n"));
         let (process, began) = (endpoint.process(), Instant::now());
         let reply = endpoint.http.send(&Request { method, path: &path, headers: &headers, body: body.as_bytes() });
-        journal.time(&name, began, reply.as_ref().is_ok_and(|reply| reply.status < 500 && reply.status != 429));
+        // The change stream waits on purpose.
+        if name != "POST /changes" {
+            journal.time(&name, began, reply.as_ref().is_ok_and(|reply| reply.status < 500 && reply.status != 429));
+        }
         let fault = match &reply {
             Ok(reply) => (reply.status == 500).then(|| reply.text.clone()),
             Err(error) => (process.is_some() && process == endpoint.process()).then(|| format!("dropped: {error}")),

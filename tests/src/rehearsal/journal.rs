@@ -1,10 +1,14 @@
 //! What a rehearsal has observed.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
+use serde_json::Value;
+
 use super::lock;
+use super::truth::Doctor;
 
 /// The five kinds of answer, and requests that could not be carried out as the manual says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +61,8 @@ pub struct Report {
     pub planted: Vec<(Kind, &'static str, Vec<String>)>,
     pub(super) arguments: String,
     pub(super) figures: Vec<[String; 2]>,
-    pub(super) latencies: BTreeMap<String, Latencies>,
+    /// By whether they are of a comparison, and by request.
+    pub(super) latencies: BTreeMap<(bool, String), Latencies>,
     pub(super) samples: Vec<Sample>,
     /// How many of the backlog's studies the regulator counted at each time.
     pub(super) backfill: Vec<(f64, f64)>,
@@ -76,11 +81,20 @@ pub struct Journal {
     report: Mutex<Report>,
     /// When a doctor's console first showed a case's critical finding, by account and case.
     pub shown: Mutex<BTreeMap<(String, String), Instant>>,
+    /// What each console last read from a route.
+    pub screens: Mutex<BTreeMap<(Doctor, &'static str), Value>>,
+    is_comparing: AtomicBool,
 }
 
 impl Journal {
     pub fn new() -> Journal {
-        Journal { began: Instant::now(), report: Mutex::default(), shown: Mutex::default() }
+        let (report, shown, screens, is_comparing) = Default::default();
+        Journal { began: Instant::now(), report, shown, screens, is_comparing }
+    }
+
+    /// A comparison asks as fast as it can, so its latencies are kept apart from the day's.
+    pub fn set_comparing(&self, is_comparing: bool) {
+        self.is_comparing.store(is_comparing, Ordering::Relaxed);
     }
 
     pub fn report(&self) -> MutexGuard<'_, Report> {
@@ -127,7 +141,8 @@ impl Journal {
 
     pub fn time_between(&self, name: &str, began: Instant, succeeded: Option<Instant>) {
         let (had_outage, mut report) = (self.had_outage_since(began), self.report());
-        let latencies = report.latencies.entry(name.to_owned()).or_default();
+        let latencies =
+            report.latencies.entry((self.is_comparing.load(Ordering::Relaxed), name.to_owned())).or_default();
         match succeeded {
             _ if had_outage => latencies.in_outages += 1,
             Some(end) => latencies.milliseconds.push((end - began).as_secs_f64() * 1e3),

@@ -20,7 +20,7 @@ fn table<const N: usize>(title: &str, head: [&str; N], rows: impl Iterator<Item 
     }
 }
 
-fn latency_row((name, latencies): (&String, &Latencies)) -> [String; 7] {
+fn latency_row(((_, name), latencies): (&(bool, String), &Latencies)) -> [String; 7] {
     let mut sorted = latencies.milliseconds.clone();
     sorted.sort_by(f64::total_cmp);
     let percentile = |percent: usize| sorted.get((sorted.len() * percent).div_ceil(100).saturating_sub(1));
@@ -50,6 +50,8 @@ impl Report {
             [format!("{kind:?}"), (*name).to_owned(), if lines.is_empty() { "MISSED".into() } else { lines.join("\n") }]
         });
         let latencies = ["Request", "Timed", "Median", "p99", "Highest", "Failed", "In outages, not timed"];
+        let timed =
+            |in_comparisons| self.latencies.iter().filter(move |(key, _)| key.0 == in_comparisons).map(latency_row);
         [
             format!("<!doctype html><html lang=en><meta charset=utf-8><title>Rehearsal</title><style>{STYLE}</style>"),
             format!("<h1>Rehearsal</h1><p><b>{}</b></p><p><code>{}</code></p>", self.summary(), self.arguments),
@@ -57,13 +59,14 @@ impl Report {
             table("Right answers", ["Kind", "Exact", "Said what they lacked"], answers),
             table("Planted faults", ["Kind", "Fault", "Caught as"], planted),
             table("Figures", ["Figure", "Value"], self.figures.iter().cloned()),
-            table("Latencies, ms", latencies, self.latencies.iter().map(latency_row)),
+            table("Latencies, ms", latencies, timed(false)),
             self.node_chart("Processor, % of a core", |before, now, node| {
                 100.0 * (now.nodes[node].cpu_seconds - before.nodes[node].cpu_seconds) / (now.second - before.second)
             }),
             self.node_chart("Resident memory, MB", |_, now, node| now.nodes[node].memory_mb),
             self.node_chart("Disk, MB", |_, now, node| now.nodes[node].disk_mb),
             self.chart("Registered studies of the backlog", &[(Host::City, self.backfill.clone())]),
+            table("Latencies during comparisons, ms", latencies, timed(true)),
             table(
                 "Timeline",
                 ["Second", "Event"],

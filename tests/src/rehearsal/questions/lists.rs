@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::Question;
-use crate::rehearsal::consoles::is_critical;
+use crate::rehearsal::consoles::{is_critical, screen};
 use crate::rehearsal::driver::{Host, office, reader};
 use crate::rehearsal::journal::Kind;
 use crate::rehearsal::truth::{Doctor, Exam, Finding, Order, Outcome, Site, Study, Truth};
@@ -90,7 +90,7 @@ fn todays_patients(orders: &[&Order], doctor: Doctor) -> Question {
     });
     Question::new(Kind::Worklist, format!("today's patients of {doctor}"), expected, move |driver| {
         let fact = |it: &Value| format!("{}, undecided: {}", text(&it["person"]["name"]), it["awaits_decision"]);
-        Ok(list(&driver.user(doctor).get("/patients/today")?["patients"]).iter().map(fact).collect())
+        Ok(list(&screen(driver, doctor, "/patients/today")?["patients"]).iter().map(fact).collect())
     })
 }
 
@@ -99,7 +99,7 @@ fn pending_prompts(orders: &[&Order], doctor: Doctor) -> Question {
     let expected = open.map(|order| format!("{} {}", order.exam.person.name(), order.exam.item.code));
     Question::new(Kind::Alert, format!("prompts of {doctor}"), expected, move |driver| {
         let fact = |it: &Value| format!("{} {}", text(&it["person"]["name"]), text(&it["item"]["code"]));
-        Ok(list(&driver.user(doctor).get("/recognition/pending")?).iter().map(fact).collect())
+        Ok(list(&screen(driver, doctor, "/recognition/pending")?).iter().map(fact).collect())
     })
 }
 
@@ -137,7 +137,7 @@ fn recognition_alerts(truth: &Truth, site: Site) -> Question {
             kinds.dedup();
             format!("{} {}", text(&prompt["decision"]["study_uid"]), kinds.join(", "))
         };
-        Ok(list(&driver.user(Doctor::first(site)).get("/recognition/alerts")?).iter().map(fact).collect())
+        Ok(list(&screen(driver, Doctor::first(site), "/recognition/alerts")?).iter().map(fact).collect())
     })
 }
 
@@ -146,7 +146,7 @@ fn recalls(truth: &Truth, site: Site) -> Question {
     let expected =
         alerted_studies(truth, site).filter(|(_, alert)| *alert == "withdrawn").map(|(uid, it)| format!("{uid} {it}"));
     Question::new(Kind::Alert, format!("recalls at {site}"), expected, move |driver| {
-        let notices = driver.user(Doctor::first(site)).get("/recalls")?;
+        let notices = screen(driver, Doctor::first(site), "/recalls")?;
         let fact = |it| fields(it, &["study_uid", "cause"]).replace("unlinked", "withdrawn");
         Ok(Vec::from_iter(BTreeSet::from_iter(list(&notices).iter().map(fact))))
     })

@@ -6,7 +6,7 @@ mod patients;
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -18,7 +18,7 @@ use super::driver::Driver;
 use super::journal::Kind;
 use super::options::seconds;
 use super::{Attempt, in_parallel, lock};
-use crate::poll;
+use crate::{let_pass, poll};
 
 #[derive(Default)]
 struct Answer {
@@ -94,24 +94,34 @@ impl Question {
         }
     }
 
-    /// Asks about what was settled before the round. The first answer must be right or say what it lacks, and only an
-    /// outage excuses the node from giving the rest.
-    pub fn ask_now(&self, driver: &Driver) -> Attempt<Value> {
-        self.ask_until(driver, |asked| driver.journal.had_outage_since(asked))
+    /// Asks about what was settled before the round. Every answer must be right or say what it lacks. In an outage,
+    /// the doctor goes on without the rest, or without any answer.
+    pub fn ask_now(&self, driver: &Driver) -> Attempt {
+        driver.retry(|| {
+            let (asked, answer) = (Instant::now(), self.ask_once(driver));
+            if driver.journal.had_outage_since(asked) { Ok(()) } else { answer.map(drop) }
+        })
     }
 
     /// The same for a doctor who waits until the outage is over.
     pub fn await_answer(&self, driver: &Driver) -> Attempt<Value> {
-        self.ask_until(driver, |_| false)
+        driver.retry(|| self.ask_once(driver))
     }
 
-    fn ask_until(&self, driver: &Driver, may_be_partial: impl Fn(Instant) -> bool) -> Attempt<Value> {
+    fn ask_once(&self, driver: &Driver) -> Attempt<Value> {
+        let answer = (self.ask)(driver)?;
+        let (verdict, lines) = self.judge(&answer);
+        let problem = format!("{} stays incomplete: {}", self.subject, lines.join("; "));
+        self.record(driver, &verdict, lines);
+        if verdict == Verdict::Partial { Err(problem) } else { Ok(answer.body) }
+    }
+
+    /// Before a node has heard of the harvest, it cannot know what it lacks.
+    pub fn await_backlog_notice(&self, driver: &Driver) -> Attempt {
         driver.retry(|| {
-            let (asked, answer) = (Instant::now(), (self.ask)(driver)?);
-            let (verdict, lines) = self.judge(&answer);
-            let problem = format!("{} stays incomplete: {}", self.subject, lines.join("; "));
-            self.record(driver, &verdict, lines);
-            if verdict == Verdict::Partial && !may_be_partial(asked) { Err(problem) } else { Ok(answer.body) }
+            let answer = (self.ask)(driver)?;
+            let has_heard = answer.complete_from.is_some() || !answer.facts.is_empty();
+            has_heard.then_some(()).ok_or(format!("{} says nothing of the backlog", self.subject))
         })
     }
 
@@ -133,11 +143,15 @@ pub enum Backlog {
 /// Asks each question until its answer is right. Once none has become right for too long, the rest are differences.
 pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
     let (progress, patience) = (Mutex::new(Instant::now()), seconds(driver.options.patience_seconds));
+    driver.journal.set_comparing(true);
     in_parallel(driver.options.workers.min(8), questions, |_, question| {
         if driver.journal.report().differences.contains_key(&(question.kind, question.subject.clone())) {
             return;
         }
-        poll(std::time::Duration::MAX, || {
+        let mut pause = Duration::ZERO;
+        poll(Duration::MAX, || {
+            // Most wait for a quiet period, and asking often would distort the nodes' processor time.
+            let_pass(std::mem::replace(&mut pause, Duration::from_millis(driver.options.quiet_ms as u64 / 15)));
             let judged = (question.ask)(driver).map(|answer| question.judge(&answer));
             let (verdict, lines) = judged.unwrap_or_else(|error| (Verdict::Wrong, vec![error]));
             let is_right =
@@ -151,6 +165,7 @@ pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
             (is_right || has_given_up).then(|| question.record(driver, &verdict, lines))
         });
     });
+    driver.journal.set_comparing(false);
 }
 
 #[cfg(test)]

@@ -19,9 +19,14 @@ fn question(kind: Kind, subject: String, facts: Facts, ask: Ask) -> Question {
     Question { kind, subject, expected: facts.into_iter().map(|(fact, _)| fact).collect(), backlog, ask }
 }
 
-fn answer(facts: Vec<String>, body: Value) -> Answer {
-    let is_partial = body["partial"] == true || !list(&body["missing"]).is_empty();
-    Answer { facts, is_partial, complete_from: None, body }
+/// `is_unassessed`: it lists a recent study, and says that its assessment is still to come.
+fn answer(facts: Vec<String>, body: Value, is_unassessed: bool) -> Answer {
+    let city = list(&body["incomplete_sites"]).iter().find(|it| it["site"] == "city").cloned();
+    // Without a date, it excuses no dated study.
+    let complete_from = city.map(|it| it["complete_from"].as_str().unwrap_or_default().replace('-', ""));
+    let notices = list(&body["coded_missing"]).iter().filter(|it| text(&it["code"]).starts_with("backlog.")).count();
+    let is_partial = is_unassessed || body["partial"] == true || list(&body["missing"]).len() > notices;
+    Answer { facts, is_partial, complete_from, body }
 }
 
 fn uids(truth: &Truth, person: Person, is_wanted: impl Fn(&Exam) -> bool) -> BTreeSet<String> {
@@ -65,7 +70,9 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
         let decisions = list(&body["decisions"]).iter().filter(|it| own.contains(&text(&it["study_uid"])));
         facts
             .extend(decisions.map(|it| format!("{} accepted: {}", fields(it, &["study_uid", "site"]), it["accepted"])));
-        Ok(answer(facts, body))
+        let mut recent = list(&body["studies"]).iter().filter(|it| !archived.contains(&text(&it["study_uid"])));
+        let is_unassessed = recent.any(|study| study["assessment"]["result"].is_null());
+        Ok(answer(facts, body, is_unassessed))
     };
     question(Kind::History, format!("{} at {}", person.identifier(doctor.site), doctor.site), facts, Box::new(ask))
 }
@@ -100,23 +107,30 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
             ("none" | "unknown", false) => {}
             (state, has_prompt) => facts.push(format!("{state}, prompt: {has_prompt}")),
         }
-        let mut answer = answer(facts, body);
+        let is_unassessed = list(&body["candidates"])
+            .iter()
+            .map(|it| list(&it["reasons"]))
+            .any(|reasons| !reasons.is_empty() && reasons.iter().all(is_pending));
+        let mut answer = answer(facts, body, is_unassessed);
         answer.is_partial |= answer.body["state"] == "unknown" && answer.complete_from.is_none();
         Ok(answer)
     };
     question(Kind::Offer, subject, facts, Box::new(ask))
 }
 
+/// These reasons say only what is not known yet.
+fn is_pending(reason: &Value) -> bool {
+    reason == "not-assessed" || reason == "quality-not-checked"
+}
+
 /// The patient's studies of other items may be listed as related, but not as recognisable.
 fn candidate_facts(candidate: &Value, other_items: &BTreeSet<String>) -> Vec<String> {
-    /// These reasons say only what is not known yet.
-    const PENDING: [&str; 2] = ["not-assessed", "quality-not-checked"];
     let (uid, mut facts) = (text(&candidate["study_uid"]), Vec::new());
     if candidate["recognisable"] == true {
         facts.push(format!("{uid} recognisable"));
         facts.extend(candidate["newer"].is_object().then(|| format!("{uid} has a newer study")));
     } else if !other_items.contains(&uid) {
-        let reasons = list(&candidate["reasons"]).iter().map(text).filter(|it| !PENDING.contains(&it.as_str()));
+        let reasons = list(&candidate["reasons"]).iter().filter(|it| !is_pending(it)).map(text);
         facts.extend(reasons.map(|reason| format!("{uid} {reason}")));
     }
     facts
