@@ -65,6 +65,9 @@ pub struct HistoryDone {
     #[serde(default)]
     #[schema(value_type = Vec<crate::message::MessageSchema>)]
     pub coded_missing: Vec<Message>,
+    /// The sites that are still registering their earlier studies, the latest date first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete_sites: Vec<crate::backlog::IncompleteSite>,
     /// The federation could not be searched in full. This hospital's own studies are listed; others may be missing.
     #[serde(default)]
     pub partial: bool,

@@ -6,6 +6,7 @@ pub mod access;
 pub mod algorithms;
 pub mod archive;
 pub mod audit;
+pub mod backlog;
 pub mod captures;
 pub mod client;
 pub mod consent;

@@ -259,6 +259,9 @@ pub struct OrderCheck {
     #[serde(default)]
     #[schema(value_type = Vec<crate::message::MessageSchema>)]
     pub coded_missing: Vec<Message>,
+    /// The sites that are still registering their earlier studies, the latest date first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete_sites: Vec<crate::backlog::IncompleteSite>,
     /// The time of the newest certified checkpoint.
     pub as_of: Option<String>,
     /// The catalogue is the starter set.

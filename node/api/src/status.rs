@@ -68,6 +68,8 @@ pub struct StatusDone {
     pub index_keys: Option<crate::index_keys::IndexKeys>,
     #[serde(default)]
     pub harvests: Vec<crate::harvest::Harvest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<crate::backlog::BacklogProgress>,
     #[serde(default)]
     pub queues: Vec<crate::delivery::DeliveryQueue>,
     /// Entries of the ledger by kind.

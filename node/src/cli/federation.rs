@@ -13,6 +13,9 @@ pub struct Approve {
     /// Ticket file, or proposal ID as shown by `tessera members`
     #[arg(value_name = "TICKET|PROPOSAL")]
     pub what: PathBuf,
+    /// With a ticket: also approve the lookup allowance for this many earlier studies
+    #[arg(long, value_name = "STUDIES")]
+    pub backlog: Option<std::num::NonZeroU32>,
 }
 
 #[derive(Args)]

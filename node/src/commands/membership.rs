@@ -8,6 +8,7 @@ use anyhow::Context;
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipCall, ProposalShown};
 use tessera_api::{self as api};
 use tessera_base::say::say;
+use tessera_consensus::wire::v1::SignedJoin;
 
 use super::{call, json};
 use crate::cli;
@@ -55,6 +56,12 @@ pub async fn approve(options: cli::Approve) -> anyhow::Result<()> {
         true => MembershipCall::Admit { ticket: read(&options.what)? },
         false => MembershipCall::Approve { proposal: options.what.display().to_string() },
     };
+    let Some(studies) = options.backlog else { return change(&options.dir, wanted).await };
+    let MembershipCall::Admit { ticket } = &wanted else { anyhow::bail!("--backlog needs the ticket file") };
+    let node = SignedJoin::from_bytes(ticket).context("the file is not a valid ticket")?.join.name;
+    // First, because it can be repeated, and an admission cannot.
+    let allowance = api::backlog::BacklogAllowance::new(node, studies.get());
+    super::policy::print_outcome(&call(&options.dir, api::backlog::allow_backlog(allowance)).await?)?;
     change(&options.dir, wanted).await
 }
 

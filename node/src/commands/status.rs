@@ -64,6 +64,7 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
     }
     status.off_site.iter().for_each(|it| row("off-site", off_site::summary(it)));
     status.harvests.iter().for_each(|it| row("harvest", harvest::summary(it)));
+    status.backlog.iter().flat_map(|it| &it.lines).for_each(|line| row("backlog", line.clone()));
     status.lookup_budget.iter().for_each(|budget| row("budget", allowance::budget_text(budget)));
     status.index_keys.iter().for_each(|keys| row("index keys", keys.coded_summary()));
     for peer in &status.peers {

@@ -15,6 +15,7 @@ use tessera_storage::engine::{Batch, Ticket, View};
 
 pub use self::presence::{Absences, Presence, Sighting, absences, is_deleted, missing, presence, sighting};
 pub(super) use self::retrievals::forget_retrievals;
+pub(crate) use self::retrievals::job;
 pub use self::retrievals::{
     INCOMPLETE_MARK, Job, Lane, Shortfall, incomplete, incomplete_mark, is_arriving, is_incomplete, is_scheduled,
     jobs_after, shortfall, was_new,
@@ -327,7 +328,7 @@ impl Catalogue {
     /// Has an open study registered without waiting for its quiet period. Takes the writer lock.
     pub(crate) fn register_at_once(&self, uid: &str) -> Result<(), CatalogueError> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
-        if self.view().get(CATALOGUE, &receiving_key(uid))?.is_some() {
+        if super::backlog::open_study(self.view(), uid)?.is_some() {
             batch.put(CATALOGUE, pinned_key(uid), []);
             batch.put(CATALOGUE, receiving_key(uid), []);
         }

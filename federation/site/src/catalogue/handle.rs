@@ -1,5 +1,6 @@
 //! The shared handle that owns the catalogue's engine and locks.
 
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,6 +23,8 @@ pub struct Catalogue {
     study_locks: StudyLocks,
     pins: Pins,
     confirmations: Pins,
+    /// By PACS, the patient IDs that it is to be asked for.
+    pub(super) wanted: Mutex<BTreeMap<String, VecDeque<String>>>,
     pub(super) attached: Mutex<super::corrections::Attached>,
     /// Where corrections are journalled, once the site is open.
     pub(crate) journal: std::sync::OnceLock<Arc<crate::store::Store>>,
@@ -40,6 +43,7 @@ impl Catalogue {
             study_locks: StudyLocks::default(),
             pins: Pins::default(),
             confirmations: Pins::default(),
+            wanted: Mutex::default(),
             attached: Mutex::default(),
             journal: Default::default(),
         })
@@ -84,6 +88,11 @@ impl Catalogue {
     /// Completes when a study next receives an object or is reopened. Listen before reading, or a change may be missed.
     pub fn on_study_opened(&self) -> EventListener {
         self.events.opened.listen()
+    }
+
+    /// Completes [`Self::on_study_opened`] although no study has changed.
+    pub(crate) fn wake_registrar(&self) {
+        self.events.opened.notify(usize::MAX);
     }
 
     /// Completes when a study is next closed.

@@ -21,7 +21,7 @@
 //! | `M`, `N` | Studies that were fetched, and objects saved into them: [`super::annotations`] |
 //! | `Z` | Emptied studies: [`super::removal`]; senders that are algorithms; studies that may be annotations |
 //! | `ZA` | Algorithms, their jobs and results: [`super::algorithms`] |
-//! | `H` | The harvests' settings and progress, what each PACS last said of a study, and [`super::cache`] |
+//! | `H` | The harvests' settings and progress, what each PACS last said of a study, [`super::cache`], the backlog |
 //! | `I`, `n`, `u` | The node's search index; totals; quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
 //! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |
@@ -50,7 +50,7 @@ pub fn key(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
     key
 }
 
-/// Builds one of the harvests' keys.
+/// Builds one of the harvests' keys. Kinds 0 to 24 are taken, some of them by modules that build their own.
 pub(super) fn harvest_key(kind: u8, parts: &[&str]) -> Vec<u8> {
     [&[b'H', kind], parts.join("\0").as_bytes()].concat()
 }

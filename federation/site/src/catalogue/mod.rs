@@ -14,6 +14,7 @@
 pub mod algorithms;
 pub mod annotations;
 mod arrival;
+pub(crate) mod backlog;
 pub mod cache;
 pub mod copies;
 mod copy_lifecycle;

@@ -31,7 +31,7 @@ fn unwatched_key(study: &str) -> Vec<u8> {
     key(b'K', &[study.as_bytes()])
 }
 
-fn reopened_key(study: &str) -> Vec<u8> {
+pub(super) fn reopened_key(study: &str) -> Vec<u8> {
     key(b'R', &[study.as_bytes()])
 }
 
@@ -98,7 +98,7 @@ pub fn reopen(record: &mut StudyRecord, batch: &mut Batch) {
 
 impl Catalogue {
     /// Returns the open studies that received nothing for `quiet_ms`, starting after the UID `after` and wrapping
-    /// around. May take the writer lock.
+    /// around, without those that were deferred to the backlog. May take the writer lock.
     pub fn quiet_studies(&self, now_ms: u64, quiet_ms: u64, after: &str) -> Result<QuietStudies, CatalogueError> {
         let uids = receiving_from(self.view(), after, RECEIVING_MAX)?;
         let mut quiet = QuietStudies::default();

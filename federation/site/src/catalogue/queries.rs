@@ -133,12 +133,14 @@ fn key_suffixes(view: &dyn View, prefix: &[u8], limit: usize) -> Result<Vec<Stri
     Ok(pairs.iter().map(|(key, _)| String::from_utf8_lossy(&key[prefix.len()..]).into_owned()).collect())
 }
 
-/// Returns the UIDs of at most `limit` studies that are still receiving.
+/// Returns the UIDs of at most `limit` studies that are still receiving, or wait in the backlog.
 pub fn receiving(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueError> {
-    key_suffixes(view, b"w", limit)
+    let mut uids = BTreeSet::from_iter(key_suffixes(view, b"w", limit)?);
+    uids.extend(super::backlog::uids(view, limit - uids.len())?);
+    Ok(uids.into_iter().collect())
 }
 
-/// Like [`receiving`], but starts after the UID `after` and wraps around.
+/// Like [`receiving`], but starts after the UID `after` and wraps around. It omits deferred studies.
 pub fn receiving_from(view: &dyn View, after: &str, limit: usize) -> Result<Vec<String>, CatalogueError> {
     let start = key(b'w', &[after.as_bytes(), b""]);
     let mut pairs = view.scan(CATALOGUE, &start, Some(b"x"), limit)?;

@@ -3,7 +3,7 @@
 mod changes;
 mod directory;
 mod pruned;
-mod quota;
+pub(crate) mod quota;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};

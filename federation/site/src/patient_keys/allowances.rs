@@ -74,6 +74,11 @@ impl LookupAllowances {
         self.allowance.sort_by(|one, other| one.node.cmp(&other.node));
     }
 
+    /// The node's temporary allowance, unless it has expired.
+    pub(crate) fn temporary(&self, node: &str, today: Day) -> Option<&ExtraAllowance> {
+        self.allowance.iter().find(|it| it.node == node && it.until.is_some() && it.lasts_until(today))
+    }
+
     pub fn to_text(&self) -> String {
         let entries = self.allowance.iter().map(|ExtraAllowance { node, live, backfill, until }| {
             let until = until.map(|day| format!("until = {day}\n")).unwrap_or_default();

@@ -5,6 +5,7 @@
 //! while the core is unreachable. Every key that comes from the core is charged to the [`LookupBudget`].
 
 mod allowances;
+mod batch;
 mod budget;
 mod cooldown;
 mod dealer;
@@ -329,16 +330,26 @@ impl PatientKeys {
         }
         let years: Vec<u16> = wanted.iter().map(|ask| ask.year).collect();
         let pool = self.budget.charge(&years, priority)?;
+        let keys = self.ask(wanted, &sharings, priority).await;
+        if let Some(pool) = pool.filter(|_| keys.is_err()) {
+            self.budget.refund(&years, pool);
+        }
+        keys
+    }
+
+    /// The keys by ascending year, and within a year as they were asked for.
+    async fn ask(
+        &self,
+        wanted: Vec<KeyAsk>,
+        sharings: &threshold::Sharings,
+        priority: Priority,
+    ) -> Result<Vec<IdentifierKey>> {
         let (protected, exposed): (Vec<KeyAsk>, Vec<KeyAsk>) =
             wanted.into_iter().partition(|ask| sharings.contains_key(&ask.year));
         // Boxed, because every workflow that needs a key contains this future.
         let (old, new) =
-            (self.ask_core(exposed, priority).boxed(), self.ask_holders(protected, &sharings, priority).boxed());
-        let keys = future::try_join(old, new).await;
-        if let Some(pool) = pool.filter(|_| keys.is_err()) {
-            self.budget.refund(&years, pool);
-        }
-        keys.map(|(old, new)| old.into_iter().chain(new).collect())
+            (self.ask_core(exposed, priority).boxed(), self.ask_holders(protected, sharings, priority).boxed());
+        future::try_join(old, new).await.map(|(old, new)| old.into_iter().chain(new).collect())
     }
 
     /// Asks one holder of the founding's keys after another, this node first, until an answer's proof verifies. A node

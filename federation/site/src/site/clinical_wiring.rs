@@ -92,6 +92,7 @@ impl RecognitionServices {
             updating: Default::default(),
         });
         let checks = Arc::new(OrderChecks {
+            completeness: base.completeness.clone(),
             config: base.config.clone(),
             standards: quality.standards.clone(),
             mappings: quality.assessor.mappings.clone(),

@@ -170,6 +170,7 @@ impl Site {
         let activity =
             Arc::new(Activity::open(store.clone(), ledger.clone(), setup.sealing.clone(), ports.runtime.clone())?);
         let history = Arc::new(History {
+            completeness: base.completeness.clone(),
             classifier: base.classifier.clone(),
             encounters: base.encounters.clone(),
             policy: base.policy.clone(),

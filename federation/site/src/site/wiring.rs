@@ -9,6 +9,7 @@ use crate::delivery::Deliveries;
 use crate::features::accounts::{Accounts, SignIn, Tokens};
 use crate::features::audit::Audit;
 use crate::features::break_glass::Cases;
+use crate::features::completeness::Completeness;
 use crate::features::consent::{Codes, ConsentRecords, Consents, Deadlines, Recorder};
 use crate::features::consultation::CaseBook;
 use crate::features::encounters::EncounterBook;
@@ -41,6 +42,7 @@ pub struct Base {
     pub keys: Arc<PatientKeys>,
     pub budget: Arc<LookupBudget>,
     pub documents: Arc<Documents>,
+    pub completeness: Arc<Completeness>,
     pub policy: Arc<Policy>,
     pub classifier: Arc<Classifier>,
     pub encounters: Arc<EncounterBook>,
@@ -106,6 +108,7 @@ impl Base {
             Classifier { catalogue: catalogue.clone(), store: store.clone(), cached_rules: Default::default() };
         let deliveries = Deliveries::new(&clock);
         Ok(Self {
+            completeness: Arc::new(Completeness::new(commands.clone(), ledger.clone(), ports.runtime.clone())),
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
             cases: Arc::new(Cases::new(config.clone(), store.clone(), clock.clone())),
@@ -227,6 +230,7 @@ impl RegistrationServices {
             state: Default::default(),
         });
         let registrar = Arc::new(Registrar {
+            completeness: base.completeness.clone(),
             config: base.config.clone(),
             registrations: registrations.clone(),
             restore: restore.clone(),

@@ -482,3 +482,13 @@ fn a_holder_grants_twice_its_share_of_the_budget_and_reports_its_backup() {
         assert_eq!(index_keys::has_backup(world[B].base.ledger.state(), &world[A].id()).unwrap(), has_backup);
     }
 }
+
+#[test]
+fn a_batch_of_shared_keys_gives_each_patient_their_own() {
+    let world = with_study_at_b();
+    (20..25).for_each(|it| world[CLINIC].store_quiet(super::backlog::chest_ct(it, 900)));
+    *lock(&world.network.evaluations) = 0;
+    world.register(CLINIC);
+    assert_eq!(*lock(&world.network.evaluations), 2, "one request to each of two holders");
+    super::backlog::assert_found(&world, 20..25);
+}

@@ -7,6 +7,8 @@ export const HARVEST_TEXT = {
     'Indexing a PACS makes its studies findable here and at other hospitals. Recent studies are retrieved and checked by themselves, older ones when somebody opens them.',
     '建立索引后，本院和其他医院即可查到 PACS 中的检查。近期检查会自动取回并质控，更早的检查在调阅时取回。',
   ],
+  backlogListing: ['Registering earlier studies', '正在补登历史检查'],
+  backlogPercent: ['Registering earlier studies: {percent}%', '正在补登历史检查：{percent}%'],
   harvestStart: ['Index a PACS', '建立索引'],
   harvestRate: ['Queries a second', '每秒查询次数'],
   harvestHours: ['Hours', '运行时段'],

@@ -72,6 +72,10 @@ export const SETUP_TEXT = {
     'To admit a later hospital, choose its ticket. The other core hospitals then approve it below.',
     '接纳新医院时，请选择其发来的申请文件，再由其他核心医院在下方批准。',
   ],
+  setupBacklog: [
+    'Earlier studies to register (optional). Every approver enters the same number, which grants the allowance for them.',
+    '待补登的历史检查数量（选填）。各审批方填写相同数量，即一并批准补登额度。',
+  ],
   setupAdmit: ['Approve the admission', '同意加入'],
   setupPropose: ['Propose a contract', '发起协议'],
   setupAgree: ['Agree', '同意'],

@@ -60,6 +60,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::retention::RetentionApi>::operations(),
         <Context as api::partners::PartnerApi>::operations(),
         <Context as api::patients::PatientApi>::operations(),
+        <Operations as api::backlog::BacklogApi>::operations(),
         <Operations as api::policy::PolicyApi>::operations(),
         <Operations as api::quality::QualityApi>::operations(),
         <Context as api::quality::ReportApi>::operations(),

@@ -10,6 +10,7 @@ use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Demographics;
 use tessera_site::features::audit::{Action, AuditGap, Concerning};
+use tessera_site::features::completeness::{self, IncompleteSite};
 use tessera_site::features::history::{
     ChainCheck, Gap, HistoryEntry, IDENTIFIERS_MAX, Lookup, Occasion, PatientHistory,
 };
@@ -88,13 +89,14 @@ fn chain_warnings(check: &ChainCheck) -> Vec<Message> {
 
 impl HistoryApi for Operations {
     async fn history(&self, call: HistoryCall) -> Result<HistoryDone> {
+        let incomplete = self.answer(self.site.base.completeness.incomplete_sites())?;
         let history = self
             .site
             .history
             .of(&self.caller_named(&call.user), &self.patient(&call.id))
             .await
             .map_err(|error| self.failed(error))?;
-        self.history_shown(history)
+        self.history_shown(history, incomplete)
     }
 
     async fn lookups(&self, call: LookupsCall) -> Result<LookupsDone> {
@@ -119,7 +121,11 @@ impl HistoryApi for Operations {
 }
 
 impl Operations {
-    pub(super) fn history_shown(&self, history: PatientHistory) -> Result<HistoryDone> {
+    pub(super) fn history_shown(
+        &self,
+        history: PatientHistory,
+        incomplete: Vec<IncompleteSite>,
+    ) -> Result<HistoryDone> {
         let own = self.own_details(&history.patient)?;
         let recent = || self.answer(self.site.recognition.checks.recent_prompts(&self.caller(), &history.patient));
         let prompts = if own.is_some() { recent()? } else { Vec::new() };
@@ -133,8 +139,11 @@ impl Operations {
         let partial = history.is_partial();
         let notice = partial.then(|| tessera_api::history::PARTIAL.into());
         let (items, decisions) = (self.item_names(), history.decisions.into_iter());
-        let coded_missing: Vec<_> =
-            notice.into_iter().chain(history.gaps.iter().map(|gap| self.gap_text(gap))).collect();
+        let coded_missing: Vec<_> = notice
+            .into_iter()
+            .chain(history.gaps.iter().map(|gap| self.gap_text(gap)))
+            .chain(completeness::notice(&incomplete))
+            .collect();
         let coded_hints: Vec<_> = history.hints.iter().map(hint_text).collect();
         Ok(HistoryDone {
             decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),
@@ -153,6 +162,7 @@ impl Operations {
                 .collect(),
             missing: coded_missing.clone().english(),
             coded_missing,
+            incomplete_sites: incomplete.into_iter().map(Into::into).collect(),
             partial,
             names_disagree: history.names_disagree,
             hints: coded_hints.clone().english(),

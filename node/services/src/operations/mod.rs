@@ -4,6 +4,7 @@
 //! people. Nothing here decides anything.
 
 mod archive;
+mod backlog;
 mod break_glass;
 mod catalogue;
 mod citation;

@@ -46,7 +46,7 @@ pub fn policies_used(versions: &[DocumentVersion]) -> Vec<PolicyUsed> {
     versions.iter().filter_map(used).collect()
 }
 
-fn outcome(change: &Change) -> PolicyOutcome {
+pub(super) fn outcome(change: &Change) -> PolicyOutcome {
     let (state, approvals_missing) = match change.proposal.map(|(_, standing)| standing) {
         None => (ProposalState::Valid, 0),
         Some(Standing::Proposed { approvals_missing }) => (ProposalState::Proposed, approvals_missing),

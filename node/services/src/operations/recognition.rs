@@ -52,6 +52,7 @@ fn whole_order(text: String, mut parts: Vec<OrderCheck>) -> OrderCheck {
         candidates: Vec::new(),
         missing: Vec::new(),
         coded_missing: Vec::new(),
+        incomplete_sites: Vec::new(),
         as_of: parts.first().and_then(|it| it.as_of.clone()),
         starter_catalogue: parts.iter().any(|it| it.starter_catalogue),
         kidney: parts.iter().find_map(|it| it.kidney.clone()),
@@ -187,20 +188,23 @@ impl Operations {
     }
 
     async fn part_shown(&self, caller: &Caller, part: CheckedPart) -> Result<OrderCheck> {
-        let CheckedPart { text, check, withdrawn, newest } = part;
+        let state = part.state();
+        let CheckedPart { text, check, withdrawn, newest, backlogs } = part;
         let kidney = self.kidney_results(caller, &check, &text).await?;
         let names = self.item_names();
         let candidate =
             |it: &recognition::Candidate| self.candidate(&it.study, &it.obstacles, check.item.as_ref(), &names);
-        let coded_missing: Vec<_> = check.gaps.iter().map(|gap| self.check_gap_text(gap)).collect();
+        let backlog = tessera_site::features::completeness::notice(&backlogs.relevant);
+        let coded_missing: Vec<_> = check.gaps.iter().map(|gap| self.check_gap_text(gap)).chain(backlog).collect();
         let mut shown = OrderCheck {
-            state: check.state().into(),
+            state: state.into(),
             patient: check.patient.to_string(),
             item: check.item.as_ref().map(ordered_name),
             suggestions: names.all(&check.suggestions),
             candidates: check.candidates.iter().map(candidate).collect(),
             missing: coded_missing.clone().english(),
             coded_missing,
+            incomplete_sites: backlogs.all.into_iter().map(Into::into).collect(),
             as_of: time_text(check.as_of),
             starter_catalogue: names.is_starter(),
             kidney,

@@ -1,13 +1,15 @@
 //! Which harvested studies are to be retrieved without a request, and which the PACS did not send completely.
 //!
 //! Catalogue keys: `H\x0c<study>` its [`Shortfall`], `H\x0d<study>` a study that was new when it was first listed,
-//! `H\x0e<study>` and `H\x0f<study>` its [`Job`] in each [`Lane`]. The order of fields is part of the disk format.
+//! `H\x0e<study>` and `H\x0f<study>` its [`Job`] in each [`Lane`], `H\x15<date>\0<study>` the order of the backlog's
+//! jobs, `H\x16` that it has those of earlier releases. The order of fields is part of the disk format.
 
 use serde::{Deserialize, Serialize};
+use tessera_clinical::Day;
 use tessera_storage::engine::{Batch, View};
 
 use super::{Entry, State, entry, is_declared, pinned_key, put_entry};
-use crate::catalogue::keys::harvest_key as key;
+use crate::catalogue::keys::{PAGE, harvest_key as key};
 use crate::catalogue::{
     CATALOGUE, Catalogue, CatalogueError, Retirement, cache, load, mark_changed, read, reopen, store, study,
 };
@@ -16,6 +18,8 @@ use crate::catalogue::{
 pub const INCOMPLETE_MARK: &str = "[图像不完整 / incomplete] ";
 const SHORTFALL: u8 = 12;
 const NEW: u8 = 13;
+const BY_DATE: u8 = 21;
+const IS_ORDERED: u8 = 22;
 
 /// The PACS has sent only `held` objects of at least `expected`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +70,12 @@ pub fn was_new(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
     Ok(view.get(CATALOGUE, &key(NEW, &[study]))?.is_some())
 }
 
-fn job(view: &dyn View, lane: Lane, study: &str) -> Result<Option<Job>, CatalogueError> {
+fn order_key(view: &dyn View, uid: &str) -> Result<Vec<u8>, CatalogueError> {
+    let day = study(view, uid)?.and_then(|it| Day::parse(&it.description.study_date));
+    Ok(key(BY_DATE, &[&day.map(Day::compact).unwrap_or_default(), uid]))
+}
+
+pub(crate) fn job(view: &dyn View, lane: Lane, study: &str) -> Result<Option<Job>, CatalogueError> {
     read(view, &key(lane as u8, &[study]))
 }
 
@@ -112,10 +121,52 @@ impl Catalogue {
             return Ok(());
         }
         store(&mut batch, key(lane as u8, &[uid]), &new);
+        if lane == Lane::Backlog {
+            batch.put(CATALOGUE, order_key(self.view(), uid)?, []);
+        }
         if is_declared(self.view(), uid)? {
             mark_changed(&mut batch, uid);
         }
         Ok(self.submit(batch).map(drop)?)
+    }
+
+    /// Enters the backlog's jobs that earlier releases stored in its order.
+    pub(crate) fn order_backlog_jobs(&self) -> Result<(), CatalogueError> {
+        let mut after = String::new();
+        while self.view().get(CATALOGUE, &key(IS_ORDERED, &[]))?.is_none() {
+            let (page, mut batch) = (jobs_after(self.view(), Lane::Backlog, &after, PAGE)?, Batch::new());
+            if page.is_empty() {
+                batch.put(CATALOGUE, key(IS_ORDERED, &[]), []);
+            }
+            for (uid, _) in page {
+                batch.put(CATALOGUE, order_key(self.view(), &uid)?, []);
+                after = uid;
+            }
+            self.submit(batch)?;
+        }
+        Ok(())
+    }
+
+    /// The backlog's next jobs, newest study first. `cursor` is empty at the start, and again after the last page.
+    pub(crate) fn backlog_jobs(&self, cursor: &mut String, limit: usize) -> Result<Vec<(String, Job)>, CatalogueError> {
+        let (_writing, mut ended, mut jobs) = (self.lock(), Batch::new(), Vec::new());
+        let end = key(BY_DATE + u8::from(cursor.is_empty()), &[cursor.as_str()]);
+        let page = self.view().scan_back(CATALOGUE, &key(BY_DATE, &[]), Some(&end), limit)?;
+        for (name, _) in &page {
+            *cursor = String::from_utf8_lossy(&name[2..]).into_owned();
+            let uid = cursor.rsplit('\0').next().unwrap_or_default();
+            match job(self.view(), Lane::Backlog, uid)? {
+                Some(job) => jobs.push((uid.to_owned(), job)),
+                None => _ = ended.delete(CATALOGUE, name.clone()),
+            }
+        }
+        if page.len() < limit {
+            cursor.clear();
+        }
+        if jobs.len() < page.len() {
+            self.submit(ended)?;
+        }
+        Ok(jobs)
     }
 
     /// Replaces or ends a job. What waited for the study to arrive then looks at it again.
@@ -123,6 +174,9 @@ impl Catalogue {
         let (_writing, mut batch) = (self.lock(), Batch::new());
         if job(self.view(), lane, uid)?.is_some_and(|it| it.is_arriving) != new.is_some_and(|it| it.is_arriving) {
             mark_changed(&mut batch, uid);
+        }
+        if lane == Lane::Backlog && new.is_none() {
+            batch.delete(CATALOGUE, order_key(self.view(), uid)?);
         }
         match new {
             Some(new) => store(&mut batch, key(lane as u8, &[uid]), &new),

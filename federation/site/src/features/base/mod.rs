@@ -1,5 +1,6 @@
 //! The federation's governed documents.
 
 pub mod commitments;
+pub mod completeness;
 pub(crate) mod deletions;
 pub mod governance;

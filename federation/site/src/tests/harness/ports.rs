@@ -43,6 +43,8 @@ pub struct Network {
     pub hurried: Mutex<BTreeSet<CopyId>>,
     /// The meetings' signals that a test has yet to deliver, with sender and recipient.
     pub signals: Mutex<Vec<(NodeId, NodeId, Vec<u8>)>>,
+    /// Requests for patient keys.
+    pub evaluations: Mutex<usize>,
     is_down: AtomicBool,
     evaluation_panics: AtomicBool,
 }
@@ -100,6 +102,7 @@ impl Peers for TestPeers {
 
     fn evaluate(&self, node: NodeId, request: BlindRequest) -> PeerReply<'_, BlindAnswer> {
         assert!(!self.network.evaluation_panics.swap(false, Ordering::SeqCst), "injected panic");
+        *lock(&self.network.evaluations) += 1;
         if lock(&self.network.not_evaluating).contains(&node) {
             return Box::pin(future::ready(Err(PeerError("unreachable".into()))));
         }

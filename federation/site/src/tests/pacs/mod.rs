@@ -1,5 +1,6 @@
 //! Hospital A follows the corrections of its PACS, and hospital B asks for the studies.
 
+mod backlog;
 mod cached;
 mod fake;
 mod retrievals;
@@ -57,13 +58,17 @@ impl Scene {
     }
 
     fn start(world: World, contents: Contents) -> Self {
+        Self::start_at_rate(world, contents, 10_000)
+    }
+
+    fn start_at_rate(world: World, contents: Contents, rate: u32) -> Self {
         let pacs = Arc::new(Mutex::new(contents));
         let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
         let harvests = Harvests::new(&world[A], Arc::new(FakePacs { contents: pacs.clone(), catalogue, runtime }));
         harvests.start_workers(&world[A].supervisor);
         let request = StartHarvest {
             device: "PACS".into(),
-            rate: Some(10_000),
+            rate: Some(rate),
             confirm_hours: Some(2),
             poll_seconds: Some(20),
             ..Default::default()

@@ -9,6 +9,7 @@ import { formatBytes, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { RestoreWait } from '../storage/restore';
+import { Backlog } from './backlog';
 
 const REFRESH_MS = 5_000;
 
@@ -42,6 +43,7 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
       {warnings.length
         ? <Notice type="warning" title={t('warnings')} lines={warnings} />
         : isCurrent && <Notice type="success" title={t('healthy')} />}
+      {status.backlog && <Backlog progress={status.backlog} />}
       <Tiles
         figures={[
           ['studies', status.studies],

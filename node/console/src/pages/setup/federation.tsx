@@ -4,6 +4,7 @@ import { Checkbox, Input, Radio } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
+import { NumberInput } from '../../components/number_input';
 import { useText } from '../../i18n';
 import { Members } from '../admin/members';
 import { CheckCode, ReceiveFiles, SaveFile } from './files';
@@ -99,13 +100,25 @@ function Joining({ isLater }: { isLater: boolean }) {
 function Admissions() {
   const { t } = useText();
   const client = useQueryClient();
-  const admit = ([file = '']: string[]) => call(api.POST('/admissions', { body: { file } })).then(() => client.invalidateQueries({ queryKey: ['members'] }));
+  const [studies, setStudies] = useState<number | null>(null);
+  async function admit([file = '']: string[]) {
+    // First, because it can be repeated, and an admission cannot.
+    if (studies) {
+      const { nodes } = await call(api.POST('/setup/inspection', { body: { file } }));
+      await call(api.POST('/backlog-allowances', { body: { node: nodes[0]?.name ?? '', studies } }));
+    }
+    await call(api.POST('/admissions', { body: { file } }));
+    setStudies(null);
+    await client.invalidateQueries({ queryKey: ['members'] });
+  }
   return (
     <>
       <p>{t('setupInviteHelp')}</p>
       <SaveFile label="setupSaveInvitation" read={() => call(api.GET('/invitation'))} />
       <p>{t('setupAdmitHelp')}</p>
-      <ReceiveFiles kind="ticket" submit="setupAdmit" action={admit} />
+      <ReceiveFiles kind="ticket" isIncomplete={Number.isNaN(studies)} submit="setupAdmit" action={admit}>
+        <label className="prose">{t('setupBacklog')}<NumberInput min={0} max={100_000_000} precision={0} value={studies} onChange={setStudies} /></label>
+      </ReceiveFiles>
       <Members />
     </>
   );

@@ -29,9 +29,10 @@ impl PriorApi for Operations {
     async fn case_history(&self, id: String) -> Result<CaseHistory> {
         let mut shown = CaseHistory::default();
         shown.freshness_ms = self.site.base.clock.freshness_ms();
+        let incomplete = self.answer(self.site.base.completeness.incomplete_sites())?;
         match self.answer(self.site.priors.history(&self.caller(), &id).await)? {
             priors::CaseHistory::Listed(history) => {
-                let history = self.history_shown(*history)?;
+                let history = self.history_shown(*history, incomplete)?;
                 (shown.known, shown.studies, shown.missing) = (true, history.studies, history.missing);
                 shown.coded_missing = history.coded_missing;
             }

@@ -95,6 +95,7 @@ impl Encounters {
             let recorder = Caller { site: encounter.site.clone(), ..caller.clone() };
             self.audit.stage(batch, &recorder, Action::EncounterOpened, &about(encounter), detail)
         })?;
+        self.input.bring_forward(&encounter.patient);
         self.audit.durable(ticket).await.map(|()| encounter)
     }
 
@@ -121,7 +122,10 @@ impl Encounters {
         let aliases = patient.map(|text| self.input.aliases(&self.input.parse(text)?)).transpose()?;
         let about = patient.map_or(Concerning::Nobody, |text| Concerning::Patient(text.to_owned()));
         self.audit.record_access(caller, Action::Search, about, "encounters".into()).await?;
-        let mut open = self.book.list(aliases.as_deref());
+        let mut open = match aliases.as_deref() {
+            None if is_signed_in_clinician(caller) => self.book.of_clinician(caller),
+            aliases => self.book.list(aliases),
+        };
         open.retain(|encounter| may_manage(caller, encounter));
         open.sort_by_key(|encounter| Reverse(encounter.opened));
         let patients = open.iter().map(|it| Concerning::Local(it.site.clone(), it.patient.clone())).collect();
@@ -136,7 +140,7 @@ impl Encounters {
     }
 
     pub(crate) fn of_clinician(&self, caller: &Caller) -> Vec<Encounter> {
-        self.book.list(None).into_iter().filter(|it| it.site == caller.site && it.clinician == caller.user).collect()
+        self.book.of_clinician(caller)
     }
 
     pub(crate) fn ids_under(&self, identifiers: &[Identifier]) -> BTreeSet<EncounterId> {

@@ -34,6 +34,7 @@ impl Encounters {
     /// It does the latter even if it fails because the new clinician has no account.
     pub async fn continue_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
         self.book.note_visit(&visit.patient, visit.is_inpatient)?;
+        self.input.bring_forward(&visit.patient);
         let clinician = visit.clinician.as_ref().ok_or(EncounterError::ClinicianRequired)?;
         let mut is_notice_given = visit.is_notice_given;
         for open in self.of_visit(program, visit)?.iter().filter(|it| it.opened_by == program.user) {

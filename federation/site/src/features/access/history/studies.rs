@@ -17,6 +17,7 @@ use crate::catalogue::copies::{self, CopyId, CopyRecord, Shown};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord};
 use crate::clock::Clock;
 use crate::features::classification::{Class, Classifier};
+use crate::features::completeness::Completeness;
 use crate::features::disclosure::{IncompleteCopy, WorkingCopies};
 use crate::features::encounter_book::{Encounter, EncounterBook};
 use crate::features::patients::{Hint, Identities, PatientInput};
@@ -100,6 +101,7 @@ pub struct LinkPath {
 }
 
 pub struct History {
+    pub(crate) completeness: Arc<Completeness>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) persons: Arc<Persons>,
     pub(crate) input: Arc<PatientInput>,

@@ -4,6 +4,7 @@
 //! - [`PolicyEditor`] validates, proposes and approves changes
 //! - [`LookupGate`] applies the rules to signed-in users' lookups
 
+mod backlog_allowance;
 mod complexity;
 mod editor;
 mod in_force;

@@ -27,6 +27,7 @@ impl Registrar {
         study: &StudyRecord,
         resolution: &Resolution,
         visibility: VisibilityClass,
+        priority: Priority,
     ) -> Result<bool> {
         let uid = &study.description.study;
         if visibility == VisibilityClass::Open {
@@ -34,7 +35,7 @@ impl Registrar {
         }
         let (site, mut records) = (study.site.parse()?, self.registrations.withdrawals(uid)?.earlier);
         records.extend(self.registrations.get(uid)?.map(|known| (known.identifier, known.record)));
-        let priority = if records.is_empty() { self.keys.priority_of(study) } else { Priority::Live };
+        let priority = if records.is_empty() { priority } else { Priority::Live };
         // After a restore from backup, the ledger may have records of the study that this node does not know.
         let (present, mut keys) = (resolution.linked.iter().chain([&resolution.local]), Vec::new());
         for identifier in records.iter().map(|(identifier, _)| identifier).chain(present).collect::<BTreeSet<_>>() {

@@ -10,6 +10,7 @@ mod backfill;
 mod concealment;
 mod erasure;
 mod lost_records;
+mod progress;
 mod record;
 mod references;
 mod registrar;
@@ -23,6 +24,7 @@ use tessera_federation::history::Cause;
 
 pub use backfill::BackfillPause;
 pub use erasure::{EraseStudy, Erased, Erasure};
+pub use progress::BacklogProgress;
 pub(crate) use record::{modalities, shown};
 pub use registrar::Registrar;
 pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};

@@ -22,6 +22,7 @@ use super::{Registration, Registrations, RestoreCheck, record};
 use crate::catalogue::{self, Catalogue, StudyRecord, declared, holds};
 use crate::clock::Clock;
 use crate::features::classification::Classifier;
+use crate::features::completeness::Completeness;
 use crate::features::patients::{Identities, Links};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
@@ -33,6 +34,7 @@ use crate::{Result, SiteConfig};
 pub struct Registrar {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) registrations: Arc<Registrations>,
+    pub(crate) completeness: Arc<Completeness>,
     pub(crate) restore: Arc<RestoreCheck>,
     pub(crate) classifier: Arc<Classifier>,
     pub(crate) identities: Arc<Identities>,
@@ -81,7 +83,9 @@ impl Target {
 
 impl Registrar {
     /// Registers a quiet study. If something else must happen first, the study stays open for a later round.
-    pub(super) async fn register(&self, study: StudyRecord) -> Result<()> {
+    ///
+    /// `turn` is set when the backlog has reached the study, and says which pool pays. Until then an old one is deferred.
+    pub(super) async fn register(&self, study: StudyRecord, turn: Option<Priority>) -> Result<()> {
         let uid = &study.description.study;
         if study.fetched_from.is_some() {
             return self.close_unregistered(uid);
@@ -112,7 +116,23 @@ impl Registrar {
             return self.store.submit(batch).map(drop);
         }
         let visibility = self.classifier.visibility(&study)?;
-        if !self.conceal(&study, &resolution, visibility).await? || !self.links.remove_stale(&resolution.local).await? {
+        let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
+        let priority = if is_awaited { Priority::Live } else { turn.unwrap_or_else(|| self.keys.priority_of(&study)) };
+        let must_wait = turn.is_none() && self.belongs_in_backlog(&study)?;
+        // Concealing takes keys, and only a restored node can have a record of a study that it has not registered.
+        if must_wait
+            && visibility != VisibilityClass::Open
+            && self.store.restored().is_none()
+            && self.pause_for_keys()?.is_some()
+        {
+            return match self.links.remove_stale(&resolution.local).await? {
+                true => self.defer(&study, &resolution, visibility),
+                false => Ok(()),
+            };
+        }
+        if !self.conceal(&study, &resolution, visibility, priority).await?
+            || !self.links.remove_stale(&resolution.local).await?
+        {
             return Ok(());
         }
         if visibility == VisibilityClass::Hidden {
@@ -138,8 +158,9 @@ impl Registrar {
             return Ok(());
         }
         // Only here, so that withdrawing and concealing an old study never wait.
-        let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
-        let priority = if is_awaited { Priority::Live } else { self.keys.priority_of(&study) };
+        if must_wait {
+            return self.defer(&study, &resolution, visibility);
+        }
         if priority == Priority::Backfill && !self.has_room_for_backfill()? {
             return Ok(());
         }
@@ -359,6 +380,9 @@ impl OutcomeHandler for Registrar {
     }
 
     fn on_outcome(&self, context: &CommandContext, settled: &Settled) -> Result<()> {
+        if settled.kind == tessera_federation::wire::v2::DOCUMENT && self.completeness.on_settled(&settled.public) {
+            self.catalogue.wake_registrar();
+        }
         let CommandContext::Study { study, tag } = context else { return Ok(()) };
         match settled.outcome {
             Ok(()) => {

@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures::future::{self, select_all};
 use tessera_consensus::UnixMillis;
 
+use super::backfill::BackfillState;
 use super::{BackfillPause, Registrar, RegistrationError};
-use crate::catalogue::{self, Phase, RECEIVING_MAX, StudyRecord, declared};
+use crate::catalogue::{self, RECEIVING_MAX, StudyRecord, backlog, declared};
 use crate::patient_keys::{KeyError, Priority};
 use crate::retry::{Backoff, RETRY_PAUSE_MAX, ROUND_PAUSE};
 use crate::{Caller, Result, SiteError, lock};
@@ -21,6 +22,8 @@ const BACKLOG_MIN: usize = 64;
 const PINNED_MAX: usize = 32;
 /// How often a backlog is interrupted for new studies.
 const NEW_STUDIES_EVERY_MS: u64 = 10_000;
+/// How often a paused backlog looks for a new day or a larger budget.
+const PAUSED_MS: u64 = 30_000;
 /// How long a study's registration is awaited beyond the quiet period.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -28,6 +31,7 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) struct WorkerState {
     /// The last study that was attempted. The next round begins after it, so a failing study holds up no other.
     cursor: String,
+    pub(super) backfill: BackfillState,
     stalled_by: Option<SiteError>,
     backfill_pause: Option<BackfillPause>,
     /// Monotonic.
@@ -47,13 +51,16 @@ pub(crate) struct Remaining {
 
 /// What became of the studies that a round has attempted.
 #[derive(Default)]
-struct Attempts {
-    failures: Vec<SiteError>,
-    /// Studies that are still open.
-    waiting: usize,
+pub(super) struct Attempts {
+    pub failures: Vec<SiteError>,
+    pub closed: usize,
+    /// Studies that were left to the backlog.
+    sorted: usize,
+    /// The other studies that are still open.
+    pub waiting: usize,
     /// Those of them that are backfill, and have not failed.
     deferred: usize,
-    pause: Option<BackfillPause>,
+    pub pause: Option<BackfillPause>,
 }
 
 impl Registrar {
@@ -115,17 +122,18 @@ impl Registrar {
         }
     }
 
-    /// Registers the studies that are quiet. In a backlog, new studies go first.
+    /// Registers the studies that are quiet, and then a part of the backlog.
     pub(crate) async fn register_quiet(&self) -> Result<Remaining> {
         let cursor = lock(&self.worker).cursor.clone();
-        let quiet = self.catalogue.quiet_studies(self.clock.wall().0, self.config.quiet_period_ms, &cursor)?;
+        let now_ms = self.clock.wall().0;
+        let quiet = self.catalogue.quiet_studies(now_ms, self.config.quiet_period_ms, &cursor)?;
         let (mut attempts, mut next_quiet) = (Attempts::default(), quiet.next_ms.map(UnixMillis));
         let (count, mut studies) = (quiet.studies.len(), quiet.studies);
         // Somebody waits for a study that was just pinned, and it is known to be complete.
         for uid in declared::newly_pinned(self.catalogue.view(), PINNED_MAX)? {
             if let Some(study) = catalogue::study(self.catalogue.view(), &uid)? {
                 studies.retain(|it| it.description.study != uid);
-                self.attempt(study, &mut attempts).await?;
+                self.attempt(study, None, &mut attempts).await?;
             }
         }
         let are_new_due = || count >= BACKLOG_MIN && self.runtime.monotonic() >= lock(&self.worker).new_studies_due;
@@ -133,7 +141,7 @@ impl Registrar {
             for study in self.quiet_urgent_studies()? {
                 if attempts.failures.len() < FAILURES_MAX {
                     studies.retain(|it| it.description.study != study.description.study);
-                    self.attempt(study, &mut attempts).await?;
+                    self.attempt(study, None, &mut attempts).await?;
                 }
             }
             lock(&self.worker).new_studies_due = self.runtime.monotonic().plus_ms(NEW_STUDIES_EVERY_MS);
@@ -144,23 +152,53 @@ impl Registrar {
                 break;
             }
             lock(&self.worker).cursor.clone_from(&study.description.study);
-            self.attempt(study, &mut attempts).await?;
+            self.attempt(study, None, &mut attempts).await?;
         }
         // A backlog that must wait would otherwise be scanned without a pause.
         if count >= BACKLOG_MIN && attempts.deferred == count {
             next_quiet = None;
         }
-        let is_over_quota = attempts.deferred > 0 && self.ledger.is_short_of_quota()?;
-        lock(&self.worker).backfill_pause = attempts.pause.or(is_over_quota.then_some(BackfillPause::WriteQuota));
-        Ok(Remaining { next_quiet, is_waiting: attempts.waiting > 0, failure: attempts.failures.into_iter().next() })
+        // Which studies are the newest is known only once all have been seen.
+        let is_unsorted = quiet.next_ms == Some(now_ms) && attempts.sorted >= BACKLOG_MIN;
+        self.finish_round(attempts, next_quiet, is_unsorted).await
     }
 
-    async fn attempt(&self, study: StudyRecord, attempts: &mut Attempts) -> Result<()> {
+    /// Gives the backlog its turn.
+    async fn finish_round(
+        &self,
+        new: Attempts,
+        next_quiet: Option<UnixMillis>,
+        is_unsorted: bool,
+    ) -> Result<Remaining> {
+        let (mut old, mut has_more) = (Attempts::default(), is_unsorted);
+        if is_unsorted {
+            old.pause = self.pause_for_keys()?;
+        } else if backlog::tally(self.catalogue.view())?.waiting > 0 {
+            has_more = self.backfill(&mut old).await?;
+        }
+        let is_over_quota = new.deferred > 0 && self.ledger.is_short_of_quota()?;
+        lock(&self.worker).backfill_pause =
+            old.pause.or(new.pause).or(is_over_quota.then_some(BackfillPause::WriteQuota));
+        let is_due_later = self.publish_coverage(is_unsorted)? || old.pause.is_some();
+        let again_ms = if has_more { Some(0) } else { is_due_later.then_some(PAUSED_MS) };
+        Ok(Remaining {
+            next_quiet: next_quiet.into_iter().chain(again_ms.map(|ms| self.clock.wall().plus_ms(ms))).min(),
+            is_waiting: new.waiting > 0 || (old.waiting > 0 && old.pause.is_none()),
+            failure: new.failures.into_iter().chain(old.failures).next(),
+        })
+    }
+
+    pub(super) async fn attempt(
+        &self,
+        study: StudyRecord,
+        turn: Option<Priority>,
+        attempts: &mut Attempts,
+    ) -> Result<()> {
         let uid = study.description.study.clone();
         let mut may_be_deferred = self.store.may_lack_restrictions()
             || self.keys.priority_of(&study) == Priority::Backfill
             || self.awaits_site(&study)?;
-        match self.register(study).await {
+        match self.register(study, turn).await {
             Ok(()) => {}
             Err(SiteError::Keys(KeyError::BackfillPaused { allowed, resets_at })) => {
                 attempts.pause = Some(BackfillPause::LookupBudget { allowed, resets_at });
@@ -170,8 +208,12 @@ impl Registrar {
                 may_be_deferred = false;
             }
         }
-        let after = catalogue::study(self.catalogue.view(), &uid)?;
-        if after.is_some_and(|study| matches!(study.phase, Phase::Receiving { .. })) {
+        if backlog::open_study(self.catalogue.view(), &uid)?.is_none() {
+            self.catalogue.remove_from_backlog(&uid)?;
+            attempts.closed += 1;
+        } else if turn.is_none() && backlog::is_deferred(self.catalogue.view(), &uid)? {
+            attempts.sorted += 1;
+        } else {
             attempts.waiting += 1;
             attempts.deferred += usize::from(may_be_deferred);
         }

@@ -4,7 +4,9 @@
 //! - [`PatientInput`] interprets identifiers as people type them
 //! - [`Links`] writes links between a person's identifiers to the ledger
 
+mod affected;
 mod aliases;
+mod attending;
 mod conflicts;
 mod details;
 mod error;
@@ -19,6 +21,7 @@ mod separation;
 mod spelling;
 mod stale_links;
 
+pub(crate) use affected::patient_term;
 pub(crate) use conflicts::{DOUBTS, IDENTITY_REVIEW, Statement, compete, may_be_borrowed};
 pub use error::IdentityError;
 pub(crate) use error::TEXT_CHARS_MAX;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::select_all;
 use serde::{Deserialize, Serialize};
+use tessera_clinical::Day;
 use tessera_clinical::mapping::RULES_VERSION;
 use tessera_consensus::{Hash, UnixMillis};
 use tessera_storage::engine::Batch;
@@ -23,6 +24,9 @@ use crate::store::tables;
 const SETTLE_MS: u64 = 2_000;
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(60);
 const PAGE: usize = 256;
+/// A long queue is interrupted this often for the studies of the last days, newest first.
+const RECENT_EVERY_MS: u64 = 10_000;
+const RECENT_DAYS: i32 = 90;
 /// How long the scan runs before changed studies have their turn again.
 const SCAN_SLICE_MS: u64 = 500;
 /// The scan pauses while the outbox holds more commands, so that it delays no live work.
@@ -113,21 +117,39 @@ impl Assessor {
 
     pub(crate) fn round(&self) -> Result<Remaining> {
         let (view, mut remaining, mut after) = (self.catalogue.view(), Remaining::default(), String::new());
+        let mut recent_due = self.runtime.monotonic().plus_ms(SETTLE_MS);
         while let page = catalogue::changed_after(view, &after, PAGE)?
             && let Some(last) = page.last()
         {
             after.clone_from(last);
-            for uid in &page {
-                match catalogue::study(view, uid)?.filter(|it| self.is_assessable(it)) {
-                    Some(study) => match self.settles_in_ms(&study) {
-                        0 => drop(remaining.note(self.assess(&study, Cause::Change, Batch::new(), |_| Ok(())))?),
-                        ms => remaining.again_in(ms),
-                    },
-                    None => self.forget_change(uid)?,
-                }
+            page.iter().try_for_each(|uid| self.assess_changed(uid, &mut remaining))?;
+            if page.len() == PAGE && self.runtime.monotonic() >= recent_due {
+                recent_due = self.runtime.monotonic().plus_ms(RECENT_EVERY_MS);
+                self.assess_recent(recent_due, &mut remaining)?;
             }
         }
         self.scan(&mut remaining).map(|()| remaining)
+    }
+
+    pub(crate) fn assess_recent(&self, until: UnixMillis, remaining: &mut Remaining) -> Result<()> {
+        let [from, to] = [-RECENT_DAYS, 1].map(|days| Day::at(self.clock.wall().0, 0).plus(days).compact());
+        for (_, uid) in catalogue::studies_by_date(self.catalogue.view(), &from, &to, catalogue::RECEIVING_MAX)? {
+            if self.runtime.monotonic() < until && catalogue::is_changed(self.catalogue.view(), &uid)? {
+                self.assess_changed(&uid, remaining)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn assess_changed(&self, uid: &str, remaining: &mut Remaining) -> Result<()> {
+        let Some(study) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| self.is_assessable(it)) else {
+            return self.forget_change(uid);
+        };
+        match self.settles_in_ms(&study) {
+            0 => drop(remaining.note(self.assess(&study, Cause::Change, Batch::new(), |_| Ok(())))?),
+            ms => remaining.again_in(ms),
+        }
+        Ok(())
     }
 
     fn settles_in_ms(&self, study: &StudyRecord) -> u64 {

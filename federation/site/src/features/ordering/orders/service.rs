@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tessera_consensus::SiteId;
 
+use super::book::List;
 use super::plan::Plan;
 use super::{Order, OrderBook, OrderDetails, OrderState};
 use crate::catalogue::Catalogue;
@@ -71,7 +72,7 @@ pub(super) fn is_open(order: &Order) -> bool {
 impl Orders {
     /// A site's open orders, by their scheduled time.
     pub fn scheduled(&self, site: &SiteId) -> Vec<Arc<Order>> {
-        let mut open = self.book.all(|it| is_open(it) && it.site == *site);
+        let mut open = self.book.listed(&List::Open(site.clone()), |_| true);
         open.sort_by_cached_key(|it| (it.details.scheduled_date.clone(), it.details.scheduled_time.clone(), it.placed));
         open
     }
@@ -147,11 +148,13 @@ impl Orders {
 
     /// Applies all requests or none. It is durable when this returns.
     pub async fn apply(&self, program: &Caller, requests: &[OrderRequest]) -> Result<Vec<Unapplied>> {
-        let (ticket, unapplied) = {
+        let (ticket, unapplied, patients) = {
             let _updating = self.book.lock();
             let (plan, unapplied) = self.plan_all(program, requests)?;
-            (self.book.put(plan.changed, plan.batch)?, unapplied)
+            let patients = Vec::from_iter(plan.changed.iter().filter(|it| is_open(it)).map(|it| it.patient.clone()));
+            (self.book.put(plan.changed, plan.batch)?, unapplied, patients)
         };
+        patients.iter().for_each(|patient| self.input.bring_forward(patient));
         self.book.store.durable(ticket).await.map(|()| unapplied)
     }
 

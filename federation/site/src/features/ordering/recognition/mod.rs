@@ -27,7 +27,7 @@ pub use alerts::Alerts;
 pub(crate) use book::PROMPTS;
 pub use book::PromptBook;
 pub use changes::StudyChanges;
-pub use check::{Candidate, CheckGap, CheckState, CheckedPart, OrderCheck, OrderChecks};
+pub use check::{Backlogs, Candidate, CheckGap, CheckState, CheckedPart, OrderCheck, OrderChecks};
 pub use citation::Citation;
 pub use decisions::{Choice, Decisions, REASON_NOT_STATED};
 pub use newer::NewestStudy;

@@ -7,6 +7,7 @@ use tessera_clinical::Day;
 use tessera_storage::engine::{Batch, View};
 
 use super::plan::{Gap, Plan};
+use crate::catalogue::backlog::Coverage;
 use crate::catalogue::{self, CatalogueError};
 use crate::features::pacs::{HOUR_MS, Settings, harvest_key};
 
@@ -15,6 +16,9 @@ pub const RECENT_DAYS: i32 = 7;
 /// One poll in so many covers those days, at least every five minutes. The others begin yesterday.
 const WIDE_EVERY_POLLS: u64 = 15;
 const WIDE_EVERY_MS_MAX: u64 = 300_000;
+/// One poll in five minutes also lists a few earlier days, in rotation back to the 91st, for what the PACS commits late.
+const LATE_DAYS: i32 = 3;
+const LATE_TURNS: u64 = 28;
 /// Listing the studies without a date takes most queries, so it is repeated rarely.
 const EVERYTHING_EVERY_MS: u64 = 30 * 24 * HOUR_MS;
 
@@ -81,6 +85,28 @@ impl Progress {
             .is_none_or(|it| it.started_ms / every_ms != started_ms / every_ms)
     }
 
+    /// What has been listed at least once.
+    pub(super) fn coverage(&self, today: Day) -> Coverage {
+        if self.finished[Scope::Everything as usize].is_some() {
+            return Coverage::All;
+        }
+        let long = self.passes.first().filter(|pass| pass.scope != Scope::Recent);
+        let Some(pending) = long.map_or(Some(today), |pass| pass.plan.newest_pending(today)) else {
+            return Coverage::Dated;
+        };
+        let polled =
+            self.finished[Scope::Recent as usize].as_ref().map(|it| Day::at(it.started_ms, 0).plus(-RECENT_DAYS));
+        Coverage::From(polled.into_iter().fold(pending.plus(1), Day::min))
+    }
+
+    /// The earlier days that a poll lists again. Those that were never listed are left to the first pass.
+    fn late_days(&self, now_ms: u64) -> Option<(Day, Day)> {
+        let (today, turn) = (Day::at(now_ms, 0), now_ms / WIDE_EVERY_MS_MAX);
+        let first = today.plus(-RECENT_DAYS - LATE_DAYS * (1 + (turn % LATE_TURNS) as i32));
+        let is_due = self.finished[Scope::Recent as usize].as_ref()?.started_ms / WIDE_EVERY_MS_MAX != turn;
+        (is_due && self.coverage(today) <= Coverage::From(first)).then_some((first, first.plus(LATE_DAYS - 1)))
+    }
+
     /// Starts the pass that is due, if any. One that ended in the future, by a wrong clock, is due as well.
     pub(super) fn start_due(&mut self, settings: &Settings, now_ms: u64) {
         let (today, running) = (Day::at(now_ms, 0), self.passes.last());
@@ -99,7 +125,11 @@ impl Progress {
             let previous = last(Scope::Recent).map_or(today, |it| Day::at(it.started_ms, 0).min(today));
             let largest = running.map_or(self.largest, |pass| pass.plan.largest);
             let days = if self.is_wide(settings, now_ms) { RECENT_DAYS } else { 1 };
-            Plan::days(previous.plus(-days), today.plus(1), largest)
+            let mut plan = Plan::days(previous.plus(-days), today.plus(1), largest);
+            if let Some((first, last)) = self.late_days(now_ms) {
+                plan.add_days(first, last);
+            }
+            plan
         } else {
             self.passes.clear();
             Plan::archive(today, scope == Scope::Everything)

@@ -3,6 +3,7 @@
 mod absence;
 mod confirm;
 mod eviction;
+mod first_pass;
 mod job;
 mod pin;
 mod plan;

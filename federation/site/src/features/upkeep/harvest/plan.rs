@@ -116,6 +116,17 @@ impl Plan {
         window.dates
     }
 
+    /// The newest day up to `today` that is still to be listed.
+    pub fn newest_pending(&self, today: Day) -> Option<Day> {
+        let dates = self.pending.iter().filter_map(|(Task::Query(window) | Task::Split { window, .. })| window.dates);
+        dates.filter(|(first, _)| *first <= today).map(|(_, last)| last.min(today)).max()
+    }
+
+    /// Also lists these days, last.
+    pub fn add_days(&mut self, first: Day, last: Day) {
+        self.pending.insert(0, Task::Query(Window::days(first, last)));
+    }
+
     fn untested(&self, key: usize) -> Option<char> {
         characters().nth(self.alphabets[key].tested)
     }

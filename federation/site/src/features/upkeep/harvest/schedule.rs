@@ -1,4 +1,5 @@
-//! Retrieves new studies once the PACS has received them, and those within a validity period in the harvest's hours.
+//! Retrieves new studies once the PACS has received them. Those within a validity period follow in the harvest's
+//! hours, newest first.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use super::job::{RECENT_DAYS, Scope};
 use super::session::Session;
 use super::{HarvestError, Harvests};
 use crate::catalogue::declared::{self, Job, Lane, Presence};
-use crate::catalogue::{Description, Phase, StudyRecord, cache};
+use crate::catalogue::{Description, Phase, StudyRecord, backlog, cache};
 use crate::features::pacs::Settings;
 
 /// With the backlog's one, this leaves a retrieval free for somebody who waits.
@@ -18,6 +19,7 @@ const LIVE_RETRIEVALS_MAX: usize = 2;
 /// The pause doubles from the quiet period, so these take about a day and a half by default.
 const ATTEMPTS_MAX: u32 = 12;
 const PAGE: usize = 256;
+const BACKLOG_PAGE: usize = 64;
 const PAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// The objects that the PACS has of a study, and whether it counts them itself.
@@ -81,15 +83,17 @@ impl Harvests {
 
     /// Runs the due jobs among the next ones. After an error the others are left for the next time.
     async fn run_page(&self, settings: &Settings, lane: Lane, after: &mut String) -> Result<(), HarvestError> {
-        let page = declared::jobs_after(self.catalogue.view(), lane, after, PAGE)?;
-        *after = page.get(PAGE - 1).map(|(uid, _)| uid.clone()).unwrap_or_default();
+        if lane == Lane::Backlog && !self.has_room_for_backlog(settings)? {
+            return Ok(());
+        }
+        let page = self.next_jobs(settings, lane, after)?;
         let mut running = futures::stream::FuturesUnordered::new();
         let (limit, mut outcome) = (if lane == Lane::Live { LIVE_RETRIEVALS_MAX } else { 1 }, Ok(()));
         for (uid, job) in page {
             if outcome.is_err() || (lane == Lane::Backlog && !self.has_room_for_backlog(settings)?) {
                 break;
             }
-            if self.now_ms().abs_diff(job.looked_ms) >= self.config.quiet_period_ms << job.attempts.min(ATTEMPTS_MAX) {
+            if self.is_due(&job) {
                 running.push(self.run_job(settings, lane, uid, job));
             }
             if running.len() == limit {
@@ -100,6 +104,41 @@ impl Harvests {
             outcome = outcome.and(next);
         }
         outcome
+    }
+
+    fn is_due(&self, job: &Job) -> bool {
+        self.now_ms().abs_diff(job.looked_ms) >= self.config.quiet_period_ms << job.attempts.min(ATTEMPTS_MAX)
+    }
+
+    fn next_jobs(
+        &self,
+        settings: &Settings,
+        lane: Lane,
+        after: &mut String,
+    ) -> Result<Vec<(String, Job)>, HarvestError> {
+        let view = self.catalogue.view();
+        if lane == Lane::Live {
+            let page = declared::jobs_after(view, lane, after, PAGE)?;
+            *after = page.get(PAGE - 1).map(|(uid, _)| uid.clone()).unwrap_or_default();
+            return Ok(page);
+        }
+        self.catalogue.order_backlog_jobs()?;
+        let (page, mut unregistered) = (self.catalogue.backlog_jobs(after, BACKLOG_PAGE)?, 0);
+        // The cursor only passes jobs that cannot run now. Beyond a page of unregistered studies, none can.
+        for (uid, job) in &page {
+            if backlog::contains(view, uid)? {
+                unregistered += 1;
+            } else if self.is_due(job)
+                && backlog::open_study(view, uid)?.is_none()
+                && declared::entry(view, uid)?.is_some_and(|it| it.device == settings.device)
+            {
+                after.clear();
+            }
+        }
+        if unregistered == BACKLOG_PAGE {
+            after.clear();
+        }
+        Ok(page)
     }
 
     fn has_room_for_backlog(&self, settings: &Settings) -> Result<bool, HarvestError> {

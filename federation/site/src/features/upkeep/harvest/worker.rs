@@ -10,7 +10,8 @@ use tessera_policy::Uid;
 
 use super::job::{Progress, Scope};
 use super::session::{Session, row};
-use super::{HarvestError, Harvests};
+use super::window::Row;
+use super::{End, HarvestError, Harvests, Window};
 use crate::catalogue::declared::{self, Entry, Lane, Listing, Presence, State};
 use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, study, summary};
 use crate::features::pacs::Settings;
@@ -19,13 +20,40 @@ use crate::lock;
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(1);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How often an idle harvest looks whether a pass is due.
-const IDLE_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const IDLE_PAUSE: Duration = Duration::from_secs(1);
+/// After so many studies of one answer, a poll may interrupt a longer pass.
+const STEP_STUDIES: usize = 32;
+
+/// An answer whose studies are being taken.
+struct Answered {
+    /// The newest is last.
+    left: Vec<Listing>,
+    rows: Vec<Row>,
+    end: End,
+}
+
+impl Answered {
+    async fn of(pacs: &mut Session, window: &Window) -> Result<Self, HarvestError> {
+        let (mut left, end) = pacs.studies(window).await?;
+        let rows = left.iter().map(row).collect();
+        left.retain(|it| !it.description.study.is_empty());
+        left.reverse();
+        left.sort_by_cached_key(|it| tessera_clinical::Day::parse(&it.description.study_date));
+        Ok(Self { left, rows, end })
+    }
+}
 
 impl Harvests {
     /// A change of any settings restarts all harvests from their stored progress.
     pub(super) async fn run(self: Arc<Self>) -> Result<(), HarvestError> {
         loop {
             let all = Settings::all(self.catalogue.view())?;
+            for paused in all.iter().filter(|it| it.is_paused) {
+                let progress = Progress::read(self.catalogue.view(), &paused.device)?;
+                if let Err(error) = self.report_coverage(paused, &progress) {
+                    tracing::warn!(%error, "failed to record how far a paused harvest is");
+                }
+            }
             let running = join_all(all.iter().filter(|it| !it.is_paused).map(|settings| self.run_one(settings)));
             future::select(pin!(self.changed.fired()), pin!(running.then(|_| future::pending::<()>()))).await;
         }
@@ -33,7 +61,7 @@ impl Harvests {
 
     async fn run_one(&self, settings: &Settings) {
         let (live, backlog) = (self.run_lane(settings, Lane::Live), self.run_lane(settings, Lane::Backlog));
-        future::join3(self.keep_running(settings), live, backlog).await;
+        future::join4(self.keep_running(settings), live, backlog, self.run_wanted(settings)).await;
     }
 
     /// Whether a pass can go on now. The hours do not limit polls.
@@ -66,6 +94,7 @@ impl Harvests {
         let mut progress = Progress::read(catalogue.view(), device)?;
         let before = (progress.requested, progress.passes.len());
         progress.start_due(settings, self.now_ms());
+        self.report_coverage(settings, &progress)?;
         if !self.may_list(settings, &progress) {
             // Polls are timed from the start of the pass that waits.
             if before != (progress.requested, progress.passes.len()) {
@@ -75,7 +104,8 @@ impl Harvests {
         }
         let interval = Duration::from_secs(1) / settings.queries_per_second.max(1);
         let mut pacs = self.session(device, &settings.site, interval)?;
-        let mut swept = String::new();
+        // One answer of the longer pass, and one of the poll that has interrupted it.
+        let (mut swept, mut answers) = (String::new(), [None::<Answered>, None]);
         while self.may_list(settings, &progress) {
             let has_polled = progress.finished[Scope::Recent as usize].is_some();
             let is_narrow = progress
@@ -95,18 +125,26 @@ impl Harvests {
                     lock(&self.errors).remove(device);
                 }
                 Some(window) => {
-                    let (listings, end) = pacs.studies(&window).await?;
+                    let unfinished = &mut answers[usize::from(pass.scope == Scope::Recent)];
+                    let mut answer = match unfinished.take() {
+                        Some(answer) => answer,
+                        None => Answered::of(&mut pacs, &window).await?,
+                    };
                     lock(&self.errors).remove(device);
-                    let rows: Vec<_> = listings.iter().map(row).collect();
-                    for listing in listings.into_iter().filter(|it| !it.description.study.is_empty()) {
+                    let step = answer.left.split_off(answer.left.len().saturating_sub(STEP_STUDIES));
+                    for listing in step.into_iter().rev() {
                         self.take(&mut pacs, settings, listing, pass.scope, has_polled).await?;
                     }
-                    pass.plan.record(&rows, end);
+                    match answer.left.is_empty() {
+                        true => pass.plan.record(&answer.rows, answer.end),
+                        false => *unfinished = Some(answer),
+                    }
                 }
             }
             progress.queries += std::mem::take(&mut pacs.queries);
             progress.unreadable += std::mem::take(&mut pacs.unreadable);
             progress.start_due(settings, self.now_ms());
+            self.report_coverage(settings, &progress)?;
             catalogue.submit(progress.batch(device))?;
         }
         pacs.client.release().await;
@@ -114,7 +152,7 @@ impl Harvests {
     }
 
     /// Brings the catalogue up to date with one listed study.
-    async fn take(
+    pub(super) async fn take(
         &self,
         pacs: &mut Session,
         settings: &Settings,
@@ -192,11 +230,15 @@ impl Harvests {
                 return Ok(catalogue.skip_listed(device, &listing, State::Outside)?);
             }
         }
-        if self.is_new(&listing.description, has_polled)? {
+        let is_new = self.is_new(&listing.description, has_polled)?;
+        if is_new {
             catalogue.mark_new(&listing.description.study)?;
         }
         match catalogue.declare(device, &settings.site, &listing, self.now_ms())? {
             State::Declared => {
+                if !is_new {
+                    catalogue.add_to_backlog(&listing.description.study, self.now_ms())?;
+                }
                 self.note(&listing).and_then(|()| self.schedule_listed(&listing.description, Scope::Recent))
             }
             _ => Ok(()),

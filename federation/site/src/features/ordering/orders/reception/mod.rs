@@ -14,6 +14,7 @@ use tessera_storage::engine::Batch;
 
 use self::patient::ID_PREFIX;
 pub use self::patient::StatedPatient;
+use super::book::List;
 use super::contacts::{ORDER_CONTACTS, checked_phone, priority_of};
 use super::service::is_open;
 use super::{Contacts, Order, OrderChange, OrderDetails, OrderError, OrderRequest, OrderState, Orders};
@@ -96,7 +97,7 @@ impl Reception {
     }
 
     fn bookings(&self, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
-        let mut all = self.orders.book.all(|it| it.site == caller.site && it.details.procedure_scheme == CODING_SCHEME);
+        let mut all = self.orders.book.listed(&List::Booked(caller.site.clone()), |_| true);
         all.sort_by_key(|it| (!is_open(it), Reverse(it.placed)));
         let mut own = all.into_iter().filter_map(|it| self.booking(it).transpose());
         Ok((own.by_ref().take(LISTED_MAX).collect::<Result<_>>()?, own.next().is_some()))
@@ -194,7 +195,7 @@ impl Reception {
                 && (!new.patient.birth_date.is_empty()
                     || (&it.patient.sex, &it.reason) == (&new.patient.sex, &new.reason))
         };
-        for twin in self.orders.book.all(|it| is_open(it) && it.site == caller.site && is_twin(&it.details)) {
+        for twin in self.orders.book.listed(&List::Open(caller.site.clone()), |it| is_twin(&it.details)) {
             if self.resident_id(&twin.patient)?.zip(number).is_none_or(|(one, other)| one == *other) {
                 return Err(OrderError::Duplicate.into());
             }
@@ -237,6 +238,7 @@ impl Reception {
             orders.audit.stage(&mut batch, caller, Action::OrderChanged, &about(&order), &detail)?;
             orders.book.put(vec![order], batch)?
         };
+        orders.input.bring_forward(&patient.local);
         let booking = self.find(caller, &accession);
         orders.audit.durable(ticket).await.and(booking)
     }

@@ -88,8 +88,8 @@ impl Priors {
     fn waiting(&self) -> Vec<(u64, Arc<Case>)> {
         let (mut searches, mut waiting) = (lock(&self.searches), Vec::new());
         let mut before: BTreeMap<ConsultationId, Search> = std::mem::take(&mut searches);
-        let takes_priors = |it: &Arc<Case>| it.is_own() && it.state.is_open && it.state.identity == Identity::Undoubted;
-        for case in self.cases.book.active().into_iter().filter(takes_priors) {
+        let takes_priors = |it: &Arc<Case>| it.is_own() && it.state.identity == Identity::Undoubted;
+        for case in self.cases.book.open_cases().into_iter().filter(takes_priors) {
             let last = before.remove(&case.id()).filter(|it| it.trigger == trigger(&case.state));
             let due = last.as_ref().map_or(Some(0), |it| it.retry_at_ms).filter(|_| is_ready(&case.state));
             searches.extend(last.map(|it| (case.id(), it)));
@@ -130,8 +130,10 @@ impl Priors {
         let Some(record) = record else { return Ok(false) };
         let (identifiers, caller) = (identifiers_of(cases, &record)?, self.requester(state)?);
         let Some(patient) = identifiers.first().cloned() else { return Ok(true) };
+        let is_complete = self.history.completeness.incomplete_sites()?.is_empty();
         let (person, is_final) = self.look_up(&caller, &patient).await;
-        let is_only_study = is_final && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
+        let is_only_study =
+            is_final && is_complete && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
         let (this, main) = (self.clone(), state.study().clone());
         let find = move || this.candidates((&record, &main), &identifiers, &person.unwrap_or_default());
         let candidates = self.runtime.offload(find).await?;

@@ -1,0 +1,76 @@
+//! How far the backlog is, for this node's operators and for the other sites.
+
+use tessera_clinical::Day;
+use tessera_consensus::{UnixMillis, kernel};
+
+use super::Registrar;
+use crate::catalogue::backlog::{self, Coverage};
+use crate::ledger::quota::OLD_STUDIES_A_DAY;
+use crate::{DAY_MS, Result};
+
+/// Fewer studies are registered within seconds, so they are announced only if they must wait.
+const ANNOUNCED_MIN: u64 = 1_024;
+/// The estimate takes each study for a new patient's, with a patient ID and an identity document.
+const KEYS_EACH: u64 = 2;
+const MS_EACH: u64 = 10;
+
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct BacklogProgress {
+    pub waiting: u64,
+    pub registered: u64,
+    /// A harvest has yet to list further studies, which the estimate omits.
+    pub is_listing: bool,
+    /// For all of the node's sites. `None` if only studies without a date are missing.
+    pub complete_from: Option<Day>,
+    /// With the present budgets.
+    pub expected_end: UnixMillis,
+}
+
+impl Registrar {
+    /// `None` without a backlog.
+    pub fn backlog(&self) -> Result<Option<BacklogProgress>> {
+        let view = self.catalogue.view();
+        let (is_listing, tally) = (!backlog::listings(view)?.is_empty(), backlog::tally(view)?);
+        if tally.waiting == 0 && !is_listing {
+            return Ok(None);
+        }
+        let mut complete_from = None;
+        for site in &self.config.sites {
+            complete_from = complete_from.max(backlog::coverage(view, site.id.as_str())?.first_day());
+        }
+        let (waiting, registered, expected_end) = (tally.waiting, tally.done, self.expected_end(tally.waiting)?);
+        Ok(Some(BacklogProgress { waiting, registered, is_listing, complete_from, expected_end }))
+    }
+
+    fn expected_end(&self, waiting: u64) -> Result<UnixMillis> {
+        let quota = kernel::node(self.ledger.state(), &self.ledger.node())?.map_or(1, |it| u64::from(it.quota));
+        let (now, pool) = (self.clock.now(), self.keys.budget.usage()?.map(|it| it.backfill));
+        let daily = pool.map_or(u64::MAX, |it| it.allowed / KEYS_EACH).min(quota * OLD_STUDIES_A_DAY).max(1);
+        let today = match self.backfill_pause() {
+            Some(_) => 0,
+            None => pool.map_or(daily, |it| daily.min(it.remaining() / KEYS_EACH)),
+        };
+        let last_day = now.0 / DAY_MS + waiting.saturating_sub(today).div_ceil(daily);
+        Ok(now.max(UnixMillis(last_day * DAY_MS)).plus_ms(waiting.min(daily) * MS_EACH))
+    }
+
+    /// Tells the other sites what is missing. While the backlog `is_unsorted`, that may be any earlier study. Returns
+    /// whether the call must be repeated later.
+    pub(super) fn publish_coverage(&self, is_unsorted: bool) -> Result<bool> {
+        let (view, today) = (self.catalogue.view(), Day::at(self.clock.now().0, 0));
+        let (is_paused, mut is_left) = (self.backfill_pause().is_some(), false);
+        let is_lasting =
+            is_paused || backlog::tally(view)?.waiting >= ANNOUNCED_MIN || !backlog::listings(view)?.is_empty();
+        for site in &self.config.sites {
+            if is_lasting || self.completeness.is_published(&site.id)? {
+                let mut coverage = backlog::coverage(view, site.id.as_str())?;
+                if is_unsorted && coverage != Coverage::All {
+                    coverage = coverage.max(Coverage::From(today));
+                }
+                is_left |= self.completeness.publish(&site.id, coverage, today, is_paused)?;
+            }
+        }
+        Ok(is_left)
+    }
+}

@@ -1,0 +1,200 @@
+//! A hospital joins with more old studies than it can register in a day.
+
+use std::num::NonZeroU32;
+
+use tessera_clinical::Day;
+use tessera_federation::machine::documents;
+
+use super::harness::{A, B, C, CLINIC, Node, QUIET_PERIOD_MS, START, World, examined, ok, patient, ready, site_id};
+use crate::catalogue::{self, Description};
+use crate::features::completeness::{IncompleteSite, notice};
+use crate::features::encounters::{OpenEncounter, Visit};
+use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
+use crate::features::recognition::CheckState;
+use crate::patient_keys::Priority;
+use crate::{DAY_MS, lock};
+
+pub(super) fn days_ago(days: i32) -> Day {
+    Day::at(START.0, 0).plus(-days)
+}
+
+pub(super) fn uid(number: u32) -> String {
+    format!("1.3.{number}")
+}
+
+/// The chest CT of `patient(number)`.
+pub(super) fn chest_ct(number: u32, age_days: i32) -> Description {
+    let (patient_id, study_date) = (number.to_string(), days_ago(age_days).compact());
+    Description { patient_id, study_date, ..examined(&uid(number), 1, "胸部CT平扫") }
+}
+
+/// What hospital B is told.
+pub(super) fn told(world: &World) -> Vec<Option<Day>> {
+    world[B].base.completeness.incomplete_sites().unwrap().iter().map(|it| it.complete_from).collect()
+}
+
+pub(super) fn state_at_b(world: &World, number: u32) -> CheckState {
+    let (node, patient) = (&world[B], patient(number).reveal_command_form());
+    ok(node.recognition.checks.check_parts(&node.caller(), &patient, "CT-CHEST"))[0].state()
+}
+
+pub(super) fn admit(node: &Node, number: u32) {
+    let request = OpenEncounter { patient: patient(number).reveal_command_form(), ..Default::default() };
+    ok(node.access.encounters.open(&node.physician(), request));
+}
+
+fn leave_keys(node: &Node, priority: Priority, left: u64) {
+    let usage = node.base.budget.usage().unwrap().unwrap();
+    let pool = if priority == Priority::Live { usage.live } else { usage.backfill };
+    let years = vec![node.base.keys.this_year(); (pool.remaining() - left) as usize];
+    node.base.budget.charge(&years, priority).unwrap();
+}
+
+fn registered(node: &Node, numbers: std::ops::Range<u32>) -> Vec<u32> {
+    numbers.filter(|it| node.registration_of(&uid(*it)).is_some()).collect()
+}
+
+#[test]
+fn the_newest_go_first_and_the_rest_waits_unread() {
+    let mut world = World::with_study();
+    leave_keys(&world[A], Priority::Backfill, 3);
+    // More than one round reads. The newest have the last UIDs.
+    (2_000..3_100).for_each(|it| world[A].store_quiet(chest_ct(it, 3_500 - it.cast_signed())));
+    world[A].register_quiet();
+    world.commit();
+    assert_eq!(told(&world), [Some(days_ago(0))], "not all dates are known yet");
+    world.restart(A);
+    world.publish(A);
+    let (node, catalogue) = (&world[A], &world[A].base.catalogue);
+    assert_eq!(registered(node, 2_000..3_100), [3_097, 3_098, 3_099]);
+    assert_eq!(told(&world), [Some(days_ago(403))]);
+    assert!(catalogue.quiet_studies(world.now().0, QUIET_PERIOD_MS, "").unwrap().studies.is_empty());
+    let progress = node.registration.registrar.backlog().unwrap().unwrap();
+    assert_eq!([progress.waiting, progress.registered, catalogue.open_studies().unwrap()], [1_097, 3, 1_097]);
+    assert_eq!(Day::at(progress.expected_end.0, 0), days_ago(-1));
+
+    [chest_ct(20, 20), chest_ct(21, 0)].into_iter().for_each(|it| node.store_quiet(it));
+    world.publish(A);
+    assert_eq!([20, 21].map(|it| state_at_b(&world, it)), [CheckState::Recognisable; 2]);
+    assert_eq!(state_at_b(&world, 2_000), CheckState::None, "what waits is too old to be recognised");
+}
+
+#[test]
+fn a_check_is_unknown_while_a_valid_study_may_wait() {
+    let world = World::with_study();
+    assert_eq!(documents::enactments(world[A].replica().view()).unwrap(), None, "no backlog, no statement");
+    leave_keys(&world[A], Priority::Backfill, 0);
+    leave_keys(&world[A], Priority::Live, 100);
+    let undated = Description { study_date: String::new(), ..chest_ct(22, 0) };
+    [chest_ct(20, 20), chest_ct(21, 0), undated].into_iter().for_each(|it| world[A].store_quiet(it));
+    world.publish(A);
+    assert_eq!(registered(&world[A], 20..23), [21], "the rest of the live pool is for new studies");
+    assert_eq!((state_at_b(&world, 20), told(&world)), (CheckState::Unknown, vec![Some(days_ago(19))]));
+    admit(&world[A], 20);
+    world.executor.advance(60_000);
+    world.publish(A);
+    assert_eq!((state_at_b(&world, 20), told(&world)), (CheckState::Recognisable, vec![None]));
+    world.executor.advance(DAY_MS);
+    world.publish(A);
+    assert!(told(&world).is_empty() && world[A].registration.registrar.backlog().unwrap().is_none());
+}
+
+#[test]
+fn a_thousand_sites_make_one_sentence() {
+    let site =
+        |it| IncompleteSite { site: site_id("clinic"), name: format!("H{it}"), complete_from: Some(days_ago(it)) };
+    let said = notice(&Vec::from_iter((0..1_000).map(site))).unwrap();
+    let english = "studies from before 2026-05-28 are still being registered at H0, H1, H2 and 997 other hospitals";
+    assert_eq!(said.as_str(), english);
+    assert!(said.chinese().contains("另外 997 家医院仍在补登 2026-05-28 之前"), "{}", said.chinese());
+}
+
+#[test]
+fn an_admission_or_an_order_brings_the_patient_forward() {
+    let world = World::with_study();
+    let node = &world[A];
+    leave_keys(node, Priority::Backfill, 0);
+    (20..24).for_each(|it| node.store_quiet(chest_ct(it, 900)));
+    world.register(A);
+    admit(node, 20);
+    let visit = Visit {
+        patient: patient(21),
+        reference: "V1".into(),
+        clinician: None,
+        is_inpatient: true,
+        is_notice_given: false,
+    };
+    assert!(ready(node.access.encounters.continue_visit(&node.caller(), &visit)).is_err(), "it names no clinician");
+    let mut details = OrderDetails {
+        placer_number: "A1".into(),
+        procedure_text: "CT".into(),
+        modality: "CT".into(),
+        ..Default::default()
+    };
+    (details.patient.issuer, details.patient.patient_id) = ("TRIAL".into(), "22".into());
+    let (study_uid, sent) = Default::default();
+    let order = OrderRequest { change: OrderChange::New, details, study_uid, sent, prefetch_max: 0 };
+    ok(node.orders.apply(&node.caller(), &[order]));
+    world.register(A);
+    assert_eq!(registered(node, 20..24), [20, 21, 22]);
+}
+
+#[test]
+fn one_request_obtains_the_keys_of_a_batch() {
+    let world = World::with_study();
+    (200..328).for_each(|it| world[CLINIC].store_quiet(chest_ct(it, 900)));
+    *lock(&world.network.evaluations) = 0;
+    world.register(CLINIC);
+    assert_eq!(*lock(&world.network.evaluations), 2);
+    assert_eq!(world[CLINIC].base.budget.usage().unwrap().unwrap().backfill.used, 128);
+    assert_found(&world, 200..328);
+}
+
+/// Each study lies under its own patient's key.
+pub(super) fn assert_found(world: &World, numbers: std::ops::Range<u32>) {
+    for number in numbers {
+        let found = world[B].person(&patient(number)).found.studies;
+        let uids = found.iter().filter_map(|it| Some(it.details.shown.as_ref()?.study_uid.as_str().to_owned()));
+        assert_eq!(Vec::from_iter(uids), [uid(number)]);
+    }
+}
+
+#[test]
+fn a_paused_backlog_is_idle_and_resumes_the_next_day() {
+    let world = World::with_workers();
+    leave_keys(&world[A], Priority::Backfill, 0);
+    (200..300).for_each(|it| world[A].store_quiet(chest_ct(it, 900)));
+    world.executor.advance(60_000);
+    world[A].host.runtime.take_timers();
+    world.executor.advance(600_000);
+    let timers = world[A].host.runtime.take_timers();
+    assert!(timers.iter().filter(|it| it.as_secs() < 10).count() <= 20, "one round in 30 seconds: {timers:?}");
+    world.executor.advance(DAY_MS / 2);
+    world.commit_times(31);
+    assert_eq!(registered(&world[A], 200..300).len(), 100);
+}
+
+#[test]
+fn the_assessor_can_take_recent_studies_out_of_turn() {
+    let world = World::with_study();
+    [chest_ct(20, 900), chest_ct(21, 20)].into_iter().for_each(|it| world[A].store_quiet(it));
+    world[A].quality.assessor.assess_recent(world.now().plus_ms(DAY_MS), &mut Default::default()).unwrap();
+    assert_eq!(
+        [20, 21].map(|it| catalogue::is_changed(world[A].base.catalogue.view(), &uid(it)).unwrap()),
+        [true, false]
+    );
+}
+
+#[test]
+fn operators_who_state_the_same_backlog_enact_its_allowance() {
+    let world = World::with_study();
+    for (at, studies, allowed) in
+        [(A, 1_500_000, 8_000), (B, 9, 8_000), (B, 1_500_000, 128_000), (C, 1_500_000, 128_000)]
+    {
+        let (node, studies) = (&world[at], NonZeroU32::new(studies).unwrap());
+        world.while_committing(node.access.policies.allow_backlog(&node.caller(), "clinic", studies)).unwrap();
+        assert_eq!(world[CLINIC].base.budget.usage().unwrap().unwrap().backfill.allowed, allowed);
+        world.executor.advance(DAY_MS);
+    }
+    assert!(world[A].base.documents.proposals().unwrap().is_empty());
+}
