@@ -17,6 +17,8 @@ export type Stamps = Record<string, string | undefined>;
 /** An interruption keeps the last stamps and counts. */
 let state = { stamps: {} as Stamps, alarm: QUIET, hasTicket: false, isInterrupted: false };
 const listeners = new Set<() => void>();
+/** The last request got no answer. */
+let isDown = false;
 let wanted: string[] = [];
 let onWanted = () => {};
 /** For a browser without storage. */
@@ -28,6 +30,7 @@ export function onStream(listener: () => void) {
 }
 
 export const currentStamps = () => state.stamps;
+export const isStreamDown = () => isDown;
 export const useStream = () => useSyncExternalStore(onStream, () => state);
 
 /** Names the topics that end a wait, besides the session and the alarm. */
@@ -55,7 +58,9 @@ export function storeTicket(ticket: string) {
 function publish(answer: Schema['ChangeStamps'] | undefined, hasTicket: boolean) {
   const [before, alarm] = [state.stamps, hasTicket ? answer?.alarm : QUIET];
   state = { stamps: answer?.stamps ?? before, alarm: alarm ?? state.alarm, hasTicket, isInterrupted: !answer || alarm?.findings == null };
-  if (state.stamps.session !== before.session) sessionEvents.dispatchEvent(new Event('stale'));
+  // Without the stream, only the session's own poll locks the page on time.
+  if (state.stamps.session !== before.session || (!answer && !isDown)) sessionEvents.dispatchEvent(new Event('stale'));
+  isDown = !answer;
   listeners.forEach(listener => listener());
 }
 

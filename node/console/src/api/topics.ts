@@ -2,7 +2,7 @@
 import type { Query, QueryClient, QueryKey } from '@tanstack/react-query';
 import { problemOf } from './client';
 import { CASES } from './consultation';
-import { currentStamps, onStream, RETRY_MS, type Stamps, want } from './stream';
+import { currentStamps, isStreamDown, onStream, RETRY_MS, type Stamps, want } from './stream';
 
 /** Each topic, and the prefix of its queries' keys. */
 export const TOPICS = {
@@ -15,11 +15,17 @@ export const TOPICS = {
   'referrals': ['referrals', 'pending'],
 };
 const TRANSIENT = ['console.unreachable', 'console.unexpected', 'request.busy'];
+const FALLBACK_MS = 20_000;
 
 /** A hidden tab shows only its title, and catches up when it is seen again. */
 const shown = () => Object.entries(TOPICS).filter(([topic]) => !document.hidden || topic === 'case-alerts');
 
-const shouldRetry = ({ state: { error } }: Query) => !!error && TRANSIENT.includes(problemOf(error).code);
+/** No stamp repeats a change whose read has failed. A case that is refused stays so, and each attempt is audited. */
+function shouldRetry({ queryKey, state: { error, dataUpdatedAt, errorUpdatedAt } }: Query) {
+  if (error && TRANSIENT.includes(problemOf(error).code)) return true;
+  const isDue = Date.now() - Math.max(dataUpdatedAt, errorUpdatedAt) >= FALLBACK_MS;
+  return isDue && (error ? queryKey[0] !== CASES : isStreamDown());
+}
 
 /** A read that is under way may have missed the change. Cancelling it could starve the page on a busy node. */
 async function readAgain(client: QueryClient, queryKey: QueryKey) {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use tessera_api::safety::{AlarmState, AlarmTicket, SafetyApi};
 use tessera_base::connections::Places;
 use tessera_site::features::accounts::SignedIn;
-use tessera_site::features::consoles::Topic;
+use tessera_site::features::consoles::{Topic, Watch};
 use tokio::time::{Instant, timeout};
 use utoipa::{IntoParams, ToSchema};
 
@@ -61,7 +61,8 @@ struct Snapshot {
     listeners: BTreeMap<&'static str, BoxFuture<'static, ()>>,
     /// The hash of the session's key, or else of a valid ticket.
     browser: Option<[u8; 32]>,
-    session_ends_in: Duration,
+    /// When time alone may change the answer.
+    recheck_in: Duration,
 }
 
 const fn permission_for(topic: Topic) -> Option<Permission> {
@@ -77,7 +78,7 @@ impl Snapshot {
     fn take(backend: &Backend, headers: &HeaderMap, ticket: &str) -> Self {
         let stamps = [SESSION, Topic::Alarm.into()].map(|name| (name.to_owned(), ABSENT.to_owned())).into();
         let answer = ChangeStamps { stamps, alarm: Some(AlarmState { findings: None, emergencies: 0, unanswered: 0 }) };
-        let mut this = Self { answer, listeners: BTreeMap::new(), browser: None, session_ends_in: WAIT };
+        let mut this = Self { answer, listeners: BTreeMap::new(), browser: None, recheck_in: WAIT };
         this.add_alarm(backend, ticket);
         if let Some(session) = backend.authenticator.session(headers) {
             this.browser = Some(blake3::hash(session.key.0.as_bytes()).into());
@@ -89,10 +90,15 @@ impl Snapshot {
         this
     }
 
+    fn listen(&mut self, watch: Watch) {
+        self.recheck_in = self.recheck_in.min(watch.recheck_in.unwrap_or(WAIT));
+        self.listeners.insert(watch.topic.into(), watch.changed.boxed());
+    }
+
     fn add_alarm(&mut self, Backend { node, .. }: &Backend, ticket: &str) {
-        let Some(changed) = node.site.consoles().watch_alarm(ticket) else { return };
+        let Some(watch) = node.site.consoles().watch_alarm(ticket) else { return };
         let name: &'static str = Topic::Alarm.into();
-        self.listeners.insert(name, changed.boxed());
+        self.listen(watch);
         self.browser = Some(blake3::hash(ticket.as_bytes()).into());
         self.answer.alarm = node.operations.alarm_state(AlarmTicket { ticket: ticket.to_owned() }).ok();
         if let Some(AlarmState { findings: Some(findings), emergencies, unanswered }) = &self.answer.alarm {
@@ -105,13 +111,13 @@ impl Snapshot {
         let has_step = users.sign_in.next_step(session).is_some();
         let state = blake3::hash(format!("{}{principal:?}{has_step}", session.key.csrf_token()).as_bytes());
         self.answer.stamps.insert(SESSION.to_owned(), stamp(&state.as_bytes()[..4]));
-        self.session_ends_in = Duration::from_millis(session.remaining_ms);
+        self.recheck_in = self.recheck_in.min(Duration::from_millis(session.remaining_ms));
         let is_granted = |it: Permission| !has_step && it.role_at(&users.accounts, principal).is_some();
         for watch in node.site.consoles().watch(&principal.caller()) {
             if permission_for(watch.topic).is_some_and(is_granted) {
                 let name: &'static str = watch.topic.into();
                 self.answer.stamps.insert(name.to_owned(), stamp(&watch.stamp.to_be_bytes()));
-                self.listeners.insert(name, watch.changed.boxed());
+                self.listen(watch);
             }
         }
     }
@@ -140,7 +146,7 @@ pub async fn await_changes(
     let seen = BTreeMap::from_iter(after.split(',').map(|it| it.split_once('.').unwrap_or((it, ""))));
     let (began, mut place) = (Instant::now(), None);
     loop {
-        let Snapshot { answer, mut listeners, browser, session_ends_in } = Snapshot::take(&backend, &headers, &ticket);
+        let Snapshot { answer, mut listeners, browser, recheck_in } = Snapshot::take(&backend, &headers, &ticket);
         let is_current = seen.iter().all(|(name, stamp)| answer.stamps.get(*name).is_some_and(|it| it == stamp));
         let left = WAIT.saturating_sub(began.elapsed());
         place = browser
@@ -151,6 +157,6 @@ pub async fn await_changes(
         }
         listeners.retain(|name, _| seen.contains_key(*name));
         let changed = select_all(listeners.into_values().chain([pending().boxed()]));
-        _ = timeout(left.min(session_ends_in), changed).await;
+        _ = timeout(left.min(recheck_in), changed).await;
     }
 }

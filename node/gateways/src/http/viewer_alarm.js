@@ -1,6 +1,6 @@
 
 // Announces critical findings and emergencies in a viewer that has a window of its own; the console does so for its frames.
-// It polls with the console's ticket (see alarm.tsx), so it outlasts the console's tab and the session, and names no patient.
+// It polls with the console's ticket (see stream.ts), so it outlasts the console's tab and the session, and names no patient.
 function tesseraAlarm() {
   const [POLL_MS, TIMEOUT_MS] = [5000, 15_000];
   if (window.frameElement) return;
@@ -9,10 +9,12 @@ function tesseraAlarm() {
     emergencies: ['有 # 例急诊待接诊，请立即阅片！', 'Emergencies are waiting for a reader: #.'],
     unanswered: ['有 # 例急诊尚无人接诊，请立即电话联系阅片医院！', 'Emergency requests that nobody has accepted: #.'],
   };
+  const INTERRUPTED = ['本机可能漏收危急值和急诊提醒，请检查网络并重新登录。', 'Critical findings and emergencies may be missing. Check the network, and sign in again.'];
+  let [news, needsTicket, wasValid] = ['', true, false];
   const language = document.documentElement.lang === 'zh' ? 0 : 1;
   const banner = Object.assign(document.createElement('div'), { id: 'tessera-alarm' });
   banner.setAttribute('role', 'alert');
-  banner.style.cssText = `position: fixed; inset: 0 0 auto; z-index: 2147483647; padding: 10px; background: #b3151f; color: #fff;
+  banner.style.cssText = `position: fixed; inset: 0 0 auto; z-index: 2147483647; padding: 10px;
     text-align: center; pointer-events: auto; font: 600 18px/24px sans-serif`;
   const [text, link] = [document.createElement('span'), document.createElement('a')];
   Object.assign(link, { href: '/console/', target: '_blank', textContent: ['打开控制台', 'Open the console'][language] });
@@ -32,25 +34,34 @@ function tesseraAlarm() {
   async function renewTicket() {
     const { session, is_observer } = await call('session');
     if (!is_observer && !session?.launch && session?.permissions.includes('consultations')) localStorage.setItem('tessera.alarm', (await call('alarm/ticket')).ticket);
+    needsTicket = false;
   }
 
+  /** Returns whether the news is current. */
   async function update() {
+    if (needsTicket) await renewTicket().catch(console.debug);
     const ticket = localStorage.getItem('tessera.alarm');
-    const counts = ticket ? await call('alarm', { ticket }) : {};
+    const counts = ticket ? await call('alarm', { ticket }) : { findings: 0 };
     const message = Object.entries(TEXTS).filter(([name]) => counts[name]).map(([name, it]) => it[language].replace('#', counts[name])).join(' ');
-    if (message === text.textContent) return;
-    text.textContent = message;
-    if (message && document.fullscreenElement) await document.exitFullscreen();
+    if (message && message !== news && document.fullscreenElement) document.exitFullscreen().catch(console.debug);
+    news = message;
+    // An earlier user's expired ticket is no loss.
+    if (counts.findings == null) return !wasValid;
+    wasValid = !!ticket;
+    return true;
   }
 
-  // An interruption keeps the last message.
+  // An interruption keeps the last news.
   async function poll() {
-    await update().catch(console.debug);
+    const isCurrent = await update().catch(() => false);
+    const message = isCurrent ? news : `${news} ${INTERRUPTED[language]}`.trim();
+    if (message !== text.textContent) text.textContent = message;
+    Object.assign(banner.style, news ? { background: '#b3151f', color: '#fff' } : { background: '#ffd54a', color: '#000' });
     const parent = document.getElementById('tessera-closed') ?? document.documentElement;
     if (!text.textContent) banner.remove();
     else if (banner.parentElement !== parent) parent.append(banner);
     setTimeout(poll, POLL_MS);
   }
-  renewTicket().catch(console.debug).then(poll);
+  void poll();
 }
 tesseraAlarm();

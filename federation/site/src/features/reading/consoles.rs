@@ -4,6 +4,7 @@
 //! What time alone changes is announced when a console asks, so a node without consoles does no work.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use event_listener::EventListener;
 use strum::VariantArray;
@@ -15,7 +16,9 @@ use crate::{Caller, lock};
 /// Every topic changes this often, for what nothing announces: an expired encounter, or a reader's new qualification.
 const REFRESH_MS: u64 = 5 * 60_000;
 /// A correction or a consent can concern any clinician's patients, whose topics then change at most this often.
-const ACCESS_PAUSE_MS: u64 = 60_000;
+const ACCESS_PAUSE_MS: u64 = 25_000;
+/// While a case can ring, time alone can start an alarm: a finding escalates, or a reserved emergency is released.
+const RINGING_PAUSE_MS: u64 = 4_000;
 const DEADLINE_PAUSE_MS: u64 = 1_000;
 
 #[non_exhaustive]
@@ -25,6 +28,8 @@ pub struct Watch {
     pub stamp: u32,
     /// Completes once the stamp differs.
     pub changed: EventListener,
+    /// Watch again after this long, because a change may be due that is announced only then.
+    pub recheck_in: Option<Duration>,
 }
 
 pub struct Consoles {
@@ -39,6 +44,7 @@ impl Consoles {
         // A document that cannot be loaded must not stop the alarms.
         let is_reader = standards.roster(&caller.site).is_ok_and(|it| it.value.expert(&caller.user).is_some());
         let (now, today, access) = (runtime.monotonic(), standards.today().ok(), writer.changes.current().access);
+        let may_ring = !self.worklists.book.ringing().is_empty();
         store.wakeups.with(caller, |watcher| {
             let is_fresh = watcher.refreshed.is_some_and(|(at, day)| now.since(at) < REFRESH_MS && day == today);
             if !is_fresh || watcher.is_reader != is_reader {
@@ -49,18 +55,24 @@ impl Consoles {
                 watcher.advance(Topic::OF_ORDERS, 1);
                 watcher.access = Some((now, access));
             }
+            let paused_ms = watcher.access.map_or(0, |(at, _)| ACCESS_PAUSE_MS.saturating_sub(now.since(at)));
             let watch = |&topic: &Topic| {
                 let (stamp, changed) = watcher.watch(topic);
-                Watch { topic, stamp, changed }
+                let recheck_ms = match topic {
+                    Topic::Alarm if may_ring => Some(RINGING_PAUSE_MS),
+                    Topic::Patients | Topic::Prompts if paused_ms > 0 => Some(paused_ms),
+                    _ => None,
+                };
+                Watch { topic, stamp, changed, recheck_in: recheck_ms.map(Duration::from_millis) }
             };
             Topic::VARIANTS.iter().map(watch).collect()
         })
     }
 
-    /// Completes when the counts of a ticket's alarm may have changed. `None` if the ticket is not valid.
-    pub fn watch_alarm(&self, ticket: &str) -> Option<EventListener> {
+    /// The alarm of a ticket's holder. `None` if the ticket is not valid.
+    pub fn watch_alarm(&self, ticket: &str) -> Option<Watch> {
         let holder = self.worklists.present_holder(ticket).ok()??;
-        self.watch(&holder).into_iter().find(|it| it.topic == Topic::Alarm).map(|it| it.changed)
+        self.watch(&holder).into_iter().find(|it| it.topic == Topic::Alarm)
     }
 
     fn announce_deadlines(&self) {

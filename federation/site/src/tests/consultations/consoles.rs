@@ -13,6 +13,22 @@ fn woken(watches: Vec<Watch>) -> Vec<Topic> {
     watches.into_iter().filter_map(|it| futures::FutureExt::now_or_never(it.changed).map(|()| it.topic)).collect()
 }
 
+fn recheck_s(alliance: &Alliance, topic: Topic) -> Option<u64> {
+    watch(alliance, CLINIC, "doctor").iter().find(|it| it.topic == topic)?.recheck_in.map(|it| it.as_secs())
+}
+
+#[test]
+fn a_correction_reaches_todays_patients_within_half_a_minute() {
+    let alliance = Alliance::new();
+    let waiting = watch(&alliance, CLINIC, "doctor");
+    alliance[CLINIC].consoles().worklists.writer.changes.local_change();
+    alliance.executor.advance(20_000);
+    assert_eq!(recheck_s(&alliance, Topic::Patients), Some(5));
+    alliance.executor.advance(5_000);
+    watch(&alliance, CLINIC, "doctor");
+    assert_eq!(woken(waiting), Topic::OF_ORDERS);
+}
+
 #[test]
 fn a_case_wakes_only_its_parties() {
     let alliance = Alliance::new();
@@ -26,10 +42,12 @@ fn a_case_wakes_only_its_parties() {
     let (watches, expected) = (all(), [ringing.clone(), ringing, Vec::new()]);
     alliance.act("chest", &id, Step::Critical { code: String::new(), text: "气胸".into() }).unwrap();
     assert_eq!(watches.map(woken), expected);
+    assert_eq!(recheck_s(&alliance, Topic::Alarm), Some(4), "it escalates without a write");
 
     let (watches, finding) = (all(), alliance.seen_by("doctor", &id).state.critical[0].id);
     alliance.act("doctor", &id, Step::Acknowledge { finding, note: String::new() }).unwrap();
     assert_eq!(watches.map(woken), expected, "the alarm must end too");
+    assert_eq!(recheck_s(&alliance, Topic::Alarm), None);
 }
 
 #[test]

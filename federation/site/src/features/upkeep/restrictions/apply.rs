@@ -10,6 +10,7 @@ use crate::catalogue::{self, declared::Presence};
 use crate::retry::{Round, retry_on_error};
 use crate::store::journal::UNAPPLIED;
 use crate::store::journal::wire::{Entry, Kind, Record};
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Prefix, Table, tables};
 
 tables! {
@@ -59,6 +60,7 @@ impl Restrictions {
         let results = Vec::from_iter(entries.iter().map(|entry| self.store.write_each([entry], apply)));
         let applied: Result<()> = results.into_iter().collect();
         self.changes.local_change();
+        self.store.wakeups.announce(Audience::Everybody, &[Topic::Recalls, Topic::Referrals]);
         self.store.journal.replayed.notify(usize::MAX);
         applied.inspect_err(|error| tracing::error!(%error, "failed to replay a restriction; will retry"))
     }

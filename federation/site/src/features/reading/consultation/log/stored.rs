@@ -37,6 +37,7 @@ impl CaseBook {
         self.store.delete_owned(&mut batch, id)?;
         self.store.submit(batch)?;
         self.publish(&case, false);
+        case.announce(&self.store.wakeups, case.state.due);
         Ok(true)
     }
 
