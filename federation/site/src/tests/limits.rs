@@ -28,13 +28,17 @@ fn no_proposal_replaces_another_and_protocol_4_gives_each_site_its_own_room() {
     let world = World::with_shared_node();
     let documents = &world[A].base.documents;
     let propose = |site, text: &str| error_code(world.while_committing(documents.propose(subject(site), 0, text, "")));
-    for text in 0..8 {
+    for text in 0..7 {
         assert!(documents.propose(subject("township"), 0, &text.to_string(), "").now_or_never().is_none());
     }
     assert_eq!(propose("village", "a"), REFUSED, "the others are in the outbox");
     world.commit_times(2);
     assert_eq!(propose("village", "a"), REFUSED);
+    let own = Subject { scope: Scope::Site(site_id("village")), ..subject("village") };
+    assert_eq!(error_code(world.while_committing(documents.propose(own.clone(), 0, "a", ""))), None);
+    assert_eq!((documents.newest(&own).unwrap(), documents.proposals().unwrap().len()), (1, 7));
     (3..=4).for_each(|version| world.activate_protocol(version));
+    assert_eq!(propose("township", "7"), None);
     assert_eq!(["village", "hospital-a", "township"].map(|site| propose(site, "a")), [None, None, REFUSED]);
 
     let open = documents.proposals().unwrap();
@@ -95,6 +99,14 @@ fn a_patient_keeps_every_prompt_and_every_open_alert_is_listed() {
     }
     assert_eq!(book.of_patient(&[patient(1)]).unwrap().len(), 257);
     assert_eq!(ok(recognition.alerts.open(&caller)).len(), 1_001);
+}
+
+#[test]
+fn no_former_identifier_is_forgotten() {
+    let world = World::new();
+    let identities = &world[A].disclosure.holder.validity.identities;
+    (2..42).for_each(|former| identities.add_former(&patient(1), &patient(former)).unwrap());
+    assert_eq!(identities.former_identifiers(&patient(1)).unwrap().len(), 40);
 }
 
 #[test]

@@ -130,6 +130,18 @@ fn a_withdrawn_report_is_told_once_and_is_not_served_again() {
 }
 
 #[test]
+fn a_recall_is_recorded_however_many_the_copy_has() {
+    let scene = fetched();
+    let other =
+        |it: u128| (tessera_federation::DisclosureId::from_bytes(it.to_be_bytes()), (Cause::Restricted, Vec::new()));
+    let (copy, earlier) = (scene.copy(B).id, std::collections::BTreeMap::from_iter((0..4_096).map(other)));
+    crate::features::validity::COPY_RECALLS.write(&scene[B].base.store, &copy, &earlier).map(drop).unwrap();
+    ok(scene[A].reports.withdraw(&scene[A].caller(), EXAMINED, REPORT, "wrong"));
+    scene.recall();
+    assert_eq!(scene[B].disclosure.origins.recalls(&copy).unwrap().len(), 4_097);
+}
+
+#[test]
 fn older_copies_and_credentials_stay_open_until_the_facts_show_them_wrong() {
     let mut scene = fetched();
     let request =

@@ -17,9 +17,6 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::patients::{IdentityError, PatientInput, compete};
 use crate::{Caller, Result, SiteError};
 
-/// Retired IDs of one patient that follow the patient's changes.
-const RETIRED_MAX: usize = 64;
-
 /// A patient of this hospital, with values as DICOM has them. It is part of a stored order.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PatientRecord {
@@ -97,7 +94,7 @@ impl IdentityFeed {
     fn retired(&self, local: &Identifier) -> Result<Vec<Identifier>> {
         let crosswalk = self.input.identities.rows.crosswalk_around(local)?;
         let is_merged = |other: &&Identifier| other.issuer() == local.issuer() && crosswalk.states(other, local);
-        Ok(crosswalk.locals_of(local).filter(is_merged).take(RETIRED_MAX).cloned().collect())
+        Ok(crosswalk.locals_of(local).filter(is_merged).cloned().collect())
     }
 
     /// Gives a patient these documents, which are written as `KIND:NUMBER`. It is durable when this returns.

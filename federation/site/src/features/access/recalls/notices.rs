@@ -24,7 +24,7 @@ use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, message};
 
-/// Recalled disclosures of one copy, and users of one notice.
+/// Users of one notice, and recalled disclosures of one copy. One that this node has signed for is always recorded.
 const OF_STUDY_MAX: usize = 4_096;
 
 tables! {
@@ -139,11 +139,12 @@ impl MessageHandler for RecallNotices {
         // Recalls that are repeated after a restore may come out of order, and must not reopen the copy to anybody.
         let would_reopen =
             !recall.only_for.is_empty() && recalled.get(&recall.disclosure).is_some_and(|it| it.1.is_empty());
-        if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && recalled.len() < OF_STUDY_MAX {
+        let receipt = SIGNED_RECEIPTS.get(&self.store, &(recall.disclosure, false))?;
+        let has_room = recalled.len() < OF_STUDY_MAX || receipt.is_some() || recalled.contains_key(&recall.disclosure);
+        if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && has_room {
             recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
             COPY_RECALLS.put(&self.store, &mut batch, &copy, &recalled);
         }
-        let receipt = SIGNED_RECEIPTS.get(&self.store, &(recall.disclosure, false))?;
         // A restore may have taken both the copy and the receipt of a study that doctors have seen.
         let was_received = is_here
             || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);

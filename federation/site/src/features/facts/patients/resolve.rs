@@ -1,10 +1,8 @@
 //! Resolves a study to its identifiers, from the catalogue and the crosswalk.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-use event_listener::EventListener;
 use tessera_policy::{Crosswalk, Demographics, Identifier, Resolution, StudyDate, Uid, UnlinkedReason};
 
 use super::conflicts::{IDENTIFIERS_MAX, Statement};
@@ -17,8 +15,6 @@ use crate::{Result, SiteConfig, lock};
 
 /// Studies of one patient ID that are looked at.
 const STUDIES_MAX: usize = 10_000;
-/// Former identifiers that are kept for one patient ID.
-const FORMER_MAX: usize = 32;
 
 tables! {
     /// Patient ID: the identifiers that it was once registered or linked under.
@@ -51,22 +47,13 @@ impl Identities {
         changes: Arc<AccessChanges>,
     ) -> Result<Self> {
         let issuers = Arc::new(Issuers::of(config)?);
-        let rows = Rows::load(store.clone(), issuers.clone())?;
+        let rows = Rows::load(store.clone(), issuers.clone(), catalogue.feed.clone(), changes.clone())?;
         Ok(Self { catalogue, store, changes, issuers, rows, updating_former: Mutex::default() })
     }
 
     /// Whether the crosswalk has any row.
     pub fn has_rows(&self) -> Result<bool> {
         Ok(!CROSSWALK.is_empty(&self.store)?)
-    }
-
-    /// Grows whenever crosswalk rows are removed.
-    pub(crate) fn row_removals(&self) -> u64 {
-        self.rows.removals.0.load(Ordering::SeqCst)
-    }
-
-    pub(crate) fn on_row_removal(&self) -> EventListener {
-        self.rows.removals.1.listen()
     }
 
     /// Under which identifiers a study belongs.
@@ -227,7 +214,6 @@ impl Identities {
             return Ok(());
         }
         all.insert(0, former.clone());
-        all.truncate(FORMER_MAX);
         FORMER_IDENTIFIERS.write(&self.store, local, &all).map(drop)
     }
 }
