@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use event_listener::Event;
+use event_listener::{Event, EventListener};
 use serde::{Deserialize, Serialize};
 use strum::IntoEnumIterator;
 use tessera_policy::Identifier;
@@ -35,7 +35,7 @@ pub(crate) enum Change {
     Study(String),
     /// What examination a study is, or what it was ordered for.
     Assessed(String),
-    /// A crosswalk row with this identifier was corrected or removed.
+    /// A crosswalk row with this identifier was corrected or removed. As a reminder, any change of the patient.
     Patient(Identifier),
 }
 
@@ -47,8 +47,16 @@ pub(crate) enum Follower {
     Referrals,
     PeerReviews,
     DeidentifiedCopies,
-    /// Runs only with an SMS gateway and begins with a scan, so entries wait for it only after its first read.
     PatientTexts,
+    Orders,
+    Alerts,
+}
+
+impl Follower {
+    /// Whether it runs only on some nodes. It begins with a scan, so entries wait for it only after its first read.
+    pub const fn is_optional(self) -> bool {
+        matches!(self, Self::PatientTexts | Self::Orders | Self::Alerts)
+    }
 }
 
 impl Change {
@@ -117,7 +125,7 @@ impl Feed {
             let first = self.engine.scan(CATALOGUE, FEED, Some(FEED_END), 1)?.pop();
             let last = self.engine.scan_back(CATALOGUE, FEED, Some(FEED_END), 1)?.pop();
             state.stored = first.map_or(0, |it| number_of(&it.0))..last.map_or(0, |it| number_of(&it.0) + 1);
-            let followers = Follower::iter().filter(|it| *it != Follower::PatientTexts);
+            let followers = Follower::iter().filter(|it| !it.is_optional());
             state.cursors = followers.map(|it| (it, Cursor::default())).collect();
         }
         Ok(state)
@@ -163,6 +171,22 @@ impl Feed {
             cursor.extra.extend(changes);
         }
         self.grew.notify(usize::MAX);
+    }
+
+    /// Announces a change of patients' rows, links or orders. It needs no entry: these followers begin with a scan.
+    pub fn remind_of_patients(&self, patients: &[Identifier]) {
+        for follower in [Follower::Orders, Follower::Alerts, Follower::Referrals] {
+            self.remind(follower, patients.iter().cloned().map(Change::Patient));
+        }
+    }
+
+    /// Stops keeping entries for an optional follower, until its next read.
+    pub fn leave(&self, follower: Follower) {
+        lock(&self.state).cursors.remove(&follower);
+    }
+
+    pub fn on_growth(&self) -> EventListener {
+        self.grew.listen()
     }
 
     /// The follower's next changes, which are open until they are handled.

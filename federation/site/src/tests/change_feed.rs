@@ -64,7 +64,7 @@ fn followers_go_on_with_a_full_disk() {
     world[A].base.catalogue.touch("1.7");
     world[A].host.disk.set_full(true);
     world[A].base.catalogue.touch("1.8");
-    for follower in Follower::iter().filter(|it| *it != Follower::PatientTexts) {
+    for follower in Follower::iter().filter(|it| !it.is_optional()) {
         assert_eq!(read(&world[A], follower, &[]), ["1.7", "1.8"]);
     }
     assert_eq!(stored(&world[A]), 0);

@@ -128,7 +128,11 @@ impl World {
 
     /// Every node runs its workers, and they have done their first rounds.
     pub fn with_workers() -> Self {
-        let world = Self { has_workers: true, ..Self::new() };
+        Self::new().start_workers()
+    }
+
+    pub fn start_workers(self) -> Self {
+        let world = Self { has_workers: true, ..self };
         world.nodes.iter().for_each(|node| node.start());
         world.commit();
         world

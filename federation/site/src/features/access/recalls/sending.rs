@@ -1,6 +1,6 @@
 //! Checks the holder's disclosures, and recalls those whose grounds have failed.
 //!
-//! A changed study is checked at once. All are swept at startup, after a change of rules, and daily for expired watches.
+//! A changed study is checked at once. All are swept at startup and after a change of rules. Expired watches end daily.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,8 +48,8 @@ pub struct Recalls {
     pub(crate) audit: Arc<Audit>,
     /// When this process started. The operator's rule file changes only with a restart.
     pub(crate) started_ms: u64,
-    /// The day, restore and rules of the last sweep.
-    pub(crate) swept: std::sync::Mutex<Vec<u8>>,
+    /// The day of the last sweep, and its restore and rules.
+    pub(crate) swept: std::sync::Mutex<(u64, Vec<u8>)>,
 }
 
 impl Recalls {
@@ -73,20 +73,23 @@ impl Recalls {
         }
     }
 
-    /// Every watched study, if something that applies to all of them has changed since the last call.
+    /// Every watched study, if something that applies to all of them has changed since the last call. Otherwise, once
+    /// a day, those with an expired watch.
     pub(crate) fn due_sweep(&self) -> Result<Vec<Change>> {
         let Holder { validity, store, clock, .. } = &*self.holder;
-        let mut basis = encode(&(clock.lower_bound().0 / DAY_MS, store.restored()));
+        let (now_ms, mut basis) = (clock.lower_bound().0, encode(&store.restored()));
         for site in validity.config.site_ids() {
             let versions = validity.policy.in_force(&site).ok().map(|it| it.versions.clone());
             basis.extend(encode(&(versions, &*validity.classifier.rules(site.as_str())?)));
         }
-        if *crate::lock(&self.swept) == basis {
-            return Ok(Vec::new());
-        }
-        let studies = self.watched_studies()?;
+        let (day, before) = crate::lock(&self.swept).clone();
+        let studies = match before == basis {
+            true if day == now_ms / DAY_MS => return Ok(Vec::new()),
+            true => self.holder.watched.studies_before(now_ms.saturating_sub(WATCHED_MS))?,
+            false => self.watched_studies()?,
+        };
         if OLDER_DISCLOSURES_WATCHED.contains(store, &())? {
-            *crate::lock(&self.swept) = basis;
+            *crate::lock(&self.swept) = (now_ms / DAY_MS, basis);
         }
         Ok(studies.into_iter().map(Change::Study).collect())
     }

@@ -20,7 +20,7 @@ use crate::catalogue::copies::{Authorisation, CopyId, CopyRecord};
 use crate::features::emergencies::Cases;
 use crate::features::encounter_book::{EncounterBook, EncounterId};
 use crate::features::policy::Policy;
-use crate::features::provenance::{COPY_ORIGINS, COPY_SIBLINGS, Cause, EvictedCopy, Fetcher, Fetchers, Position};
+use crate::features::provenance::{COPY_SIBLINGS, Cause, EvictedCopy, Fetcher, Fetchers, Position};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock};
 
@@ -128,7 +128,7 @@ impl CopyOrigins {
         {
             origin.identifiers = identifiers.to_vec();
         }
-        COPY_ORIGINS.put(&self.store, &mut batch, copy, &origin);
+        self.fetchers.put(&mut batch, copy, &origin);
         if let Some(limit) = limit {
             let fetcher = Fetcher { site: caller.site.clone(), is_first };
             let mut viewers = self.viewers(copy, &fetcher)?;
@@ -150,7 +150,9 @@ impl CopyOrigins {
         let (_listing, mut origin) = (lock(&self.listing), self.fetchers.get(copy)?);
         if origin.identifiers.is_empty() {
             origin.identifiers = identifiers.to_vec();
-            COPY_ORIGINS.write(&self.store, copy, &origin)?;
+            let mut batch = Batch::new();
+            self.fetchers.put(&mut batch, copy, &origin);
+            self.store.submit(batch)?;
         }
         Ok(())
     }

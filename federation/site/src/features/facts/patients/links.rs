@@ -275,6 +275,7 @@ impl Links {
         if drafts.is_empty() {
             return self.store.submit(batch).map(|_| result);
         }
+        self.identities.catalogue.feed.remind_of_patients(&[local.clone(), other.clone()]);
         PENDING_UNLINKS.put(&self.store, &mut batch, &pair(local, other), &pair(local, other));
         self.commands.enqueue(drafts, batch).map(|_| result)
     }

@@ -1,16 +1,15 @@
 //! The stored crosswalk. Rows stay encrypted on disk, where an index leads to the few around one identifier.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use event_listener::Event;
 use serde::Serialize;
 use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defect, Identifier};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
-use crate::catalogue::feed;
+use crate::catalogue::feed::{self, Feed, Follower};
+use crate::ledger::AccessChanges;
 use crate::store::journal::wire::Kind;
 use crate::store::{Entry, NameHash, Store, tables};
 use crate::{Result, lock};
@@ -113,14 +112,16 @@ pub(crate) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
     editing: Mutex<()>,
-    /// Counts the edits that removed a row, and announces them.
-    pub removals: (AtomicU64, Event),
+    feed: Arc<Feed>,
+    changes: Arc<AccessChanges>,
 }
 
 /// Changes to the stored rows, which take effect together. Only one edit exists at a time.
 pub(crate) struct RowEdit<'a> {
     rows: &'a Rows,
     batch: Batch,
+    /// The identifiers in the changed rows.
+    changed: Vec<Identifier>,
     has_removal: bool,
     _exclusive: MutexGuard<'a, ()>,
 }
@@ -131,7 +132,12 @@ fn confirmation_name(row: &CrosswalkRow) -> Vec<u8> {
 
 impl Rows {
     /// Builds the index after an upgrade or a change of the configured issuers. No identity is decided without it.
-    pub fn load(store: Arc<Store>, issuers: Arc<Issuers>) -> Result<Self> {
+    pub fn load(
+        store: Arc<Store>,
+        issuers: Arc<Issuers>,
+        feed: Arc<Feed>,
+        changes: Arc<AccessChanges>,
+    ) -> Result<Self> {
         let (index, basis) =
             (CROSSWALK_INDEX.index(&store), format!("{INDEX_VERSION}/{}", issuers.typed_fingerprint()));
         let add = |batch: &mut Batch, record: NameHash, statements: Vec<Vec<String>>| -> Result<()> {
@@ -145,7 +151,7 @@ impl Rows {
             tracing::info!("indexing the crosswalk; this happens once");
             while index.build_page(&CROSSWALK, &basis, add)? {}
         }
-        Ok(Self { store, issuers, editing: Mutex::default(), removals: Default::default() })
+        Ok(Self { store, issuers, editing: Mutex::default(), feed, changes })
     }
 
     /// Parses a row, and marks it as confirmed if an operator has confirmed its identifier for this patient.
@@ -212,7 +218,13 @@ impl Rows {
 
     /// Starts an edit. Read the rows that it changes only after this.
     pub fn edit(&self) -> RowEdit<'_> {
-        RowEdit { rows: self, batch: Batch::new(), has_removal: false, _exclusive: lock(&self.editing) }
+        RowEdit {
+            rows: self,
+            batch: Batch::new(),
+            changed: Vec::new(),
+            has_removal: false,
+            _exclusive: lock(&self.editing),
+        }
     }
 }
 
@@ -247,6 +259,7 @@ impl RowEdit<'_> {
                     false => CROSSWALK_INDEX.index(store).add(&mut self.batch, &term, record),
                 }
             }
+            self.changed.extend([row.parsed.local().clone(), row.parsed.identifier().clone()]);
             self.has_removal |= statements.is_empty();
         }
     }
@@ -259,9 +272,12 @@ impl RowEdit<'_> {
     pub fn submit(self) -> Result<Ticket> {
         let ticket = self.rows.store.submit(self.batch)?;
         if self.has_removal {
-            let (count, event) = &self.rows.removals;
-            count.fetch_add(1, Ordering::SeqCst);
-            event.notify(usize::MAX);
+            // A follower that was quicker than this may have used a cached answer.
+            self.rows.changes.local_change();
+            self.rows.feed.remind(Follower::Identity, self.changed.iter().cloned().map(feed::Change::Patient));
+        }
+        if !self.changed.is_empty() {
+            self.rows.feed.remind_of_patients(&self.changed);
         }
         Ok(ticket)
     }

@@ -7,16 +7,26 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_federation::DisclosureId;
 use tessera_policy::{Identifier, Purpose};
+use tessera_storage::engine::{Batch, View};
 
-use crate::catalogue::copies::{Authorisation, CopyId};
-use crate::store::{Store, tables};
+use crate::catalogue::copies::{self, Authorisation, CopyId};
+use crate::features::patients::patient_term;
+use crate::store::{Ordered, Store, tables};
 use crate::{Result, SiteConfig};
+
+static BY_PATIENT: Ordered<Origin> =
+    Ordered { name: "patient", terms: |it| it.identifiers.iter().map(patient_term).collect(), position: |_| 0 };
 
 tables! {
     /// Working copy: the patient and the sites that it was fetched for.
-    pub(crate) COPY_ORIGINS: Table<CopyId, Origin> {
-        number: Prefix::CopyOrigins, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+    COPY_ORIGINS: Table<CopyId, Origin> {
+        number: Prefix::CopyOrigins, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [BY_PATIENT],
         owner: Copy, restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+    }
+    /// Working copy: its ID, so that it can be found by its patient.
+    COPY_IDS: Table<CopyId, CopyId> {
+        number: 395, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [],
+        owner: Copy, restore: Backup, correction: Impersonal, deletion: With(|copy: &EvictedCopy| [&copy.0]),
     }
     /// Working copy: its disclosures to sites that fetched it after another site of this node.
     pub(crate) COPY_SIBLINGS: Table<CopyId, BTreeMap<DisclosureId, SiteId>> {
@@ -65,6 +75,31 @@ pub(crate) struct Fetchers {
 impl Fetchers {
     pub fn get(&self, copy: &CopyId) -> Result<Origin> {
         Ok(COPY_ORIGINS.get(&self.store, copy)?.unwrap_or_default())
+    }
+
+    pub fn put(&self, batch: &mut Batch, copy: &CopyId, origin: &Origin) {
+        COPY_ORIGINS.put(&self.store, batch, copy, origin);
+        COPY_IDS.put(&self.store, batch, copy, copy);
+    }
+
+    /// Stores the IDs of an earlier release's copies. On a full disk, they wait for the next start.
+    pub fn add_missing_ids(&self, catalogue: &dyn View) -> Result<()> {
+        for copy in copies::all(catalogue)? {
+            if !COPY_IDS.contains(&self.store, &copy.id)? && self.store.engine().check_room().is_ok() {
+                COPY_IDS.write(&self.store, &copy.id, &copy.id)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The copies that may be these patients'. Compare their [`Self::identifiers`].
+    pub fn copies_under<'a>(&self, patients: impl Iterator<Item = &'a Identifier>) -> Result<Vec<CopyId>> {
+        let mut ids = Vec::new();
+        for origin in COPY_ORIGINS.ordered(&self.store, &BY_PATIENT, patients.map(patient_term).collect(), None)? {
+            // A copy's origin and its ID have the same name.
+            ids.extend(COPY_IDS.by_name_hash(&self.store, origin?.0.tiebreak())?);
+        }
+        Ok(ids)
     }
 
     /// Any other disclosure was to the first site, so an entry must stay until the copy is evicted.

@@ -6,6 +6,6 @@ mod ground;
 mod wire;
 
 pub use error::{BlockingDenial, DisclosureError};
-pub(crate) use fetchers::{COPY_ORIGINS, COPY_SIBLINGS, EvictedCopy, Fetcher, Fetchers};
+pub(crate) use fetchers::{COPY_SIBLINGS, EvictedCopy, Fetcher, Fetchers};
 pub use ground::{Derived, Ground, Permission};
 pub use wire::{Cause, Label, Position, Recall};

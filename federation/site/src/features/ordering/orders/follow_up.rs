@@ -10,6 +10,7 @@ use tessera_federation::RecognitionId;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
 use super::OrderError;
+use super::book::List;
 use super::service::is_open;
 use super::{Order, Orders, Step};
 use crate::catalogue::StudyGuard;
@@ -79,9 +80,7 @@ fn priors(order: &Order, studies: &[HistoryEntry], own: bool) -> Vec<(String, St
 impl OrderFollowUp {
     /// The undecided prompts for the caller's own open orders, newest first.
     pub async fn pending_prompts(&self, caller: &Caller) -> Result<Vec<Prompt>> {
-        let user = caller.user.to_lowercase();
-        let is_own = |it: &Order| it.site == caller.site && it.details.clinician.to_lowercase() == user;
-        let orders = self.orders.book.all(|it| it.prompt.is_some() && is_open(it) && is_own(it));
+        let orders = self.orders.book.listed(&List::of_clinician(caller), |it| it.prompt.is_some() && is_open(it));
         let mut prompts: Vec<Prompt> = Vec::new();
         for order in &orders {
             for id in self.orders.book.prompts(order)? {
@@ -237,7 +236,7 @@ impl OrderFollowUp {
         loop {
             let (changed, now) = (book.on_change(), book.now());
             let (mut due, later): (Vec<_>, Vec<_>) =
-                book.all(|it| it.step == step && is_open(it)).into_iter().partition(|it| it.due <= now);
+                book.listed(&List::at(step), |_| true).into_iter().partition(|it| it.due <= now);
             due.sort_by_key(|it| (it.details.priority != "STAT", it.due));
             due.truncate(if step == Step::Check { CHECKS_MAX } else { PREFETCHES_MAX });
             let mut is_paused = due.is_empty();

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use tessera_consensus::UnixMillis;
 use tessera_policy::{Demographics, Identifier};
 
+use super::book::List;
 use super::service::is_open;
 use super::{OrderFollowUp, OrderState, Orders};
 use crate::catalogue::{copies, summary};
@@ -82,7 +83,10 @@ impl OrderFollowUp {
         if unnamed.is_empty() {
             return Ok(());
         }
-        let mut all = copies::all(working.catalogue.view())?;
+        let mut all = Vec::new();
+        for id in working.origins.fetchers.copies_under(unnamed.keys())? {
+            all.extend(copies::copy(working.catalogue.view(), &id)?);
+        }
         all.sort_by(|one, other| other.study.description.study_date.cmp(&one.study.description.study_date));
         for copy in all {
             for row in
@@ -99,11 +103,10 @@ impl OrderFollowUp {
 
     fn contacts(&self, caller: &Caller) -> Result<Vec<Contact>> {
         let (settings, today) = (self.orders.standards.settings()?, self.orders.standards.today()?);
-        let user = caller.user.to_lowercase();
-        let orders = self.orders.book.all(|it| {
+        let orders = self.orders.book.listed(&List::of_clinician(caller), |it| {
             let stands = !it.is_tombstone() && it.state != OrderState::Cancelled;
             let is_of_today = settings.value.day_at(it.placed.0) >= today;
-            stands && is_of_today && it.site == caller.site && it.details.clinician.to_lowercase() == user
+            stands && is_of_today
         });
         let ordered = orders.iter().map(|it| (it.placed, it.patient.clone(), Some(it.details.procedure_text.clone())));
         let seen = self.orders.encounters.of_clinician(caller).into_iter().map(|it| (it.opened, it.patient, None));

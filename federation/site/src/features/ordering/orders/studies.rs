@@ -1,9 +1,7 @@
 //! Matches this archive's studies with the orders that they fulfil and with the reports about them.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::future;
 use tessera_clinical::Day;
 use tessera_consensus::SiteId;
 use tessera_policy::Identifier;
@@ -15,13 +13,9 @@ use super::{Order, OrderError, OrderState, Orders};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, summary};
 use crate::features::identity::PatientRecord;
-use crate::retry::{ROUND_PAUSE, retry_on_error};
 
 /// How much later than a report says its study may be dated, since some systems give the time of the order.
 pub(super) const LATER_DAYS_MAX: i32 = 7;
-const EXPIRY_CHECK: Duration = Duration::from_secs(3600);
-/// A sweep is followed by a pause this many times as long.
-const PAUSE_FACTOR: u64 = 20;
 
 /// What a report says about its study. It is stored while the report waits for that study.
 #[derive(Clone, serde::Serialize, serde::Deserialize)]
@@ -180,7 +174,7 @@ impl Orders {
         Ok(reasons.join("\n"))
     }
 
-    fn close_if_performed(&self, order: &Order, reported: Option<&StudyRecord>) -> Result<()> {
+    pub(super) fn close_if_performed(&self, order: &Order, reported: Option<&StudyRecord>) -> Result<()> {
         let aliases = self.input.aliases(&order.patient)?;
         let others = self.book.of_patient(&aliases);
         let mut studies = self.studies_of(&order.site, &aliases)?;
@@ -190,31 +184,6 @@ impl Orders {
             self.book.update(order.id, |it| *it = self.closed(it.clone(), OrderState::Performed))?;
         }
         Ok(())
-    }
-
-    fn sweep(&self) -> Result<()> {
-        for order in self.book.all(is_open) {
-            retry_on_error(self.review_grounds(&order), "the grounds of an order")?;
-            retry_on_error(self.match_unnumbered(&order), "the closing of an order")?;
-            retry_on_error(self.close_if_performed(&order, None), "the closing of an order")?;
-        }
-        self.book.delete_expired()
-    }
-
-    /// Closes the orders whose studies have arrived, restarts those that lost a link, and deletes the expired ones.
-    pub async fn run_closing(self: Arc<Self>) -> Result<()> {
-        loop {
-            let changed = future::select_all([
-                self.catalogue.on_study_opened(),
-                self.book.on_change(),
-                self.input.identities.on_row_removal(),
-            ]);
-            let (this, began) = (self.clone(), self.runtime.monotonic());
-            retry_on_error(self.runtime.offload(move || this.sweep()).await, "the expiry of orders")?;
-            let pause = Duration::from_millis(self.runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
-            self.runtime.sleep(pause.max(ROUND_PAUSE)).await;
-            self.runtime.timeout(EXPIRY_CHECK, changed).await;
-        }
     }
 }
 

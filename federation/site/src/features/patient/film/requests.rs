@@ -6,14 +6,20 @@ use super::desk::checked_note;
 use super::{Desk, FilmError, Link, Links, Portal, Visit};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::Concerning;
-use crate::store::{OwnStudy, tables};
+use crate::store::{Ordered, OwnStudy, tables};
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteError, lock, message};
+
+static UNANSWERED: Ordered<ReadingRequest> = Ordered {
+    name: "unanswered",
+    terms: |it| Vec::from_iter(it.answer.is_none().then(Vec::new)),
+    position: |it| it.requested_ms,
+};
 
 tables! {
     /// Study UID: its patient's newest request for an expert's reading, for a year or while it waits.
     READING_REQUESTS: Table<str, ReadingRequest> {
-        number: Prefix::ReadingRequests, scope: Node, key: By(text), format: Frozen, indexes: [],
+        number: Prefix::ReadingRequests, scope: Node, key: By(text), format: Frozen, indexes: [UNANSWERED],
         owner: Study, restore: Backup, correction: Checked, deletion: With(|study: &OwnStudy| [&*study.0]),
     }
 }
@@ -62,12 +68,12 @@ impl Links {
 
     fn waiting_for(&self, caller: &Caller) -> Result<Vec<(ReadingRequest, StudyRecord)>> {
         let mut waiting = Vec::new();
-        for request in READING_REQUESTS.select(&self.store, |it| it.answer.is_none())? {
+        for found in READING_REQUESTS.ordered(&self.store, &UNANSWERED, vec![Vec::new()], None)? {
+            let (_, request) = found?;
             if let Some(film) = self.awaiting(&request)?.filter(|it| caller.may_see(it.site.as_str())) {
                 waiting.extend(self.study(&film.subject)?.map(|study| (request, study)));
             }
         }
-        waiting.sort_by_key(|(request, _)| request.requested_ms);
         Ok(waiting)
     }
 

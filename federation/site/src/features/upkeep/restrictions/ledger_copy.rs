@@ -47,11 +47,11 @@ impl Restrictions {
     }
 
     pub(super) fn publish(&self) -> Result<Round> {
-        let (entries, mut batch) =
-            (UNPUBLISHED.scan(&self.store).take(PAGE).collect::<Result<Vec<_>>>()?, Batch::new());
-        if entries.is_empty() || !self.can_publish()? {
+        if UNPUBLISHED.is_empty(&self.store)? || !self.can_publish()? {
             return Ok(Round::Done);
         }
+        let (entries, mut batch) =
+            (UNPUBLISHED.scan(&self.store).take(PAGE).collect::<Result<Vec<_>>>()?, Batch::new());
         entries.iter().for_each(|entry| UNPUBLISHED.delete(&self.store, &mut batch, &entry.id()));
         let draft = |piece| {
             let id: [u8; 16] = self.runtime.random();

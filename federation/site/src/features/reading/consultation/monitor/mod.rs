@@ -54,7 +54,7 @@ impl Monitor {
 
     /// Checks the open cases and the held studies, and returns whether there are any.
     pub(crate) async fn check_all(&self) -> Result<bool> {
-        let open = Vec::from_iter(self.book.active().into_iter().filter(|it| it.state.is_open));
+        let open = self.book.open_cases();
         for case in &open {
             retry_on_error(self.decline_without_account(&case.id()), "a consultation's account check")?;
             let following = self.runtime.timeout(LOOKUP_WAIT, self.follow_outside_priors(case)).await;

@@ -1,7 +1,5 @@
 //! Keeps an ended referral closed across a restore, and deletes one after its retention period.
 
-use std::sync::atomic::Ordering;
-
 use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::Batch;
@@ -76,7 +74,7 @@ impl Referrals {
         };
         store.delete_owned(&mut batch, &referral)?;
         store.submit(batch)?;
-        self.revision.fetch_add(1, Ordering::SeqCst);
+        self.recount(Some(&referral), None);
         Ok(true)
     }
 }

@@ -31,7 +31,7 @@ use crate::features::assessment::Standards;
 use crate::features::audit::Action;
 use crate::features::messages::Failure;
 use crate::ports::Runtime;
-use crate::store::{Cursor, Page, Paging, tables};
+use crate::store::{Cursor, Ordered, Page, Paging, tables};
 use crate::{Caller, Result, message};
 
 pub use lost::Sent;
@@ -40,11 +40,21 @@ pub use steps::{NewEnclosure, NewReferral, Step};
 
 const LISTED_MAX: usize = 200;
 
+/// Lists the referrals by the sites that they wait for.
+static PENDING: Ordered<Referral> = Ordered {
+    name: "pending",
+    terms: |it| {
+        let sides = Side::BOTH.into_iter().filter(|side| it.needs_attention(*side));
+        sides.map(|side| it.site(side).as_str().into()).collect()
+    },
+    position: |_| 0,
+};
+
 tables! {
     /// Referral: its letter, and what both hospitals have added.
     REFERRALS: Table<ConsultationId, Referral> {
         number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
-        indexes: [watch::BY_STUDY],
+        indexes: [watch::BY_STUDY, watch::BY_PATIENT, watch::SHARING, PENDING],
         owner: Referral, restore: Recovered("The other node returns it, and the journal keeps an ended one closed"),
         correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
     }
@@ -69,6 +79,10 @@ pub struct Referrals {
     revision: AtomicU64,
     /// The revision and the day of the figures that the regulators were last sent.
     reported: Mutex<Option<(u64, u64)>>,
+    /// The counts of all stored referrals, once they have been read. They change only under `updating`.
+    totals: Mutex<Option<figures::Totals>>,
+    /// The monotonic time at which all recent referrals were last checked.
+    swept: Mutex<Option<UnixMillis>>,
     /// The monotonic times of the recent prefetches.
     prefetched: Mutex<BTreeMap<watch::Job, UnixMillis>>,
 }
@@ -100,6 +114,8 @@ impl Referrals {
             changed: event_listener::Event::new(),
             revision: AtomicU64::new(0),
             reported: Mutex::default(),
+            totals: Mutex::default(),
+            swept: Mutex::default(),
             prefetched: Mutex::default(),
         })
     }
@@ -136,8 +152,8 @@ impl Referrals {
 
     /// How many referrals wait for the caller's site. It may block.
     pub fn pending(&self, caller: &Caller) -> Result<usize> {
-        let is_pending = |it: &&Referral| side_for(caller, it).is_some_and(|side| it.needs_attention(side));
-        Ok(self.recent(caller)?.iter().filter(is_pending).count())
+        let sites = Vec::from_iter(is_doctor(caller.role).then(|| caller.site.as_str().into()));
+        REFERRALS.ordered(&self.cases.store, &PENDING, sites, None)?.map(|it| it.map(|_| 1)).sum()
     }
 
     /// The recent referrals, or all of those whose patient matches a text; the most pressing first. Also whether there

@@ -124,6 +124,15 @@ impl Referral {
         }
     }
 
+    /// When neither side [is sharing](Self::is_sharing) any more, in Unix milliseconds.
+    pub(super) fn shared_until_ms(&self) -> u64 {
+        match self.newest(State::Completed).filter(|_| self.enclosure(Side::Receiver).is_some()) {
+            Some(result) => result.at.0.saturating_add(RESULT_OPEN_MS),
+            None if self.is_open() => self.letter().at.0.saturating_add(OPEN_MS),
+            None => 0,
+        }
+    }
+
     /// The other party's studies that a site's doctors may see.
     pub fn shared_with(&self, site: &SiteId, now: UnixMillis) -> &[Study] {
         match self.side_of(site).map(Side::other) {

@@ -11,11 +11,13 @@ use tessera_federation::ConsultationId;
 use tessera_policy::{Identifier, Uid};
 use tessera_storage::engine::Batch;
 
+use super::watch::BY_PATIENT;
 use super::wire::{Enclosure, Entry, Event, Kind, Letter, Listing, Patient, Referral};
-use super::{Referrals, Side, is_doctor};
+use super::{REFERRALS, Referrals, Side, is_doctor};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::wire::{Agreement, Study};
 use crate::features::consultation::{ConsultationError, checked, invalid, required};
+use crate::features::patients::patient_term;
 use crate::text::wording;
 use crate::{Caller, Result, lock, message};
 
@@ -232,15 +234,24 @@ impl Referrals {
         self.set_listing(&mut referral, Side::Sender, listing);
         let ticket = {
             let _updating = lock(&self.updating);
-            let key = |it: &Letter| (it.to.clone(), it.enclosure.patient.id.clone(), it.wanted.clone());
-            if self.recent(caller)?.iter().any(|it| it.is_open() && key(it.letter()) == key(&letter)) {
-                return Err(invalid("to", "the same referral to this hospital is already open"));
-            }
+            self.refuse_duplicate(&letter)?;
             let (mut batch, detail) = (Batch::new(), message!("sent referral {}", letter.id));
             cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), &detail)?;
             self.commit(batch, &referral)?
         };
         cases.audit.durable(ticket).await.map(|()| referral)
+    }
+
+    fn refuse_duplicate(&self, new: &Letter) -> Result<()> {
+        let key = |it: &Letter| (it.to.clone(), it.enclosure.patient.id.clone(), it.wanted.clone());
+        let terms = vec![patient_term(&new.enclosure.patient.id)];
+        for found in REFERRALS.ordered(&self.cases.store, &BY_PATIENT, terms, None)? {
+            let (_, it) = found?;
+            if it.is_open() && it.side_of(&new.by.site).is_some() && key(it.letter()) == key(new) {
+                return Err(invalid("to", "the same referral to this hospital is already open"));
+            }
+        }
+        Ok(())
     }
 
     fn event_of(&self, caller: &Caller, referral: &Referral, step: Step) -> Result<Event> {

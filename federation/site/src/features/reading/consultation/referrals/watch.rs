@@ -1,9 +1,11 @@
 //! Passes corrections on to the other hospital, and fetches its studies before a doctor needs them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_clinical::consultation::{Title, Urgency};
+use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::{Role, Uid};
 use tessera_storage::engine::Batch;
@@ -17,15 +19,18 @@ use crate::features::consultation::cases::grounds::assertion;
 use crate::features::consultation::wire::Person;
 use crate::features::consultation::{Cases, MINUTE_MS};
 use crate::features::disclosure::CaseRefusal;
+use crate::features::patients::patient_term;
 use crate::features::prefetch::Prefetch;
 use crate::retry::{retry_on_error, run_checks};
-use crate::store::Ordered;
+use crate::store::{Cursor, Ordered};
 use crate::{Caller, Result, lock};
 
 /// A study that the queue has given up is asked for again after this long.
 const PREFETCH_RETRY_MS: u64 = 10 * MINUTE_MS;
 /// The queue goes on by itself, so a long transfer holds up no other referral.
 const PREFETCH_WAIT: Duration = Duration::from_millis(100);
+/// How often a referral that shares no study is checked, unless its patient or its studies change.
+const SWEEP_MS: u64 = 360 * MINUTE_MS;
 
 /// One version of one study, for one user.
 pub(super) type Job = (ConsultationId, Option<CopyId>, String);
@@ -38,6 +43,18 @@ pub(super) static BY_STUDY: Ordered<Referral> = Ordered {
     },
     position: |_| 0,
 };
+
+pub(super) static BY_PATIENT: Ordered<Referral> = Ordered {
+    name: "patient",
+    terms: |it| {
+        let patients = Side::BOTH.into_iter().filter_map(|side| it.enclosure(side)).map(|it| &it.patient);
+        patients.flat_map(|it| it.numbers.iter().chain([&it.id])).map(patient_term).collect()
+    },
+    position: |_| 0,
+};
+
+pub(super) static SHARING: Ordered<Referral> =
+    Ordered { name: "sharing", terms: |_| vec![Vec::new()], position: Referral::shared_until_ms };
 
 impl Referral {
     /// Who sent it, or who last gave an appointment.
@@ -69,6 +86,14 @@ fn present_listing(cases: &Cases, referral: &Referral, side: Side) -> Result<Lis
     Ok(listing)
 }
 
+/// The referrals of a changed study or patient. It may block.
+fn affected_by(cases: &Cases, change: &Change) -> Result<BTreeSet<ConsultationId>> {
+    let patient = cases.holder.validity.identities.affected_by(change)?;
+    let of_patient = REFERRALS.ordered(&cases.store, &BY_PATIENT, patient.iter().map(patient_term).collect(), None)?;
+    let of_study = REFERRALS.ordered(&cases.store, &BY_STUDY, Vec::from_iter(change.study().map(Vec::from)), None)?;
+    of_patient.chain(of_study).map(|it| Ok(it?.1.id())).collect()
+}
+
 impl Referrals {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         let cases = &self.cases;
@@ -77,13 +102,12 @@ impl Referrals {
             false => vec![self.changed.listen(), cases.writer.changes.on_change()],
         };
         let studies = cases.catalogue.feed.follow(Follower::Referrals, &*self.runtime, |it| self.check_study(it));
-        futures::future::try_join(studies, run_checks(&*self.runtime, wake, || self.check_all())).await.map(drop)
+        futures::future::try_join(studies, run_checks(&*self.runtime, wake, || self.check_due())).await.map(drop)
     }
 
     pub(crate) async fn check_study(&self, change: Change) -> Result<()> {
-        let Change::Study(uid) = change else { return Ok(()) };
-        for found in REFERRALS.ordered(&self.cases.store, &BY_STUDY, vec![uid.into()], None)? {
-            let id = found?.1.id();
+        let cases = self.cases.clone();
+        for id in self.runtime.offload(move || affected_by(&cases, &change)).await? {
             if RECENT_REFERRALS.contains(&self.cases.store, &id)? {
                 self.revalidate(&id).await?;
             }
@@ -91,9 +115,29 @@ impl Referrals {
         Ok(())
     }
 
+    /// Consents and access rules apply only to the referrals that share studies.
+    async fn check_due(self: &Arc<Self>) -> Result<bool> {
+        let (now, swept) = (self.runtime.monotonic(), *lock(&self.swept));
+        // While records may still return after a restore, a check skips the older referrals.
+        let is_settled = !self.cases.messages.may_return(UnixMillis(0));
+        if !is_settled || swept.is_none_or(|at| now.since(at) >= SWEEP_MS) {
+            return self.check_all().await.inspect(|_| *lock(&self.swept) = is_settled.then_some(now));
+        }
+        self.check_each(self.sharing_ids()?).await
+    }
+
+    fn sharing_ids(&self) -> Result<Vec<ConsultationId>> {
+        let now = Cursor::new(self.clock.lower_bound().min(self.clock.now()).0, 0);
+        REFERRALS.ordered(&self.cases.store, &SHARING, vec![Vec::new()], Some(now))?.map(|it| Ok(it?.1.id())).collect()
+    }
+
     /// Returns whether there is anything to watch.
     pub(crate) async fn check_all(self: &Arc<Self>) -> Result<bool> {
-        let (ids, now) = (self.recent_ids()?, self.runtime.monotonic());
+        self.check_each(self.recent_ids()?).await
+    }
+
+    async fn check_each(self: &Arc<Self>, ids: Vec<ConsultationId>) -> Result<bool> {
+        let now = self.runtime.monotonic();
         lock(&self.prefetched).retain(|_, at| now.since(*at) < PREFETCH_RETRY_MS);
         for id in &ids {
             retry_on_error(self.revalidate(id).await, "referrals")?;
@@ -141,7 +185,7 @@ impl Referrals {
             let has_lost = before.studies.iter().any(|had| listing.studies.iter().all(|it| it.uid != had.uid));
             listing.warnings += u32::from(has_lost || (listing.is_in_doubt && !before.is_in_doubt));
             let _updating = lock(&self.updating);
-            // A change in the meantime has woken the worker again.
+            // A change in the meantime has made the referral due again.
             if listing != *referral.listing(side) && self.cases.book.referral(id)?.as_ref() == Some(&referral) {
                 self.set_listing(&mut referral, side, listing);
                 self.commit(Batch::new(), &referral)?;

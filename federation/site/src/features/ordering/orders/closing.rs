@@ -1,0 +1,62 @@
+//! Reviews a patient's open orders whenever that patient's studies, crosswalk rows or orders change.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future;
+
+use super::service::is_open;
+use super::{Order, Orders};
+use crate::Result;
+use crate::catalogue::feed::{Change, Follower};
+use crate::retry::retry_on_error;
+
+const EXPIRY_CHECK: Duration = Duration::from_secs(3600);
+/// The feed does not name the patient whom a study has left, so all open orders are reviewed now and then.
+const EXPIRY_CHECKS_PER_SWEEP: usize = 6;
+
+impl Orders {
+    /// Closes the orders whose studies have arrived, restarts those that lost a link, and deletes the expired ones.
+    pub async fn run_closing(self: Arc<Self>) -> Result<()> {
+        let following = self.catalogue.feed.follow(Follower::Orders, &*self.runtime, |change| {
+            let this = self.clone();
+            self.runtime.offload(move || this.review_patient(&change))
+        });
+        // In this order, so that the feed keeps every change that comes too late for the first sweep.
+        future::try_join(following, self.run_sweeps()).await.map(drop)
+    }
+
+    async fn run_sweeps(self: &Arc<Self>) -> Result<()> {
+        loop {
+            let this = self.clone();
+            self.runtime.offload(move || this.sweep()).await?;
+            for _ in 0..EXPIRY_CHECKS_PER_SWEEP {
+                let this = self.clone();
+                retry_on_error(self.runtime.offload(move || this.book.delete_expired()).await, "the expiry of orders")?;
+                self.runtime.sleep(EXPIRY_CHECK).await;
+            }
+        }
+    }
+
+    /// The feed retries the orders that fail.
+    fn sweep(&self) -> Result<()> {
+        for order in self.book.all(is_open) {
+            let retry = |_: &_| self.catalogue.feed.remind(Follower::Orders, [Change::Patient(order.patient.clone())]);
+            retry_on_error(self.review_order(&order).inspect_err(retry), "the closing of an order")?;
+        }
+        Ok(())
+    }
+
+    fn review_patient(&self, change: &Change) -> Result<()> {
+        let mut result = Ok(());
+        for order in self.book.of_patient(&self.input.identities.affected_by(change)?).iter().filter(|it| is_open(it)) {
+            result = result.and(self.review_order(order));
+        }
+        result
+    }
+
+    /// A step that fails holds up no other.
+    fn review_order(&self, order: &Order) -> Result<()> {
+        self.review_grounds(order).and(self.match_unnumbered(order)).and(self.close_if_performed(order, None))
+    }
+}

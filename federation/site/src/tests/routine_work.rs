@@ -1,0 +1,256 @@
+//! Routine events, polls and idle time cost the same after a short and a long history. Hospital A examines the patients,
+//! and hospital B treats them.
+
+use std::sync::Arc;
+
+use tessera_policy::{Purpose, Role};
+use tessera_storage::engine::Batch;
+
+use super::consultations::referrals::letter;
+use super::consultations::{report, scan};
+use super::harness::{A, B, EXAMINED, HOUR_MS, Node, SECOND_MS, World, identifier, ok, ready};
+use crate::catalogue::Description;
+use crate::features::consultation::Submission;
+use crate::features::consultation::referrals::Step;
+use crate::features::disclosure::FetchStudy;
+use crate::features::encounters::OpenEncounter;
+use crate::features::identity::PatientRecord;
+use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
+use crate::features::recognition::{AlertKind, Choice};
+use crate::ports::Priority;
+use crate::store::VAULT;
+use crate::{Caller, DAY_MS};
+
+/// The number of the patient of the measured events.
+const NEW: u32 = 900;
+const MINUTE_MS: u64 = 60 * SECOND_MS;
+
+fn typed(number: u32) -> String {
+    format!("hospital:TRIAL/P{number}")
+}
+
+fn uid(number: u32) -> String {
+    format!("1.7.{number}")
+}
+
+fn image(number: u32) -> Description {
+    let (patient_id, accession) = (format!("P{number}"), format!("A{number}"));
+    Description {
+        patient_id,
+        accession,
+        patient_name: "王芳".into(),
+        sex: "F".into(),
+        ..scan(&uid(number), 1, "胸部CT平扫")
+    }
+}
+
+fn row(number: u32) -> String {
+    format!("TRIAL,P{number},resident,11010519491231002X")
+}
+
+fn doctor(node: &Node, number: u32) -> Caller {
+    node.signed_in(&format!("doctor{number}"), Role::Physician)
+}
+
+fn visit(node: &Node, number: u32) {
+    let request = OpenEncounter { patient: typed(number), ..Default::default() };
+    ok(node.access.encounters.open(&doctor(node, number), request));
+}
+
+fn order(node: &Node, number: u32) {
+    let patient = PatientRecord { issuer: "TRIAL".into(), patient_id: format!("P{number}"), ..Default::default() };
+    let (accession, clinician) = (format!("A{number}"), doctor(node, number).user);
+    let details =
+        OrderDetails { patient, accession, clinician, procedure_text: "胸部CT平扫".into(), ..Default::default() };
+    let (change, study_uid, sent) = (OrderChange::New, String::new(), String::new());
+    ok(node.orders.apply(&node.caller(), &[OrderRequest { change, details, study_uid, sent, prefetch_max: 0 }]));
+}
+
+fn consent(world: &World, number: u32) {
+    world.grant(A, &identifier(&typed(number)));
+}
+
+/// Hospital B fetches a study and accepts it.
+fn accept(world: &World, patient: String, study: String) {
+    let (node, caller) = (&world[B], world[B].physician());
+    let prompt = ok(node.recognition.checks.check(&caller, &patient, "CT-CHEST")).prompt.expect("a prompt");
+    let lock = ready(node.base.catalogue.lock_study(&study));
+    let request = FetchStudy { patient, study, purpose: Purpose::Treatment, holder: None };
+    ok(node.disclosure.retrieval.fetch_with(&caller, &request, Priority::Reader, Arc::new(drop), &lock));
+    drop(lock);
+    let choice = Choice { is_acceptance: true, ..Choice::default() };
+    ok(node.recognition.decisions.decide(&caller, &prompt.id.to_string(), choice));
+}
+
+fn refer_and_cancel(node: &Node, number: u32) {
+    let (mut new, caller) = (letter("hospital-b", &[]), doctor(node, number));
+    new.enclosure.patient = typed(number);
+    let id = ok(node.exchange.referrals.refer(&caller, new)).id().to_string();
+    ok(node.exchange.referrals.act(&caller, &id, Step::Cancel { reason: "好转".into() }, None));
+}
+
+fn sign(world: &World, case: &str, expert: &Caller) {
+    let submission = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
+    assert!(ok(world[B].exchange.consultations.submit(expert, case, submission)).0);
+}
+
+fn see_referrals(world: &World) {
+    let (referrals, caller) = (&world[B].exchange.referrals, world[B].physician());
+    for it in referrals.recent(&caller).unwrap() {
+        ok(referrals.act(&caller, &it.id().to_string(), Step::Seen, None));
+    }
+}
+
+fn clear(node: &Node, tables: &[&str]) {
+    let (store, mut batch) = (&node.base.store, Batch::new());
+    for (key, _) in store.engine().scan_prefix(VAULT, &[], usize::MAX).unwrap() {
+        if tables.contains(&store.table_of(&key).unwrap().schema().name) {
+            batch.delete(VAULT, key);
+        }
+    }
+    store.submit(batch).unwrap();
+}
+
+fn pass(world: &World, ms: u64) {
+    for _ in 0..ms / (20 * SECOND_MS) {
+        world.executor.advance(20 * SECOND_MS);
+        world.commit_instantly();
+    }
+}
+
+fn start(world: World) -> World {
+    let world = world.start_workers();
+    [A, B].map(|at| &world[at]).iter().for_each(|it| it.feeds.start(&it.supervisor, it.transfer_queue.clone()));
+    pass(&world, 5 * MINUTE_MS);
+    world
+}
+
+/// The rows that hospitals A and B read for each event, with all that their workers do about it.
+fn costs(patients: u32) -> Vec<(&'static str, usize)> {
+    let world = World::with_assessed_study();
+    let (open_case, expert) = world.assigned_case(EXAMINED, &[]);
+    (100..100 + patients).for_each(|number| world[A].store_quiet(image(number)));
+    (0..2).for_each(|_| world.publish(A));
+    for number in 100..100 + patients {
+        visit(&world[B], number);
+        order(&world[B], number);
+        consent(&world, number);
+        accept(&world, typed(number), uid(number));
+        refer_and_cancel(&world[A], number);
+        sign(&world, &world.fetched_case(&uid(number), &[], &expert), &expert);
+        world.settle_cases();
+    }
+    see_referrals(&world);
+    // The harness's transfers put no disclosure in the ledger, so their receipts would wait.
+    clear(&world[B], &["PENDING_RECEIPTS"]);
+    let world = start(world);
+    let (a, b, caller) = (&world[A], &world[B], doctor(&world[B], NEW));
+    let events: [(&str, &dyn Fn()); 16] = [
+        ("an idle hour", &|| pass(&world, HOUR_MS)),
+        ("ledger entries", &|| world.commit_filler(10)),
+        ("a visit", &|| visit(b, NEW)),
+        ("an order", &|| order(b, NEW)),
+        ("a study", &|| a.store_quiet(image(NEW))),
+        ("an ordered study", &|| {
+            b.store_quiet(Description { study: uid(NEW + 1), study_description: "头颅CT平扫".into(), ..image(NEW) })
+        }),
+        ("a crosswalk row", &|| drop(a.load_rows(&[&row(NEW)]))),
+        ("an unlink", &|| drop(a.remove_rows(&[&row(NEW)]))),
+        ("a consent", &|| consent(&world, NEW)),
+        ("an acceptance", &|| accept(&world, typed(NEW), uid(NEW))),
+        ("a referral", &|| refer_and_cancel(a, NEW)),
+        ("a report", &|| sign(&world, &open_case, &expert)),
+        ("today's patients", &|| assert_eq!(ok(b.feeds.follow_up.todays_patients(&caller)).0.len(), 1)),
+        ("pending prompts", &|| assert!(ok(b.feeds.follow_up.pending_prompts(&caller)).is_empty())),
+        ("pending referrals", &|| assert_eq!(b.exchange.referrals.pending(&caller).unwrap(), 1)),
+        ("open alerts", &|| assert!(ok(b.recognition.alerts.open(&caller)).is_empty())),
+    ];
+    let reads = || a.host.disk.reads() + b.host.disk.reads();
+    Vec::from(events.map(|(name, event)| {
+        let before = reads();
+        event();
+        pass(&world, 2 * MINUTE_MS);
+        (name, reads() - before)
+    }))
+}
+
+#[test]
+fn routine_work_does_not_grow_with_the_history() {
+    const SIZES: [u32; 2] = [4, 24];
+    let [short, long] = SIZES.map(costs);
+    // A scan reads at least one row for each further patient.
+    let has_scan = short.iter().zip(&long).any(|(short, long)| long.1 >= short.1 + (SIZES[1] - SIZES[0]) as usize);
+    assert!(!has_scan, "\n{short:?}\n{long:?}");
+}
+
+/// Hospital B has accepted hospital A's study of patient 100, whom it knows as patient 200.
+fn accepted_through_rows() -> World {
+    let world = World::with_study();
+    world[A].store_quiet(image(100));
+    // The record is then under the patient ID, and only a link leads to it.
+    world.publish(A);
+    world[A].load_rows(&[&row(100)]);
+    (0..2).for_each(|_| world.publish(A));
+    world[B].load_rows(&[&row(200)]);
+    consent(&world, 100);
+    world.commit_times(2);
+    accept(&world, typed(200), uid(100));
+    world
+}
+
+#[test]
+fn a_correction_at_either_hospital_reaches_the_acceptance() {
+    let corrections: [fn(&World); 3] = [
+        |world| drop(world[A].remove_rows(&[&row(100)])),
+        |world| drop(world[B].remove_rows(&[&row(200)])),
+        |world| drop(world[B].load_rows(&["TRIAL,P200,resident,110101199003070003"])),
+    ];
+    for (number, correct) in corrections.into_iter().enumerate() {
+        let world = start(accepted_through_rows());
+        let open = || ok(world[B].recognition.alerts.open(&world[B].caller()));
+        assert!(open().is_empty());
+        correct(&world);
+        pass(&world, MINUTE_MS);
+        assert!(open().iter().flat_map(|it| &it.alerts).any(|it| it.kind == AlertKind::Unlinked), "{number}");
+    }
+}
+
+#[test]
+fn an_order_closes_at_once_whether_it_or_its_study_or_their_merge_comes_last() {
+    let world = start(World::with_study());
+    let node = &world[A];
+    let steps: [(&dyn Fn(), usize); 7] = [
+        (&|| order(node, 100), 1),
+        (&|| node.store_quiet(image(100)), 0),
+        (&|| node.store_quiet(image(101)), 0),
+        (&|| order(node, 101), 0),
+        (&|| order(node, 102), 1),
+        (&|| node.store_quiet(Description { patient_id: "P103".into(), ..image(102) }), 1),
+        (&|| drop(node.load_rows(&["TRIAL,P102,hospital,TRIAL/P103"])), 0),
+    ];
+    for (number, (step, open)) in steps.into_iter().enumerate() {
+        step();
+        world.commit();
+        assert_eq!(node.orders.open_count(), open, "{number}");
+    }
+}
+
+#[test]
+fn a_new_day_revisits_only_the_expired_disclosures() {
+    let world = accepted_through_rows();
+    for (days, due) in [(0, 1), (1, 0), (364, 0), (2, 1), (0, 0)] {
+        world.executor.advance(days * DAY_MS);
+        world.commit();
+        assert_eq!(world[A].exchange.recalls.due_sweep().unwrap().len(), due, "after {days} more days");
+    }
+}
+
+#[test]
+fn an_earlier_releases_copy_is_found_by_its_patient() {
+    let (mut world, patient) = (accepted_through_rows(), [identifier(&typed(200))]);
+    let found = |node: &Node| node.disclosure.copies.origins.fetchers.copies_under(patient.iter()).unwrap().len();
+    clear(&world[B], &["COPY_IDS", "ORDERED_ENTRIES", "BUILT_INDEXES"]);
+    assert_eq!(found(&world[B]), 0);
+    world.restart(B);
+    assert_eq!(found(&world[B]), 1);
+}
