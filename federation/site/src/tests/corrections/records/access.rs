@@ -157,7 +157,7 @@ fn an_evicted_copy_takes_the_records_of_every_site_along() {
     let (mut scene, mut batch) = (Scene::of(World::with_shared_node()), Batch::new());
     drop(sample.run(&mut scene));
     let count = || sample.records(&scene).keys().filter(|(name, _)| name.starts_with("COPY_")).count();
-    assert_eq!(count(), 5, "the origin, the keys, the sibling and each site's grounds");
+    assert_eq!(count(), 6, "the ID, the origin, the keys, the sibling and each site's grounds");
     scene[A].base.store.delete_owned(&mut batch, &EvictedCopy(scene.copy(A).id)).unwrap();
     scene[A].base.store.submit(batch).unwrap();
     assert_eq!(count(), 0);
