@@ -60,11 +60,10 @@ impl Base {
         let (store, ports) = (setup.store.clone(), setup.ports.clone());
         store.open_journal(&ports.runtime)?;
         catalogue.journal.get_or_init(|| store.clone());
-        let clock =
-            Arc::new(Clock { state: setup.clock.clone(), runtime: ports.runtime.clone(), store: store.clone() });
+        let (peers, runtime) = (ports.peers.clone(), ports.runtime.clone());
+        let clock = Arc::new(Clock { state: setup.clock.clone(), runtime: runtime.clone(), store: store.clone() });
         let ledger = Arc::new(Ledger::new(setup.replica.clone(), setup.node, setup.role, setup.domain.clone()));
         let changes = Arc::new(AccessChanges::new(ledger.clone(), ports.transfers.clone()));
-        let (peers, runtime) = (ports.peers.clone(), ports.runtime.clone());
         let pruned = Arc::new(PrunedEntries { ledger: ledger.clone(), peers, runtime });
         let commands = Arc::new(Commands::open(setup.outbox.clone(), store.clone(), ledger.clone())?);
         let documents =

@@ -84,7 +84,7 @@ impl Target {
 impl Registrar {
     /// Registers a quiet study. If something else must happen first, the study stays open for a later round.
     ///
-    /// `turn` is set when the backlog has reached the study, and says which pool pays. Until then an old one is deferred.
+    /// `turn` is set once the backlog reaches the study, and says which pool pays. Until then it may be deferred.
     pub(super) async fn register(&self, study: StudyRecord, turn: Option<Priority>) -> Result<()> {
         let uid = &study.description.study;
         if study.fetched_from.is_some() {

@@ -16,7 +16,7 @@ pub const RECENT_DAYS: i32 = 7;
 /// One poll in so many covers those days, at least every five minutes. The others begin yesterday.
 const WIDE_EVERY_POLLS: u64 = 15;
 const WIDE_EVERY_MS_MAX: u64 = 300_000;
-/// One poll in five minutes also lists a few earlier days, in rotation back to the 91st, for what the PACS commits late.
+/// One poll in five minutes also lists a few earlier days, in rotation back to the 91st, for late arrivals.
 const LATE_DAYS: i32 = 3;
 const LATE_TURNS: u64 = 28;
 /// Listing the studies without a date takes most queries, so it is repeated rarely.
