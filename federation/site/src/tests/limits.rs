@@ -28,17 +28,19 @@ fn no_proposal_replaces_another_and_protocol_4_gives_each_site_its_own_room() {
     let world = World::with_shared_node();
     let documents = &world[A].base.documents;
     let propose = |site, text: &str| error_code(world.while_committing(documents.propose(subject(site), 0, text, "")));
-    for text in 0..7 {
+    for text in 0..8 {
         assert!(documents.propose(subject("township"), 0, &text.to_string(), "").now_or_never().is_none());
     }
     assert_eq!(propose("village", "a"), REFUSED, "the others are in the outbox");
     world.commit_times(2);
     assert_eq!(propose("village", "a"), REFUSED);
     let own = Subject { scope: Scope::Site(site_id("village")), ..subject("village") };
+    assert_eq!(error_code(world.while_committing(documents.propose(own.clone(), 0, "a", ""))), REFUSED);
+    world.while_committing(documents.withdraw(&documents.proposals().unwrap()[0])).unwrap();
     assert_eq!(error_code(world.while_committing(documents.propose(own.clone(), 0, "a", ""))), None);
     assert_eq!((documents.newest(&own).unwrap(), documents.proposals().unwrap().len()), (1, 7));
     (3..=4).for_each(|version| world.activate_protocol(version));
-    assert_eq!(propose("township", "7"), None);
+    assert_eq!(propose("township", "8"), None);
     assert_eq!(["village", "hospital-a", "township"].map(|site| propose(site, "a")), [None, None, REFUSED]);
 
     let open = documents.proposals().unwrap();

@@ -204,8 +204,8 @@ impl Documents {
     fn require_room(&self, scope: &v2::Scope) -> Result<()> {
         let (state, node, is_by_scope) = (self.ledger.state(), self.ledger.node(), self.ledger.has_protocol_4()?);
         let competes = |other: &v2::Scope| !matches!(other, v2::Scope::Site(_)) && (!is_by_scope || other == scope);
-        // Before protocol 4, a site's own rules take a place in passing. The last one stays free for them.
-        let mut count = 1 + usize::from(!is_by_scope && competes(scope));
+        // Before protocol 4, even a site's own rules take a place in passing.
+        let mut count = 1;
         let queued = self.commands.outbox().untold(URGENT_COMMANDS_MAX as usize)?;
         for (_, _, public) in queued.iter().filter(|it| it.1 == v2::DOCUMENT) {
             let part = DocumentPart::from_bytes(public)?;
