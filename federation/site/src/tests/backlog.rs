@@ -90,6 +90,11 @@ fn a_check_is_unknown_while_a_valid_study_may_wait() {
     world.publish(A);
     assert_eq!(registered(&world[A], 20..23), [21], "the rest of the live pool is for new studies");
     assert_eq!((state_at_b(&world, 20), told(&world)), (CheckState::Unknown, vec![Some(days_ago(19))]));
+    let knows_newest = |number: u32| {
+        let (node, patient) = (&world[B], patient(number).reveal_command_form());
+        ok(node.recognition.checks.check_parts(&node.caller(), &patient, "CT-CHEST"))[0].newest.is_known()
+    };
+    assert_eq!([20, 21].map(knows_newest), [false, true]);
     admit(&world[A], 20);
     world.executor.advance(60_000);
     world.publish(A);

@@ -29,6 +29,8 @@ const DOCUMENT_TYPE: u8 = 17;
 const PROGRESS_EVERY_MS: u64 = 60_000;
 /// For this long, a site may still be listed after it has left the federation.
 const CACHED_MS: u64 = 60_000;
+/// Before protocol 4, a statement replaces the oldest of eight open proposals, and a new proposal can overtake it.
+const PLACES_NEEDED: usize = 2;
 const SITES_NAMED: usize = 3;
 
 /// A site that is still registering its earlier studies.
@@ -162,7 +164,7 @@ impl Completeness {
             coverage != Coverage::All && coverage < before && state.progress_due_ms.get(site) > Some(&now_ms);
         if is_early
             || !self.ledger.has_protocol_2()?
-            || !documents::has_room(self.ledger.state(), &node, &subject.scope, 1)?
+            || !documents::has_room(self.ledger.state(), &node, &subject.scope, PLACES_NEEDED)?
         {
             return Ok(true);
         }

@@ -265,6 +265,21 @@ fn a_reader_learns_no_identifier_of_a_patient_without_a_history() {
 }
 
 #[test]
+fn during_a_backlog_an_empty_history_is_unknown_and_names_no_identifier() {
+    use crate::catalogue::backlog::{Coverage, Listed};
+
+    let alliance = Alliance::with_history(4);
+    let site = alliance[A].caller().site.as_str().to_owned();
+    alliance[A].base.catalogue.set_listed(&Listed { device: "PACS".into(), site, coverage: Coverage::Dated }).unwrap();
+    alliance.publish(A);
+    alliance[CLINIC].store_quiet(Description { patient_id: "2".into(), ..scan("1.4.8", 1, "胸部CT平扫") });
+    let id = alliance.request(new_case("1.4.8", Service::Hosted)).unwrap();
+    alliance.find_priors();
+    assert!(alliance.seen_by("resident", &id).state.priors.identifier().is_none());
+    assert!(matches!(ok(alliance[B].priors.history(&alliance.user("resident").1, &id)), CaseHistory::Unknown));
+}
+
+#[test]
 fn a_wrong_crosswalk_row_takes_its_priors_and_its_history_with_it() {
     let alliance = Alliance::with_history(4);
     let rows = ["TRIAL,1,resident,000000198001010013", "TRIAL,7,resident,000000198001010013"];

@@ -4,7 +4,9 @@ use tessera_api::Result;
 use tessera_api::consultation::{CasePriors, Consultation};
 use tessera_api::priors::{CaseHistory, PriorApi};
 use tessera_site::Caller;
+use tessera_site::features::completeness;
 use tessera_site::features::consultation::{Case, priors};
+use tessera_site::text::English;
 
 use crate::operations::Operations;
 
@@ -36,7 +38,11 @@ impl PriorApi for Operations {
                 (shown.known, shown.studies, shown.missing) = (true, history.studies, history.missing);
                 shown.coded_missing = history.coded_missing;
             }
-            other => shown.known = matches!(other, priors::CaseHistory::Empty),
+            other => {
+                shown.known = matches!(other, priors::CaseHistory::Empty);
+                shown.coded_missing.extend(completeness::notice(&incomplete));
+                shown.missing = shown.coded_missing.clone().english();
+            }
         }
         Ok(shown)
     }

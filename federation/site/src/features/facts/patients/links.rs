@@ -275,9 +275,10 @@ impl Links {
         if drafts.is_empty() {
             return self.store.submit(batch).map(|_| result);
         }
-        self.identities.catalogue.feed.remind_of_patients(&[local.clone(), other.clone()]);
         PENDING_UNLINKS.put(&self.store, &mut batch, &pair(local, other), &pair(local, other));
-        self.commands.enqueue(drafts, batch).map(|_| result)
+        self.commands.enqueue(drafts, batch)?;
+        self.identities.catalogue.feed.remind_of_patients(&[local.clone(), other.clone()]);
+        Ok(result)
     }
 
     /// Rows that state the link again may have been loaded while its removal was pending.

@@ -30,7 +30,7 @@ impl NewestStudy {
         self.study.as_ref().filter(|it| it.date > Some(day))
     }
 
-    /// Whether a fresh replica was searched under all of the patient's identifiers.
+    /// Whether a fresh replica was searched under all of the patient's identifiers, and no backlog may be newer.
     pub fn is_known(&self) -> bool {
         self.is_known
     }
@@ -70,6 +70,8 @@ impl OrderChecks {
                 newest = Some(study);
             }
         }
-        Ok(NewestStudy { study: newest, is_known: !person.is_partial() && self.is_fresh() })
+        let next_day = newest.as_ref().and_then(|it| it.date).map(|day| day.plus(1));
+        let is_complete = self.completeness.incomplete_sites()?.iter().all(|it| it.complete_from <= next_day);
+        Ok(NewestStudy { study: newest, is_known: is_complete && !person.is_partial() && self.is_fresh() })
     }
 }

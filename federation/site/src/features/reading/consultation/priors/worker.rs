@@ -132,15 +132,16 @@ impl Priors {
         let Some(patient) = identifiers.first().cloned() else { return Ok(true) };
         let is_complete = self.history.completeness.incomplete_sites()?.is_empty();
         let (person, is_final) = self.look_up(&caller, &patient).await;
-        let is_only_study =
-            is_final && is_complete && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
+        let is_only_study = is_final && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
         let (this, main) = (self.clone(), state.study().clone());
         let find = move || this.candidates((&record, &main), &identifiers, &person.unwrap_or_default());
         let candidates = self.runtime.offload(find).await?;
         // Readers learn an identifier only if there is something to find under it.
         let searched = (!is_only_study || !candidates.is_empty()).then(|| patient.reveal_command_form());
         let (added, mut events) = self.choose(case, candidates, is_final).await?;
-        events.extend((state.priors.searched.as_ref() != Some(&searched)).then_some(PriorEvent::Searched(searched)));
+        // While a backlog may hold a study, the history stays unknown rather than empty.
+        let is_news = state.priors.searched.as_ref().map_or(is_complete || searched.is_some(), |it| *it != searched);
+        events.extend(is_news.then_some(PriorEvent::Searched(searched)));
         if !cases.ledger.has_protocol_4()? {
             events.clear();
         }
