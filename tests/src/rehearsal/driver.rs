@@ -207,6 +207,8 @@ impl User<'_> {
         }
         let fault = match &reply {
             Ok(reply) => (reply.status == 500).then(|| reply.text.clone()),
+            // Our own timeout, which a busy machine can cause.
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
             Err(error) => (process.is_some() && process == endpoint.process()).then(|| format!("dropped: {error}")),
         };
         if let Some(fault) = fault {

@@ -141,13 +141,17 @@ fn recognition_alerts(truth: &Truth, site: Site) -> Question {
     })
 }
 
-/// A study may have a notice for each of those two causes.
+/// A study may have a notice for each of those two causes. Any copy from the time of the merge is recalled
+/// (docs/corrections.md), so the survivor's own studies are too if the order's prefetch came before its cancellation.
 fn recalls(truth: &Truth, site: Site) -> Question {
     let expected =
         alerted_studies(truth, site).filter(|(_, alert)| *alert == "withdrawn").map(|(uid, it)| format!("{uid} {it}"));
+    let merged = orders_at(truth, site).filter(|order| order.alert == Some("withdrawn"));
+    let priors = merged.flat_map(|order| truth.history(order.exam.person)).filter(|study| study.exam.age_days > 0);
+    let optional = BTreeSet::from_iter(priors.map(|study| format!("{} withdrawn", study.exam.uid())));
     Question::new(Kind::Alert, format!("recalls at {site}"), expected, move |driver| {
         let notices = screen(driver, Doctor::first(site), "/recalls")?;
         let fact = |it| fields(it, &["study_uid", "cause"]).replace("unlinked", "withdrawn");
-        Ok(Vec::from_iter(BTreeSet::from_iter(list(&notices).iter().map(fact))))
+        Ok(Vec::from_iter(&BTreeSet::from_iter(list(&notices).iter().map(fact)) - &optional))
     })
 }
