@@ -108,12 +108,7 @@ impl Registrar {
             return Ok(());
         }
         if study.objects == 0 && !study.is_declared() {
-            // Its only report was withdrawn. An object that has arrived since keeps it open.
-            let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-            if let Some(mut empty) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.objects == 0) {
-                catalogue::close(&mut empty, &mut batch);
-            }
-            return self.store.submit(batch).map(drop);
+            return self.close_empty(uid);
         }
         let visibility = self.classifier.visibility(&study)?;
         let is_awaited = declared::is_newly_pinned(self.catalogue.view(), uid)?;
@@ -171,6 +166,15 @@ impl Registrar {
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
+    }
+
+    /// Closes a study whose only report was withdrawn. An object that has arrived since keeps it open.
+    fn close_empty(&self, uid: &str) -> Result<()> {
+        let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
+        if let Some(mut empty) = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.objects == 0) {
+            catalogue::close(&mut empty, &mut batch);
+        }
+        self.store.submit(batch).map(drop)
     }
 
     pub(super) fn awaits_site(&self, study: &StudyRecord) -> Result<bool> {
