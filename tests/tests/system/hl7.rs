@@ -386,6 +386,8 @@ fn an_order_prompts_its_clinician_and_prefetches_what_consent_allows() {
     federation.nodes[B].kill();
     federation.nodes.iter_mut().for_each(Node::start);
     let node = &federation.nodes[B];
+    // If the prefetch was queued before the crash, the follow-up ends without waiting for it.
+    await_value("the prefetch", || order_of(node, "R2"), |it| it["prefetched"][0].is_string());
     assert_eq!(followed_up(node, "R2"), json!(["2.25.1"]));
     await_study(node, "2.25.1", |it| it["copy_here"] == true);
     let auditor = Client::new_user(node, "root", &["--role", "administrator"]);
