@@ -13,7 +13,7 @@ fn main() -> ExitCode {
     match Options::parse(&Vec::from_iter(arguments.iter().map(String::as_str))) {
         Ok(options) => {
             let report = rehearse(&options);
-            println!("{}. See {}", report.summary(), options.out.display());
+            println!("\n{}\n{}. See {}", report.measurements(), report.summary(), options.out.display());
             ExitCode::from(u8::from(!report.has_passed()))
         }
         Err(problem) => {

@@ -77,6 +77,17 @@ impl Orthanc {
         self.process = Some(process);
     }
 
+    /// Restarts it with statistics for SQLite's query planner. Without them, even a query by UID scans all studies.
+    #[track_caller]
+    pub fn analyse_index(&mut self) {
+        self.stop();
+        let mut command = Command::new(crate::python_program());
+        command.args(["-c", "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript('ANALYZE')"]);
+        command.arg(self.scratch.folder("data").join("index"));
+        crate::run(command).success();
+        self.restart();
+    }
+
     fn beside(&self, command: Command) -> Command {
         match self.place {
             Some(place) => place.inside(&command),

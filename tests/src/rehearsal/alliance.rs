@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use super::calendar::UTC_OFFSET_HOURS;
 use super::driver::{Account, Driver, Endpoint, Host, office, reader};
 use super::options::{Options, seconds};
 use super::truth::{Doctor, Site};
@@ -31,7 +32,7 @@ const OUTAGES: [(Host, Host); 4] = [
 
 pub struct Alliance {
     pub federation: Federation,
-    pacs: Orthanc,
+    pub pacs: Orthanc,
     links: Links,
 }
 
@@ -42,7 +43,9 @@ impl Alliance {
         let round_trip = Duration::from_millis(options.round_trip_ms as u64);
         let links = Links::new(nodes.iter().map(|node| node.peer).collect(), round_trip);
         let endpoints = Host::ALL.map(|host| configure(&nodes[host as usize], host, &links, options));
-        let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], json!({}));
+        // Orthanc collects all matches before it sends one, and a node cancels after this many.
+        let settings = json!({"LimitFindResults": 1000});
+        let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
         let mut alliance = Alliance { federation: Federation::of(scratch, nodes, &[]), pacs, links };
         let accounts = alliance.add_accounts(options, doctors);
         alliance.prepare(options);
@@ -81,7 +84,17 @@ impl Alliance {
         accounts
     }
 
+    fn set_time_zone(&self) {
+        let default = self.run(Host::Core, "policy show recognition-settings");
+        let text = default.replace("utc_offset_hours = 8", &format!("utc_offset_hours = {}", *UTC_OFFSET_HOURS));
+        if text != default {
+            let file = self.federation.scratch.file("settings.toml", text).display().to_string();
+            self.node(Host::Core).run(&["policy", "propose", "recognition-settings", &file]).success();
+        }
+    }
+
     fn prepare(&self, options: &Options) {
+        self.set_time_zone();
         self.run(Host::Core, "policy set --encounter-access true");
         self.run(Host::Core, &format!("quota city {}", 2 + options.backlog / 20_000));
         self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
@@ -113,13 +126,24 @@ impl Alliance {
         let (killed, cut) = OUTAGES[(driver.options.seed % OUTAGES.len() + round) % OUTAGES.len()];
         driver.journal.begin_outage(&format!("{killed} is killed and {cut} is cut off"));
         self.links.cut(Some(cut as usize));
-        driver.endpoint(killed).set_process(None);
-        self.federation.nodes[killed as usize].kill();
-        let_pass(seconds(driver.options.outage_seconds));
-        self.federation.nodes[killed as usize].start();
-        self.publish_process(driver, killed);
+        self.kill_for(driver, killed, seconds(driver.options.outage_seconds));
         self.links.cut(None);
         driver.journal.end_outage();
+    }
+
+    /// A node sends regulators its counts of critical findings daily, and when it starts.
+    pub fn cause_tally(&mut self, driver: &Driver) {
+        driver.journal.begin_outage("county restarts, and sends its tally");
+        self.kill_for(driver, Host::County, Duration::ZERO);
+        driver.journal.end_outage();
+    }
+
+    fn kill_for(&mut self, driver: &Driver, host: Host, time: Duration) {
+        driver.endpoint(host).set_process(None);
+        self.federation.nodes[host as usize].kill();
+        let_pass(time);
+        self.federation.nodes[host as usize].start();
+        self.publish_process(driver, host);
     }
 }
 

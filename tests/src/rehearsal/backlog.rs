@@ -41,7 +41,8 @@ pub fn registered(driver: &Driver) -> Attempt<u64> {
 pub fn await_end(driver: &Driver, truth: &Truth) -> Attempt {
     let (size, mut done) = (size(truth), 0);
     while done < size {
-        crate::let_pass(std::time::Duration::from_millis(done.min(1000)));
+        crate::let_pass(std::time::Duration::from_millis(done.min(3000)));
+        driver.journal.progress(|| format!("{} to go", size - done));
         let stalled = format!("the backfill has stopped at {done} of {size} studies");
         done = driver.retry(|| Some(registered(driver)?).filter(|now| *now > done).ok_or(stalled.clone()))?;
     }

@@ -1,15 +1,21 @@
-//! Dates in the federation's default time zone, UTC+8.
+//! Dates in the federation's time zone.
 
 use std::sync::LazyLock;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 const DAY_SECONDS: usize = 86_400;
 
-/// Fixed at the start, so that a study keeps its date if the rehearsal runs past midnight.
+/// China's, except within two hours of its midnight: a rehearsal is one day.
+pub static UTC_OFFSET_HOURS: LazyLock<usize> =
+    LazyLock::new(|| if (14..18).contains(&(utc_seconds() / 3600 % 24)) { 0 } else { 8 });
 static TODAY: LazyLock<usize> = LazyLock::new(|| local_seconds() / DAY_SECONDS);
 
+fn utc_seconds() -> usize {
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() as usize
+}
+
 fn local_seconds() -> usize {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() as usize + 8 * 3600
+    utc_seconds() + *UTC_OFFSET_HOURS * 3600
 }
 
 /// `YYYYMMDD` of a day since 1970. The calculation begins each year in March.

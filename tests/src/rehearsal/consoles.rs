@@ -11,7 +11,7 @@ use super::{Attempt, End, list, lock, text};
 
 /// The topics of a console that shows today's patients, and the routes from which it reads them.
 const TOPICS: [(&str, &str); 7] = [
-    ("case-alerts", "/consultations/changes"),
+    ("case-alerts", "/consultations/changes?critical=true"),
     ("session", "/alarm/ticket"),
     ("patients", "/patients/today"),
     ("prompts", "/recognition/pending"),
@@ -19,6 +19,8 @@ const TOPICS: [(&str, &str); 7] = [
     ("recalls", "/recalls"),
     ("referrals", "/patient-referrals/pending"),
 ];
+
+const RETRY_PAUSE: Duration = Duration::from_secs(3);
 
 pub fn is_critical(case: &Value) -> bool {
     list(&case["alerts"]).iter().any(|alert| alert == "critical" || alert == "critical-escalated")
@@ -67,7 +69,10 @@ pub fn keep_open(driver: &Driver, doctor: Doctor, end: &End) {
     let (user, mut seen, mut ticket) = (driver.user(doctor), json!({}), json!({}));
     while !end.comes_within(Duration::from_millis(300)) {
         let after = TOPICS.map(|(topic, _)| format!("{topic}.{}", seen[topic].as_str().unwrap_or_default())).join(",");
-        let Ok(answer) = user.post(&format!("/changes?after={after}"), &ticket) else { continue };
+        let Ok(answer) = user.post(&format!("/changes?after={after}"), &ticket) else {
+            end.comes_within(RETRY_PAUSE);
+            continue;
+        };
         for (topic, route) in TOPICS {
             let stamp = &answer["stamps"][topic];
             // Without a session there is no stamp, and the read signs in again.

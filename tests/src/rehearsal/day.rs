@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::mpsc;
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::alliance::Alliance;
 use super::driver::{Driver, Host};
@@ -13,7 +13,7 @@ use super::options::{Options, seconds};
 use super::population::{Events, Plan};
 use super::questions::{self, Backlog};
 use super::truth::{Doctor, Site, Truth};
-use super::{Attempt, End, backlog, consoles, count, in_parallel, planted, resources};
+use super::{Attempt, End, backlog, consoles, count, in_parallel, ledger, lock, planted, resources, text};
 use crate::let_pass;
 
 /// Runs a rehearsal and writes its page. A failed one keeps the nodes' directories and logs.
@@ -21,7 +21,7 @@ pub fn rehearse(options: &Options) -> Report {
     println!("rehearsal {}", options.arguments());
     let (plan, end) = (Plan::new(options), End::default());
     let (mut alliance, driver) = Alliance::found(options, &plan.doctors);
-    let studies = thread::scope(|scope| {
+    thread::scope(|scope| {
         let (driver, end) = (&driver, &end);
         let mut day = Day { driver, plan: &plan, alliance: &mut alliance, truth: Truth::default(), end };
         scope.spawn(|| resources::watch(driver, end));
@@ -31,9 +31,7 @@ pub fn rehearse(options: &Options) -> Report {
         if let Err(problem) = day.run() {
             driver.journal.differ(Kind::Request, "the rehearsal could not go on", vec![problem]);
         }
-        day.truth.studies().count()
     });
-    resources::report_ledger_bytes(&driver, studies);
     let report = Report { arguments: options.arguments(), ..std::mem::take(&mut *driver.journal.report()) };
     if !report.has_passed() {
         alliance.federation.scratch.keep();
@@ -52,23 +50,56 @@ struct Day<'a> {
     end: &'a End,
 }
 
+/// The nodes' IDs, and the sizes before the first round.
+struct Morning {
+    county: String,
+    city: String,
+    ledger_size: u64,
+    record_bytes: f64,
+}
+
+impl Morning {
+    fn of(driver: &Driver) -> Attempt<Morning> {
+        let status = |host| driver.retry(|| driver.status(host));
+        Ok(Morning {
+            county: text(&status(Host::County)?["node"]),
+            city: text(&status(Host::City)?["node"]),
+            ledger_size: count(&status(Host::Core)?["ledger_size"]),
+            record_bytes: resources::record_bytes(driver),
+        })
+    }
+}
+
 impl Day<'_> {
     fn run(&mut self) -> Attempt {
         let Day { driver, plan, .. } = *self;
-        let (journal, options) = (&driver.journal, &driver.options);
+        let journal = &driver.journal;
         let processors = thread::available_parallelism().map_or(0, usize::from);
         journal.figure("Program", format!("{}, on {processors} processors", crate::tessera_program().display()));
         journal.note(&format!("loading {} earlier studies", plan.past.len()));
         self.perform_all(&plan.past);
+        self.alliance.pacs.analyse_index();
         let harvest_began = journal.second();
         self.join_with_backlog()?;
-        let (_, cpu) = resources::cost_of(driver, || (0..plan.rounds.len()).for_each(|round| self.round(round)));
-        let visits = self.truth.orders().count() as f64;
-        journal.figure("Processor ms a visit, with comparisons", resources::by_node(|node| cpu[node] * 1e3 / visits));
+        let morning = Morning::of(driver)?;
+        (0..plan.rounds.len()).for_each(|round| self.round(round));
+        let growth = (resources::record_bytes(driver) - morning.record_bytes) / 1e3 / self.county_visits() as f64;
+        journal.figure("Disk growth a county visit, without images and ledger", format!("{growth:.1} kB of files"));
+        let ended = self.end_day(harvest_began);
+        resources::report_memory(driver);
+        self.stop();
+        self.report_storage(&morning);
+        ended
+    }
 
+    fn end_day(&mut self, harvest_began: f64) -> Attempt {
+        let Day { driver, plan, .. } = *self;
+        let (journal, options) = (&driver.journal, &driver.options);
         journal.note("waiting for the rest of the backlog");
         backlog::await_end(driver, &self.truth)?;
         backlog::report_rate(driver, &self.truth, harvest_began);
+        // No history is exact until the notice of the backlog is withdrawn.
+        questions::settle(driver, &questions::histories(&self.truth, [plan.first[0].person()]), Backlog::Registered);
         journal.note(&format!("comparing everything for {} patients", self.truth.charts.len()));
         let everybody = self.truth.charts.iter().flat_map(|(person, chart)| match chart.orders.len() {
             0 => vec![questions::history(&self.truth, *person, Doctor::first(Site::County))],
@@ -81,8 +112,28 @@ impl Day<'_> {
             let (elapsed, cpu) = resources::cost_of(driver, || let_pass(seconds(options.idle_seconds)));
             journal.figure("Idle, % of a core", resources::by_node(|node| 100.0 * cpu[node] / elapsed));
         }
-        resources::report_totals(driver, &self.truth)?;
+        self.alliance.cause_tally(driver);
+        questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
         planted::plant_faults(driver, &self.truth)
+    }
+
+    fn county_visits(&self) -> usize {
+        self.truth.orders().filter(|order| order.exam.site != Site::City).count()
+    }
+
+    /// The backfill overlaps the day, so their entries are told apart by their authors.
+    fn report_storage(&self, morning: &Morning) {
+        let (journal, visits) = (&self.driver.journal, self.county_visits());
+        let entries = ledger::entries(&self.driver.endpoint(Host::Core).directory);
+        let county = ledger::written_by(&entries, &morning.county).filter(|it| it.index >= morning.ledger_size);
+        journal.figure(&format!("Ledger, a county visit (of {visits})"), ledger::cost(county, visits));
+        let studies = Vec::from_iter(self.truth.studies().filter(|it| it.exam.site == Site::City));
+        let new = studies.iter().filter(|it| it.exam.age_days == 0).count();
+        let city = ledger::written_by(&entries, &morning.city);
+        let cost = ledger::cost(city.filter(|it| ["study", "link", "assessment"].contains(&it.kind)), studies.len());
+        journal.figure(&format!("Ledger, a backlog study (of {}, including {new} new ones)", studies.len()), cost);
+        let rows = resources::database_bytes(self.driver) / 1e3 / visits as f64;
+        journal.figure("The county's whole database, a visit", format!("{rows:.1} kB of keys and values"));
     }
 
     /// The first visit comes before the allowance, so a backlog beyond one day's budget cannot have been finished.
@@ -112,29 +163,42 @@ impl Day<'_> {
     fn perform_all(&mut self, events: &Events) {
         let (driver, truth) = (self.driver, &self.truth);
         // Orthanc serves four connections.
-        in_parallel(3, events, |_, event| perform(driver, truth, event.as_ref()));
+        in_parallel(3, events, |index, _| perform(driver, truth, events, index));
         events.iter().for_each(|event| event.record(&mut self.truth));
     }
 
     /// The outage begins after a third of the events have.
-    fn round(&mut self, round: usize) {
+    fn perform_round(&mut self, round: usize) {
+        lock(&self.driver.journal.turnaround).on_round();
         let (driver, truth, events) = (self.driver, &self.truth, &self.plan.rounds[round]);
         driver.journal.note(&format!("round {} has {} events", round + 1, events.len()));
         let (options, began, (starts, started)) = (&driver.options, Instant::now(), mpsc::channel());
         thread::scope(|scope| {
             scope.spawn(move || {
-                in_parallel(options.workers, events, |index, event| {
+                in_parallel(options.workers, events, |index, _| {
                     let due = seconds(options.round_seconds).mul_f64(index as f64 / events.len() as f64);
                     let_pass(due.saturating_sub(began.elapsed()));
                     starts.send(()).expect("the receiver outlives the round");
-                    perform(driver, truth, event.as_ref());
+                    perform(driver, truth, events, index);
                 });
             });
             if options.outage_seconds > 0 && started.iter().nth(events.len() / 3).is_some() {
                 self.alliance.outage(driver, round);
             }
         });
+        // Registering the last studies is part of the round's cost.
+        let_pass(Duration::from_millis(options.quiet_ms as u64));
+    }
+
+    fn round(&mut self, round: usize) {
+        let (driver, events) = (self.driver, &self.plan.rounds[round]);
+        let done = |truth: &Truth| (truth.orders().count(), truth.studies().filter(|it| it.finding.is_some()).count());
+        let (before, (_, cpu)) = (done(&self.truth), resources::cost_of(driver, || self.perform_round(round)));
         events.iter().for_each(|event| event.record(&mut self.truth));
+        let after = done(&self.truth);
+        let (visits, readings) = (after.0 - before.0, after.1 - before.1);
+        let name = format!("Processor ms a visit in round {} ({visits} visits, {readings} readings)", round + 1);
+        driver.journal.figure(&name, resources::by_node(|node| cpu[node] * 1e3 / visits as f64));
         driver.journal.note("comparing");
         self.compare_histories(events.iter());
         self.compare_lists(Backlog::MayWait);
@@ -156,11 +220,9 @@ impl Day<'_> {
         all.extend(questions::figures(&self.truth, &sites, backlog));
         questions::settle(self.driver, &all, backlog);
     }
-}
 
-/// Ends the other threads, also after a panic. A console waits until its node closes the connection.
-impl Drop for Day<'_> {
-    fn drop(&mut self) {
+    /// Ends the other threads. A console waits until its node closes the connection.
+    fn stop(&mut self) {
         self.end.announce();
         for (host, node) in Host::ALL.into_iter().zip(&mut self.alliance.federation.nodes) {
             self.driver.endpoint(host).set_process(None);
@@ -171,7 +233,16 @@ impl Drop for Day<'_> {
     }
 }
 
-fn perform(driver: &Driver, truth: &Truth, event: &dyn Event) {
+/// Also after a panic.
+impl Drop for Day<'_> {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+fn perform(driver: &Driver, truth: &Truth, events: &Events, index: usize) {
+    driver.journal.progress(|| format!("event {} of {}", index + 1, events.len()));
+    let event = &events[index];
     if let Err(problem) = event.perform(driver, truth) {
         driver.journal.differ(Kind::Request, &format!("{event:?}"), vec![problem]);
     }

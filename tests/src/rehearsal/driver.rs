@@ -54,7 +54,8 @@ pub struct Endpoint {
     pub dicom: u16,
     pub http: Pool,
     feed: Mutex<hl7::Feed>,
-    process: Mutex<Option<u32>>,
+    /// With the processor seconds of the earlier ones.
+    process: Mutex<(Option<u32>, f64)>,
 }
 
 impl Endpoint {
@@ -65,11 +66,17 @@ impl Endpoint {
 
     /// `None` from before the node is killed until it answers again.
     pub fn process(&self) -> Option<u32> {
-        *lock(&self.process)
+        lock(&self.process).0
     }
 
     pub fn set_process(&self, id: Option<u32>) {
-        *lock(&self.process) = id;
+        let spent = self.cpu_seconds();
+        *lock(&self.process) = (id, spent);
+    }
+
+    pub fn cpu_seconds(&self) -> f64 {
+        let process = lock(&self.process);
+        process.1 + process.0.and_then(super::resources::cpu_seconds).unwrap_or_default()
     }
 }
 
@@ -110,7 +117,7 @@ impl Driver {
 
     /// Repeats an attempt for longer than an outage lasts, as a person or an interface engine would.
     pub fn retry<T>(&self, mut attempt: impl FnMut() -> Attempt<T>) -> Attempt<T> {
-        let (deadline, mut last) = (self.options.patience_seconds + self.options.outage_seconds, String::new());
+        let (deadline, mut last) = (self.options.timeout_seconds + self.options.outage_seconds, String::new());
         poll(seconds(deadline), || attempt().map_err(|error| last = error).ok()).ok_or(last)
     }
 
@@ -132,6 +139,7 @@ impl Driver {
     /// The city's images go to its PACS, and all others to the county's node.
     pub fn scan(&self, exam: &Exam) -> Attempt {
         if exam.site != Site::City {
+            lock(&self.journal.turnaround).on_scan(exam);
             return self.retry(|| self.timed("C-STORE", || dicom::store(self.endpoint(Host::County).dicom, exam)));
         }
         let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };
@@ -227,7 +235,8 @@ fn route(path: &str) -> String {
 fn parse(reply: &Reply) -> Attempt<Value> {
     match reply.status {
         204 => Ok(Value::Null),
-        200 => serde_json::from_str(&reply.text).map_err(|error| error.to_string()),
+        // Unlike the generic `from_str`, this is compiled with serde_json, which is optimised.
+        200 => reply.text.parse::<Value>().map_err(|error| error.to_string()),
         status => Err(format!("{status} {}", reply.text)),
     }
 }

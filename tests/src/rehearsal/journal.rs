@@ -9,6 +9,9 @@ use serde_json::Value;
 
 use super::lock;
 use super::truth::Doctor;
+use super::turnaround::Turnaround;
+
+const PROGRESS_SECONDS: f64 = 20.0;
 
 /// The five kinds of answer, and requests that could not be carried out as the manual says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -83,13 +86,16 @@ pub struct Journal {
     pub shown: Mutex<BTreeMap<(String, String), Instant>>,
     /// What each console last read from a route.
     pub screens: Mutex<BTreeMap<(Doctor, &'static str), Value>>,
+    pub turnaround: Mutex<Turnaround>,
     is_comparing: AtomicBool,
+    /// The second of the last line of progress.
+    progressed: Mutex<f64>,
 }
 
 impl Journal {
     pub fn new() -> Journal {
-        let (report, shown, screens, is_comparing) = Default::default();
-        Journal { began: Instant::now(), report, shown, screens, is_comparing }
+        let (report, shown, screens, turnaround, is_comparing, progressed) = Default::default();
+        Journal { began: Instant::now(), report, shown, screens, turnaround, is_comparing, progressed }
     }
 
     /// A comparison asks as fast as it can, so its latencies are kept apart from the day's.
@@ -108,6 +114,16 @@ impl Journal {
     pub fn note(&self, what: &str) {
         println!("{:>6.0} s  {what}", self.second());
         self.report().timeline.push((self.second(), what.to_owned()));
+    }
+
+    /// Prints the line, unless another was printed recently.
+    pub fn progress(&self, line: impl FnOnce() -> String) {
+        let (mut last, now) = (lock(&self.progressed), self.second());
+        if now - *last >= PROGRESS_SECONDS {
+            *last = now;
+            let backlog = self.report().backfill.last().map_or(0.0, |(_, studies)| *studies);
+            println!("{now:>6.0} s    [{backlog} of the backlog registered] {:.400}", line());
+        }
     }
 
     pub fn figure(&self, name: &str, value: String) {

@@ -11,6 +11,7 @@ mod day;
 mod driver;
 mod events;
 mod journal;
+mod ledger;
 mod options;
 mod page;
 mod planted;
@@ -18,6 +19,7 @@ mod population;
 mod questions;
 mod resources;
 mod truth;
+mod turnaround;
 mod wire;
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};

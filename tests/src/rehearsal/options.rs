@@ -55,7 +55,7 @@ options! {
     quiet_ms: 500, 30000, "The nodes' quiet period";
     poll_seconds: 2, 20, "Between the harvest's searches for new studies";
     harvest_rate: 10, 500, "The harvest's queries a second";
-    patience_seconds: 180, 180, "The time without progress after which a wrong answer is a difference";
+    timeout_seconds: 180, 180, "The time without progress after which a wrong answer is a difference";
 }
 
 fn flag(name: &str) -> String {

@@ -37,6 +37,15 @@ impl Report {
         format!("{verdict}: {differences} differences, {answers} right answers, {caught} planted faults caught")
     }
 
+    /// The day's latencies and the figures, for a terminal.
+    pub fn measurements(&self) -> String {
+        let rows = self.latencies.iter().filter(|(key, _)| !key.0).map(latency_row);
+        let latencies = rows.map(|[name, timed, median, p99, _, failed, _]| {
+            format!("{name}: median {median} ms, p99 {p99} ms, {timed} timed, {failed} failed\n")
+        });
+        latencies.chain(self.figures.iter().map(|[name, value]| format!("{name}: {value}\n"))).collect()
+    }
+
     pub fn page(&self) -> String {
         let differences = self
             .differences

@@ -20,7 +20,7 @@ const STORIES: [(Story, usize); 8] = [
     (has_critical_findings, 5),
 ];
 
-/// Either side of each validity, with a day to spare for a rehearsal that runs past midnight.
+/// Either side of each validity.
 const AGES_DAYS: [usize; 8] = [9, 14, 21, 29, 31, 80, 130, 400];
 /// No study is of the month in which the harvest's checks end, so each month is checked wholly or not at all.
 const UNUSED_AGES_DAYS: std::ops::Range<usize> = 85..125;

@@ -2,17 +2,17 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Instant;
 
 use super::driver::{Driver, Host};
 use super::journal::Sample;
 use super::options::seconds;
-use super::truth::Truth;
-use super::{Attempt, End, backlog, count, list, text};
+use super::{End, backlog};
 
 /// The unit of processor time in /proc.
 const TICKS_A_SECOND: f64 = 100.0;
 
-fn cpu_seconds(process: u32) -> Option<f64> {
+pub fn cpu_seconds(process: u32) -> Option<f64> {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     let user_and_system = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
     user_and_system.map(|ticks| Some(ticks.parse::<f64>().ok()? / TICKS_A_SECOND)).sum()
@@ -32,15 +32,12 @@ fn bytes_below(folder: &Path) -> u64 {
 }
 
 pub fn watch(driver: &Driver, end: &End) {
-    let (mut sample, mut previous) = (Sample::default(), [(0, 0.0); 4]);
+    let mut sample = Sample::default();
     while !end.comes_within(seconds((driver.options.round_seconds / 30).max(1))) {
         sample.second = driver.journal.second();
-        for ((host, usage), previous) in Host::ALL.into_iter().zip(&mut sample.nodes).zip(&mut previous) {
+        for (host, usage) in Host::ALL.into_iter().zip(&mut sample.nodes) {
             let endpoint = driver.endpoint(host);
-            if let Some((process, cpu)) = endpoint.process().and_then(|id| Some((id, cpu_seconds(id)?))) {
-                usage.cpu_seconds += if previous.0 == process { cpu - previous.1 } else { cpu };
-                *previous = (process, cpu);
-            }
+            usage.cpu_seconds = endpoint.cpu_seconds();
             usage.memory_mb = endpoint.process().and_then(memory_mb).unwrap_or_default();
             usage.disk_mb = bytes_below(&endpoint.directory) as f64 / 1e6;
         }
@@ -52,39 +49,31 @@ pub fn watch(driver: &Driver, end: &End) {
 
 /// Runs `work`, and returns the seconds that it took and each node's processor time meanwhile.
 pub fn cost_of(driver: &Driver, work: impl FnOnce()) -> (f64, [f64; 4]) {
-    let latest = || driver.journal.report().samples.last().copied().unwrap_or_default();
-    let before = latest();
+    let spent = || Host::ALL.map(|host| driver.endpoint(host).cpu_seconds());
+    let (began, before) = (Instant::now(), spent());
     work();
-    let after = latest();
-    (after.second - before.second, std::array::from_fn(|it| after.nodes[it].cpu_seconds - before.nodes[it].cpu_seconds))
+    let after = spent();
+    (began.elapsed().as_secs_f64(), std::array::from_fn(|node| after[node] - before[node]))
 }
 
 pub fn by_node(value: impl Fn(usize) -> f64) -> String {
     Host::ALL.map(|host| format!("{host} {:.1}", value(host as usize))).join(", ")
 }
 
-pub fn report_totals(driver: &Driver, truth: &Truth) -> Attempt {
-    let (journal, studies) = (&driver.journal, truth.studies().count() as f64);
-    let samples = journal.report().samples.clone();
-    journal.figure(
-        "Peak memory, MB",
-        by_node(|node| samples.iter().map(|it| it.nodes[node].memory_mb).fold(0.0, f64::max)),
-    );
-    let status = driver.retry(|| driver.status(Host::Core))?;
-    let kinds = Vec::from_iter(list(&status["entries"]).iter().map(|kind| format!("{} {}", text(&kind[0]), kind[1])));
-    journal.figure("Ledger entries", kinds.join(", "));
-    journal.figure(
-        "Ledger entries a study",
-        format!("{:.1}, for {studies} studies", count(&status["ledger_size"]) as f64 / studies),
-    );
-    Ok(())
+pub fn report_memory(driver: &Driver) {
+    let samples = driver.journal.report().samples.clone();
+    let peak = |node: usize| samples.iter().map(|it| it.nodes[node].memory_mb).fold(0.0, f64::max);
+    driver.journal.figure("Peak memory, MB", by_node(peak));
 }
 
-/// The nodes must have ended.
-pub fn report_ledger_bytes(driver: &Driver, studies: usize) {
-    let folder = driver.endpoint(Host::County).directory.join("federation");
-    let rows: u64 = crate::stored_below(&folder).iter().map(|stored| stored.bytes.len() as u64).sum();
-    let [rows, files] = [rows, bytes_below(&folder)].map(|bytes| bytes as f64 / 1e3 / studies as f64);
-    let value = format!("{rows:.1} kB of keys and values, {files:.1} kB of files with their logs");
-    driver.journal.figure("The county's ledger replica, a study", value);
+/// The county's files without its images and reports, and without the ledger, which grows with the city's backlog too.
+pub fn record_bytes(driver: &Driver) -> f64 {
+    let bytes = |folder| bytes_below(&driver.endpoint(Host::County).directory.join(folder)) as f64;
+    bytes("") - bytes("archive/pixels") - bytes("federation")
+}
+
+/// Unlike the files, it has no logs or overwritten rows. The node must have ended.
+pub fn database_bytes(driver: &Driver) -> f64 {
+    let stored = crate::stored_below(&driver.endpoint(Host::County).directory.join("archive/db"));
+    stored.iter().map(|it| it.bytes.len() as f64).sum()
 }

@@ -196,14 +196,21 @@ pub enum Finding {
     Unacknowledged,
 }
 
+impl Finding {
+    /// Whether a doctor marks the report as seen. One township never does, so that its alerts outgrow their list.
+    pub fn is_seen_at(self, site: Site) -> bool {
+        self == Finding::Ordinary && site != Site::Township(0)
+    }
+}
+
 #[derive(Debug)]
 pub struct Study {
     pub exam: Exam,
     pub report_objects: usize,
     /// Of its hosted reading, once that is signed.
     pub finding: Option<Finding>,
-    /// The sites that have decided on it, and whether they accepted it.
-    pub decisions: Vec<(Site, bool)>,
+    /// The sites that have decided on it, whether they accepted it, and for whom.
+    pub decisions: Vec<(Site, bool, Person)>,
 }
 
 /// What became of an order.

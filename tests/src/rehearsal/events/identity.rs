@@ -63,6 +63,9 @@ impl Event for UndoMerge {
     }
 
     fn record(&self, truth: &mut Truth) {
+        for person in [self.retired, self.survivor] {
+            truth.chart(person).studies.iter_mut().for_each(|study| study.decisions.retain(|it| it.2 == person));
+        }
         truth.chart(self.retired).merged_with = None;
         let chart = truth.chart(self.survivor);
         chart.merged_with = None;

@@ -8,7 +8,7 @@ use super::Event;
 use crate::rehearsal::driver::{Driver, reader};
 use crate::rehearsal::truth::{Doctor, Exam, Finding, Person, Truth};
 use crate::rehearsal::wire::hl7;
-use crate::rehearsal::{Attempt, consoles, list, text};
+use crate::rehearsal::{Attempt, consoles, list, lock, text};
 
 #[derive(Debug)]
 pub struct LateReport(pub Exam);
@@ -71,7 +71,14 @@ impl Event for Reading {
             acknowledge(driver, &self.exam)?;
         }
         let report = json!({"text": {"findings": "演练所见。", "impression": "演练结论。"}, "confirmed": true});
-        step("reports", report, |case| case["reports"][0].is_object())
+        let submitted = Instant::now();
+        step("reports", report, |case| case["reports"][0].is_object())?;
+        lock(&driver.journal.turnaround).on_report(&self.exam, submitted);
+        if self.finding.is_seen_at(self.exam.site) {
+            let doctor = driver.user(Doctor::first(self.exam.site));
+            driver.retry(|| doctor.post(&format!("{case}/actions"), &json!({"action": "seen"})))?;
+        }
+        Ok(())
     }
 }
 

@@ -84,7 +84,7 @@ impl Event for Visit {
     fn record(&self, truth: &mut Truth) {
         let (outcome, is_prompted) = (self.outcome(truth), truth.offer(&self.exam).is_some());
         if let (Some(study), Outcome::Accepted(_) | Outcome::Repeated(_)) = (truth.offer(&self.exam), outcome) {
-            let decision = (self.exam.site, outcome == Outcome::Accepted(study));
+            let decision = (self.exam.site, outcome == Outcome::Accepted(study), self.exam.person);
             truth.chart(study.person).study(study).decisions.push(decision);
         }
         let chart = truth.chart(self.exam.person);

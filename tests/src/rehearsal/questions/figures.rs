@@ -1,6 +1,6 @@
-//! The figures of each hospital and of the regulator. Those of the day are summed over months, in case one ends.
+//! The figures of each hospital and of the regulator.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -8,9 +8,12 @@ use super::{Backlog, Question};
 use crate::rehearsal::driver::{Host, office};
 use crate::rehearsal::journal::Kind;
 use crate::rehearsal::truth::{Finding, Outcome, RECENT_DAYS, Site, Truth};
-use crate::rehearsal::{calendar, count, fields, list, text};
+use crate::rehearsal::{calendar, count, fields, list, lock, text};
 
 const EXEMPT_REASONS: [&str; 2] = ["98", "99"];
+/// The default for writing a hosted report. An associate chief's needs no audit.
+const FEE_FEN: u64 = 2000;
+const CRITICAL_COLUMNS: [&str; 3] = ["critical", "critical_told", "critical_in_time"];
 
 /// Whose figures: a hospital's, or with `None` the regulator's.
 type Scope = Option<Site>;
@@ -29,6 +32,12 @@ impl Sums {
             columns.iter().for_each(|column| sums.add(&fields(row, keys), column, count(&row[column])));
         }
         sums
+    }
+
+    fn add_finding(&mut self, row: &str, finding: Option<Finding>) {
+        let is_told = finding == Some(Finding::Acknowledged);
+        let counts = [is_told || finding == Some(Finding::Unacknowledged), is_told, is_told];
+        CRITICAL_COLUMNS.into_iter().zip(counts).for_each(|(column, count)| self.add(row, column, count));
     }
 
     fn facts(self) -> Vec<String> {
@@ -50,9 +59,9 @@ fn question(
 }
 
 pub fn figures(truth: &Truth, sites: &[Site], backlog: Backlog) -> Vec<Question> {
-    let mut questions = Vec::new();
+    let mut questions = vec![disclosures(truth)];
     for scope in sites.iter().copied().map(Some).chain([None]) {
-        questions.extend([recognition_figures(truth, scope), reading_figures(truth, scope)]);
+        questions.extend([recognition_figures(truth, scope), reading_figures(truth, scope), turnaround(sites, scope)]);
         if backlog == Backlog::Registered || scope.is_some_and(|site| site != Site::City) {
             questions.push(quality_figures(truth, scope));
         }
@@ -106,7 +115,7 @@ fn quality_figures(truth: &Truth, scope: Scope) -> Question {
     })
 }
 
-/// The provider counts its readings, but no requests. A regulator learns of critical findings only the next day.
+/// The provider counts its readings, but no requests. A regulator learns of critical findings only from a tally.
 fn reading_figures(truth: &Truth, scope: Scope) -> Question {
     let mut sums = Sums::default();
     for study in truth.studies().filter(|study| study.exam.is_hosted()) {
@@ -114,16 +123,76 @@ fn reading_figures(truth: &Truth, scope: Scope) -> Question {
         if scope.is_none_or(|site| site == study.exam.site || site == Site::County) {
             sums.add(&row, "requested", scope != Some(Site::County));
             ["reported", "reported_in_time", "readings"].into_iter().for_each(|column| sums.add(&row, column, is_read));
-            let finding = study.finding.filter(|finding| scope.is_some() && *finding != Finding::Ordinary);
-            sums.add(&row, "critical", finding.is_some());
-            sums.add(&row, "critical_told", finding == Some(Finding::Acknowledged));
+            sums.add(&row, "fee_fen", FEE_FEN * u64::from(is_read));
+            sums.add_finding(&row, scope.and(study.finding));
         }
     }
-    let mut columns = vec!["requested", "reported", "reported_in_time", "readings"];
+    let mut columns = vec!["requested", "reported", "reported_in_time", "readings", "fee_fen", "waived_fen"];
     columns.extend(["cancelled", "corrected", "declined", "overdue", "reassigned"]);
-    columns.extend(scope.iter().flat_map(|_| ["critical", "critical_told"]));
+    columns.extend(scope.iter().flat_map(|_| CRITICAL_COLUMNS));
     question("readings", scope, "/consultations/statistics", sums, move |body| {
         Sums::read(list(&body["rows"]), &["requester"], &columns)
+    })
+}
+
+/// Right only once the county has sent a tally.
+pub fn critical_tally(truth: &Truth) -> Question {
+    let mut sums = Sums::default();
+    for study in truth.studies().filter(|study| study.exam.is_hosted()) {
+        sums.add_finding(&study.exam.site.to_string(), study.finding);
+    }
+    question("critical findings", None, "/consultations/statistics", sums, |body| {
+        Sums::read(list(&body["rows"]), &["requester"], &CRITICAL_COLUMNS)
+    })
+}
+
+/// Its facts are the sums outside the bounds that the driver has observed.
+fn turnaround(sites: &[Site], scope: Scope) -> Question {
+    let asked = scope.map_or(Host::Regulator.to_string(), |site| site.to_string());
+    let is_counted = |requester: &Site| scope.is_none_or(|site| site == *requester || site == Site::County);
+    let requesters = Vec::from_iter(sites.iter().copied().filter(is_counted));
+    Question::new(Kind::Figure, format!("turnaround at {asked}"), [], move |driver| {
+        let body = driver.user(office(&asked)).get("/consultations/statistics")?;
+        let outlier = |site: &Site| {
+            let rows = list(&body["rows"]).iter().filter(|row| row["requester"] == site.to_string());
+            let sum: u64 = rows.map(|row| count(&row["turnaround_seconds"])).sum();
+            let bounds = lock(&driver.journal.turnaround).seconds(*site);
+            (!bounds.contains(&sum)).then(|| format!("{site} {sum} s, outside {bounds:?}"))
+        };
+        Ok(requesters.iter().filter_map(outlier).collect())
+    })
+}
+
+/// For each holder and requester that have a patient in common, the studies that were certainly opened.
+fn opened_studies(truth: &Truth) -> BTreeMap<String, BTreeSet<usize>> {
+    let mut flows = BTreeMap::<_, BTreeSet<_>>::new();
+    let visits = truth.orders().map(|order| match order.outcome {
+        Outcome::Accepted(study) => (order.exam.person, order.exam.site, Some(study)),
+        _ => (order.exam.person, order.exam.site, None),
+    });
+    let readings = truth.studies().filter(|it| it.finding.is_some());
+    for (person, requester, opened) in visits.chain(readings.map(|it| (it.exam.person, Site::County, Some(it.exam)))) {
+        for exam in truth.history(person).map(|study| study.exam).chain(opened) {
+            let studies = flows.entry(format!("{} {requester}", exam.site)).or_default();
+            studies.extend((Some(exam) == opened).then_some(exam.number));
+        }
+    }
+    flows
+}
+
+/// Prefetches and retries add disclosures, so the truth is a minimum. The rows must add up to the ledger's entries.
+fn disclosures(truth: &Truth) -> Question {
+    let flows = opened_studies(truth);
+    Question::new(Kind::Figure, "disclosures at regulator".into(), [], move |driver| {
+        let body = driver.user(office(Host::Regulator)).get("/statistics")?;
+        let mut rows = Sums::read(list(&body["disclosures"]), &["holder", "requester"], &["count"]);
+        let (sum, entries) = (rows.0.values().sum::<u64>(), count(&body["totals"]["disclosure"]));
+        let mut facts = Vec::from_iter((sum != entries).then(|| format!("{sum} in all, for {entries} entries")));
+        for (flow, studies) in &flows {
+            let (counted, opened) = (rows.0.remove(&format!("{flow} count")).unwrap_or(0), studies.len() as u64);
+            facts.extend((counted < opened).then(|| format!("{flow} count = {counted}, for {opened} studies")));
+        }
+        Ok([facts, rows.facts()].concat())
     })
 }
 

@@ -103,12 +103,13 @@ fn pending_prompts(orders: &[&Order], doctor: Doctor) -> Question {
     })
 }
 
-/// Nobody marks a report as seen, so each remains an alert. Those beyond 50 are only counted.
+/// A report is an alert until it is marked as seen. Those beyond 50 are only counted.
 pub fn case_alerts(truth: &Truth, site: Site) -> Question {
     let critical = cases_of(truth, site).filter(|study| study.finding == Some(Finding::Unacknowledged));
     let mut expected = Vec::from_iter(critical.map(|study| format!("critical: {}", true_case(&study.exam))));
     expected.push(format!("the alarm rings for {}", expected.len()));
-    expected.push(format!("{} cases", cases_of(truth, site).filter(|study| study.finding.is_some()).count()));
+    let unseen = cases_of(truth, site).filter(|study| study.finding.is_some_and(|it| !it.is_seen_at(site)));
+    expected.push(format!("{} cases", unseen.count()));
     Question::new(Kind::Alert, format!("case alerts of {site}"), expected, move |driver| {
         let doctor = driver.user(Doctor::first(site));
         let (changes, ticket) = (doctor.get("/consultations/changes")?, doctor.get("/alarm/ticket")?);
@@ -141,7 +142,7 @@ fn recognition_alerts(truth: &Truth, site: Site) -> Question {
     })
 }
 
-/// A study may have a notice for each of those two causes. Any copy from the time of the merge is recalled
+/// A study has one notice, with either of those causes. Any copy from the time of the merge is recalled
 /// (docs/corrections.md), so the survivor's own studies are too if the order's prefetch came before its cancellation.
 fn recalls(truth: &Truth, site: Site) -> Question {
     let expected =
@@ -152,6 +153,7 @@ fn recalls(truth: &Truth, site: Site) -> Question {
     Question::new(Kind::Alert, format!("recalls at {site}"), expected, move |driver| {
         let notices = screen(driver, Doctor::first(site), "/recalls")?;
         let fact = |it| fields(it, &["study_uid", "cause"]).replace("unlinked", "withdrawn");
-        Ok(Vec::from_iter(&BTreeSet::from_iter(list(&notices).iter().map(fact)) - &optional))
+        let mut optional = optional.clone();
+        Ok(list(&notices).iter().map(fact).filter(|it| !optional.remove(it)).collect())
     })
 }

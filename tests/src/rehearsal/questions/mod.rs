@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-pub use figures::{figures, recognition_figures};
+pub use figures::{critical_tally, figures, recognition_figures};
 pub use lists::{case_alerts, lists, modality_worklist};
 pub use patients::{histories, history, offer, standing_offers};
 
@@ -18,7 +18,10 @@ use super::driver::Driver;
 use super::journal::Kind;
 use super::options::seconds;
 use super::{Attempt, in_parallel, lock};
-use crate::{let_pass, poll};
+use crate::let_pass;
+
+/// A lookup may need the core, which takes 16 requests of a member at once.
+const ASKED_AT_ONCE: usize = 12;
 
 #[derive(Default)]
 struct Answer {
@@ -140,32 +143,49 @@ pub enum Backlog {
     Registered,
 }
 
-/// Asks each question until its answer is right. Once none has become right for too long, the rest are differences.
+/// Asks all questions, and then again those that were answered wrongly. Once none has become right for too long, the
+/// rest are differences.
 pub fn settle(driver: &Driver, questions: &[Question], backlog: Backlog) {
-    let (progress, patience) = (Mutex::new(Instant::now()), seconds(driver.options.patience_seconds));
-    driver.journal.set_comparing(true);
-    in_parallel(driver.options.workers.min(8), questions, |_, question| {
-        if driver.journal.report().differences.contains_key(&(question.kind, question.subject.clone())) {
-            return;
+    let (journal, options) = (&driver.journal, &driver.options);
+    let is_known = |it: &Question| journal.report().differences.contains_key(&(it.kind, it.subject.clone()));
+    let mut open = Vec::from_iter(questions.iter().filter(|it| !is_known(it)));
+    // A rehearsal that has failed already should not wait as long again in every round.
+    let timeout = seconds(options.timeout_seconds) / if journal.report().differences.is_empty() { 1 } else { 3 };
+    let mut progress = Instant::now();
+    journal.set_comparing(true);
+    loop {
+        let began = Instant::now();
+        let wrong = ask_all(driver, &open, backlog);
+        if wrong.len() < open.len() {
+            progress = Instant::now();
         }
-        let mut pause = Duration::ZERO;
-        poll(Duration::MAX, || {
-            // Most wait for a quiet period, and asking often would distort the nodes' processor time.
-            let_pass(std::mem::replace(&mut pause, Duration::from_millis(driver.options.quiet_ms as u64 / 15)));
-            let judged = (question.ask)(driver).map(|answer| question.judge(&answer));
-            let (verdict, lines) = judged.unwrap_or_else(|error| (Verdict::Wrong, vec![error]));
-            let is_right =
-                verdict == Verdict::Exact || (verdict == Verdict::AwaitsBacklog && backlog == Backlog::MayWait);
-            let mut progress = lock(&progress);
-            let has_given_up = progress.elapsed() > patience;
-            if is_right && !has_given_up {
-                *progress = Instant::now();
-            }
-            let verdict = if is_right { verdict } else { Verdict::Wrong };
-            (is_right || has_given_up).then(|| question.record(driver, &verdict, lines))
-        });
+        let Some((example, lines)) = wrong.first().filter(|_| progress.elapsed() <= timeout) else {
+            wrong.into_iter().for_each(|(question, lines)| question.record(driver, &Verdict::Wrong, lines));
+            return journal.set_comparing(false);
+        };
+        journal
+            .progress(|| format!("{} not right yet, such as {}: {}", wrong.len(), example.subject, lines.join("; ")));
+        // Asking often would take the processors from the work that is awaited.
+        let next_pass = began.elapsed().mul_f64(wrong.len() as f64 / open.len() as f64);
+        let_pass(Duration::from_millis(200 + options.quiet_ms as u64 / 10).max(2 * next_pass).min(seconds(10)));
+        open = wrong.into_iter().map(|(question, _)| question).collect();
+    }
+}
+
+/// Records the right answers, and returns the other questions with their differences.
+fn ask_all<'q>(driver: &Driver, questions: &[&'q Question], backlog: Backlog) -> Vec<(&'q Question, Vec<String>)> {
+    let wrong = Mutex::new(Vec::new());
+    in_parallel(driver.options.workers.min(ASKED_AT_ONCE), questions, |index, &question| {
+        let judged = (question.ask)(driver).map(|answer| question.judge(&answer));
+        let (verdict, lines) = judged.unwrap_or_else(|error| (Verdict::Wrong, vec![error]));
+        if verdict == Verdict::Exact || (verdict == Verdict::AwaitsBacklog && backlog == Backlog::MayWait) {
+            question.record(driver, &verdict, lines);
+            driver.journal.progress(|| format!("question {} of {}", index + 1, questions.len()));
+        } else {
+            lock(&wrong).push((question, lines));
+        }
     });
-    driver.journal.set_comparing(false);
+    std::mem::take(&mut lock(&wrong))
 }
 
 #[cfg(test)]

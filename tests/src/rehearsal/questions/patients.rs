@@ -45,7 +45,7 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
     for study in truth.history(person) {
         let (exam, uid, reports) = (study.exam, study.exam.uid(), study.report_objects);
         facts.push((format!("{uid} {} {}, objects: {}", exam.site, exam.date(), 1 + reports), exam));
-        facts.extend(study.decisions.iter().map(|(site, it)| (format!("{uid} {site} accepted: {it}"), exam)));
+        facts.extend(study.decisions.iter().map(|(site, it, _)| (format!("{uid} {site} accepted: {it}"), exam)));
         if !exam.is_archived() {
             facts.push((format!("{uid} is {}, {}, report: {}", exam.item.code, exam.quality(), reports > 0), exam));
         }

@@ -80,7 +80,8 @@ fn image(exam: &Exam) -> Vec<u8> {
         text(0x0018_1152, "10"),  // Exposure
         uid(0x0020_000D, &exam.uid()),
         uid(0x0020_000E, &format!("{}.1", exam.uid())),
-        short(0x0028_0002, 1), // Samples per Pixel
+        text(0x0020_0013, "1"), // Instance Number
+        short(0x0028_0002, 1),  // Samples per Pixel
         text(0x0028_0004, "MONOCHROME2"),
         short(0x0028_0010, SIDE_PIXELS),
         short(0x0028_0011, SIDE_PIXELS),
