@@ -1,15 +1,14 @@
-//! Measures the console after a day's readings on a county's node: `make bench-console ARGS="[SITES [READINGS]]"`.
+//! Measures the readers' and the townships' pages on a county's node: `make bench-console ARGS="[SITES [READINGS]]"`.
 
 use std::ops::Range;
-use std::time::Instant;
 
 use serde_json::{Value, json};
 use tessera_tests::{Booking, County, WORK_DEADLINE, wait_until};
 
 const CASES: &str = "/api/v1/consultations";
 const SITES: usize = 64;
-const READINGS: usize = 2_000;
-/// Studies that arrive together, and that wait in the pool while the browser is timed.
+const READINGS: usize = 100;
+/// Studies that wait in the pool while the browser is timed.
 const BATCH: usize = 100;
 const ROUNDS: usize = 5;
 const SLICES: u32 = 40;
@@ -51,16 +50,10 @@ fn main() {
     let (sites, readings) = (arguments.next().unwrap_or(SITES), arguments.next().unwrap_or(READINGS));
     assert!(sites > 1 && readings > 0, "it takes at least two sites and one reading");
     println!("one node with {sites} sites, {readings} signed readings and {BATCH} waiting; median of {ROUNDS} rounds");
-    let (county, began) = (County::found(sites - 1), Instant::now());
-    for first in (0..readings).step_by(BATCH) {
-        let bookings = register(&county, first..readings.min(first + BATCH));
-        county.scan(&bookings, 1, 16);
-        county.await_pool(bookings.len());
-        for _ in &bookings {
-            sign_next(&county);
-        }
-    }
-    println!("{:<74} {} s", "registering, sending and signing them (target: a day)", began.elapsed().as_secs());
+    let county = County::found(sites - 1);
+    county.scan(&register(&county, 0..readings), 1, 16);
+    county.await_pool(readings);
+    (0..readings).for_each(|_| sign_next(&county));
     let reported = county.doctors[0].get(&format!("{CASES}?all=true")).json()["items"][0]["id"].take();
 
     // The oldest studies are read first.
