@@ -142,6 +142,8 @@ pub enum InputError {
     TooManyRows(#[from] CrosswalkFull),
     #[error("too many proposals await approval; withdraw one, or have it approved")]
     TooManyProposals,
+    #[error("this site has used its share of the node's limit; the rest is reserved for the other sites")]
+    ShareUsed,
 }
 
 /// Reading or writing this node's own data failed.

@@ -18,6 +18,7 @@ pub mod ledger;
 pub mod patient_keys;
 pub mod ports;
 mod retry;
+pub mod shares;
 mod site;
 pub mod store;
 pub mod submission;

@@ -1,9 +1,12 @@
 //! How much of its daily write quota this node has used.
 
+use tessera_consensus::kernel::quotas::Quota;
 use tessera_consensus::{Lane, Stream, kernel};
+use tessera_federation::outbox::OUTBOX_COMMANDS_MAX;
 
 use super::Ledger;
 use crate::Result;
+use crate::shares::{Level, Limit};
 
 /// Backfill waits once this much of the day's bulk quota is used.
 const BACKFILL_PERCENT_MAX: u64 = 75;
@@ -23,13 +26,26 @@ impl Ledger {
     }
 
     fn has_used_quota(&self, percent: u64) -> Result<bool> {
+        Ok(self.quota_used()?.0 >= percent)
+    }
+
+    /// The room in today's quota or in the outbox, whichever is less. The `waiting` commands count against both.
+    pub(crate) fn entry_level(&self, waiting: u64) -> Result<Level> {
+        let (percent, times) = self.quota_used()?;
+        let quota = u64::from(Quota::of(Lane::Bulk).entries) * u64::from(times);
+        let (max, left) = (quota.min(OUTBOX_COMMANDS_MAX), quota.saturating_sub(quota * percent / 100));
+        Ok(Level { limit: Limit::Entries, used: (max.saturating_sub(left) + waiting) as usize, max: max as usize })
+    }
+
+    /// The percentage, and the quota as a multiple of the usual one.
+    fn quota_used(&self) -> Result<(u64, u16)> {
         let (state, node) = (self.state(), self.node());
         let Some((incarnation, record)) = kernel::incarnation(state, &node)?.zip(kernel::node(state, &node)?) else {
-            return Ok(false);
+            return Ok((0, 1));
         };
         let used = kernel::stream_record(state, &Stream { node, incarnation, lane: Lane::Bulk })?.used;
         // An idle core writes no entries, but goes on certifying.
         let now = kernel::time(state)?.max(self.certified_at().unwrap_or_default());
-        Ok(used.percent(Lane::Bulk, now, record.quota) >= percent)
+        Ok((used.percent(Lane::Bulk, now, record.quota), record.quota))
     }
 }

@@ -11,6 +11,7 @@ mod cooldown;
 mod dealer;
 mod evaluator;
 mod recent;
+mod site_share;
 mod threshold;
 
 use std::ops::RangeInclusive;
@@ -41,6 +42,7 @@ use crate::catalogue::StudyRecord;
 use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
+use crate::shares::Shares;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Result, SiteError, lock, message};
@@ -108,6 +110,7 @@ pub struct PatientKeys {
     pub(crate) peers: Arc<dyn Peers>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) budget: Arc<LookupBudget>,
+    pub(crate) shares: Arc<Shares>,
     pub(crate) cooldowns: Mutex<Cooldowns>,
     /// A core node counts protected years separately.
     pub(crate) share_cooldowns: Mutex<Cooldowns>,

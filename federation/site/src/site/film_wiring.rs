@@ -10,6 +10,7 @@ impl Site {
     /// Without settings, the portal is off. A process constructs one desk, because it serialises the changes of links.
     pub fn film_desk(&self, settings: Option<Settings>) -> Desk {
         let links = Arc::new(Links {
+            shares: self.base.shares.clone(),
             validity: self.disclosure.validity.clone(),
             config: self.base.config.clone(),
             classifier: self.base.classifier.clone(),

@@ -41,6 +41,7 @@ pub struct Base {
     pub dealer: Arc<KeyDealer>,
     pub keys: Arc<PatientKeys>,
     pub budget: Arc<LookupBudget>,
+    pub shares: Arc<crate::shares::Shares>,
     pub documents: Arc<Documents>,
     pub completeness: Arc<Completeness>,
     pub policy: Arc<Policy>,
@@ -85,6 +86,7 @@ impl Base {
             allowances,
         )?);
         let keys = Arc::new(PatientKeys {
+            shares: Arc::new(crate::shares::Shares::new(config.sites.len(), ports.runtime.clone())),
             store: store.clone(),
             ledger: ledger.clone(),
             clock: clock.clone(),
@@ -108,6 +110,7 @@ impl Base {
         let deliveries = Deliveries::new(&clock);
         Ok(Self {
             completeness: Arc::new(Completeness::new(commands.clone(), ledger.clone(), ports.runtime.clone())),
+            shares: keys.shares.clone(),
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
             cases: Arc::new(Cases::new(config.clone(), store.clone(), clock.clone())),
@@ -374,6 +377,7 @@ impl UserServices {
         let audit = disclosure.retrieval.audit.clone();
         let accounts = Arc::new(Accounts::open(
             base.config.clone(),
+            base.shares.clone(),
             base.store.clone(),
             audit.clone(),
             base.changes.clone(),

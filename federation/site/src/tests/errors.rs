@@ -206,6 +206,7 @@ const CODES: &[&str] = &[
     "input.invalid_terms",
     "input.invalid_uid",
     "input.invalid_user",
+    "input.share_used",
     "input.site_not_member",
     "input.too_many_proposals",
     "input.too_many_rows",

@@ -10,7 +10,9 @@ use tessera_storage::engine::Batch;
 use super::harness::{A, B, EXAMINED, REGULATOR, STUDY, World, error_code, ok, patient, ready, site_id};
 use super::previews::prefetch;
 use crate::DAY_MS;
+use crate::catalogue::backlog::Coverage;
 use crate::features::activity::{ACTIVITY_TOTALS, ActivityTotals, DisclosureGroup, Flow};
+use crate::features::completeness::Missing;
 use crate::features::encounter_book::{Encounter, EncounterId};
 use crate::features::indicators::{Indicators, PromptCounts, PromptGroup};
 use crate::features::recognition::{Alert, AlertKind};
@@ -50,6 +52,24 @@ fn no_proposal_replaces_another_and_protocol_4_gives_each_site_its_own_room() {
     assert_eq!((open.len(), &documents.proposals().unwrap()), (10, &open));
     world.while_committing(documents.withdraw(&open[0])).unwrap();
     assert_eq!(propose("township", "a"), None);
+}
+
+#[test]
+fn a_completeness_statement_replaces_no_proposal_whichever_is_queued_first() {
+    for (before, expected) in [(0, (7, true)), (8, (8, false))] {
+        let world = World::with_shared_node();
+        let (base, today) = (&world[A].base, tessera_clinical::Day::at(world.now().0, 0));
+        let is_queued =
+            |text: &u32| base.documents.propose(subject("township"), 0, &text.to_string(), "").now_or_never().is_none();
+        let mut queued = (0..before).filter(is_queued).count();
+        base.completeness
+            .publish(&site_id("village"), Missing { backlog: Coverage::From(today), ..Missing::NOTHING }, today, false)
+            .unwrap();
+        queued += (before..8).filter(is_queued).count();
+        world.commit_times(2);
+        assert_eq!((queued, base.completeness.has_announced_backlog(&site_id("village")).unwrap()), expected);
+        assert_eq!(base.documents.proposals().unwrap().len(), queued);
+    }
 }
 
 #[test]

@@ -60,6 +60,7 @@ mod routine_work;
 mod row_changes;
 mod sensitive;
 mod shared_node;
+mod shares;
 mod statistics;
 mod supervisor;
 mod teaching;

@@ -24,6 +24,7 @@ use tessera_site::{Caller, message};
 
 use super::epochs;
 use super::following::active_peers;
+use super::proposal_room::Room;
 use crate::member::Member;
 
 /// How long a command waits for the certificate before it says how far things are.
@@ -332,6 +333,16 @@ impl Member {
             let why = message!("{}{names}", rejections::sentence(obstacle));
             return Err(Error::refused(message!("cannot {what}: {why}")));
         }
+        let what = match self.room_for(&proposed.change)? {
+            Room::Free => what,
+            Room::InPlaceOf(old) => message!("{what}, dropping the open proposal to {}", self.change_in_words(&old)?),
+            Room::Full => {
+                return Err(Error::refused(message!(
+                    "too many membership proposals of this node are open: have one approved (`tessera members`), \
+                     propose this at another node, or wait until the oldest is a week old"
+                )));
+            }
+        };
         if let Change::Core(next) = &proposed.change {
             self.prepare_for(next)?;
         }

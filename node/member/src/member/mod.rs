@@ -22,6 +22,7 @@ pub mod hosting;
 mod liars_tests;
 pub mod membership;
 pub mod peers;
+mod proposal_room;
 pub mod purging;
 pub mod relays;
 pub mod retention;

@@ -12,6 +12,7 @@ use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 
 use super::membership::number;
+use super::proposal_room::Room;
 use crate::member::Member;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
@@ -36,6 +37,14 @@ pub async fn propose(member: Arc<Member>) -> anyhow::Result<()> {
         if sites.is_empty() || open.iter().any(|open| open.change == change) {
             queued.clear();
         } else if queued != sites && member.role != Role::Observer {
+            match member.room_for(&change)? {
+                Room::Free => {}
+                Room::InPlaceOf(_) => tracing::warn!("the new sites replace this node's oldest membership proposal"),
+                Room::Full => {
+                    grew.await;
+                    continue;
+                }
+            }
             if let Err(error) = member.enqueue(KIND_MEMBERSHIP, Proposed::new(rand::random(), change).to_bytes()) {
                 tracing::warn!(%error, "failed to propose this node's new sites; will retry");
                 tokio::time::sleep(RETRY_PAUSE).await;
@@ -81,6 +90,7 @@ impl Member {
         let change = Change::AddSites { node: self.node, sites: eligible.clone() };
         let proposal = self.site_proposals()?.iter().find(|open| open.change == change).map(number);
         let next = gates::protocol(self.replica.view())? + 1;
+        let is_full = !eligible.is_empty() && self.room_for(&change)? == Room::Full;
         let warning = |site: &SiteId, obstacle: Option<Rejection>| match (obstacle, &proposal) {
             _ if self.role == Role::Observer => {
                 message!("the site {site} cannot be added to an observer: run `tessera join --anew --observer`")
@@ -93,6 +103,9 @@ impl Member {
             }
             (None, Some(id)) => {
                 message!("the site {site} is not a member yet: the core's operators must run `tessera approve {id}`")
+            }
+            (None, None) if is_full => {
+                message!("the site {site} is not a member yet: this node's other proposals must be approved first")
             }
             (None, None) => {
                 message!("the site {site} is not a member yet: its proposal is being submitted to the core")

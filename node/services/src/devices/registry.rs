@@ -10,6 +10,7 @@ use tessera_api::devices::{EchoDone, NewDevice, TlsFiles};
 use tessera_archive::devices::{Device, Devices};
 use tessera_dicom::identifiers::AeTitle;
 use tessera_site::features::audit::{Action, Audit, Concerning};
+use tessera_site::shares::{Limit, Shares};
 use tessera_site::store::{Prefix, Store, Table, node_tables};
 use tessera_site::{Caller, Result, Site, SiteConfig, message};
 use tessera_storage::engine::Batch;
@@ -30,6 +31,7 @@ static DEVICES: Table<str, Device> = node_tables::DEVICES.holding();
 pub struct Registry {
     devices: Arc<Devices>,
     config: Arc<SiteConfig>,
+    shares: Arc<Shares>,
     store: Arc<Store>,
     audit: Arc<Audit>,
     changing: Mutex<()>,
@@ -40,7 +42,14 @@ impl Registry {
     pub fn open(devices: Arc<Devices>, site: &Site, home: &Path) -> Result<Arc<Self>> {
         let (config, store, audit) = (site.base.config.clone(), site.base.store.clone(), site.users.audit.clone());
         devices.load(home, DEVICES.all(&store)?);
-        Ok(Arc::new(Self { devices, config, store, audit, changing: Mutex::default() }))
+        Ok(Arc::new(Self {
+            devices,
+            config,
+            shares: site.base.shares.clone(),
+            store,
+            audit,
+            changing: Mutex::default(),
+        }))
     }
 
     /// A sender in the configuration belongs to every site.
@@ -66,9 +75,10 @@ impl Registry {
         let replaces = new.replace;
         let device = self.validate(caller, new).await?;
         let _changing = self.changing.lock().await;
-        let (count, known) = {
+        let (count, own, known) = {
             let registered = self.devices.registered();
-            (registered.len(), registered.get(device.title.as_str()).cloned())
+            let own = registered.values().filter(|it| it.site == device.site).count();
+            (registered.len(), own, registered.get(device.title.as_str()).cloned())
         };
         match &known {
             Some(known) if !replaces || !Self::may_see(caller, known) => {
@@ -76,6 +86,9 @@ impl Registry {
             }
             None if count >= DEVICES_MAX => return Err(DeviceError::Full(count)),
             _ => {}
+        }
+        if let (None, Some(site)) = (&known, &device.site) {
+            self.shares.require(Limit::Devices, site, own + 1, count + 1, DEVICES_MAX)?;
         }
         self.change(caller, if known.is_some() { "replaced" } else { "added" }, &device, Some(&device)).await?;
         Ok(device)

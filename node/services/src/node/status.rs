@@ -178,6 +178,7 @@ impl Node {
         warnings.add("ledger", self.member.coded_ledger_warning(caught_up, age_ms, outbox_pending));
         warnings.add("registration", operations.coded_submission_warnings());
         warnings.add("lookup_budget", operations.coded_lookup_budget_warnings()?);
+        warnings.add("site_share", self.site.base.shares.warnings());
         warnings.add("relay", self.member.relays_sentence()?);
         warnings.add("address", self.member.coded_address_warning()?);
         warnings.add("divergence", self.member.coded_divergence_warnings());

@@ -75,6 +75,27 @@ pub fn short_id(id: &Hash) -> String {
     hex::encode(&id.as_bytes()[..ID_BYTES])
 }
 
+/// Whether `count` more proposals fit beside this node's open ones and those in its outbox.
+pub(crate) fn has_room(commands: &Commands, ledger: &Ledger, scope: &v2::Scope, mut count: usize) -> Result<bool> {
+    let (state, node, is_by_scope) = (ledger.state(), ledger.node(), ledger.has_protocol_4()?);
+    let competes = |other: &v2::Scope| !matches!(other, v2::Scope::Site(_)) && (!is_by_scope || other == scope);
+    for (_, _, public) in
+        commands.outbox().untold(URGENT_COMMANDS_MAX as usize)?.iter().filter(|it| it.1 == v2::DOCUMENT)
+    {
+        let part = DocumentPart::from_bytes(public)?;
+        if part.part + 1 == part.header.parts && competes(&part.header.subject.scope) {
+            count += usize::from(documents::submitted_at(state, &node, &part)?.is_none());
+        }
+    }
+    // Before protocol 4, even a site's own document takes a place in passing. The last place is therefore kept for
+    // one in the bulk lane, which a proposal would overtake.
+    if !is_by_scope && competes(scope) && !documents::has_room(state, &node, scope, count + 1)? {
+        let queued = commands.outbox().untold(usize::MAX)?;
+        count += usize::from(queued.iter().any(|it| (it.0, it.1) == (Lane::Bulk, v2::DOCUMENT)));
+    }
+    Ok(documents::has_room(state, &node, scope, count)?)
+}
+
 impl Documents {
     /// The newest certified version; `None` while the built-in default serves.
     pub fn in_force(&self, subject: &Subject) -> Result<Option<Document>> {
@@ -200,20 +221,13 @@ impl Documents {
         self.standing(&proposal.id, subject, replaces)
     }
 
-    /// Refuses a proposal that the ledger would reject, or that would replace another. Those in the outbox count too.
+    /// Refuses a proposal that the ledger would reject, or that would replace another.
     fn require_room(&self, scope: &v2::Scope) -> Result<()> {
-        let (state, node, is_by_scope) = (self.ledger.state(), self.ledger.node(), self.ledger.has_protocol_4()?);
-        let competes = |other: &v2::Scope| !matches!(other, v2::Scope::Site(_)) && (!is_by_scope || other == scope);
-        // Before protocol 4, even a site's own rules take a place in passing.
-        let mut count = 1;
-        let queued = self.commands.outbox().untold(URGENT_COMMANDS_MAX as usize)?;
-        for (_, _, public) in queued.iter().filter(|it| it.1 == v2::DOCUMENT) {
-            let part = DocumentPart::from_bytes(public)?;
-            if part.part + 1 == part.header.parts && competes(&part.header.subject.scope) {
-                count += usize::from(documents::submitted_at(state, &node, &part)?.is_none());
-            }
+        if has_room(&self.commands, &self.ledger, scope, 1)? {
+            Ok(())
+        } else {
+            Err(InputError::TooManyProposals.into())
         }
-        if documents::has_room(state, &node, scope, count)? { Ok(()) } else { Err(InputError::TooManyProposals.into()) }
     }
 
     fn require_writable(&self) -> Result<()> {

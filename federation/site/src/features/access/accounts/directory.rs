@@ -18,12 +18,13 @@ use super::{AccountError, Password, Principal, tokens};
 use crate::features::audit::{Action, Audit};
 use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
+use crate::shares::{Limit, Shares};
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Caller, Result, SiteConfig, lock, message};
 
 pub(super) const DISPLAY_NAME_CHARS_MAX: usize = 100;
-pub(super) const ACCOUNTS_MAX: usize = 20_000;
+const ACCOUNTS_MAX: usize = 20_000;
 
 tables! {
     /// User name in lower case: the account.
@@ -89,6 +90,7 @@ pub struct AccountChange {
 }
 
 pub struct Accounts {
+    pub(super) shares: Arc<Shares>,
     pub(super) config: Arc<SiteConfig>,
     pub(super) store: Arc<Store>,
     pub(super) audit: Arc<Audit>,
@@ -147,6 +149,7 @@ impl AccountChange {
 impl Accounts {
     pub(crate) fn open(
         config: Arc<SiteConfig>,
+        shares: Arc<Shares>,
         store: Arc<Store>,
         audit: Arc<Audit>,
         changes: Arc<AccessChanges>,
@@ -160,6 +163,7 @@ impl Accounts {
             writing: Mutex::default(),
             exported: Mutex::default(),
             config,
+            shares,
             store,
             audit,
             changes,
@@ -176,8 +180,16 @@ impl Accounts {
         self.exist.store(true, Ordering::SeqCst);
     }
 
-    pub(super) fn check_room(&self) -> Result<()> {
-        if ACCOUNTS.count(&self.store)? < ACCOUNTS_MAX { Ok(()) } else { Err(AccountError::TooMany.into()) }
+    pub(super) fn check_room(&self, site: &SiteId, added: usize) -> Result<()> {
+        let total = ACCOUNTS.count(&self.store)? + added;
+        if total > ACCOUNTS_MAX {
+            return Err(AccountError::TooMany.into());
+        }
+        if added == 0 || self.shares.is_common(total, ACCOUNTS_MAX) {
+            return Ok(());
+        }
+        let own = ACCOUNTS.select(&self.store, |it| it.site == *site)?.len() + added;
+        self.shares.require(Limit::Accounts, site, own, total, ACCOUNTS_MAX)
     }
 
     pub async fn add(&self, caller: &Caller, request: NewAccount) -> Result<Account> {
@@ -202,7 +214,7 @@ impl Accounts {
             if self.get(&key)?.is_some() {
                 return Err(AccountError::NameTaken(stored.name.into()).into());
             }
-            self.check_room()?;
+            self.check_room(&stored.site, 1)?;
             let detail = message!("{} at {}: roles {}", stored.name.as_str(), stored.site, role_list(&stored.roles));
             let batch = self.audit.batch(&caller.acting_for(&stored.site), Action::AccountAdded, &detail)?;
             self.submit(batch, &key, &stored)?

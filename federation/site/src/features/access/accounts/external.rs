@@ -92,7 +92,7 @@ impl Accounts {
             let (name, second_factor) = match &before {
                 Some(stored) if stored.is_disabled => return Err(AccountError::Disabled.into()),
                 Some(stored) => (stored.name.clone(), stored.second_factor.clone()),
-                None => (self.check_room().and_then(|()| self.free_name(&user.name))?, None),
+                None => (self.check_room(&site, 1).and_then(|()| self.free_name(&user.name))?, None),
             };
             let (key, display_name, password_hash) =
                 (key_of(name.as_str()), user.printable_display_name(), String::new());

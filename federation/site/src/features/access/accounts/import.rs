@@ -6,8 +6,8 @@ use tessera_policy::{Role, Title, UserId};
 use tessera_storage::engine::Ticket;
 
 use super::departments::DEPARTMENTS;
-use super::directory::{ACCOUNTS, ACCOUNTS_MAX, Stored, checked_display_name, key_of, role_list};
-use super::{AccountError, Accounts, initial, tokens};
+use super::directory::{ACCOUNTS, Stored, checked_display_name, key_of, role_list};
+use super::{Accounts, initial, tokens};
 use crate::features::audit::Action;
 use crate::{Caller, Result, lock, message};
 
@@ -77,9 +77,7 @@ impl Accounts {
         let all: Vec<Stored> = ACCOUNTS.all(&self.store)?;
         let mut keys: BTreeSet<String> = all.iter().map(|it| key_of(it.name.as_str())).collect();
         keys.extend(staff.iter().map(|it| key_of(&it.name)));
-        if keys.len() > ACCOUNTS_MAX {
-            return Err(AccountError::TooMany.into());
-        }
+        self.check_room(&site, keys.len().saturating_sub(all.len()))?;
         let known =
             all.iter().filter(|it| it.site == site).map(|it| person(it.name.as_str(), &it.display_name)).collect();
         let mut run = Run { accounts: self, caller, options, known, ticket: None };

@@ -12,6 +12,7 @@ use super::duties::{DUTIES, suits_token};
 use super::{AccountError, Accounts, Principal};
 use crate::clock::Clock;
 use crate::features::audit::Action;
+use crate::shares::Limit;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, lock, message};
@@ -121,6 +122,8 @@ impl Tokens {
             if all.len() >= TOKENS_MAX {
                 return Err(AccountError::TooMany.into());
             }
+            let own = all.iter().filter(|it| it.site == token.site).count();
+            self.accounts.shares.require(Limit::Tokens, &token.site, own + 1, all.len() + 1, TOKENS_MAX)?;
             let mut batch =
                 self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenCreated, &detail)?;
             TOKENS.put(&self.store, &mut batch, &token.hash, &token);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tessera_consensus::{LedgerIndex, SiteId};
 use tessera_federation::RecordId;
 use tessera_federation::blind::IdentifierKey;
-use tessera_federation::history::{self, FoundLink, History, Problem};
+use tessera_federation::history::{self, Cause, FoundLink, FoundStudy, History, Problem, Unread};
 use tessera_policy::{ConsentId, Identifier, Role, Uid};
 use tessera_storage::engine::Ticket;
 
@@ -42,6 +42,19 @@ pub enum Gap {
         count: usize,
         quiet_period_ms: u64,
     },
+}
+
+impl Gap {
+    /// A study has more recognition decisions than are read. Unlike a chain that is too long, this names an entry.
+    pub(crate) fn of_decisions(study: &FoundStudy) -> Self {
+        let cause = Cause::Unread(Unread::ChainTooLong { most: None });
+        Self::Record(Problem { site: Some(study.details.site.clone()), index: Some(study.place.index), cause })
+    }
+
+    /// Whether only the later recognition decisions on a study are missing.
+    pub fn is_of_decisions(&self) -> bool {
+        matches!(self, Self::Record(Problem { index: Some(_), cause: Cause::Unread(Unread::ChainTooLong { .. }), .. }))
+    }
 }
 
 /// Everything that the ledger has about a person.
@@ -158,6 +171,14 @@ impl Search {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Use {
+    History,
+    OrderCheck,
+    /// It may serve an emergency or a withdrawal, so the site's share of the keys does not limit it.
+    Other,
+}
+
 pub struct Persons {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) input: Arc<PatientInput>,
@@ -180,20 +201,20 @@ impl Persons {
 
     /// Looks up an identifier as it was typed. The lookup is durably logged before this returns.
     pub(crate) async fn look_up(&self, caller: &Caller, typed: &Identifier, occasion: Occasion) -> Result<Person> {
-        let (person, logged) = self.search(caller, typed, occasion, false).await?;
+        let (person, logged) = self.search(caller, typed, occasion, Use::Other).await?;
         self.log.durable(logged).await.map(|()| person)
     }
 
     /// The same for a history, which can list this archive's studies without keys. An identifier whose keys are
     /// unavailable is then both a [`Gap`] and one of the person's.
     pub(crate) async fn look_up_for_history(&self, caller: &Caller, typed: &Identifier) -> Result<Person> {
-        let (person, logged) = self.search(caller, typed, Occasion::History, true).await?;
+        let (person, logged) = self.search(caller, typed, Occasion::History, Use::History).await?;
         self.log.durable(logged).await.map(|()| person)
     }
 
     /// A lookup for an operation that writes more. It must await [`LookupLog::durable`] before it answers.
     pub(crate) async fn look_up_unsynced(&self, caller: &Caller, typed: &Identifier) -> Result<(Person, Ticket)> {
-        self.search(caller, typed, Occasion::History, false).await
+        self.search(caller, typed, Occasion::History, Use::OrderCheck).await
     }
 
     fn has_studies_here(&self, caller: &Caller, identifier: &Identifier) -> Result<bool> {
@@ -206,7 +227,7 @@ impl Persons {
         caller: &Caller,
         typed: &Identifier,
         occasion: Occasion,
-        lists_own: bool,
+        used_for: Use,
     ) -> Result<(Person, Ticket)> {
         // No rule may keep a patient from withdrawing consent at the desk.
         if occasion != Occasion::Revocation && (occasion, caller.role) != (Occasion::Consents, Role::Registrar) {
@@ -217,10 +238,16 @@ impl Persons {
         let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
         while let Some(identifier) = search.queue.pop_front() {
-            let keys = match self.keys.for_reading_as(&identifier, Caching::Forget, priority).await {
+            let keys = match used_for {
+                Use::Other => self.keys.for_reading_as(&identifier, Caching::Forget, priority).await,
+                _ => self.keys.within_share(&caller.site, &identifier, Caching::Forget).await,
+            };
+            let keys = match keys {
                 Ok(keys) => keys,
                 Err(error)
-                    if lists_own && !self.ledger.is_observer() && self.has_studies_here(caller, &identifier)? =>
+                    if used_for == Use::History
+                        && !self.ledger.is_observer()
+                        && self.has_studies_here(caller, &identifier)? =>
                 {
                     person.gaps.push(Gap::Identifier { identifier: identifier.clone(), error });
                     Vec::new()

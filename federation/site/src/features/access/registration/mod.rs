@@ -16,6 +16,7 @@ mod references;
 mod registrar;
 mod registrations;
 mod restore;
+mod site_share;
 mod withdrawal;
 mod worker;
 

@@ -159,6 +159,9 @@ impl Registrar {
         if priority == Priority::Backfill && !self.has_room_for_backfill()? {
             return Ok(());
         }
+        if priority == Priority::Live && !is_awaited && !Box::pin(self.draw_share(&study, &resolution)).await? {
+            return Ok(());
+        }
         resolution.stopped.iter().for_each(|why| tracing::info!(%why, "registering under the local patient ID"));
         self.links.link_all(&resolution.local, &resolution.linked, priority).await?;
         if self.adopt_lost_record(&study, &resolution, priority).await? {

@@ -7,7 +7,7 @@ use tessera_storage::engine::{Batch, View};
 
 use crate::catalogue::{self, CatalogueError};
 
-pub const HARVESTS_MAX: usize = 32;
+pub const HARVESTS_MAX: usize = 128;
 pub const HOUR_MS: u64 = 3_600_000;
 /// Covers a weekend.
 const DEFAULT_CONFIRM_HOURS: u32 = 72;

@@ -9,6 +9,7 @@ use super::{FilmError, MINUTE_MS, Portal};
 use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
 use crate::features::pacs::{self, Confirmation};
+use crate::shares::Limit;
 use crate::{Caller, Result, SiteError, message};
 
 /// How the audit trail's name for an expert begins.
@@ -141,7 +142,14 @@ impl Portal {
 
     pub(super) async fn begin(&self, session: Session, from: &str) -> Result<(Visit, String)> {
         let visit = self.check(session)?;
-        let key = self.sessions.begin(visit.session.clone(), self.links.runtime.random(), self.links.now_ms())?;
+        let site = &visit.link.site;
+        // Patients withdraw their consents in the archive.
+        let is_exempt = visit.link.subject.study().is_none() && visit.session.expert.is_none();
+        let fits = |own, total, max| {
+            is_exempt || self.links.shares.require(Limit::PortalSessions, site, own, total, max).is_ok()
+        };
+        let key =
+            self.sessions.begin(visit.session.clone(), site, fits, self.links.runtime.random(), self.links.now_ms())?;
         self.links.record(&visit.caller(), &visit.link, Action::SignIn, message!("from {from}")).await;
         Ok((visit, key))
     }

@@ -15,6 +15,7 @@ use crate::features::registration::Registrations;
 use crate::features::sensitivity::Classifier;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::ports::{Images, Runtime};
+use crate::shares::Shares;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
@@ -53,6 +54,7 @@ pub enum LinkState {
 }
 
 pub(crate) struct Links {
+    pub shares: Arc<Shares>,
     pub validity: Arc<Validity>,
     pub config: Arc<SiteConfig>,
     pub classifier: Arc<Classifier>,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use data_encoding::BASE64URL_NOPAD;
+use tessera_consensus::SiteId;
 
 use super::FilmError;
 use crate::{Result, lock};
@@ -25,6 +26,7 @@ pub struct Session {
 
 struct Entry {
     session: Session,
+    site: SiteId,
     used_ms: u64,
 }
 
@@ -43,8 +45,16 @@ impl Entry {
 }
 
 impl Sessions {
-    /// Returns the session's key, which is made from `secret`.
-    pub fn begin(&self, session: Session, secret: [u8; 32], now_ms: u64) -> Result<String> {
+    /// Returns the session's key, which is made from `secret`. `fits` judges the site's sessions with this one, the
+    /// node's, and their limit.
+    pub fn begin(
+        &self,
+        session: Session,
+        site: &SiteId,
+        fits: impl FnOnce(usize, usize, usize) -> bool,
+        secret: [u8; 32],
+        now_ms: u64,
+    ) -> Result<String> {
         let mut all = lock(&self.0);
         all.retain(|_, entry| entry.is_live(now_ms));
         let same = || all.iter().filter(|(_, it)| it.session.link == session.link && it.session.expert.is_none());
@@ -53,11 +63,12 @@ impl Sessions {
         if let Some(hash) = evicted {
             all.remove(&hash);
         }
-        if all.len() >= SESSIONS_MAX {
+        let own = all.values().filter(|it| it.site == *site).count();
+        if all.len() >= SESSIONS_MAX || (evicted.is_none() && !fits(own + 1, all.len() + 1, SESSIONS_MAX)) {
             return Err(FilmError::Busy.into());
         }
         let key = BASE64URL_NOPAD.encode(&secret);
-        all.insert(hash_of(&key), Entry { session, used_ms: now_ms });
+        all.insert(hash_of(&key), Entry { session, site: site.clone(), used_ms: now_ms });
         Ok(key)
     }
 
@@ -86,12 +97,24 @@ mod tests {
         Session { link: "film".into(), expert: expert.map(str::to_owned), study: None, expires_ms: 250, idle_ms: 100 }
     }
 
+    fn site(id: &str) -> SiteId {
+        id.parse().expect("a site")
+    }
+
+    #[test]
+    fn each_sites_sessions_are_counted_apart() {
+        let sessions = Sessions::default();
+        let begin =
+            |(id, secret)| sessions.begin(session(None), &site(id), |own, _, _| own <= 1, [secret; 32], 0).is_ok();
+        assert_eq!([("county", 1), ("county", 2), ("township", 3)].map(begin), [true, false, true]);
+    }
+
     #[test]
     fn a_session_ends_when_it_idles_or_expires() {
         for (uses, expected) in [(&[99][..], true), (&[100], false), (&[90, 180, 249], true), (&[90, 180, 250], false)]
         {
             let sessions = Sessions::default();
-            let key = sessions.begin(session(None), [1; 32], 0).expect("a place");
+            let key = sessions.begin(session(None), &site("county"), |_, _, _| true, [1; 32], 0).expect("a place");
             let resumed: Vec<bool> = uses.iter().map(|now_ms| sessions.resume(&key, *now_ms).is_some()).collect();
             assert_eq!(resumed.last(), Some(&expected), "{uses:?}");
         }
@@ -101,7 +124,15 @@ mod tests {
     fn further_sign_ins_replace_the_oldest_but_no_experts() {
         let sessions = Sessions::default();
         let begin = |at: usize| {
-            sessions.begin(session((at == 0).then_some("film-1")), [at as u8; 32], at as u64).expect("a place")
+            sessions
+                .begin(
+                    session((at == 0).then_some("film-1")),
+                    &site("county"),
+                    |_, _, _| true,
+                    [at as u8; 32],
+                    at as u64,
+                )
+                .expect("a place")
         };
         let keys: Vec<String> = (0..PER_LINK_MAX + 2).map(begin).collect();
         let ended: Vec<usize> = (0..keys.len()).filter(|at| sessions.resume(&keys[*at], 50).is_none()).collect();

@@ -2,6 +2,7 @@
 
 mod absence;
 mod confirm;
+mod coverage;
 mod eviction;
 mod first_pass;
 mod job;
@@ -40,6 +41,7 @@ use crate::features::retention::Retention;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
+use crate::shares::{Limit, Shares};
 use crate::store::Store;
 use crate::supervisor::Supervisor;
 use crate::{Caller, Site, SiteConfig, SiteError, lock, message};
@@ -133,6 +135,7 @@ pub struct Harvests {
     failed_pin: Mutex<Option<FailedPin>>,
     pacs: Arc<dyn Pacs>,
     config: Arc<SiteConfig>,
+    shares: Arc<Shares>,
     catalogue: Arc<Catalogue>,
     store: Arc<Store>,
     ledger: Arc<Ledger>,
@@ -175,6 +178,7 @@ impl Harvests {
             failed_pin: Mutex::default(),
             pacs,
             config: site.base.config.clone(),
+            shares: site.base.shares.clone(),
             catalogue: site.base.catalogue.clone(),
             store: site.base.store.clone(),
             ledger: site.base.ledger.clone(),
@@ -214,8 +218,13 @@ impl Harvests {
         session.client.release().await;
         let _changing = self.changing.lock().await;
         let old = Settings::read(self.catalogue.view(), &device)?;
-        if old.is_none() && Settings::all(self.catalogue.view())?.len() >= HARVESTS_MAX {
-            return Err(HarvestError::TooMany);
+        if old.is_none() {
+            let all = Settings::all(self.catalogue.view())?;
+            if all.len() >= HARVESTS_MAX {
+                return Err(HarvestError::TooMany);
+            }
+            let own = all.iter().filter(|it| it.site == site.as_str()).count();
+            self.shares.require(Limit::Harvests, &site, own + 1, all.len() + 1, HARVESTS_MAX)?;
         }
         let value = |new: Option<u32>, old_value: fn(&Settings) -> u32, default| {
             new.or(old.as_ref().map(old_value)).unwrap_or(default)
@@ -238,7 +247,8 @@ impl Harvests {
             is_paused: false,
             requested: old.as_ref().map_or(1, |it| it.requested),
         };
-        self.save(caller, &settings, request.confirm_hours, "start").await
+        let status = self.save(caller, &settings, request.confirm_hours, "start").await?;
+        self.report_start(&settings).map(|()| status)
     }
 
     pub async fn change(&self, caller: &Caller, device: &str, change: Change) -> Result<Status, HarvestError> {

@@ -14,7 +14,7 @@ use super::{Referrals, State};
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
-/// A site's newest rows, which fit a message.
+/// The rows that fit a message.
 const REPORTED_MAX: usize = 1_500;
 /// The rows that a regulator keeps of one site. A report that would exceed it is rejected.
 const KEPT_MAX: usize = 100_000;
@@ -47,10 +47,23 @@ fn add(totals: &mut Totals, referral: &Referral, change: i32) {
     }
 }
 
-/// A full report says nothing about the rows before its oldest, so those stay as they were last reported.
-fn with_older(SiteFigures(mut rows): SiteFigures, known: Option<SiteFigures>) -> SiteFigures {
-    if let Some(oldest) = rows.iter().map(|it| &it.0).min().filter(|_| rows.len() >= REPORTED_MAX).cloned() {
-        rows.extend(known.into_iter().flat_map(|it| it.0).filter(|it| it.0 < oldest));
+/// Splits ascending rows into pages that overlap by one row. The newest come last, because a regulator of an earlier
+/// release keeps only the last report.
+fn reports(rows: &[(Flow, Counts)], is_in_full: bool) -> Vec<SiteFigures> {
+    let older = rows.len().saturating_sub(REPORTED_MAX);
+    let starts = (0..older).step_by(REPORTED_MAX - 1).filter(|_| is_in_full);
+    let pages = starts.map(|start| rows[start..(start + REPORTED_MAX).min(older + 1)].to_vec());
+    let newest = Vec::from_iter(rows[older..].iter().rev().cloned());
+    pages.chain([newest]).filter(|it| !it.is_empty()).map(SiteFigures).collect()
+}
+
+/// Adds the known rows of which a report says nothing: those outside a page, or before a full report's oldest.
+fn merged(SiteFigures(mut rows): SiteFigures, known: Option<SiteFigures>) -> SiteFigures {
+    let known = known.into_iter().flat_map(|it| it.0);
+    match rows.first().zip(rows.last()).map(|(first, last)| (first.0.clone(), last.0.clone())) {
+        Some((first, last)) if first < last => rows.extend(known.filter(|it| it.0 < first || it.0 > last)),
+        Some((_, oldest)) if rows.len() >= REPORTED_MAX => rows.extend(known.filter(|it| it.0 < oldest)),
+        _ => {}
     }
     SiteFigures(rows)
 }
@@ -92,7 +105,8 @@ impl Referrals {
     /// A regulator that has not taken the last figures gets the new ones in a later round.
     pub(super) fn report_figures(&self) -> Result<()> {
         let cases = &self.cases;
-        let stamp = Some((self.revision.load(Ordering::SeqCst), self.clock.now().0 / DAY_MS));
+        let today = self.clock.now().0 / DAY_MS;
+        let stamp = Some((self.revision.load(Ordering::SeqCst), today));
         if *lock(&self.reported) == stamp {
             return Ok(());
         }
@@ -103,14 +117,28 @@ impl Referrals {
         let regulators = BTreeSet::from_iter(nodes.into_iter().flat_map(|it| it.into_sites()).map(|it| it.id));
         if !regulators.is_subset(&busy) {
             let (figures, mut batch) = (self.count()?, Batch::new());
+            let mut last = lock(&self.last_reports).clone();
             for site in cases.config.site_ids() {
-                let own = figures.iter().rev().filter(|it| it.0.from == site).take(REPORTED_MAX);
-                let report = SiteFigures(own.map(|(flow, counts)| (flow.clone(), *counts)).collect());
-                for to in regulators.difference(&busy).filter(|_| !report.0.is_empty()) {
-                    cases.messages.put(&mut batch, (site.clone(), to.clone(), REFERRAL_FIGURES), [0; 16], &report)?;
+                let own = Vec::from_iter(figures.iter().filter(|it| it.0.from == site).map(|it| (it.0.clone(), *it.1)));
+                let version = (today, blake3::hash(&tessera_consensus::wire::encode(&own)));
+                for to in regulators.difference(&busy) {
+                    let before = last.insert((site.clone(), to.clone()), version);
+                    if before == Some(version) {
+                        continue;
+                    }
+                    // The day's first report has the older figures too.
+                    for report in reports(&own, before.is_none_or(|(day, _)| day != today)) {
+                        cases.messages.put(
+                            &mut batch,
+                            (site.clone(), to.clone(), REFERRAL_FIGURES),
+                            [0; 16],
+                            &report,
+                        )?;
+                    }
                 }
             }
             cases.messages.submit(batch)?;
+            *lock(&self.last_reports) = last;
         }
         *lock(&self.reported) = stamp.filter(|_| regulators.is_disjoint(&busy));
         Ok(())
@@ -121,7 +149,7 @@ impl Referrals {
         if !self.cases.ledger.is_observer() || report.0.iter().any(|it| it.0.from != message.from) {
             return Ok(false);
         }
-        let report = with_older(report, REPORTED_REFERRALS.get(&self.cases.store, &message.from)?);
+        let report = merged(report, REPORTED_REFERRALS.get(&self.cases.store, &message.from)?);
         if report.0.len() > KEPT_MAX {
             return Ok(false);
         }
@@ -136,12 +164,31 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_new_regulator_gets_every_row_and_loses_none_between_pages() {
+        let site: SiteId = "county".parse().unwrap();
+        let row =
+            |month| (Flow { month, from: site.clone(), to: site.clone(), kind: Kind::Treatment }, Counts::default());
+        for count in [1, 1_500, 1_501, 2_999, 3_000, 7_200] {
+            let rows = Vec::from_iter((0..count).map(row));
+            let mut known = reports(&rows, true).into_iter().fold(None, |known, it| Some(merged(it, known)));
+            for report in reports(&rows, true) {
+                assert!(report.0.len() <= REPORTED_MAX);
+                let mut all = merged(report, known);
+                all.0.sort_by_key(|it| it.0.month);
+                assert!(all.0 == rows, "{count}");
+                known = Some(all);
+            }
+            assert_eq!(reports(&rows, false).len(), 1);
+        }
+    }
+
+    #[test]
     fn a_regulator_keeps_the_rows_beyond_a_reports_limit() {
         let site: SiteId = "county".parse().unwrap();
         let row =
             |month| (Flow { month, from: site.clone(), to: site.clone(), kind: Kind::Treatment }, Counts::default());
-        let report = |months: std::ops::Range<u32>| SiteFigures(months.map(row).collect());
-        let kept = [100..1_600, 100..200].map(|it| with_older(report(it), Some(report(0..1_500))).0.len());
+        let report = |months: std::ops::Range<u32>| SiteFigures(months.rev().map(row).collect());
+        let kept = [100..1_600, 100..200].map(|it| merged(report(it), Some(report(0..1_500))).0.len());
         assert_eq!(kept, [1_600, 100]);
     }
 }

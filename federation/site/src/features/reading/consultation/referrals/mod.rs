@@ -29,7 +29,7 @@ use super::{CaseImages, Cases, ConsultationError, Consultations, Experts};
 use crate::clock::Clock;
 use crate::features::assessment::Standards;
 use crate::features::audit::Action;
-use crate::features::messages::Failure;
+use crate::features::messages::{Failure, Parties};
 use crate::ports::Runtime;
 use crate::store::{Cursor, Ordered, Page, Paging, tables};
 use crate::{Caller, Result, message};
@@ -79,6 +79,8 @@ pub struct Referrals {
     revision: AtomicU64,
     /// The revision and the day of the figures that the regulators were last sent.
     reported: Mutex<Option<(u64, u64)>>,
+    /// By site and regulator: the day and the hash of the last report.
+    last_reports: Mutex<BTreeMap<Parties, (u64, blake3::Hash)>>,
     /// The counts of all stored referrals, once they have been read. They change only under `updating`.
     totals: Mutex<Option<figures::Totals>>,
     /// The monotonic time at which all recent referrals were last checked.
@@ -114,6 +116,7 @@ impl Referrals {
             changed: event_listener::Event::new(),
             revision: AtomicU64::new(0),
             reported: Mutex::default(),
+            last_reports: Mutex::default(),
             totals: Mutex::default(),
             swept: Mutex::default(),
             prefetched: Mutex::default(),

@@ -179,6 +179,7 @@ pub struct Counts {
 }
 
 /// What one site has sent, for a regulator. It replaces that site's earlier figures, as far back as it reaches.
+/// The newest row comes first. Rows in ascending order are a page of older ones, which replaces only its own range.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SiteFigures(pub Vec<(Flow, Counts)>);
 

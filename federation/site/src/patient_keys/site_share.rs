@@ -1,0 +1,50 @@
+//! Holds a site's routine work to its share of the live pool.
+
+use tessera_consensus::SiteId;
+use tessera_federation::blind::IdentifierKey;
+use tessera_policy::Identifier;
+
+use super::{BudgetUsage, Caching, KeyError, PatientKeys, Priority};
+use crate::shares::{Level, Limit};
+use crate::{Result, lock};
+
+fn level_of(usage: &BudgetUsage) -> Level {
+    Level { limit: Limit::Keys, used: usage.live.used as usize, max: usage.live.allowed as usize }
+}
+
+impl PatientKeys {
+    /// [`Self::for_reading`] at a site's expense. Keys that are here already are never refused.
+    pub(crate) async fn within_share(
+        &self,
+        site: &SiteId,
+        identifier: &Identifier,
+        caching: Caching,
+    ) -> Result<Vec<IdentifierKey>> {
+        let level = if self.is_known(identifier)? { None } else { self.require_share(site)? };
+        let keys = self.for_reading(identifier, caching).await?;
+        level.into_iter().for_each(|level| self.shares.draw(site, level, 1));
+        Ok(keys)
+    }
+
+    /// Whether only the sites' reserved keys are left.
+    pub(crate) fn is_on_reserve(&self) -> Result<bool> {
+        Ok(self.budget.usage()?.is_some_and(|it| self.shares.is_on_reserve(level_of(&it)) && it.live.remaining() > 0))
+    }
+
+    fn is_known(&self, identifier: &Identifier) -> Result<bool> {
+        let (year, recent) =
+            (self.last_year_in_ledger()?, lock(&self.recent).get(identifier, self.runtime.monotonic().0));
+        Ok(recent.iter().any(|it| it.year() == year) || self.cached(identifier, year)?.is_some())
+    }
+
+    fn require_share(&self, site: &SiteId) -> Result<Option<Level>> {
+        let Some(usage) = self.budget.usage()? else { return Ok(None) };
+        let level = level_of(&usage);
+        if self.shares.may_draw(site, level) {
+            return Ok(Some(level));
+        }
+        let error =
+            KeyError::BudgetExhausted { allowed: usage.live.allowed, resets_at: usage.resets_at, retry_in_ms: None };
+        Err(self.budget.refused(Priority::Live, error).into())
+    }
+}
