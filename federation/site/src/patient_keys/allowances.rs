@@ -107,6 +107,10 @@ pub(crate) struct Allowances {
 }
 
 impl Allowances {
+    pub fn new(documents: Arc<Documents>, ledger: Arc<Ledger>, clock: Arc<Clock>) -> Self {
+        Self { documents, ledger, clock, loaded: Mutex::default() }
+    }
+
     /// A jump of the wall clock must neither start a new day nor use one up. Before the first certificate it is the
     /// day of the founding.
     pub fn now(&self) -> UnixMillis {

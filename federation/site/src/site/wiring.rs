@@ -69,12 +69,7 @@ impl Base {
         let commands = Arc::new(Commands::open(setup.outbox.clone(), store.clone(), ledger.clone())?);
         let documents =
             Arc::new(Documents { commands: commands.clone(), ledger: ledger.clone(), runtime: ports.runtime.clone() });
-        let allowances = Arc::new(Allowances {
-            documents: documents.clone(),
-            ledger: ledger.clone(),
-            clock: clock.clone(),
-            loaded: Default::default(),
-        });
+        let allowances = Arc::new(Allowances::new(documents.clone(), ledger.clone(), clock.clone()));
         let budget = Arc::new(LookupBudget::open(allowances.clone(), store.clone())?);
         let evaluator = Arc::new(KeyEvaluator::open(
             store.clone(),
