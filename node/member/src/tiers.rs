@@ -69,12 +69,17 @@ pub fn direct_remotes(home: &Home, config: &Config, site_key: &[u8; 32]) -> Arc<
     Repositories::new(config, Box::new(move |config| off_site::open_at(&home, &key, config)))
 }
 
+/// Finding the packs in use reads every object of every copy. That takes one part in so many of an idle evictor's time.
+const SCAN_SHARE: u32 = 100;
+
 struct Evictor {
     member: Arc<Member>,
     repositories: Arc<Repositories>,
     interval: Duration,
     sampled_at: Option<Instant>,
     last_pack: u64,
+    /// How long the last step took to find the packs in use.
+    scanned_for: Duration,
     /// When and why packs could not be evicted.
     failed: BTreeMap<u64, (Instant, String)>,
     /// When and why packs could not be redacted.
@@ -93,6 +98,7 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
         interval: pause,
         sampled_at: None,
         last_pack: 0,
+        scanned_for: Duration::ZERO,
         failed: BTreeMap::new(),
         unredacted: BTreeMap::new(),
     };
@@ -116,7 +122,7 @@ impl Evictor {
             return Duration::ZERO;
         }
         cold.retry_failures();
-        self.interval
+        (self.scanned_for * SCAN_SHARE).clamp(self.interval, self.interval * 30)
     }
 
     /// Reads one random chunk of an evicted pack from each of its copies. A failure becomes a warning.
@@ -154,7 +160,9 @@ impl Evictor {
                 && age(*pack).is_some_and(|age| age.as_secs() / 86_400 >= u64::from(days))
         };
         let due: Vec<u64> = packs.into_iter().filter(is_due).take(POSTPONED_MAX).collect();
+        let began = Instant::now();
         let in_use = if due.is_empty() { BTreeSet::new() } else { self.packs_of_working_copies()? };
+        self.scanned_for = began.elapsed();
         for pack in due {
             self.last_pack = pack;
             self.failed.remove(&pack);

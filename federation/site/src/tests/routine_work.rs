@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::consultation::Service;
 use tessera_policy::{Purpose, Role};
 use tessera_storage::engine::Batch;
 
 use super::consultations::referrals::letter;
-use super::consultations::{report, scan};
+use super::consultations::{new_case, report, scan};
 use super::harness::{A, B, EXAMINED, HOUR_MS, Node, SECOND_MS, World, identifier, ok, ready};
-use crate::catalogue::Description;
+use crate::catalogue::{Description, copies};
 use crate::features::consultation::Submission;
 use crate::features::consultation::referrals::Step;
 use crate::features::disclosure::FetchStudy;
@@ -70,14 +71,17 @@ fn consent(world: &World, number: u32) {
     world.grant(A, &identifier(&typed(number)));
 }
 
+fn fetch(node: &Node, patient: String, study: String) {
+    let lock = ready(node.base.catalogue.lock_study(&study));
+    let request = FetchStudy { patient, study, purpose: Purpose::Treatment, holder: None };
+    ok(node.disclosure.retrieval.fetch_with(&node.physician(), &request, Priority::Reader, Arc::new(drop), &lock));
+}
+
 /// Hospital B fetches a study and accepts it.
 fn accept(world: &World, patient: String, study: String) {
     let (node, caller) = (&world[B], world[B].physician());
     let prompt = ok(node.recognition.checks.check(&caller, &patient, "CT-CHEST")).prompt.expect("a prompt");
-    let lock = ready(node.base.catalogue.lock_study(&study));
-    let request = FetchStudy { patient, study, purpose: Purpose::Treatment, holder: None };
-    ok(node.disclosure.retrieval.fetch_with(&caller, &request, Priority::Reader, Arc::new(drop), &lock));
-    drop(lock);
+    fetch(node, patient, study);
     let choice = Choice { is_acceptance: true, ..Choice::default() };
     ok(node.recognition.decisions.decide(&caller, &prompt.id.to_string(), choice));
 }
@@ -99,6 +103,12 @@ fn see_referrals(world: &World) {
     for it in referrals.recent(&caller).unwrap() {
         ok(referrals.act(&caller, &it.id().to_string(), Step::Seen, None));
     }
+}
+
+/// The studies of the copies that may be priors of a study's copy.
+fn related(node: &Node, number: u32) -> Vec<String> {
+    let copy = copies::of_study(node.base.catalogue.view(), &uid(number)).unwrap().remove(0);
+    node.disclosure.copies.related_to(&copy).unwrap().into_iter().map(|it| it.study.description.study).collect()
 }
 
 fn clear(node: &Node, tables: &[&str]) {
@@ -145,7 +155,7 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
     clear(&world[B], &["PENDING_RECEIPTS"]);
     let world = start(world);
     let (a, b, caller) = (&world[A], &world[B], doctor(&world[B], NEW));
-    let events: [(&str, &dyn Fn()); 16] = [
+    let events: [(&str, &dyn Fn()); 18] = [
         ("an idle hour", &|| pass(&world, HOUR_MS)),
         ("ledger entries", &|| world.commit_filler(10)),
         ("a visit", &|| visit(b, NEW)),
@@ -158,6 +168,8 @@ fn costs(patients: u32) -> Vec<(&'static str, usize)> {
         ("an unlink", &|| drop(a.remove_rows(&[&row(NEW)]))),
         ("a consent", &|| consent(&world, NEW)),
         ("an acceptance", &|| accept(&world, typed(NEW), uid(NEW))),
+        ("a viewer's priors", &|| assert_eq!(related(b, NEW), [uid(NEW)])),
+        ("a reader's counts", &|| assert_eq!(b.exchange.consultations.assigned_count(&expert), 1)),
         ("a referral", &|| refer_and_cancel(a, NEW)),
         ("a report", &|| sign(&world, &open_case, &expert)),
         ("today's patients", &|| assert_eq!(ok(b.feeds.follow_up.todays_patients(&caller)).0.len(), 1)),
@@ -253,4 +265,84 @@ fn an_earlier_releases_copy_is_found_by_its_patient() {
     assert_eq!(found(&world[B]), 0);
     world.restart(B);
     assert_eq!(found(&world[B]), 1);
+}
+
+#[test]
+fn a_copy_leads_to_its_patients_other_copies_by_identifier_or_by_key() {
+    for lost in ["COPY_KEYS", "COPY_ORIGINS"] {
+        let (world, studies) = (World::with_study(), [(100, 100), (100, 101), (102, 102)]);
+        for (patient, study) in studies {
+            world[A].store_quiet(Description { patient_id: format!("P{patient}"), ..image(study) });
+        }
+        (0..2).for_each(|_| world.publish(A));
+        [100, 102].into_iter().for_each(|patient| consent(&world, patient));
+        for (patient, study) in studies {
+            fetch(&world[B], typed(patient), uid(study));
+        }
+        clear(&world[B], &[lost]);
+        let mut found = related(&world[B], 100);
+        found.sort();
+        assert_eq!(found, [uid(100), uid(101)], "without {lost}");
+    }
+}
+
+#[test]
+fn an_unseen_report_concerns_only_its_parties_until_it_expires() {
+    let world = World::with_assessed_study();
+    let (case, expert) = world.assigned_case(EXAMINED, &[]);
+    let (book, own) = (&world[A].exchange.consultations.book, doctor(&world[A], 1));
+    let stranger = doctor(&world[B], 2);
+    let visited = || [book.in_progress(), book.concerning(&own), book.concerning(&stranger)].map(|it| it.len());
+    assert_eq!(visited(), [1, 1, 0]);
+    sign(&world, &case, &expert);
+    for (days, expected) in [(0, [0, 1, 0]), (6, [0, 1, 0]), (2, [0, 0, 0])] {
+        world.executor.advance(days * DAY_MS);
+        world.commit();
+        world.settle_cases();
+        assert_eq!(visited(), expected, "after {days} more days");
+    }
+}
+
+/// The rows that a round of routing reads while the only expert is busy. It then frees a place.
+fn routing_cost(requests: u32) -> usize {
+    let world = World::with_assessed_study();
+    let (case, expert) = world.assigned_case(EXAMINED, &[]);
+    let (service, mut attempts) = (&world[A].exchange.consultations, Default::default());
+    (100..100 + requests).for_each(|number| world[A].store_quiet(image(number)));
+    (0..2).for_each(|_| world.publish(A));
+    for number in 100..100 + requests {
+        ok(service.request(&world[A].caller(), new_case(&uid(number), Service::Hosted)));
+    }
+    world.settle_cases();
+    let waiting = || service.book.open_cases().iter().filter(|it| it.state.in_seat(0).is_none()).count();
+    ok(service.routing.route_due(&mut attempts));
+    let (reads, before) = (world[A].host.disk.reads(), waiting());
+    ok(service.routing.route_due(&mut attempts));
+    let cost = world[A].host.disk.reads() - reads;
+
+    sign(&world, &case, &expert);
+    let messages = &world[B].exchange.messages;
+    messages.queued().unwrap().iter().for_each(|it| _ = ok(messages.deliver(it)));
+    ok(service.routing.route_due(&mut attempts));
+    assert_eq!(waiting() + 1, before);
+    cost
+}
+
+#[test]
+fn a_round_of_routing_tries_only_the_head_of_a_long_queue() {
+    assert_eq!(routing_cost(16), routing_cost(32));
+}
+
+#[test]
+fn a_waiting_receipt_is_not_read_while_the_ledger_stands_still() {
+    let world = accepted_through_rows();
+    let (node, receipts) = (&world[B], &world[B].disclosure.receipts);
+    assert!(!receipts.waiting().unwrap().is_empty());
+    node.supervisor.spawn("receipts", receipts, |it| it.run());
+    let reads = [MINUTE_MS, 30 * MINUTE_MS].map(|ms| {
+        let before = node.host.disk.reads();
+        world.executor.advance(ms);
+        node.host.disk.reads() > before
+    });
+    assert_eq!(reads, [true, false]);
 }

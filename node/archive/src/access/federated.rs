@@ -99,6 +99,11 @@ pub trait Federated: Send + Sync + 'static {
         Ok(())
     }
 
+    /// The copies for which [`Self::are_one_patients`] can hold with this one. `None` if that may be any.
+    fn related_copies(&self, _copy: &CopyRecord) -> Option<Vec<CopyRecord>> {
+        None
+    }
+
     /// Whether two copies were fetched for the same patient, judging by the keys stored with them.
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool;
     /// Whether a copy may have been fetched for the patient of one of this site's studies.

@@ -101,7 +101,8 @@ impl Candidates {
         match proof.copy() {
             None => found.add_for_own_study(access)?,
             Some(open) => {
-                let copies = open_copies(access, |copy| access.federated.are_one_patients(open, copy))?;
+                let related = access.federated.related_copies(open).map_or_else(|| copies::all(access.view()), Ok)?;
+                let copies = open_copies(access, related, |copy| access.federated.are_one_patients(open, copy))?;
                 found.confirmed.extend(copies.into_iter().map(|copy| copy.study));
             }
         }
@@ -118,8 +119,11 @@ impl Candidates {
             }
         }
         if federated.is_known_as(&self.open, &identifier(&self.open)) {
+            // Those that contradict the study would be dropped later, and comparing them reads nothing.
+            let (own, mut plausible) = (demographics(&self.open), copies::all(view)?);
+            plausible.retain(|copy| demographics(&copy.study).disagreements(&own).is_empty());
             // `may_be_own_patients` is also true where this node cannot tell, so it only narrows the choice.
-            self.unconfirmed = open_copies(access, |copy| federated.may_be_own_patients(copy, &self.open))?;
+            self.unconfirmed = open_copies(access, plausible, |copy| federated.may_be_own_patients(copy, &self.open))?;
         }
         Ok(())
     }
@@ -127,9 +131,13 @@ impl Candidates {
 
 /// The chosen working copies that may be shown, newest first. One with the UID of a local study is left out, because
 /// the viewer would open the local study.
-fn open_copies(access: &Access, is_chosen: impl Fn(&CopyRecord) -> bool) -> Result<Vec<CopyRecord>, AccessError> {
-    let (view, mut chosen) = (access.view(), Vec::new());
-    for copy in copies::newest_first(copies::all(view)?) {
+fn open_copies(
+    access: &Access,
+    among: Vec<CopyRecord>,
+    is_chosen: impl Fn(&CopyRecord) -> bool,
+) -> Result<Vec<CopyRecord>, AccessError> {
+    let mut chosen = Vec::new();
+    for copy in copies::newest_first(among) {
         let is_shown = is_chosen(&copy) && access.is_open(&copy);
         if is_shown && access.own_study(&copy.study.description.study)?.is_none() {
             chosen.push(copy);

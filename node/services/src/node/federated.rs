@@ -128,6 +128,10 @@ impl Federated for Federation {
         Ok(self.site.exchange.consultations.note_image_sent(&self.operations.caller(), study, holder)?)
     }
 
+    fn related_copies(&self, copy: &CopyRecord) -> Option<Vec<CopyRecord>> {
+        self.site.disclosure.copies.related_to(copy).ok()
+    }
+
     fn are_one_patients(&self, one: &CopyRecord, other: &CopyRecord) -> bool {
         self.site.disclosure.copies.are_one_patients(one, other).unwrap_or(false)
     }

@@ -58,7 +58,7 @@ impl Operations {
 
     pub fn coded_delivery_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let (exchange, mut failed) = (&self.site.exchange, BTreeMap::<_, BTreeSet<_>>::new());
-        let critical = exchange.consultations.book.active().into_iter().filter(|it| it.has_undelivered_finding());
+        let critical = exchange.consultations.book.in_progress().into_iter().filter(|it| it.has_undelivered_finding());
         let mut warnings = Vec::from_iter(critical.map(|it| {
             message!(
                 "a critical finding in consultation {} is undelivered; telephone {} now",

@@ -175,29 +175,7 @@ impl ConsultationApi for Operations {
     }
 
     async fn consultation_changes(&self, after: Option<u32>) -> Result<CaseChanges> {
-        let (service, caller) = (self.consultations(), self.caller());
-        let changed = service.book.on_change();
-        if after == Some(service.book.revision()) {
-            _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
-        }
-        let revision = service.book.revision();
-        let (alerting, [more_requested, more_assigned]) = service.first_alerting(&caller, ALERTS_MAX);
-        if !alerting.is_empty() {
-            self.record_list(alerting.iter().map(|it| it.subject()).collect()).await?;
-        }
-        let worklist =
-            service.book.active().iter().filter(|it| it.assignment_to(&caller).is_some_and(|it| it.is_open())).count();
-        Ok(CaseChanges {
-            revision,
-            now: rfc3339(self.site.base.clock.now().0),
-            worklist: worklist as u32,
-            more_requested,
-            more_assigned,
-            // A roster that cannot be loaded must not hide the alerts.
-            pool: service.pooled(&caller).map_or(0, |it| it.len() as u32),
-            held: self.answer(service.held(&caller))?.len() as u32,
-            alerts: alerting.iter().map(|it| self.case_summary(&caller, &it.clone().shown_to(&caller))).collect(),
-        })
+        self.case_changes(after, false).await
     }
 
     async fn save_draft(&self, id: String, draft: ReportDraft) -> Result<ReportDraft> {
@@ -288,6 +266,31 @@ impl Operations {
         self.answer(audit.record_listed(&caller, "consultations", shown).await)
     }
 
+    pub(crate) async fn case_changes(&self, after: Option<u32>, only_critical: bool) -> Result<CaseChanges> {
+        let (service, caller) = (self.consultations(), self.caller());
+        let changed = service.book.on_change();
+        if after == Some(service.book.revision()) {
+            _ = tokio::time::timeout(CHANGE_WAIT, changed).await;
+        }
+        let revision = service.book.revision();
+        let (alerting, [more_requested, more_assigned]) =
+            service.first_alerting(&caller, if only_critical { 0 } else { ALERTS_MAX });
+        if !alerting.is_empty() {
+            self.record_list(alerting.iter().map(|it| it.subject()).collect()).await?;
+        }
+        Ok(CaseChanges {
+            revision,
+            now: rfc3339(self.site.base.clock.now().0),
+            worklist: service.assigned_count(&caller) as u32,
+            more_requested,
+            more_assigned,
+            // A roster that cannot be loaded must not hide the alerts.
+            pool: service.pooled_count(&caller).unwrap_or(0) as u32,
+            held: self.answer(service.held(&caller))?.len() as u32,
+            alerts: alerting.iter().map(|it| self.case_summary(&caller, &it.clone().shown_to(&caller))).collect(),
+        })
+    }
+
     async fn case_list(
         &self,
         list: List,
@@ -315,7 +318,7 @@ impl Operations {
     }
 
     pub fn coded_consultation_warnings(&self, caller: &Caller) -> Vec<Message> {
-        let (active, now) = (self.consultations().book.active(), self.site.base.clock.now());
+        let (active, now) = (self.consultations().book.in_progress(), self.site.base.clock.now());
         let late = tessera_consensus::UnixMillis(now.0.saturating_sub(NOTICE_DELAY_MS));
         let mut notices = self.consultations().writer.notices.older_than(late).unwrap_or_default();
         notices.retain(|it| caller.may_see(it.site.as_str()));

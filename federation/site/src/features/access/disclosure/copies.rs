@@ -164,6 +164,22 @@ impl WorkingCopies {
             || share_a_key(&self.validity.keys_of(&one.id)?, &self.validity.keys_of(&other.id)?))
     }
 
+    /// The copies for which [`Self::are_one_patients`] can hold with this one. It may block.
+    pub fn related_to(&self, copy: &CopyRecord) -> Result<Vec<CopyRecord>> {
+        let (fetchers, mut ids) = (&self.origins.fetchers, self.validity.copies_sharing_keys(&copy.id)?);
+        ids.extend(fetchers.copies_under(fetchers.identifiers(&copy.id)?.iter())?);
+        ids.extend(copies::of_study(self.catalogue.view(), &copy.study.description.study)?.into_iter().map(|it| it.id));
+        self.records_of(ids)
+    }
+
+    /// Each once, in the order of their IDs.
+    pub(super) fn records_of(&self, mut ids: Vec<CopyId>) -> Result<Vec<CopyRecord>> {
+        ids.sort();
+        ids.dedup();
+        let found = ids.iter().filter_map(|id| copies::copy(self.catalogue.view(), id).transpose());
+        found.map(|it| Ok(it?)).collect()
+    }
+
     /// Whether a copy may be of the patient of one of this archive's studies. It may if that patient's keys are unknown.
     pub fn may_be_own_patients(&self, copy: &CopyRecord, own: &StudyRecord) -> Result<bool> {
         let (theirs, patient, mut ours) = (self.validity.keys_of(&copy.id)?, self.identities.resolve(own)?, Vec::new());

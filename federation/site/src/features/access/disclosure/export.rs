@@ -8,7 +8,7 @@ use tessera_policy::Purpose;
 use super::WorkingCopies;
 use crate::Result;
 use crate::catalogue::LocalPatient;
-use crate::catalogue::copies::{self, CopyRecord};
+use crate::catalogue::copies::CopyRecord;
 use crate::features::patients::PatientInput;
 
 /// A PACS is the record of the patient's care, and keeps what it gets. A copy for any other purpose must end with it.
@@ -46,11 +46,9 @@ impl WorkingCopies {
         patient_id: &str,
     ) -> Result<Vec<CopyRecord>> {
         let (person, mut found) = (input.leading_to(site, issuers, patient_id)?, Vec::new());
-        if !person.is_empty() {
-            for copy in copies::all(self.catalogue.view())? {
-                if self.origins.fetchers.identifiers(&copy.id)?.iter().any(|it| person.contains(&it.unified())) {
-                    found.push(copy);
-                }
+        for copy in self.records_of(self.origins.fetchers.copies_under(person.iter())?)? {
+            if self.origins.fetchers.identifiers(&copy.id)?.iter().any(|it| person.contains(&it.unified())) {
+                found.push(copy);
             }
         }
         Ok(found)

@@ -8,7 +8,9 @@
 //! object is durable fetches again under a new disclosure.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures::future;
 use tessera_consensus::Lane;
 use tessera_federation::outbox::Draft;
 use tessera_federation::retrieve::wire::v1::{Party, SignedReceipt};
@@ -19,13 +21,14 @@ use tessera_storage::engine::Batch;
 
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
-use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
+use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, Trigger, retry_on_error};
 use crate::store::{Store, side_name, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{DAY_MS, Result};
 
 /// A holder may have lost the disclosure with its machine.
 const WAIT_MS_MAX: u64 = 30 * DAY_MS;
+const EXPIRY_CHECK: Duration = Duration::from_secs(3_600);
 
 tables! {
     /// Disclosure, and whether as the holder for another site of this node: the signed receipt.
@@ -82,12 +85,23 @@ impl Receipts {
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
-        run_rounds(&*self.runtime, &self.ledger, &self.added, || async { self.queue_waiting() }).await
+        self.ledger.caught_up().await;
+        loop {
+            let grew = self.ledger.on_growth();
+            let round = self.queue_waiting().or_else(|error| retry_on_error(Err(error), "a receipt"))?;
+            if PENDING_RECEIPTS.is_empty(&self.store).unwrap_or(false) {
+                drop(grew);
+                self.added.fired().await;
+                continue;
+            }
+            let pause = if round == Round::Retry { RETRY_PAUSE_MAX } else { EXPIRY_CHECK };
+            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.timeout(pause, future::select(grew, Box::pin(self.added.fired()))).await;
+        }
     }
 
-    /// Queues the waiting receipts whose disclosure is certified.
+    /// Queues the waiting receipts whose disclosure is certified. Only a failed write needs a retry.
     pub(crate) fn queue_waiting(&self) -> Result<Round> {
-        let mut round = Round::Done;
         for receipt in self.waiting()? {
             let mut batch = Batch::new();
             PENDING_RECEIPTS.delete(&self.store, &mut batch, &receipt.disclosure);
@@ -98,14 +112,13 @@ impl Receipts {
             } else if self.has_timed_out(&receipt.disclosure)? {
                 self.store.submit(batch)
             } else {
-                round = Round::Retry;
                 continue;
             };
             if retry_on_error(written.map(drop), "a receipt")? == Round::Retry {
                 return Ok(Round::Retry);
             }
         }
-        Ok(round)
+        Ok(Round::Done)
     }
 
     fn has_timed_out(&self, disclosure: &DisclosureId) -> Result<bool> {

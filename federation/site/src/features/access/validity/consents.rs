@@ -17,7 +17,7 @@ use super::{Validity, insert_bounded};
 use crate::catalogue::copies::{Closed, CopyId};
 use crate::features::provenance::{DisclosureError, EvictedCopy};
 use crate::patient_keys::stored_key;
-use crate::store::tables;
+use crate::store::{Ordered, tables};
 use crate::{Result, lock};
 
 /// In place of a ledger size: the copy was fetched in an emergency or under an assignment, so no consent entry closes it.
@@ -26,11 +26,14 @@ pub(crate) const WITHOUT_CONSENTS: u64 = u64::MAX;
 /// A power failure can lose the certificates of this long.
 const LOST_IN_CRASH_MS: u64 = 60_000;
 
+static BY_KEY: Ordered<Vec<CopyKey>> =
+    Ordered { name: "key", terms: |keys| keys.iter().map(|it| it.secret.clone()).collect(), position: |_| 0 };
+
 tables! {
     /// Working copy: its patient's keys, with which later revocations are found.
     COPY_KEYS: Table<CopyId, Vec<CopyKey>> {
-        number: Prefix::CopyKeys, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [], owner: Copy,
-        restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
+        number: Prefix::CopyKeys, scope: Federation, key: By(CopyId::bytes), format: Frozen, indexes: [BY_KEY],
+        owner: Copy, restore: Backup, correction: Checked, deletion: With(|copy: &EvictedCopy| [&copy.0]),
     }
 }
 
@@ -195,6 +198,12 @@ impl Validity {
         let stored = COPY_KEYS.get(&self.store, copy)?;
         let stored = stored.ok_or(DisclosureError::CopyKeysMissing)?;
         stored.into_iter().map(|key| stored_key(key.year, key.secret)).collect()
+    }
+
+    /// The copies that have one of this copy's keys.
+    pub(crate) fn copies_sharing_keys(&self, copy: &CopyId) -> Result<Vec<CopyId>> {
+        let terms = (BY_KEY.terms)(&COPY_KEYS.get(&self.store, copy)?.unwrap_or_default());
+        self.origins.fetchers.ids_of(COPY_KEYS.ordered(&self.store, &BY_KEY, terms, None)?)
     }
 
     pub(crate) fn store_keys(&self, copy: &CopyId, keys: &[IdentifierKey]) -> Result<()> {

@@ -11,7 +11,7 @@ use tessera_storage::engine::{Batch, View};
 
 use crate::catalogue::copies::{self, Authorisation, CopyId};
 use crate::features::patients::patient_term;
-use crate::store::{Ordered, Store, tables};
+use crate::store::{Cursor, Ordered, Store, tables};
 use crate::{Result, SiteConfig};
 
 static BY_PATIENT: Ordered<Origin> =
@@ -94,10 +94,14 @@ impl Fetchers {
 
     /// The copies that may be these patients'. Compare their [`Self::identifiers`].
     pub fn copies_under<'a>(&self, patients: impl Iterator<Item = &'a Identifier>) -> Result<Vec<CopyId>> {
+        self.ids_of(COPY_ORIGINS.ordered(&self.store, &BY_PATIENT, patients.map(patient_term).collect(), None)?)
+    }
+
+    /// The copies that own these records of an index, whose table has [`CopyId::bytes`] as its key.
+    pub fn ids_of<V>(&self, records: impl Iterator<Item = Result<(Cursor, V)>>) -> Result<Vec<CopyId>> {
         let mut ids = Vec::new();
-        for origin in COPY_ORIGINS.ordered(&self.store, &BY_PATIENT, patients.map(patient_term).collect(), None)? {
-            // A copy's origin and its ID have the same name.
-            ids.extend(COPY_IDS.by_name_hash(&self.store, origin?.0.tiebreak())?);
+        for record in records {
+            ids.extend(COPY_IDS.by_name_hash(&self.store, record?.0.tiebreak())?);
         }
         Ok(ids)
     }

@@ -27,6 +27,8 @@ const RETRY_MS: u64 = 5 * MINUTE_MS;
 /// A scan of all credentials finds what no change of a study has signalled, such as a new crosswalk row or a
 /// move to another patient.
 const SCAN_MS: u64 = 360 * MINUTE_MS;
+/// Credentials that a scan checks in one round, so that it holds up no new report's message.
+const SCAN_PAGE: usize = 32;
 
 /// Of two that are due together, the greater is sent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -169,8 +171,8 @@ impl Links {
     }
 
     /// The credentials whose studies have changed, and in a scan all that have a telephone number. It may block.
-    fn credentials_to_check(&self, changed: Vec<String>, is_scan: bool) -> Result<Vec<String>> {
-        let mut ids = Vec::new();
+    fn credentials_to_check(&self, changed: Vec<String>, is_scan: bool) -> Result<[Vec<String>; 2]> {
+        let (mut ids, mut all) = (Vec::new(), Vec::new());
         for uid in changed {
             let study = catalogue::study(self.catalogue.view(), &uid)?;
             let Some(found) = study.and_then(|it| self.validity.identities.resolve(&it).ok()) else { continue };
@@ -180,18 +182,19 @@ impl Links {
         }
         if is_scan {
             for holder in ARCHIVE_HOLDERS.scan(&self.store) {
-                ids.extend(holder.map(|it| it.phone.and(Some(it.link)))?);
+                all.extend(holder.map(|it| it.phone.and(Some(it.link)))?);
             }
         }
-        Ok(ids)
+        Ok([ids, all])
     }
 
     async fn run_texts(self: Arc<Self>) -> Result<()> {
         // When each credential is to be checked.
         let (mut due, mut scan_ms) = (BTreeMap::<String, u64>::new(), 0);
+        let mut unscanned = Vec::<String>::new();
         loop {
             let (links, now_ms) = (self.clone(), self.runtime.monotonic().0);
-            let is_scan = scan_ms <= now_ms;
+            let is_scan = scan_ms <= now_ms && unscanned.is_empty();
             if is_scan {
                 scan_ms = now_ms + SCAN_MS;
             }
@@ -202,7 +205,11 @@ impl Links {
             };
             self.catalogue.feed.catch_up(Follower::PatientTexts, &*self.runtime, note).await?;
             match self.runtime.offload(move || links.credentials_to_check(changed, is_scan)).await {
-                Ok(ids) => due.extend(ids.into_iter().map(|id| (id, now_ms))),
+                Ok([ids, all]) => {
+                    unscanned.extend(all);
+                    let page = unscanned.split_off(unscanned.len().saturating_sub(SCAN_PAGE));
+                    due.extend(ids.into_iter().chain(page).map(|id| (id, now_ms)));
+                }
                 Err(error) => {
                     tracing::warn!(%error, "failed to look for reports to announce; will retry");
                     scan_ms = now_ms + RETRY_MS;

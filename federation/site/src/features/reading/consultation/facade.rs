@@ -144,6 +144,8 @@ forward! {
         fn search(caller: &Caller, list: List, is_all: bool, cursor: Option<u64>, filter: &CaseFilter)
             -> Result<CasePage>;
         fn pooled(caller: &Caller) -> Result<Vec<Arc<Case>>>;
+        fn pooled_count(caller: &Caller) -> Result<usize>;
+        fn assigned_count(caller: &Caller) -> usize;
         async fn claim(caller: &Caller, id: &ConsultationId) -> Result<()>;
         async fn take(caller: &Caller, id: &str) -> Result<Arc<Case>>;
         async fn next_case(caller: &Caller, after: Option<&str>, filter: &CaseFilter, is_ahead: bool)

@@ -57,7 +57,7 @@ impl CaseExchange {
             *failed.entry(ConsultationId::from_bytes(it.message.about)).or_default() |= it.raises_alert;
         }
         let alerting =
-            self.book.active().into_iter().filter(|it| it.record.news.keys().any(|it| it.is_about_delivery()));
+            self.book.in_progress().into_iter().filter(|it| it.record.news.keys().any(|it| it.is_about_delivery()));
         for id in alerting.map(|it| it.id()).chain(failed.keys().copied()) {
             self.update_alert(id, failed.get(&id).copied())?;
         }

@@ -42,8 +42,8 @@ impl CaseAssignments for CaseBook {
     }
 
     fn lists_as_incomplete(&self, study: &str, holder: &SiteId) -> bool {
-        let cases = self.active();
-        let mut listed = cases.iter().filter(|it| it.state.is_open).flat_map(|it| &it.state.studies);
+        let cases = self.open_cases();
+        let mut listed = cases.iter().flat_map(|it| &it.state.studies);
         listed.any(|it| it.uid.as_str() == study && it.holder == *holder && it.is_incomplete())
     }
 }

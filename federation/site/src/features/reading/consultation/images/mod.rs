@@ -143,7 +143,7 @@ impl CaseImages {
     /// What this node's experts will want, the most pressing first; with whether it is an emergency's main study.
     fn jobs(&self) -> Vec<(Job, bool)> {
         let mut jobs = Vec::new();
-        for case in self.book.active() {
+        for case in self.book.in_progress() {
             let open =
                 case.state.assignments.iter().filter(|it| it.is_awaited() && self.config.is_own(&it.offer.expert.site));
             for assignment in open.filter(|it| !it.is_pool()) {

@@ -13,6 +13,7 @@ use tessera_federation::{ConsultationId, ledger_site};
 use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
 
+use super::active::Active;
 use super::authenticity;
 use super::siblings::SiblingNews;
 use crate::catalogue::copies::CopyId;
@@ -137,41 +138,6 @@ impl Case {
     }
 }
 
-#[derive(Default)]
-struct Active {
-    cases: BTreeMap<ConsultationId, Arc<Case>>,
-    /// Most active cases are closed, and only wait to be seen.
-    open: BTreeMap<ConsultationId, Arc<Case>>,
-    /// The cases in which each expert has an open assignment.
-    loads: BTreeMap<ExpertKey, BTreeSet<ConsultationId>>,
-    /// The cases that can count towards an alarm.
-    ringing: BTreeSet<ConsultationId>,
-    revision: u32,
-}
-
-impl Active {
-    fn replace(&mut self, case: &Arc<Case>, is_active: bool) {
-        let experts = |case: &Case| -> Vec<ExpertKey> {
-            let open = case.state.assignments.iter().filter(|it| it.is_open() || it.is_kept());
-            open.map(|it| expert_key(&it.offer.expert.site, &it.offer.expert.user)).collect()
-        };
-        for key in self.cases.remove(&case.id()).iter().flat_map(|before| experts(before)) {
-            if self.loads.get_mut(&key).is_some_and(|cases| cases.remove(&case.id()) && cases.is_empty()) {
-                self.loads.remove(&key);
-            }
-        }
-        self.open.remove(&case.id());
-        self.ringing.remove(&case.id());
-        if is_active {
-            self.ringing.extend(case.may_ring().then(|| case.id()));
-            self.open.extend(case.state.is_open.then(|| (case.id(), case.clone())));
-            experts(case).into_iter().for_each(|key| _ = self.loads.entry(key).or_default().insert(case.id()));
-            self.cases.insert(case.id(), case.clone());
-        }
-        self.revision = self.revision.wrapping_add(1);
-    }
-}
-
 fn by_claim(mut cases: Vec<Arc<Case>>) -> Vec<Arc<Case>> {
     cases.sort_by_cached_key(|it| (it.state.request.urgency, it.state.request.service, it.state.due));
     cases
@@ -217,22 +183,50 @@ impl CaseBook {
         by_claim(cases)
     }
 
+    /// [`Self::active`] without the closed cases that only wait to be seen.
+    pub fn in_progress(&self) -> Vec<Arc<Case>> {
+        self.sorted(|active| active.select(&active.in_progress))
+    }
+
     /// The open ones of [`Self::active`], in the same order.
     pub(crate) fn open_cases(&self) -> Vec<Arc<Case>> {
-        let cases = Vec::from_iter(lock(&self.active).open.values().cloned());
+        self.in_progress().into_iter().filter(|it| it.state.is_open).collect()
+    }
+
+    /// Those of [`Self::active`] that the caller may have requested or been assigned, in the same order.
+    pub(crate) fn concerning(&self, caller: &Caller) -> Vec<Arc<Case>> {
+        if !caller.is_confined {
+            return self.active();
+        }
+        let keys = ["", caller.user.as_str()].map(|user| expert_key(&caller.site, user));
+        self.sorted(|active| {
+            active.select(BTreeSet::from_iter(keys.iter().filter_map(|key| active.parties.get(key)).flatten()))
+        })
+    }
+
+    /// Sorts a selection without holding the lock.
+    fn sorted(&self, select: impl FnOnce(&Active) -> Vec<Arc<Case>>) -> Vec<Arc<Case>> {
+        let cases = select(&lock(&self.active));
         by_claim(cases)
+    }
+
+    /// The cases whose oldest unseen news has expired, and the next one.
+    pub(crate) fn longest_unseen(&self, has_expired: impl Fn(UnixMillis) -> bool) -> Vec<Arc<Case>> {
+        let active = lock(&self.active);
+        let expired = active.unseen.iter().take_while(|it| has_expired(it.0)).count();
+        active.select(active.unseen.iter().take(expired + 1).map(|it| &it.1))
     }
 
     /// The cases with an untold critical finding, and the emergencies that nobody has accepted.
     pub(crate) fn ringing(&self) -> Vec<Arc<Case>> {
         let active = lock(&self.active);
-        active.ringing.iter().filter_map(|id| active.cases.get(id)).cloned().collect()
+        active.select(&active.ringing)
     }
 
     /// The cases in which an expert or a pool has an open assignment.
     pub(crate) fn held_by(&self, key: &ExpertKey) -> Vec<Arc<Case>> {
         let active = lock(&self.active);
-        active.loads.get(key).into_iter().flatten().filter_map(|id| active.cases.get(id)).cloned().collect()
+        active.select(active.loads.get(key).into_iter().flatten())
     }
 
     /// The experts' open assignments as far as this node knows them, apart from those in one case.
@@ -275,6 +269,11 @@ impl CaseBook {
     /// Wakes those who wait for a change, although no case has changed.
     pub(crate) fn announce(&self, audience: Audience<'_>) {
         self.store.wakeups.announce(audience, &[Topic::Cases, Topic::CaseAlerts]);
+        self.advance_revision();
+    }
+
+    /// The same without waking a console.
+    pub(crate) fn advance_revision(&self) {
         let mut active = lock(&self.active);
         active.revision = active.revision.wrapping_add(1);
         self.changed.notify(usize::MAX);

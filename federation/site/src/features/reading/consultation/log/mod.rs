@@ -1,5 +1,6 @@
 //! A case's log: its state, its storage, and all that one write of it causes. Every service builds on it.
 
+mod active;
 pub(super) mod annotations;
 pub(super) mod authenticity;
 pub(super) mod backlog;

@@ -1,5 +1,6 @@
 //! Keeps the deadlines, and gives each seat an expert. Deadlines are read from the stored cases, so a restart loses none.
 
+mod attempts;
 pub(super) mod candidates;
 pub(super) mod pool;
 
@@ -12,6 +13,7 @@ use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
 
+use self::attempts::Attempts;
 use self::candidates::Seat;
 use super::cases::grounds::assertion;
 use super::log::writer::Change;
@@ -88,9 +90,10 @@ impl Routing {
 
     /// Apart from the deadlines, because routing may wait for a patient's keys.
     pub(crate) async fn run_routing(self: Arc<Self>) -> Result<()> {
+        let mut attempts = Attempts::default();
         loop {
             let changed = self.book.on_change();
-            match self.route_all().await? {
+            match self.route_due(&mut attempts).await? {
                 true => drop(self.runtime.timeout(Duration::from_millis(TICK_MS), changed).await),
                 false => changed.await,
             }
@@ -101,7 +104,8 @@ impl Routing {
     /// Acts on the deadlines that have passed, and returns how long until the next.
     pub(crate) fn keep_deadlines(&self) -> Result<Option<u64>> {
         let (now, mut next) = (self.clock.now(), None::<UnixMillis>);
-        for case in self.book.active() {
+        let (unseen, mut visited) = (self.book.longest_unseen(|since| since.plus_ms(NEWS_MS) <= now), BTreeSet::new());
+        for case in self.book.in_progress().into_iter().chain(unseen).filter(|it| visited.insert(it.id())) {
             let first = deadlines(&case).map(|(at, _)| at).chain(self.untold_here(&case).map(|it| it.due));
             let news = case.record.news.values().chain(case.record.sibling_news.values());
             let first = first.chain(news.map(|since| since.plus_ms(NEWS_MS))).min();
@@ -143,15 +147,32 @@ impl Routing {
         self.writer.commit(change).map(drop)
     }
 
-    /// Returns whether any own case is open.
+    #[cfg(test)]
     pub(crate) async fn route_all(&self) -> Result<bool> {
+        self.route_due(&mut Attempts::default()).await
+    }
+
+    /// Returns whether any own case is open.
+    pub(crate) async fn route_due(&self, attempts: &mut Attempts) -> Result<bool> {
         let mut open = Vec::from_iter(self.book.open_cases().into_iter().filter(|it| it.is_own()));
         // A claimant is waiting at the screen.
         open.sort_by_key(|it| (it.state.request.urgency, it.state.claimant().is_none()));
-        for case in open.iter().filter(|it| !self.messages.may_return(it.state.requested)) {
+        attempts.begin_round(self.runtime.monotonic());
+        for case in &open {
+            if !self.needs_expert(case) || attempts.may_skip(case) || self.messages.may_return(case.state.requested) {
+                continue;
+            }
             retry_on_error(self.route(case.id()).await, "a consultation's routing")?;
+            if matches!(self.book.get(&case.id()), Ok(Some(after)) if Arc::ptr_eq(&after, case)) {
+                attempts.note_failure(case, self.runtime.monotonic());
+            }
         }
         Ok(!open.is_empty())
+    }
+
+    fn needs_expert(&self, case: &Case) -> bool {
+        let is_wanting = |seat| case.state.in_seat(seat).is_none_or(|it| self.replacement_cause(it).is_some());
+        case.state.claimant().is_some() || case.state.seats().into_iter().any(|(seat, _)| is_wanting(seat))
     }
 
     /// Why a seat's expert should be replaced.

@@ -1,6 +1,6 @@
 //! Decides whose consoles a case concerns.
 
-use tessera_consensus::UnixMillis;
+use tessera_consensus::{SiteId, UnixMillis};
 
 use super::Worklists;
 use super::taking::EXCLUSIVE_MS;
@@ -11,6 +11,11 @@ impl Case {
     /// Whether it can count towards somebody's alarm.
     pub(crate) fn may_ring(&self) -> bool {
         self.state.is_waiting_emergency() || self.state.critical.iter().any(|it| it.told.is_none())
+    }
+
+    /// Whether the site has requested it, or was asked to read it.
+    pub(crate) fn involves(&self, site: &SiteId) -> bool {
+        self.state.owner() == site || self.state.assignments.iter().any(|it| it.offer.expert.site == *site)
     }
 
     /// Whether [`Worklists::alerts`] can have any for somebody who only belongs to the requesting site.
@@ -57,7 +62,7 @@ impl Case {
 impl Worklists {
     /// Announces the cases with a deadline between two readings of the clock, which may have been set back.
     pub(crate) fn announce_deadlines(&self, before: UnixMillis, now: UnixMillis) {
-        for case in self.book.active() {
+        for case in self.book.in_progress() {
             if case.turning_points().any(|at| (at <= before) != (at <= now)) {
                 case.announce(&self.store.wakeups, now.max(before));
             }

@@ -216,7 +216,7 @@ impl Worklists {
     /// The caller's active cases that have alerts, the most pressing first.
     pub fn alerting(&self, caller: &Caller) -> Vec<Arc<Case>> {
         let first = |case: Arc<Case>| Some((*self.alerts(caller, &case).first()?, case));
-        let mut cases = Vec::from_iter(self.book.active().into_iter().filter_map(first));
+        let mut cases = Vec::from_iter(self.book.concerning(caller).into_iter().filter_map(first));
         cases.sort_by_key(|(alert, _)| *alert);
         cases.into_iter().map(|(_, case)| case).collect()
     }
@@ -234,7 +234,8 @@ impl Worklists {
 
     /// The cases of a list that are open or need attention: critical findings, and then the earliest deadline first.
     pub fn pressing(&self, caller: &Caller, list: List) -> Vec<Arc<Case>> {
-        let mut cases = if list == List::Pool { self.pooled(caller).unwrap_or_default() } else { self.book.active() };
+        let mut cases =
+            if list == List::Pool { self.pooled(caller).unwrap_or_default() } else { self.book.concerning(caller) };
         cases.retain(|it| match list {
             List::Pool => true,
             List::Requested => it.is_requested_by(caller),

@@ -54,12 +54,25 @@ impl Worklists {
     /// What the caller may take: by urgency, then audits before reports, then by deadline. If the pool has nothing
     /// for the caller, it is what colleagues have reserved and not opened.
     pub fn pooled(&self, caller: &Caller) -> Result<Vec<Arc<Case>>> {
-        let mut cases = self.takeable(caller, self.book.held_by(&expert_key(&caller.site, POOL)))?;
-        if cases.is_empty() {
-            cases = self.reserved_by_colleagues(caller, self.book.active())?;
-        }
+        let mut cases = self.unsorted_pool(caller)?;
         cases.sort_by_cached_key(|it| (self.triage.priority(it), !it.awaits_audit(), it.state.due));
         Ok(cases)
+    }
+
+    fn unsorted_pool(&self, caller: &Caller) -> Result<Vec<Arc<Case>>> {
+        let cases = self.takeable(caller, self.book.held_by(&expert_key(&caller.site, POOL)))?;
+        if cases.is_empty() { self.reserved_by_colleagues(caller, self.book.in_progress()) } else { Ok(cases) }
+    }
+
+    /// The length of [`Self::pooled`], which reads a record for each case to sort them.
+    pub fn pooled_count(&self, caller: &Caller) -> Result<usize> {
+        Ok(self.unsorted_pool(caller)?.len())
+    }
+
+    /// The number of cases in which the caller has an open assignment.
+    pub fn assigned_count(&self, caller: &Caller) -> usize {
+        let cases = self.book.held_by(&expert_key(&caller.site, &caller.user));
+        cases.iter().filter(|it| it.held_by(caller).is_some()).count()
     }
 
     pub(crate) fn takeable(&self, caller: &Caller, cases: Vec<Arc<Case>>) -> Result<Vec<Arc<Case>>> {

@@ -21,7 +21,6 @@ use crate::features::consultation::{Case, CaseBook, MINUTE_MS};
 use crate::features::messages::{Messages, Parties, Unanswered};
 use crate::ports::Runtime;
 use crate::retry::run_checks;
-use crate::store::wakeups::Audience;
 use crate::{Result, SiteConfig, lock};
 
 pub(crate) const PRIORITIES: Topic = Topic(14);
@@ -74,9 +73,16 @@ impl Triage {
         }
     }
 
-    /// Has the open lists fetched again.
-    pub(crate) fn reorder(&self) {
-        self.book.announce(Audience::Everybody);
+    /// Has the lists with a study's open cases fetched again.
+    pub(crate) fn reorder(&self, study: &str) {
+        self.announce(|case| case.state.study().uid.as_str() == study);
+    }
+
+    fn announce(&self, has_moved: impl Fn(&Case) -> bool) {
+        for case in self.book.open_cases().iter().filter(|it| has_moved(it)) {
+            case.announce(&self.book.store.wakeups, self.runtime.clocks().wall);
+        }
+        self.book.advance_revision();
     }
 
     /// Whether the case's owner at another node has put it first.
@@ -92,8 +98,10 @@ impl Triage {
     pub(crate) fn take_priorities(&self, message: &Message) -> Result<Priorities> {
         let (list, parties) = (Priorities::from_bytes(&message.body)?, (message.from.clone(), message.to.clone()));
         let before = lock(&self.received).insert(parties, (list.clone(), self.runtime.monotonic()));
-        if before.is_none_or(|it| it.0 != list) {
-            self.reorder();
+        let before =
+            before.filter(|it| self.runtime.monotonic().since(it.1) < KEPT_MS).map(|it| it.0).unwrap_or_default();
+        if before != list {
+            self.announce(|case| before.0.contains(&case.id()) != list.0.contains(&case.id()));
         }
         Ok(Priorities::default())
     }
@@ -106,10 +114,15 @@ impl Triage {
     fn due_priorities(&self) -> BTreeMap<Parties, Priorities> {
         let (sent, now) = (lock(&self.sent), self.runtime.monotonic());
         let mut due = BTreeMap::from_iter(sent.keys().map(|it| (it.clone(), Priorities::default())));
-        for case in self.book.active().into_iter().filter(|it| self.is_suspected(it)).take(CASES_MAX) {
+        let providers = |case: &Case| {
             let readers = case.state.assignments.iter().filter(|it| it.is_open() && !it.offer.is_invitation());
-            for site in readers.map(|it| &it.offer.expert.site).filter(|it| !self.config.is_own(it)) {
-                due.entry((case.state.owner().clone(), site.clone())).or_default().0.insert(case.id());
+            Vec::from_iter(readers.map(|it| &it.offer.expert.site).filter(|it| !self.config.is_own(it)).cloned())
+        };
+        // A suspicion is read from the disk, so it is asked last.
+        let elsewhere = self.book.open_cases().into_iter().filter(|it| !providers(it).is_empty());
+        for case in elsewhere.filter(|it| self.is_suspected(it)).take(CASES_MAX) {
+            for site in providers(&case) {
+                due.entry((case.state.owner().clone(), site)).or_default().0.insert(case.id());
             }
         }
         due.retain(|parties, list| sent.get(parties).is_none_or(|it| it.0 != *list || now.since(it.1) >= REPEAT_MS));
