@@ -491,7 +491,7 @@ pub struct Unmapped {
 pub struct MappingReview {
     /// The most frequent first.
     pub unmapped: Vec<Unmapped>,
-    /// There are more studies than were counted.
+    /// There are more studies than were counted, or a site's list of order texts is full.
     pub truncated: bool,
     /// Stored studies are still being mapped.
     pub scanning: bool,

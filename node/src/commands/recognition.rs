@@ -299,7 +299,7 @@ fn print_review(review: &MappingReview) {
         it.studies.iter().take(3).for_each(|uid| say!("       {uid}"));
     }
     if review.truncated {
-        say!("too many studies are unmapped to count them all; map the frequent texts first");
+        say!("too many studies or orders are unmapped to count them all; map the frequent texts first");
     }
     if review.scanning {
         say!("the list is not complete yet");

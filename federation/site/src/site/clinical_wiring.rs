@@ -82,6 +82,7 @@ impl RecognitionServices {
         quality: &QualityServices,
     ) -> Self {
         let book = Arc::new(PromptBook {
+            retracting: Default::default(),
             standards: quality.standards.clone(),
             published: quality.assessor.published.clone(),
             counts: quality.counts.clone(),

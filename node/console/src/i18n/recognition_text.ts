@@ -222,5 +222,5 @@ export const RECOGNITION_TEXT = {
   upload: ['Upload', '上传'],
   codesImported: ['Rows loaded: {count}.', '已导入 {count} 行。'],
   mappingScanning: ['Stored studies are still being mapped, so the list may change.', '正在对照已有检查，列表可能还会变化。'],
-  mappingTruncated: ['More studies await a mapping than are counted here: the counts are too low, and rare texts may be missing. Map the frequent ones first.', '待对照的检查较多，此处仅统计了其中一部分：次数偏低，少见的名称可能未列出。请先对照常见名称。'],
+  mappingTruncated: ['More studies or orders await a mapping than are counted here: the counts are too low, and rare texts may be missing. Map the frequent ones first. A missing order text returns when it is next ordered.', '待对照的检查或医嘱较多，此处仅统计了其中一部分：次数偏低，少见的名称可能未列出。请先对照常见名称；未列出的医嘱名称会在再次开单时出现。'],
 } satisfies Record<string, Entry>;

@@ -231,6 +231,9 @@ impl Operations {
             }
             Gap::Record(problem) => {
                 let site = problem.site.as_ref().map_or_else(|| Message::from("a site"), Message::verbatim);
+                if gap.is_of_decisions() {
+                    return message!("a study of {site} has too many recognition decisions; the latest are not listed");
+                }
                 message!("a record of {site}: {}", problem.cause.coded())
             }
             Gap::HiddenIdentifier(site) => message!(

@@ -280,6 +280,28 @@ fn during_a_backlog_an_empty_history_is_unknown_and_names_no_identifier() {
 }
 
 #[test]
+fn a_prior_from_a_backlog_joins_an_open_case() {
+    use futures::FutureExt;
+
+    use crate::catalogue::backlog::{Coverage, Listed};
+
+    let alliance = Alliance::with_history(4);
+    let site = alliance[A].site_id().to_string();
+    alliance[A].base.catalogue.set_listed(&Listed { device: "PACS".into(), site, coverage: Coverage::Dated }).unwrap();
+    alliance.publish(A);
+    let id = alliance.reading();
+    assert_eq!(alliance.priors_of(&id), [OWN, THIRD]);
+    alliance[A].store_quiet(dated("1.4.7", "20230101", "胸部CT平扫"));
+    let mut worker = Box::pin(alliance[CLINIC].priors.clone().run());
+    for _ in 0..6 {
+        assert!(worker.as_mut().now_or_never().is_none());
+        alliance.publish(A);
+    }
+    alliance.settle();
+    assert_eq!(alliance.priors_of(&id), [OWN, THIRD, "1.4.7"]);
+}
+
+#[test]
 fn a_wrong_crosswalk_row_takes_its_priors_and_its_history_with_it() {
     let alliance = Alliance::with_history(4);
     let rows = ["TRIAL,1,resident,000000198001010013", "TRIAL,7,resident,000000198001010013"];

@@ -6,6 +6,7 @@ mod citations;
 mod copies;
 mod deidentified;
 mod doubt;
+mod recognition;
 mod reconciled;
 mod records;
 mod renditions;

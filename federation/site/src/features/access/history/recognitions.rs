@@ -7,6 +7,7 @@ use tessera_federation::RecognitionId;
 use tessera_federation::history::FoundStudy;
 use tessera_policy::{Identifier, Uid};
 
+use super::Gap;
 use super::prompt::Prompt;
 use crate::{Caller, Result};
 
@@ -38,7 +39,11 @@ pub(crate) trait Recognitions: Send + Sync {
 
     fn assessment(&self, study: &FoundStudy) -> Result<Option<Assessed>>;
 
-    /// This site's decisions for a patient, and all sites' decisions on the patient's studies, newest first.
+    /// A gap for each revision that has more decisions than are read.
+    fn omitted(&self, studies: &[FoundStudy]) -> Result<Vec<Gap>>;
+
+    /// This site's decisions for a patient, and other sites' decisions on the patient's studies, newest first. The
+    /// latter leave when they are retracted or their record is withdrawn.
     fn decisions(
         &self,
         caller: &Caller,

@@ -152,11 +152,12 @@ impl History {
         // An erasure may have hidden a study, so a clinician is not told of it.
         let is_told = |gap: &&Gap| !caller.is_confined || !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
         let names = studies.iter().filter_map(|entry| Some(entry.description.as_ref()?.patient_name.as_str()));
+        let omitted = self.prompts.omitted(&person.found.studies)?;
         Ok(PatientHistory {
             ledger_size: self.ledger.replica().size().0,
             as_of: self.ledger.certified_at(),
             freshness_ms: self.clock.freshness_ms(),
-            gaps: person.gaps.iter().filter(is_told).cloned().chain(awaited).collect(),
+            gaps: person.gaps.iter().filter(is_told).cloned().chain(awaited).chain(omitted).collect(),
             names_disagree: names_disagree(names),
             // Hints name the patient IDs of any of the node's sites.
             hints: if studies.is_empty() {

@@ -110,10 +110,30 @@ impl RecallNotices {
         Ok(())
     }
 
-    fn put_notice(&self, batch: &mut Batch, site: &SiteId, recall: Recall, patient: Vec<Identifier>) -> Result<()> {
-        let subject = encode(&(site, &recall.study.site, &recall.study.study_uid, recall.cause, &recall.label));
-        let id = format!("{:016x}", self.store.vault().name_hash(&subject));
-        let known = RECALL_NOTICES.get(&self.store, &id)?;
+    fn notice_id(&self, site: &SiteId, recall: &Recall, cause: Cause) -> String {
+        let subject = encode(&(site, &recall.study.site, &recall.study.study_uid, cause, &recall.label));
+        format!("{:016x}", self.store.vault().name_hash(&subject))
+    }
+
+    /// The open notice that a recall joins. An undone merge both unlinks and withdraws a study, in either order. They
+    /// share the notice of the unlink, which says that the study may be another person's.
+    fn notice_to_join(&self, batch: &mut Batch, site: &SiteId, recall: &mut Recall) -> Result<Option<Notice>> {
+        let open = |cause| RECALL_NOTICES.get(&self.store, &self.notice_id(site, recall, cause));
+        Ok(match (recall.cause, open(Cause::Unlinked)?) {
+            (Cause::Withdrawn, Some(unlinked)) => {
+                recall.cause = Cause::Unlinked;
+                Some(unlinked)
+            }
+            (Cause::Unlinked, None) => {
+                open(Cause::Withdrawn)?.inspect(|it| RECALL_NOTICES.delete(&self.store, batch, &it.id))
+            }
+            (cause, _) => open(cause)?,
+        })
+    }
+
+    fn put_notice(&self, batch: &mut Batch, site: &SiteId, mut recall: Recall, patient: Vec<Identifier>) -> Result<()> {
+        let known = self.notice_to_join(batch, site, &mut recall)?;
+        let id = self.notice_id(site, &recall, recall.cause);
         let (mut users, earlier) = known.map(|it| (it.users, it.patient)).unwrap_or_default();
         users.extend((users.len() < OF_STUDY_MAX).then(|| recall.user.to_string()));
         let patient = if earlier.is_empty() { patient } else { earlier };
@@ -139,6 +159,9 @@ impl MessageHandler for RecallNotices {
         // Recalls that are repeated after a restore may come out of order, and must not reopen the copy to anybody.
         let would_reopen =
             !recall.only_for.is_empty() && recalled.get(&recall.disclosure).is_some_and(|it| it.1.is_empty());
+        // The notice of the unlink may be acknowledged already.
+        let is_told = recall.cause == Cause::Withdrawn
+            && recalled.get(&recall.disclosure).is_some_and(|it| it.0 == Cause::Unlinked);
         let receipt = SIGNED_RECEIPTS.get(&self.store, &(recall.disclosure, false))?;
         let has_room = recalled.len() < OF_STUDY_MAX || receipt.is_some() || recalled.contains_key(&recall.disclosure);
         if is_here && !would_reopen && recall.cause != Cause::Unconfirmed && has_room {
@@ -159,7 +182,7 @@ impl MessageHandler for RecallNotices {
             self.audit.log.note_unlinked(&mut batch, &message.to, &message.from)?;
         }
         // That warning is sent with the disclosure, and may overtake it.
-        if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted {
+        if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted && !is_told {
             self.put_notice(&mut batch, &message.to, recall, self.origins.fetchers.identifiers(&copy)?)?;
         }
         self.store.submit(batch)?;

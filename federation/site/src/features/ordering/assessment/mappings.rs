@@ -12,13 +12,14 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_storage::engine::Batch;
 
 use super::Assessment;
+use crate::retry::retry_on_error;
 use crate::store::{Store, WithdrawnStudy, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
 pub(super) const TEXT_CHARS_MAX: usize = 256;
 /// Unmapped studies that are read for the review list.
 const LISTED_MAX: usize = 50_000;
-/// Unmapped order texts that a site keeps. The rarest makes room for a new one.
+/// Unmapped order texts that a site keeps. The rarest makes room for a new one, and the review list says so.
 const ORDERS_MAX: usize = 200;
 /// Rows of the review list for which missing suggestions are sought.
 const SUGGESTED_MAX: usize = 200;
@@ -162,6 +163,25 @@ impl Mappings {
         UNMAPPED_ORDERS.write(&self.store, site, &orders).map(drop)
     }
 
+    /// The order texts that are still unmapped, and whether the list was full. The others then give up their places.
+    fn orders_to_review(&self, catalogue: &Catalogue, site: &SiteId) -> Result<(Vec<Unmapped>, bool)> {
+        let (mut unmapped, mut mapped) = (Vec::new(), Vec::new());
+        for order in self.unmapped_orders(site)? {
+            match self.map_order(catalogue, site, &order.text)? {
+                Mapping::Uncertain { .. } => unmapped.push(order),
+                Mapping::Items(_) => mapped.push(order.text),
+            }
+        }
+        let is_full = unmapped.len() + mapped.len() >= ORDERS_MAX;
+        if is_full && !mapped.is_empty() {
+            let _listing = lock(&self.listing);
+            let mut orders = self.unmapped_orders(site)?;
+            orders.retain(|it| !mapped.contains(&it.text));
+            retry_on_error(UNMAPPED_ORDERS.write(&self.store, site, &orders).map(drop), "the unmapped orders")?;
+        }
+        Ok((unmapped, is_full))
+    }
+
     /// Those of the caller's sites, or a random sample of `LISTED_MAX`.
     pub(super) fn unmapped_studies(&self, caller: &Caller) -> Result<Vec<Unmapped>> {
         let is_hidden = |it: &Unmapped| !caller.may_see(it.site.as_str());
@@ -170,7 +190,7 @@ impl Mappings {
 
     pub(super) fn review_list(&self, caller: &Caller, catalogue: &Catalogue) -> Result<ReviewList> {
         let (studies, mut groups) = (self.unmapped_studies(caller)?, BTreeMap::<_, Unmapped>::new());
-        let is_truncated = studies.len() == LISTED_MAX;
+        let mut is_truncated = studies.len() == LISTED_MAX;
         for study in studies {
             // Studies with these doubts are decided one by one, so they stay apart from the others with their text.
             let apart = matches!(study.doubt, Doubt::SideMissing | Doubt::Conflict).then_some(study.doubt);
@@ -182,11 +202,9 @@ impl Mappings {
         }
         let mut unmapped: Vec<_> = groups.into_values().collect();
         for site in self.config.site_ids().iter().filter(|site| caller.may_see(site.as_str())) {
-            for order in self.unmapped_orders(site)? {
-                if matches!(self.map_order(catalogue, site, &order.text)?, Mapping::Uncertain { .. }) {
-                    unmapped.push(order);
-                }
-            }
+            let (orders, is_full) = self.orders_to_review(catalogue, site)?;
+            unmapped.extend(orders);
+            is_truncated |= is_full;
         }
         unmapped.sort_by_key(|it| Reverse(it.count));
         for it in unmapped.iter_mut().take(SUGGESTED_MAX).filter(|it| it.suggestions.is_empty()) {

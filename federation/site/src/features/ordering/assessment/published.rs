@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tessera_clinical::recognition::Assessed;
 use tessera_clinical::{Grade, Outcome};
 use tessera_consensus::LedgerIndex;
+use tessera_consensus::kernel::{DOMAIN, StateRead};
 use tessera_consensus::wire::v1::Leaf;
 use tessera_federation::blind::StudyKey;
 use tessera_federation::history::FoundStudy;
@@ -52,6 +53,15 @@ impl Published {
             }
         }
         Ok(found)
+    }
+
+    /// Whether the revision has more decisions than [`Self::decisions`] reads.
+    pub(crate) fn has_unread_decisions(&self, salt: &[u8; 16]) -> Result<bool> {
+        let (state, subject) = (self.ledger.state(), StudyKey::new(salt).subject());
+        // The keys are those of `machine::recognition`.
+        let (read, prefix) = (decisions(state, &subject)?.len(), [&[DOMAIN, b'J'], &subject[..]].concat());
+        // The last test rules out a decision that has only just arrived.
+        Ok(read > 0 && state.read_prefix(&prefix, read + 1)?.len() > read && decisions(state, &subject)?.len() == read)
     }
 
     /// An entry's public part and its details.

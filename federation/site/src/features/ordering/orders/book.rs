@@ -13,9 +13,9 @@ use super::reception::CODING_SCHEME;
 use super::service::is_open;
 use super::{Order, OrderError, Step};
 use crate::clock::Clock;
+use crate::features::persons::Arrivals;
 use crate::features::validity::{Derived, Validity};
 use crate::features::work_items::OrderId;
-use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock};
 
@@ -73,6 +73,8 @@ struct Index {
     by_id: BTreeMap<OrderId, Arc<Order>>,
     by_number: BTreeSet<(String, OrderId)>,
     by_patient: BTreeSet<(Identifier, OrderId)>,
+    /// The studies that an open order's patient had at its reviews. Closed orders leave at the next check of expiry.
+    by_study: BTreeSet<(String, OrderId)>,
     by_list: BTreeSet<(List, OrderId)>,
     by_expiry: BTreeMap<SiteId, BTreeSet<(UnixMillis, OrderId)>>,
 }
@@ -114,6 +116,7 @@ fn ids_under<K: Ord + Clone>(index: &BTreeSet<(K, OrderId)>, key: &K) -> Vec<Ord
 pub(crate) struct OrderBook {
     pub(super) store: Arc<Store>,
     pub(super) validity: Arc<Validity>,
+    pub(super) arrivals: Arc<Arrivals>,
     clock: Arc<Clock>,
     index: Mutex<Index>,
     updating: Mutex<()>,
@@ -124,7 +127,8 @@ impl OrderBook {
     pub(crate) fn open(store: Arc<Store>, validity: Arc<Validity>, clock: Arc<Clock>) -> Result<Self> {
         let mut index = Index::default();
         ORDERS.scan(&store).try_for_each(|order| order.map(|it| index.insert(it)))?;
-        Ok(Self { store, validity, clock, index: Mutex::new(index), updating: Mutex::default(), changed: Event::new() })
+        let (arrivals, index) = (Arrivals::new(&validity.ledger), Mutex::new(index));
+        Ok(Self { store, validity, arrivals, clock, index, updating: Mutex::default(), changed: Event::new() })
     }
 
     /// The later of the two clocks, so that setting one back reopens nothing.
@@ -171,6 +175,18 @@ impl OrderBook {
         self.select(|index| aliases.iter().flat_map(|alias| ids_under(&index.by_patient, alias)).collect())
     }
 
+    pub(super) fn note_studies(&self, order: OrderId, studies: impl Iterator<Item = String>) {
+        lock(&self.index).by_study.extend(studies.map(|uid| (uid, order)));
+    }
+
+    /// The orders of these patients, and of any who had the study before.
+    pub(super) fn affected(&self, patients: &[Identifier], study: Option<String>) -> Vec<Arc<Order>> {
+        self.select(|index| {
+            let former = study.iter().flat_map(|uid| ids_under(&index.by_study, uid));
+            patients.iter().flat_map(|it| ids_under(&index.by_patient, it)).chain(former).collect()
+        })
+    }
+
     /// Stores orders in one write with `batch`. At the limit, closed and expired ones make room.
     pub(super) fn put(&self, orders: Vec<Order>, mut batch: Batch) -> Result<Ticket> {
         let (now, mut index) = (self.now(), lock(&self.index));
@@ -184,10 +200,9 @@ impl OrderBook {
         let ticket = self.store.submit(batch)?;
         evicted.iter().for_each(|(_, id)| index.remove(id));
         let patients = Vec::from_iter(orders.iter().map(|it| it.patient.clone()));
-        // An order may have had another clinician. Whoever is woken waits for the index.
-        for it in orders.iter().filter_map(|it| index.by_id.get(&it.id)).map(|it| &**it).chain(&orders) {
-            self.store.wakeups.announce(Audience::User(&it.site, &it.details.clinician), Topic::OF_ORDERS);
-        }
+        // Whoever is woken waits for the index.
+        orders.iter().for_each(|it| it.announce(index.by_id.get(&it.id).map(|it| &**it), &self.store.wakeups));
+        orders.iter().filter(|it| !is_open(it)).for_each(|it| self.arrivals.forget(it.id));
         orders.into_iter().for_each(|order| index.insert(order));
         self.validity.catalogue.feed.remind_of_patients(&patients);
         self.changed.notify(usize::MAX);
@@ -195,6 +210,7 @@ impl OrderBook {
     }
 
     fn delete(&self, batch: &mut Batch, order: &Order) -> Result<()> {
+        self.arrivals.forget(order.id);
         self.validity.delete(batch, Derived::Order, &order.id);
         ORDERS.delete(&self.store, batch, &order.id);
         self.store.delete_owned(batch, order)
@@ -239,6 +255,8 @@ impl OrderBook {
     pub(super) fn delete_expired(&self) -> Result<()> {
         let (certainly_past, _updating) = (self.clock.lower_bound(), self.lock());
         let (mut index, mut batch) = (lock(&self.index), Batch::new());
+        let Index { by_study, by_id, .. } = &mut *index;
+        by_study.retain(|(_, id)| by_id.get(id).is_some_and(|it| is_open(it)));
         let expired = index.by_expiry.values().flat_map(|own| own.iter().take_while(|it| it.0 <= certainly_past));
         let expired = Vec::from_iter(expired.map(|it| it.1));
         if !expired.is_empty() {

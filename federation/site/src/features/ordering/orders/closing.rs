@@ -12,8 +12,6 @@ use crate::catalogue::feed::{Change, Follower};
 use crate::retry::retry_on_error;
 
 const EXPIRY_CHECK: Duration = Duration::from_secs(3600);
-/// The feed does not name the patient whom a study has left, so all open orders are reviewed now and then.
-const EXPIRY_CHECKS_PER_SWEEP: usize = 6;
 
 impl Orders {
     /// Closes the orders whose studies have arrived, restarts those that lost a link, and deletes the expired ones.
@@ -22,19 +20,17 @@ impl Orders {
             let this = self.clone();
             self.runtime.offload(move || this.review_patient(&change))
         });
-        // In this order, so that the feed keeps every change that comes too late for the first sweep.
-        future::try_join(following, self.run_sweeps()).await.map(drop)
+        // In this order, so that the feed keeps every change that comes too late for the sweep.
+        future::try_join(following, self.sweep_then_expire()).await.map(drop)
     }
 
-    async fn run_sweeps(self: &Arc<Self>) -> Result<()> {
+    async fn sweep_then_expire(self: &Arc<Self>) -> Result<()> {
+        let this = self.clone();
+        self.runtime.offload(move || this.sweep()).await?;
         loop {
             let this = self.clone();
-            self.runtime.offload(move || this.sweep()).await?;
-            for _ in 0..EXPIRY_CHECKS_PER_SWEEP {
-                let this = self.clone();
-                retry_on_error(self.runtime.offload(move || this.book.delete_expired()).await, "the expiry of orders")?;
-                self.runtime.sleep(EXPIRY_CHECK).await;
-            }
+            retry_on_error(self.runtime.offload(move || this.book.delete_expired()).await, "the expiry of orders")?;
+            self.runtime.sleep(EXPIRY_CHECK).await;
         }
     }
 
@@ -48,15 +44,27 @@ impl Orders {
     }
 
     fn review_patient(&self, change: &Change) -> Result<()> {
-        let mut result = Ok(());
-        for order in self.book.of_patient(&self.input.identities.affected_by(change)?).iter().filter(|it| is_open(it)) {
+        let (patients, mut result) = (self.input.identities.affected_by(change)?, Ok(()));
+        for order in self.book.affected(&patients, change.study().map(str::to_owned)).iter().filter(|it| is_open(it)) {
             result = result.and(self.review_order(order));
         }
         result
     }
 
+    /// The feed does not name the patient whom a study has left, so each order remembers its patient's studies.
+    fn note_studies(&self, order: &Order) -> Result<()> {
+        let identities = &self.input.identities;
+        let studies = identities.studies_under(&identities.affected_by(&Change::Patient(order.patient.clone()))?)?;
+        self.book.note_studies(order.id, studies.into_iter().map(|it| it.description.study));
+        Ok(())
+    }
+
     /// A step that fails holds up no other.
     fn review_order(&self, order: &Order) -> Result<()> {
-        self.review_grounds(order).and(self.match_unnumbered(order)).and(self.close_if_performed(order, None))
+        let noted = self.note_studies(order);
+        noted
+            .and(self.review_grounds(order))
+            .and(self.match_unnumbered(order))
+            .and(self.close_if_performed(order, None))
     }
 }

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join};
 use tessera_federation::RecognitionId;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
@@ -130,7 +130,8 @@ impl OrderFollowUp {
         let is_transient = |gap: &CheckGap| {
             matches!(gap, CheckGap::Failed(_) | CheckGap::TimedOut | CheckGap::Stale | CheckGap::PromptNotStored(_))
         };
-        Ok(!parts.iter().flat_map(|it| &it.check.gaps).any(is_transient))
+        let is_complete = !parts.iter().flat_map(|it| &it.check.gaps).any(is_transient);
+        self.orders.book.await_priors(order.id, &parts, is_complete).map(|()| is_complete)
     }
 
     /// Returns whether every prior is here, refused or queued. Each fetch is decided by its holder, as the clinician's own.
@@ -231,8 +232,17 @@ impl OrderFollowUp {
 
     /// Works on the open orders that are at this step, the urgent ones first.
     pub async fn run(self: Arc<Self>, step: Step, queue: Arc<dyn PrefetchQueue>) -> Result<()> {
-        let (book, runtime) = (&self.orders.book, &self.orders.runtime);
         self.checks.ledger.caught_up().await;
+        let steps = self.run_step(step, queue);
+        if step == Step::Check {
+            try_join(self.orders.clone().run_rechecks(), steps).await.map(drop)
+        } else {
+            steps.await
+        }
+    }
+
+    async fn run_step(&self, step: Step, queue: Arc<dyn PrefetchQueue>) -> Result<()> {
+        let (book, runtime) = (&self.orders.book, &self.orders.runtime);
         loop {
             let (changed, now) = (book.on_change(), book.now());
             let (mut due, later): (Vec<_>, Vec<_>) =

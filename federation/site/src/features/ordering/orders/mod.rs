@@ -6,6 +6,7 @@
 
 mod accessions;
 mod answered;
+mod audience;
 mod book;
 mod captures;
 mod closing;
@@ -17,6 +18,7 @@ mod overtaken;
 mod patients;
 mod plan;
 mod reception;
+mod rechecks;
 mod repeats;
 mod service;
 mod studies;

@@ -1,9 +1,9 @@
 //! Alerts a site when a study that it accepted is revised, reassessed, withdrawn or unlinked from its patient.
 //!
 //! The accepted records are watched in the replica, so the holder need not be reachable. All are checked at startup,
-//! and afterwards only those whose record, links or patient have changed.
+//! and afterwards only those whose record, links or patient have changed. The same events retract unlinked decisions.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use futures::future;
@@ -16,7 +16,7 @@ use tessera_federation::wire::v2::{self, AssessmentPublic};
 use tessera_federation::{RecognitionId, history, machine};
 use tessera_storage::engine::Batch;
 
-use super::book::{BY_IDENTITY, OPEN_ALERTS, PROMPTS};
+use super::book::{ALERTING, BY_IDENTITY, OPEN_ALERTS, PROMPTS};
 use super::changes::Change;
 use super::citation::accepted_study;
 use super::decisions::about;
@@ -66,6 +66,8 @@ pub(crate) struct Progress {
     read: Option<LedgerSize>,
     /// The records to check, by their tags' keys.
     due: BTreeMap<Vec<u8>, Tag>,
+    /// The prompts whose decisions may have lost their link.
+    decided: BTreeSet<RecognitionId>,
 }
 
 pub struct Alerts {
@@ -117,7 +119,12 @@ impl Alerts {
 
     /// The prompts with an unacknowledged alert, the newest alert first.
     pub async fn open(&self, caller: &Caller) -> Result<Vec<Prompt>> {
-        let ids = OPEN_ALERTS.all(&self.store)?;
+        let ids = if caller.is_confined {
+            let own = PROMPTS.ordered(&self.store, &ALERTING, vec![caller.site.as_str().into()], None)?;
+            own.map(|found| found.map(|it| it.1.id)).collect::<Result<Vec<_>>>()?
+        } else {
+            OPEN_ALERTS.all(&self.store)?
+        };
         let mut prompts = ids.iter().filter_map(|id| self.book.get(id).transpose()).collect::<Result<Vec<_>>>()?;
         prompts.retain(|prompt| caller.may_see(prompt.site.as_str()));
         prompts.sort_by_key(|prompt| std::cmp::Reverse(prompt.alerts.last().map(|alert| alert.at)));
@@ -183,6 +190,12 @@ impl Alerts {
         Ok(())
     }
 
+    /// Has a new decision's links checked, since one may have ended after its prompt.
+    pub(super) fn review(&self, prompt: RecognitionId) {
+        lock(&self.progress).decided.insert(prompt);
+        self.added.fire();
+    }
+
     fn make_due(&self, tag: Tag) {
         lock(&self.progress).due.insert(tag.to_key().to_vec(), tag);
     }
@@ -193,8 +206,9 @@ impl Alerts {
             return Ok(());
         }
         for prompt in PROMPTS.ordered(&self.store, &BY_IDENTITY, terms, None)? {
-            let id = prompt?.1.id.as_bytes().to_vec();
-            for watch in ACCEPTED_RECORDS.ordered(&self.store, &BY_PROMPT, vec![id], None)? {
+            let id = prompt?.1.id;
+            lock(&self.progress).decided.insert(id);
+            for watch in ACCEPTED_RECORDS.ordered(&self.store, &BY_PROMPT, vec![id.as_bytes().to_vec()], None)? {
                 self.make_due(watch?.1.tag);
             }
         }
@@ -237,7 +251,7 @@ impl Alerts {
         }
     }
 
-    /// Returns whether any record is watched.
+    /// Returns whether the node has any prompt.
     pub(crate) async fn round(self: &Arc<Self>) -> Result<bool> {
         self.feed().catch_up(Follower::Alerts, &*self.runtime, |it| self.on_change(it)).await?;
         let this = self.clone();
@@ -251,7 +265,7 @@ impl Alerts {
     fn check_due(&self) -> Result<(bool, Vec<Watch>)> {
         let is_watching = {
             let _updating = self.book.lock();
-            !ACCEPTED_RECORDS.is_empty(&self.store)?
+            !PROMPTS.is_empty(&self.store)?
         };
         if !is_watching {
             *lock(&self.progress) = Progress::default();
@@ -262,6 +276,13 @@ impl Alerts {
         self.read_entries().inspect_err(restart)?;
         while let Some((_, tag)) = { lock(&self.progress).due.pop_first() } {
             unsalted.extend(self.check(&tag).inspect_err(restart)?);
+        }
+        while let Some(id) = { lock(&self.progress).decided.pop_first() } {
+            // A full outbox must not cause a scan of all records.
+            self.book.retract_if_unlinked(&self.changes, &id).inspect_err(|_| {
+                self.review(id);
+                unsalted.iter().for_each(|it: &Watch| self.make_due(it.tag));
+            })?;
         }
         Ok((true, unsalted))
     }
@@ -280,6 +301,10 @@ impl Alerts {
         }
         if needs_all {
             ACCEPTED_RECORDS.scan(&self.store).try_for_each(|watch| watch.map(|it| self.make_due(it.tag)))?;
+            for prompt in PROMPTS.scan(&self.store) {
+                let Prompt { id, decision, .. } = prompt?;
+                lock(&self.progress).decided.extend(decision.map(|_| id));
+            }
         }
         lock(&self.progress).read = Some(until);
         Ok(())

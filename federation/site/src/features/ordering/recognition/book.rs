@@ -13,6 +13,7 @@ use tessera_federation::history::FoundStudy;
 use tessera_federation::machine::recognition;
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::StudyDetails;
 use tessera_federation::wire::v2::{self, DecisionDetails, DecisionStatistics, PromptStep, StepPublic, StepStatistics};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
@@ -20,6 +21,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::outcome::{Outcome, PROMPT_OUTCOMES, ledger_ids};
 use super::{Prompt, RecognitionError};
 use crate::features::assessment::{Published, Standards};
+use crate::features::history::Gap;
 use crate::features::history::recognitions::{Recognitions, RecordedDecision};
 use crate::features::indicators::{LocalCounts, two_part_body};
 use crate::features::patients::patient_term;
@@ -48,11 +50,18 @@ pub(super) static BY_IDENTITY: Ordered<Prompt> = Ordered {
     position: |_| 0,
 };
 
+/// Lists the prompts with an unacknowledged alert by their site.
+pub(super) static ALERTING: Ordered<Prompt> = Ordered {
+    name: "alerting",
+    terms: |it| Vec::from_iter(it.has_open_alert().then(|| it.site.as_str().into())),
+    position: |_| 0,
+};
+
 tables! {
     /// Prompt: its patient, the offered studies, the first decision and its alerts.
     pub(crate) PROMPTS: Table<RecognitionId, Prompt> {
         number: Prefix::Prompts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [BY_IDENTITY],
+        indexes: [ALERTING, BY_IDENTITY],
         owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
     }
     /// Identifier: the patient's prompts.
@@ -77,6 +86,8 @@ pub struct PromptBook {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) updating: Mutex<()>,
+    /// The decisions whose retractions were queued since the start.
+    pub(crate) retracting: Mutex<BTreeSet<RecognitionId>>,
 }
 
 impl PromptBook {
@@ -211,6 +222,12 @@ impl PromptBook {
     }
 }
 
+/// Whether this revision or a later one was withdrawn. Its decisions may then be another patient's.
+fn is_withdrawn(study: &StudyDetails, all: &[FoundStudy]) -> bool {
+    let mut withdrawn = all.iter().filter(|it| it.withdrawn.is_some()).map(|it| &it.details);
+    withdrawn.any(|it| it.site == study.site && it.record == study.record && it.revision >= study.revision)
+}
+
 impl Recognitions for PromptBook {
     fn restore<'a>(&'a self, studies: &'a [FoundStudy]) -> BoxFuture<'a, Result<()>> {
         Box::pin(self.published.restore(studies))
@@ -218,6 +235,16 @@ impl Recognitions for PromptBook {
 
     fn assessment(&self, study: &FoundStudy) -> Result<Option<Assessed>> {
         self.published.assessment(&study.place.tag, &study.details.salt)
+    }
+
+    fn omitted(&self, studies: &[FoundStudy]) -> Result<Vec<Gap>> {
+        let mut gaps = Vec::new();
+        for study in studies.iter().filter(|it| it.details.shown.is_some()) {
+            if self.published.has_unread_decisions(&study.details.salt)? && !is_withdrawn(&study.details, studies) {
+                gaps.push(Gap::of_decisions(study));
+            }
+        }
+        Ok(gaps)
     }
 
     fn decisions(
@@ -237,7 +264,10 @@ impl Recognitions for PromptBook {
             for (index, StepPublic { prompt: id, site, .. }, DecisionDetails { at, item, reason, .. }) in
                 self.published.decisions(&details.salt)?
             {
-                if known.insert((id, site.clone())) {
+                if known.insert((id, site.clone()))
+                    && !is_withdrawn(details, studies)
+                    && !self.is_retracted(id, &site, &details.salt)?
+                {
                     let (holder, study, is_certified) =
                         (details.site.clone(), shown.study_uid.clone(), self.ledger.is_certified(index));
                     all.push(RecordedDecision {

@@ -38,6 +38,14 @@ impl StudyChanges {
         Ok(!kinds.any(|it| matches!(it, AlertKind::Unlinked | AlertKind::InDoubt | AlertKind::Withdrawn)))
     }
 
+    /// Whether a link or row that may have led from the prompt's patient to the study has ended.
+    pub(super) fn is_unlinked(&self, prompt: &Prompt, offered: &PriorStudy) -> Result<bool> {
+        let numbers =
+            offered.mapped_to.iter().map(|it| Ground::Number { patient: prompt.patient.clone(), number: it.clone() });
+        let identity = Vec::from_iter(offered.links.iter().copied().map(Ground::Link).chain(numbers));
+        Ok(self.validity.check(Viewer::Node, &identity)?.is_some())
+    }
+
     /// Compares a record, which may be a later revision, with the study as it was offered.
     pub(super) fn of(
         &self,
@@ -45,10 +53,7 @@ impl StudyChanges {
         offered: &PriorStudy,
         (tag, salt): (&Tag, Option<&[u8; 16]>),
     ) -> Result<Vec<Change>> {
-        let numbers =
-            offered.mapped_to.iter().map(|it| Ground::Number { patient: prompt.patient.clone(), number: it.clone() });
-        let identity = Vec::from_iter(offered.links.iter().copied().map(Ground::Link).chain(numbers));
-        let unlinked = self.validity.check(Viewer::Node, &identity)?.map(|_| (AlertKind::Unlinked, None));
+        let unlinked = self.is_unlinked(prompt, offered)?.then_some((AlertKind::Unlinked, None));
         let changed = match self.validity.check(Viewer::Node, &[Ground::Record(*tag)])? {
             Some(Closed::Withdrawn) => vec![(AlertKind::Withdrawn, None)],
             Some(_) => vec![(AlertKind::Revised, None)],

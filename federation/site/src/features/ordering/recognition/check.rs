@@ -23,6 +23,7 @@ use crate::features::assessment::{Mappings, Standards};
 use crate::features::completeness::{Completeness, IncompleteSite};
 use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
+use crate::features::persons::Awaited;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError};
@@ -65,6 +66,13 @@ pub struct Candidate {
     pub study: PriorStudy,
     /// Empty if it is recognisable.
     pub obstacles: Vec<Obstacle>,
+}
+
+impl Candidate {
+    /// Whether its holder's next assessment or revision may make it recognisable.
+    fn is_pending(&self) -> bool {
+        !self.obstacles.is_empty() && self.obstacles.iter().all(|it| it.is_uncertainty())
+    }
 }
 
 pub struct OrderCheck {
@@ -126,6 +134,8 @@ pub struct Backlogs {
     pub all: Vec<IncompleteSite>,
     /// Those that may lack a study within the ordered item's validity period.
     pub relevant: Vec<IncompleteSite>,
+    /// What may yet change the answer.
+    pub(crate) awaited: Awaited,
 }
 
 pub struct OrderChecks {
@@ -296,6 +306,9 @@ impl OrderChecks {
                     check.candidates.iter_mut().for_each(|it| it.obstacles.push(Obstacle::OrderUnclear));
                     return Ok(());
                 };
+                let Backlogs { all, awaited, .. } = &mut part.backlogs;
+                awaited.add(&self.ledger, &person, &caller.site, all)?;
+                awaited.tags.extend(check.candidates.iter().filter(|it| it.is_pending()).map(|it| it.study.tag));
                 match self.raise(caller, check, ordered, person.identifiers).await {
                     Ok(prompt) => check.prompt = prompt,
                     Err(error) => check.gaps.push(CheckGap::PromptNotStored(error)),
@@ -320,7 +333,7 @@ impl OrderChecks {
         let days = ordered.iter().map(|it| i32::from(it.validity_days)).max().unwrap_or(0);
         let (all, oldest) = (self.completeness.incomplete_sites()?, self.standards.today()?.plus(-days));
         let relevant = all.iter().filter(|it| days > 0 && it.complete_from > Some(oldest)).cloned().collect();
-        Ok(Backlogs { all, relevant })
+        Ok(Backlogs { all, relevant, awaited: Awaited::from_now(&self.ledger) })
     }
 
     /// A study as the ledger shows it, before it is judged for an order.

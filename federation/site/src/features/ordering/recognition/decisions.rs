@@ -244,6 +244,7 @@ impl Decisions {
             self.results.put_decision(&mut batch, &self.copies.validity, &prompt, outcome.corrections.len())?;
         }
         let ticket = self.book.submit_outcome(&before, (&prompt, &outcome), &steps, batch)?;
+        self.alerts.review(prompt.id);
         self.results.wake();
         Ok(Some((prompt, ticket)))
     }

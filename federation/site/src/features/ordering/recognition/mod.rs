@@ -18,6 +18,7 @@ mod newer;
 mod outcome;
 mod outlet;
 mod recent;
+mod retraction;
 
 use strum::{IntoStaticStr, VariantNames};
 

@@ -29,6 +29,7 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample::new("ordering: unmapped", unmapped),
         Sample { early: place_order, settle: find_repeats, ..Sample::new("ordering: orders", orders) },
         Sample { at: B, ..Sample::new("ordering: acceptance", acceptance) },
+        Sample { at: B, ..Sample::new("ordering: awaited priors", awaited_priors) },
         Sample { at: REGULATOR, settle: count, ..Sample::new("ordering: regulator", regulator) },
     ]
 }
@@ -130,6 +131,11 @@ fn acceptance(scene: &mut Scene) -> Vec<Probe> {
     let prompt = ok(scene[B].recognition.decisions.decide(&doctor, &id.to_string(), choice));
     let is_cited = move |scene: &Scene| scene[B].recognition.decisions.why_uncitable(&prompt).unwrap().is_none();
     vec![(&["PROMPTS", "CITATIONS"], Box::new(is_cited))]
+}
+
+fn awaited_priors(scene: &mut Scene) -> Vec<Probe> {
+    scene.order_during_backlog();
+    Vec::new()
 }
 
 fn count(scene: &Scene) {

@@ -22,6 +22,7 @@ use crate::catalogue::{self, StudyRecord};
 use crate::features::assessment::{Assessor, Standards};
 use crate::features::disclosure::Retrieval;
 use crate::features::history::{Gap, History, PatientHistory};
+use crate::features::persons::Arrivals;
 use crate::ports::Runtime;
 use crate::{Caller, Result};
 
@@ -50,6 +51,7 @@ pub struct Priors {
     runtime: Arc<dyn Runtime>,
     history: Arc<History>,
     assessor: Arc<Assessor>,
+    arrivals: Arc<Arrivals>,
     searches: Mutex<BTreeMap<ConsultationId, worker::Search>>,
 }
 
@@ -70,6 +72,7 @@ impl Priors {
             runtime: services.routing.runtime.clone(),
             history: history.clone(),
             assessor: assessor.clone(),
+            arrivals: Arrivals::new(&services.cases.ledger),
             searches: Mutex::default(),
         })
     }

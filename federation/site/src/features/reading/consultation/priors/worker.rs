@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{Either, join_all, select};
 use tessera_clinical::consultation::Duty;
 use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
@@ -18,6 +18,7 @@ use crate::features::consultation::requests::PRIORS_MAX;
 use crate::features::consultation::wire::{Event, Material, StudyChange};
 use crate::features::consultation::{AssignmentState, Case, CaseState, Identity};
 use crate::features::history::{Occasion, Person};
+use crate::features::persons::Awaited;
 use crate::retry::{ROUND_PAUSE, retry_on_error};
 use crate::{Caller, Result, SiteError, lock, message};
 
@@ -53,9 +54,14 @@ impl Priors {
         let runtime = &self.runtime;
         loop {
             let changed = self.cases.book.on_change();
-            match self.round().await? {
-                Some(pause_ms) => drop(runtime.timeout(Duration::from_millis(pause_ms), changed).await),
-                None => changed.await,
+            let pause_ms = self.round().await?;
+            let woken = select(Box::pin(self.arrivals.any_due(&**runtime)), changed);
+            let woken = match pause_ms {
+                Some(pause_ms) => runtime.timeout(Duration::from_millis(pause_ms), woken).await,
+                None => Some(woken.await),
+            };
+            if let Some(Either::Left((result, _))) = woken {
+                result?;
             }
             runtime.sleep(ROUND_PAUSE).await;
         }
@@ -88,13 +94,18 @@ impl Priors {
     fn waiting(&self) -> Vec<(u64, Arc<Case>)> {
         let (mut searches, mut waiting) = (lock(&self.searches), Vec::new());
         let mut before: BTreeMap<ConsultationId, Search> = std::mem::take(&mut searches);
+        self.arrivals.take_due().into_iter().for_each(|id| _ = before.remove(&ConsultationId::from_bytes(id)));
         let takes_priors = |it: &Arc<Case>| it.is_own() && it.state.identity == Identity::Undoubted;
         for case in self.cases.book.open_cases().into_iter().filter(takes_priors) {
             let last = before.remove(&case.id()).filter(|it| it.trigger == trigger(&case.state));
+            if last.is_none() {
+                self.arrivals.forget(*case.id().as_bytes());
+            }
             let due = last.as_ref().map_or(Some(0), |it| it.retry_at_ms).filter(|_| is_ready(&case.state));
             searches.extend(last.map(|it| (case.id(), it)));
             waiting.extend(due.map(|at| (at, case)));
         }
+        before.keys().for_each(|id| self.arrivals.forget(*id.as_bytes()));
         waiting.sort_by_key(|(at, _)| *at);
         waiting
     }
@@ -130,8 +141,11 @@ impl Priors {
         let Some(record) = record else { return Ok(false) };
         let (identifiers, caller) = (identifiers_of(cases, &record)?, self.requester(state)?);
         let Some(patient) = identifiers.first().cloned() else { return Ok(true) };
-        let is_complete = self.history.completeness.incomplete_sites()?.is_empty();
+        let backlogs = self.history.completeness.incomplete_sites()?;
+        let (is_complete, mut awaited) = (backlogs.is_empty(), Awaited::from_now(&cases.ledger));
         let (person, is_final) = self.look_up(&caller, &patient).await;
+        person.iter().try_for_each(|it| awaited.add(&cases.ledger, it, state.owner(), &backlogs))?;
+        self.arrivals.watch(*case.id().as_bytes(), awaited)?;
         let is_only_study = is_final && person.as_ref().is_some_and(|it| it.has_only(&state.study().uid));
         let (this, main) = (self.clone(), state.study().clone());
         let find = move || this.candidates((&record, &main), &identifiers, &person.unwrap_or_default());
