@@ -33,13 +33,13 @@ impl BacklogAllowance {
     }
 }
 
-/// A site that is still registering its earlier studies.
+/// A site whose studies are not all registered.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
 pub struct IncompleteSite {
     pub site: String,
     pub site_name: String,
-    /// YYYY-MM-DD. `null` if only studies without a date are missing.
+    /// YYYY-MM-DD. `null` if only studies without a date are missing, and in the future if new ones are.
     pub complete_from: Option<String>,
 }
 

@@ -3,9 +3,10 @@
 //! A *deferred* study is open but has no `w` key, so nothing reads it until its turn comes or it changes.
 //!
 //! Catalogue keys: `H\x17<study>` its site and date, `H\x18<date>\0<study>` and `H\x12<site>\0<date>\0<study>` the
-//! order, `H\x13` the [`Tally`], `H\x14<device>` what a harvest's first pass has [`Listed`]. The order of fields and
-//! variants is part of the disk format.
+//! order, `H\x13` the [`Tally`], `H\x14<device>` what a harvest's first pass has [`Listed`], `H\x20<device>` what
+//! a harvest leaves [`Unlisted`]. The order of fields and variants is part of the disk format.
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_storage::engine::{Batch, View};
@@ -20,6 +21,7 @@ const BY_DATE: u8 = 24;
 const BY_SITE: u8 = 18;
 const TALLY: u8 = 19;
 const LISTED: u8 = 20;
+const UNLISTED: u8 = 32;
 /// Patients for whom one PACS has yet to be asked. The studies of further ones are listed in their turn.
 const WANTED_MAX: usize = 16_384;
 
@@ -52,6 +54,18 @@ pub(crate) struct Listed {
     pub device: String,
     pub site: String,
     pub coverage: Coverage,
+}
+
+/// What a harvest cannot list.
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(crate) struct Unlisted {
+    pub site: String,
+    /// What no gap reaches into.
+    pub gaps: Coverage,
+    /// When the last finished pass over all dates began. A poll's gap counts until the next one finishes.
+    pub pass_ms: u64,
+    /// The day of the last poll, if that is too long ago.
+    pub stale_since: Option<Day>,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -98,6 +112,18 @@ pub(crate) fn page(view: &dyn View, after: Option<&Place>, limit: usize) -> Resu
 /// The harvests whose first pass is under way.
 pub(crate) fn listings(view: &dyn View) -> Result<Vec<Listed>> {
     read_all(view, &key(LISTED, &[]), usize::MAX)
+}
+
+pub(crate) fn is_listing(view: &dyn View, device: &str) -> Result<bool> {
+    Ok(view.get(CATALOGUE, &key(LISTED, &[device]))?.is_some())
+}
+
+pub(crate) fn unlisted(view: &dyn View, device: &str) -> Result<Option<Unlisted>> {
+    read(view, &key(UNLISTED, &[device]))
+}
+
+pub(crate) fn all_unlisted(view: &dyn View) -> Result<Vec<Unlisted>> {
+    read_all(view, &key(UNLISTED, &[]), usize::MAX)
 }
 
 /// What is neither in the backlog nor still to be listed.
@@ -178,11 +204,20 @@ impl Catalogue {
 
     /// Records how far a harvest's first pass is.
     pub(crate) fn set_listed(&self, new: &Listed) -> Result<()> {
-        let (name, mut batch) = (key(LISTED, &[&new.device]), Batch::new());
-        let new = Some(new).filter(|it| it.coverage != Coverage::All);
-        if read::<Listed>(self.view(), &name)?.as_ref() == new {
+        self.set_report(key(LISTED, &[&new.device]), Some(new).filter(|it| it.coverage != Coverage::All))
+    }
+
+    pub(crate) fn set_unlisted(&self, device: &str, new: Option<&Unlisted>) -> Result<()> {
+        let new = new.filter(|it| it.gaps != Coverage::All || it.stale_since.is_some());
+        self.set_report(key(UNLISTED, &[device]), new)
+    }
+
+    /// Wakes the registrar, which publishes it, only for a change.
+    fn set_report<T: PartialEq + Serialize + DeserializeOwned>(&self, name: Vec<u8>, new: Option<&T>) -> Result<()> {
+        if read::<T>(self.view(), &name)?.as_ref() == new {
             return Ok(());
         }
+        let mut batch = Batch::new();
         match new {
             Some(new) => store(&mut batch, name, new),
             None => _ = batch.delete(CATALOGUE, name),

@@ -6,8 +6,9 @@ use tessera_clinical::Day;
 use tessera_federation::machine::documents;
 
 use super::harness::{A, B, C, CLINIC, Node, QUIET_PERIOD_MS, START, World, examined, ok, patient, ready, site_id};
+use crate::catalogue::backlog::Coverage;
 use crate::catalogue::{self, Description};
-use crate::features::completeness::{IncompleteSite, notice};
+use crate::features::completeness::{IncompleteSite, Missing, notice};
 use crate::features::encounters::{OpenEncounter, Visit};
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
 use crate::features::recognition::CheckState;
@@ -31,6 +32,14 @@ pub(super) fn chest_ct(number: u32, age_days: i32) -> Description {
 /// What hospital B is told.
 pub(super) fn told(world: &World) -> Vec<Option<Day>> {
     world[B].base.completeness.incomplete_sites().unwrap().iter().map(|it| it.complete_from).collect()
+}
+
+pub(super) fn said(world: &World) -> String {
+    notice(&world[B].base.completeness.incomplete_sites().unwrap()).unwrap().as_str().to_owned()
+}
+
+pub(super) fn statements(world: &World) -> u64 {
+    documents::enactments(world[B].replica().view()).unwrap().map_or(0, |(count, _)| count)
 }
 
 pub(super) fn state_at_b(world: &World, number: u32) -> CheckState {
@@ -106,8 +115,12 @@ fn a_check_is_unknown_while_a_valid_study_may_wait() {
 
 #[test]
 fn a_thousand_sites_make_one_sentence() {
-    let site =
-        |it| IncompleteSite { site: site_id("clinic"), name: format!("H{it}"), complete_from: Some(days_ago(it)) };
+    let site = |it| IncompleteSite {
+        site: site_id("clinic"),
+        name: format!("H{it}"),
+        complete_from: Some(days_ago(it)),
+        missing: Missing { backlog: Coverage::From(days_ago(it)), ..Missing::NOTHING },
+    };
     let said = notice(&Vec::from_iter((0..1_000).map(site))).unwrap();
     let english = "studies from before 2026-05-28 are still being registered at H0, H1, H2 and 997 other hospitals";
     assert_eq!(said.as_str(), english);
@@ -202,4 +215,35 @@ fn operators_who_state_the_same_backlog_enact_its_allowance() {
         world.executor.advance(DAY_MS);
     }
     assert!(world[A].base.documents.proposals().unwrap().is_empty());
+}
+
+#[test]
+fn a_paused_backlog_resumes_as_soon_as_it_has_an_allowance() {
+    let world = World::with_workers();
+    leave_keys(&world[CLINIC], Priority::Backfill, 0);
+    world[CLINIC].store_quiet(chest_ct(20, 900));
+    world.commit_times(5);
+    for node in [&world[A], &world[B]] {
+        assert!(registered(&world[CLINIC], 20..21).is_empty());
+        let studies = NonZeroU32::new(20_000).unwrap();
+        world.while_committing(node.access.policies.allow_backlog(&node.caller(), "clinic", studies)).unwrap();
+    }
+    world.commit_times(2);
+    assert_eq!(registered(&world[CLINIC], 20..21), [20]);
+}
+
+#[test]
+fn a_small_backlog_is_announced_if_it_lasts() {
+    let world = World::with_study();
+    world[CLINIC].store_quiet(chest_ct(20, 900));
+    for expected in [vec![], vec![Some(days_ago(899))]] {
+        world.network.set_down(true);
+        assert!(ok(world[CLINIC].registration.registrar.register_quiet()).failure.is_some());
+        world.network.set_down(false);
+        world.commit_times(2);
+        assert_eq!(told(&world), expected);
+        world.executor.advance(60_000);
+    }
+    world.register(CLINIC);
+    assert!(told(&world).is_empty());
 }

@@ -1,12 +1,12 @@
 //! The first pass over a PACS, and what goes ahead of it.
 
 use super::Scene;
-use super::fake::Contents;
+use super::fake::{Contents, Fault};
 use crate::catalogue::{self, CATALOGUE, Description, declared};
-use crate::features::harvest::{Change, StartHarvest};
+use crate::features::harvest::{Change, End, StartHarvest};
 use crate::features::recognition::CheckState;
 use crate::lock;
-use crate::tests::backlog::{admit, chest_ct, days_ago, state_at_b, told, uid};
+use crate::tests::backlog::{admit, chest_ct, days_ago, said, state_at_b, statements, told, uid};
 use crate::tests::harness::{A, HOUR_MS, World, ready};
 
 impl Scene {
@@ -72,5 +72,80 @@ fn a_study_that_is_committed_late_is_found() {
     for (hours, expected) in [(3, [true, true, false]), (22, [true; 3])] {
         scene.world.executor.advance(hours * HOUR_MS);
         assert_eq!([21, 22, 23].map(|it| scene.has_listed(it)), expected);
+    }
+}
+
+#[test]
+fn series_are_listed_together_as_far_as_the_pacs_can_and_old_studies_are_quiet_at_once() {
+    let image = |number: u32, series: u32| {
+        let series = format!("{}.{series}", uid(number));
+        Description { sop_instance: format!("{series}.1"), series, ..chest_ct(number, 200 + number.cast_signed()) }
+    };
+    // 41 series are those of 20 studies, and one of the next.
+    for (list_cap, queries) in [(usize::MAX, 2), (41, 2 + 2 * 12), (0, 1 + 64)] {
+        let images = (200..264).flat_map(|it| [image(it, 1), image(it, 2)]).collect();
+        let scene = Scene::running(Contents { images, list_cap, ..Contents::default() });
+        scene.world.executor.advance(10_000);
+        scene.world.register(A);
+        assert_eq!(lock(&scene.pacs).series_queries, queries, "{list_cap}");
+        for number in 200..264 {
+            let series = catalogue::series_of(scene.world[A].base.catalogue.view(), &uid(number)).unwrap();
+            let series = Vec::from_iter(series.into_iter().map(|it| it.description.series));
+            assert_eq!(series, [1, 2].map(|it| image(number, it).series), "{list_cap}");
+            assert!(scene.world[A].registration_of(&uid(number)).is_some());
+        }
+    }
+}
+
+#[test]
+fn a_harvest_is_announced_before_its_first_study() {
+    let contents = Contents { images: vec![chest_ct(20, 8_000)], ..Contents::default() };
+    let scene = Scene::start_at_rate(World::with_study(), contents, 1);
+    scene.world.register(A);
+    assert!(!scene.has_listed(20) && told(&scene.world)[0] > Some(days_ago(8_000)));
+    scene.pass(100);
+    assert!(scene.has_listed(20) && told(&scene.world).is_empty());
+}
+
+#[test]
+fn a_long_outage_or_pause_is_announced_once() {
+    for change in [Change::Resume, Change::Pause] {
+        let scene = Scene::listing([chest_ct(20, 400)]);
+        let world = &scene.world;
+        let set = |fault, change| {
+            lock(&scene.pacs).fault = fault;
+            ready(scene.harvests.change(&world[A].caller(), "PACS", change)).map(drop).unwrap();
+        };
+        scene.pass(40);
+        let before = statements(world);
+        set(Fault::Down, change);
+        for (minutes, count, state) in
+            [(50, 0, CheckState::None), (20, 1, CheckState::Unknown), (900, 1, CheckState::Unknown)]
+        {
+            world.executor.advance(minutes * 60_000);
+            world.publish(A);
+            assert_eq!((statements(world) - before, state_at_b(world, 21)), (count, state), "{change:?} {minutes}");
+        }
+        assert!(said(world).starts_with("studies since 2026-05-28 may be missing"), "{}", said(world));
+        set(Fault::None, Change::Resume);
+        scene.pass(60);
+        assert_eq!((statements(world) - before, state_at_b(world, 21)), (2, CheckState::None));
+    }
+}
+
+#[test]
+fn a_gap_is_announced_until_a_pass_covers_it() {
+    for end in [End::Truncated, End::Refused] {
+        let images = vec![chest_ct(20, 400)];
+        let scene = Scene::running(Contents { images, fault: Fault::Empty(end), ..Contents::default() });
+        let world = &scene.world;
+        scene.pass(40);
+        let before = statements(world);
+        lock(&scene.pacs).fault = Fault::None;
+        scene.pass(60);
+        assert_eq!((statements(world), state_at_b(world, 21)), (before, CheckState::Unknown), "{end:?}");
+        assert!(said(world).starts_with("the PACS may not list all studies from before"), "{}", said(world));
+        scene.change(Change::Rescan);
+        assert!(scene.has_listed(20) && told(world).is_empty(), "{end:?}");
     }
 }

@@ -38,6 +38,9 @@ pub struct Contents {
     pub fault: Fault,
     /// Queries for a study's UID.
     pub asked: usize,
+    pub series_queries: usize,
+    /// The most series in the answer for a list of studies.
+    pub list_cap: usize,
     /// Of whole studies or series.
     pub retrievals: usize,
     /// The SOP Instance UID at which a retrieval fails.
@@ -64,7 +67,7 @@ fn matched<'a>(query: Query<'_>, it: &'a Description) -> Option<&'a String> {
             (has_date && window.times.is_none() && window.keys[PATIENT_ID].matches(&it.patient_id)).then_some(&it.study)
         }
         Query::Study(uid) => (it.study == uid).then_some(&it.study),
-        Query::Series(uid) => (it.study == uid).then_some(&it.series),
+        Query::Series(uids) => uids.split('\\').any(|uid| it.study == uid).then_some(&it.series),
         Query::OneSeries { study, series } => (it.study == study && it.series == series).then_some(&it.series),
         Query::Instances { series, sop, .. } => {
             (it.series == series && ["", &it.sop_instance].contains(&sop)).then_some(&it.sop_instance)
@@ -78,6 +81,7 @@ impl Contents {
         let limit = match (self.fault, query) {
             (_, Query::Probe) => 0,
             (Fault::Empty(end), _) => return (Vec::new(), end),
+            (_, Query::Series(uids)) if uids.contains('\\') => self.list_cap,
             (Fault::Unreadable, _) => return (vec![None], End::Success),
             (_, Query::Study(_) | Query::Studies(_)) => usize::MAX,
             (Fault::NoUidMatching, Query::Series(_) | Query::Instances { sop: "", .. }) => 1,
@@ -141,6 +145,7 @@ impl PacsClient for FakePacs {
     fn find<'a>(&'a mut self, query: Query<'a>, _: usize) -> BoxFuture<'a, Result<Answer, PacsError>> {
         let mut contents = lock(&self.contents);
         contents.asked += usize::from(matches!(query, Query::Study(_)));
+        contents.series_queries += usize::from(matches!(query, Query::Series(_)));
         match contents.fault {
             Fault::Hangs => Box::pin(future::pending()),
             Fault::Down => Box::pin(future::err(PacsError::Unavailable("it is down".into()))),

@@ -5,11 +5,13 @@ use tessera_consensus::{UnixMillis, kernel};
 
 use super::Registrar;
 use crate::catalogue::backlog::{self, Coverage};
+use crate::features::completeness::Missing;
 use crate::ledger::quota::OLD_STUDIES_A_DAY;
-use crate::{DAY_MS, Result};
+use crate::{DAY_MS, Result, lock};
 
 /// Fewer studies are registered within seconds, so they are announced only if they must wait.
 const ANNOUNCED_MIN: u64 = 1_024;
+const ANNOUNCED_AFTER_MS: u64 = 60_000;
 /// The estimate takes each study for a new patient's, with a patient ID and an identity document.
 const KEYS_EACH: u64 = 2;
 const MS_EACH: u64 = 10;
@@ -44,7 +46,7 @@ impl Registrar {
     }
 
     fn expected_end(&self, waiting: u64) -> Result<UnixMillis> {
-        let quota = kernel::node(self.ledger.state(), &self.ledger.node())?.map_or(1, |it| u64::from(it.quota));
+        let quota = self.quota()?;
         let (now, pool) = (self.clock.now(), self.keys.budget.usage()?.map(|it| it.backfill));
         let daily = pool.map_or(u64::MAX, |it| it.allowed / KEYS_EACH).min(quota * OLD_STUDIES_A_DAY).max(1);
         let today = match self.backfill_pause() {
@@ -59,18 +61,43 @@ impl Registrar {
     /// whether the call must be repeated later.
     pub(super) fn publish_coverage(&self, is_unsorted: bool) -> Result<bool> {
         let (view, today) = (self.catalogue.view(), Day::at(self.clock.now().0, 0));
-        let (is_paused, mut is_left) = (self.backfill_pause().is_some(), false);
-        let is_lasting =
-            is_paused || backlog::tally(view)?.waiting >= ANNOUNCED_MIN || !backlog::listings(view)?.is_empty();
+        let (is_paused, waiting) = (self.backfill_pause().is_some(), backlog::tally(view)?.waiting);
+        let is_lasting = self.backlog_age_ms(waiting) >= ANNOUNCED_AFTER_MS
+            || is_paused
+            || waiting >= ANNOUNCED_MIN
+            || !backlog::listings(view)?.is_empty();
+        let mut backlogs = Vec::new();
         for site in &self.config.sites {
-            if is_lasting || self.completeness.is_published(&site.id)? {
-                let mut coverage = backlog::coverage(view, site.id.as_str())?;
-                if is_unsorted && coverage != Coverage::All {
-                    coverage = coverage.max(Coverage::From(today));
-                }
-                is_left |= self.completeness.publish(&site.id, coverage, today, is_paused)?;
+            let is_told = is_lasting || self.completeness.has_announced_backlog(&site.id)?;
+            backlogs.push(if is_told { backlog::coverage(view, site.id.as_str())? } else { Coverage::All });
+        }
+        // Only now, because a harvest records its gaps before it reports their dates as listed.
+        let (unlisted, mut is_left) = (backlog::all_unlisted(view)?, waiting > 0 && !is_lasting);
+        for (site, mut backlog) in self.config.sites.iter().zip(backlogs) {
+            if is_unsorted && backlog != Coverage::All {
+                backlog = backlog.max(Coverage::From(today));
             }
+            let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());
+            let gaps = own().map(|it| it.gaps).fold(Coverage::All, Coverage::max);
+            let missing = Missing { backlog, gaps, stale_since: own().filter_map(|it| it.stale_since).min() };
+            is_left |= self.completeness.publish(&site.id, missing, today, is_paused)?;
         }
         Ok(is_left)
+    }
+
+    /// For how long every round has left studies waiting.
+    fn backlog_age_ms(&self, waiting: u64) -> u64 {
+        let (now, mut worker) = (self.runtime.monotonic(), lock(&self.worker));
+        worker.backlog_since = worker.backlog_since.or(Some(now)).filter(|_| waiting > 0);
+        worker.backlog_since.map_or(0, |since| now.since(since))
+    }
+
+    /// The multiple of the usual write quota, and the size of the backfill pool.
+    pub(super) fn budgets(&self) -> Result<(u64, Option<u64>)> {
+        Ok((self.quota()?, self.keys.budget.usage()?.map(|it| it.backfill.allowed)))
+    }
+
+    fn quota(&self) -> Result<u64> {
+        Ok(kernel::node(self.ledger.state(), &self.ledger.node())?.map_or(1, |it| u64::from(it.quota)))
     }
 }

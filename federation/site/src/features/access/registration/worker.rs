@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use futures::future::{self, select_all};
 use tessera_consensus::UnixMillis;
 
@@ -22,7 +23,7 @@ const BACKLOG_MIN: usize = 64;
 const PINNED_MAX: usize = 32;
 /// How often a backlog is interrupted for new studies.
 const NEW_STUDIES_EVERY_MS: u64 = 10_000;
-/// How often a paused backlog looks for a new day or a larger budget.
+/// How often a paused backlog looks for a new day.
 const PAUSED_MS: u64 = 30_000;
 /// How long a study's registration is awaited beyond the quiet period.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,6 +37,8 @@ pub(crate) struct WorkerState {
     backfill_pause: Option<BackfillPause>,
     /// Monotonic.
     new_studies_due: UnixMillis,
+    /// Monotonic.
+    pub(super) backlog_since: Option<UnixMillis>,
 }
 
 /// What a round left to do.
@@ -54,7 +57,7 @@ pub(crate) struct Remaining {
 pub(super) struct Attempts {
     pub failures: Vec<SiteError>,
     pub closed: usize,
-    /// Studies that were left to the backlog.
+    /// Studies that were added to the backlog. A harvest adds its own.
     sorted: usize,
     /// The other studies that are still open.
     pub waiting: usize,
@@ -102,6 +105,7 @@ impl Registrar {
         let mut backoff = Backoff::new(ROUND_PAUSE, RETRY_PAUSE_MAX);
         loop {
             let (mut events, outcomes) = (vec![self.catalogue.on_study_opened()], self.commands.on_outcomes());
+            let budgets = self.budgets().ok();
             let Remaining { next_quiet, is_waiting, failure } = self
                 .register_quiet()
                 .await
@@ -114,6 +118,10 @@ impl Registrar {
                 pause = pause.into_iter().chain([backoff.next_pause()]).min();
             } else {
                 backoff.reset();
+            }
+            let mut events = Vec::from_iter(events.into_iter().map(FutureExt::boxed));
+            if self.backfill_pause().is_some() {
+                events.push(self.ledger.wait_for(|| (self.budgets().ok() != budgets).then_some(())).boxed());
             }
             match pause {
                 Some(pause) => drop(self.runtime.timeout(pause, select_all(events)).await),
@@ -198,6 +206,7 @@ impl Registrar {
         let mut may_be_deferred = self.store.may_lack_restrictions()
             || self.keys.priority_of(&study) == Priority::Backfill
             || self.awaits_site(&study)?;
+        let was_sorted = backlog::contains(self.catalogue.view(), &uid)?;
         match self.register(study, turn).await {
             Ok(()) => {}
             Err(SiteError::Keys(KeyError::BackfillPaused { allowed, resets_at })) => {
@@ -212,7 +221,7 @@ impl Registrar {
             self.catalogue.remove_from_backlog(&uid)?;
             attempts.closed += 1;
         } else if turn.is_none() && backlog::is_deferred(self.catalogue.view(), &uid)? {
-            attempts.sorted += 1;
+            attempts.sorted += usize::from(!was_sorted);
         } else {
             attempts.waiting += 1;
             attempts.deferred += usize::from(may_be_deferred);

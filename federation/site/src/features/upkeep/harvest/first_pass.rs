@@ -1,26 +1,13 @@
-//! While a PACS is listed for the first time: reports how far that is, and lists attending patients ahead of it.
+//! Lists attending patients ahead of the first pass over a PACS.
 
 use std::time::Duration;
-
-use tessera_clinical::Day;
 
 use super::job::{Progress, Scope};
 use super::worker::IDLE_PAUSE;
 use super::{HarvestError, Harvests, PATIENT_ID, Pattern, Window};
-use crate::catalogue::backlog::{Coverage, Listed};
-use crate::catalogue::declared::{self, State};
 use crate::features::pacs::Settings;
 
 impl Harvests {
-    /// A PACS that has contributed no study yet, or was removed, does not make its site incomplete.
-    pub(super) fn report_coverage(&self, settings: &Settings, progress: &Progress) -> Result<(), HarvestError> {
-        let (device, site) = (settings.device.clone(), settings.site.clone());
-        let counts = declared::counts(self.catalogue.view(), &device)?;
-        let is_in_use = State::INDEXED.iter().any(|it| counts.of(*it) > 0) && self.pacs.is_registered(&device);
-        let coverage = if is_in_use { progress.coverage(Day::at(self.now_ms(), 0)) } else { Coverage::All };
-        Ok(self.catalogue.set_listed(&Listed { device, site, coverage })?)
-    }
-
     /// The hours do not limit it.
     pub(super) async fn run_wanted(&self, settings: &Settings) {
         loop {

@@ -164,8 +164,7 @@ impl Plan {
             return;
         }
         if self.refusals > REFUSALS_MAX {
-            self.pending.clear();
-            return self.add_gap(&Window::default(), None);
+            return self.give_up(window);
         }
         // Splitting by a key does not help if the archive ignores it, or matches empty values to everything.
         let mostly = |test: &dyn Fn(&Row) -> bool| rows.iter().filter(|row| test(row)).count() * 2 >= rows.len();
@@ -182,6 +181,14 @@ impl Plan {
                 self.pending.extend(halves.map(Task::Query));
             }
         }
+    }
+
+    /// Ends the pass with a gap over all dates that are left. It is always described.
+    fn give_up(&mut self, refused: &Window) {
+        let left = self.pending.drain(..).filter_map(|(Task::Query(window) | Task::Split { window, .. })| window.dates);
+        let dates = left.chain(refused.dates).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
+        self.gaps.truncate(GAPS_MAX - 1);
+        self.add_gap(&Window { dates, ..Window::default() }, None);
     }
 
     fn split_by_key(&mut self, window: &Window, rows: &[Row], end: End) {

@@ -34,7 +34,7 @@ pub enum Query<'a> {
     Studies(&'a Window),
     /// The study with this UID.
     Study(&'a str),
-    /// The series of the study with this UID.
+    /// The series of the study with this UID. A PACS may also match a list of UIDs, separated by backslashes.
     Series(&'a str),
     /// The images of a series whose Image Comments begin with `prefix`.
     Images {

@@ -17,6 +17,8 @@ use crate::ports::Runtime;
 /// A longer answer is cancelled, and its window split.
 const STUDIES_MAX: usize = 1_000;
 const SERIES_MAX: usize = 2_000;
+/// The series of fewer studies are not worth a query that the PACS may not support.
+const PREFETCH_MIN: usize = 8;
 /// How the Image Comments of a copy that another hospital shared begin.
 const SHARING_MARK: &str = "GX ";
 
@@ -48,6 +50,9 @@ pub struct Session {
     pause: Option<BoxFuture<'static, ()>>,
     /// Whether each series of the last study has the sharing mark, if the PACS described it by one of its images.
     marks: BTreeMap<String, bool>,
+    /// All series of some studies, by the study's UID.
+    prefetched: BTreeMap<String, Vec<Match>>,
+    may_match_lists: bool,
     pub queries: u64,
     /// Matches that could not be read, or had no Study Instance UID.
     pub unreadable: u64,
@@ -65,6 +70,8 @@ impl Harvests {
             interval,
             pause: None,
             marks: BTreeMap::new(),
+            prefetched: BTreeMap::new(),
+            may_match_lists: true,
             queries: 0,
             unreadable: 0,
         })
@@ -119,14 +126,55 @@ impl Session {
         HarvestError::QueryRefused(self.device.clone())
     }
 
+    /// Asks for the series of several studies at once, because a query can cost the PACS a scan of all its series.
+    ///
+    /// DICOM does not require it to match a list above the query's level, and it may cap the answer. So a study's series
+    /// are kept only if they are as many as it has counted, and a PACS that fails is not asked so again.
+    pub async fn prefetch_series(&mut self, mut studies: Vec<&Listing>) {
+        self.prefetched.clear();
+        studies.retain(|it| it.series_count > 0 && Uid::parse(&it.description.study).is_ok());
+        if !self.may_match_lists || studies.len() < PREFETCH_MIN {
+            return;
+        }
+        let counts = BTreeMap::from_iter(studies.iter().map(|it| (&*it.description.study, it.series_count as usize)));
+        let list = Vec::from_iter(counts.keys().copied()).join("\\");
+        let answer = self.exchange(Query::Series(&list), SERIES_MAX).await;
+        let mut found = BTreeMap::<String, Vec<Match>>::new();
+        for series in answer.into_iter().flat_map(|(matches, _)| matches).flatten() {
+            found.entry(series.description.study.clone()).or_default().push(series);
+        }
+        found.retain(|uid, all| {
+            counts.get(uid.as_str()) == Some(&BTreeSet::from_iter(all.iter().map(|it| &it.description.series)).len())
+        });
+        // A single study may be the list's first UID, repeated in the matches of others.
+        self.may_match_lists = found.len() > 1;
+        if self.may_match_lists {
+            // The rate protects the PACS, so each study counts as a query.
+            self.pause = Some(self.runtime.sleep(self.interval * found.len() as u32));
+            self.prefetched = found;
+        }
+    }
+
+    /// Like [`Self::add_series`], but without a query if they were prefetched.
+    pub async fn add_prefetched_series(&mut self, listing: &mut Listing) -> Result<bool, HarvestError> {
+        match self.prefetched.remove(&listing.description.study) {
+            Some(matches) => Ok(self.set_series(listing, matches)),
+            None => self.add_series(listing).await,
+        }
+    }
+
     /// Adds a study's series to its listing, ordered by UID. Returns `false` if the PACS lists none.
     pub async fn add_series(&mut self, listing: &mut Listing) -> Result<bool, HarvestError> {
+        let (matches, end) = self.find(Query::Series(&listing.description.study), SERIES_MAX).await?;
+        Ok(self.set_series(listing, matches.into_iter().flatten().collect()) && end != End::Refused)
+    }
+
+    fn set_series(&mut self, listing: &mut Listing, matches: Vec<Match>) -> bool {
         let study = &listing.description;
-        let (matches, end) = self.find(Query::Series(&study.study), SERIES_MAX).await?;
-        let described = matches.iter().flatten().filter(|it| !it.description.instance_number.is_empty());
+        let described = matches.iter().filter(|it| !it.description.instance_number.is_empty());
         self.marks =
             described.map(|it| (it.description.series.clone(), it.image_comments.starts_with(SHARING_MARK))).collect();
-        let series = matches.into_iter().flatten().map(|found| {
+        let series = matches.into_iter().map(|found| {
             let Description { series, modality, body_part, series_number, series_description, .. } = found.description;
             let description =
                 Description { series, modality, body_part, series_number, series_description, ..study.clone() };
@@ -136,7 +184,7 @@ impl Session {
         series.sort_by(|a, b| a.description.series.cmp(&b.description.series));
         series.dedup_by(|a, b| a.description.series == b.description.series);
         listing.series = series;
-        Ok(end != End::Refused && !listing.series.is_empty())
+        !listing.series.is_empty()
     }
 
     /// Whether a study's first image series is a copy that another hospital shared, as far as the PACS tells.

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::{self, join_all};
+use tessera_clinical::Day;
 use tessera_policy::Uid;
 
-use super::job::{Progress, Scope};
+use super::job::{Progress, RECENT_DAYS, Scope};
 use super::session::{Session, row};
 use super::window::Row;
 use super::{End, HarvestError, Harvests, Window};
@@ -38,7 +39,7 @@ impl Answered {
         let rows = left.iter().map(row).collect();
         left.retain(|it| !it.description.study.is_empty());
         left.reverse();
-        left.sort_by_cached_key(|it| tessera_clinical::Day::parse(&it.description.study_date));
+        left.sort_by_cached_key(|it| Day::parse(&it.description.study_date));
         Ok(Self { left, rows, end })
     }
 }
@@ -48,18 +49,15 @@ impl Harvests {
     pub(super) async fn run(self: Arc<Self>) -> Result<(), HarvestError> {
         loop {
             let all = Settings::all(self.catalogue.view())?;
-            for paused in all.iter().filter(|it| it.is_paused) {
-                let progress = Progress::read(self.catalogue.view(), &paused.device)?;
-                if let Err(error) = self.report_coverage(paused, &progress) {
-                    tracing::warn!(%error, "failed to record how far a paused harvest is");
-                }
-            }
-            let running = join_all(all.iter().filter(|it| !it.is_paused).map(|settings| self.run_one(settings)));
+            let running = join_all(all.iter().map(|settings| self.run_one(settings)));
             future::select(pin!(self.changed.fired()), pin!(running.then(|_| future::pending::<()>()))).await;
         }
     }
 
     async fn run_one(&self, settings: &Settings) {
+        if settings.is_paused {
+            return self.report_while_paused(settings).await;
+        }
         let (live, backlog) = (self.run_lane(settings, Lane::Live), self.run_lane(settings, Lane::Backlog));
         future::join4(self.keep_running(settings), live, backlog, self.run_wanted(settings)).await;
     }
@@ -132,9 +130,7 @@ impl Harvests {
                     };
                     lock(&self.errors).remove(device);
                     let step = answer.left.split_off(answer.left.len().saturating_sub(STEP_STUDIES));
-                    for listing in step.into_iter().rev() {
-                        self.take(&mut pacs, settings, listing, pass.scope, has_polled).await?;
-                    }
+                    self.take_step(&mut pacs, settings, step, pass.scope, has_polled).await?;
                     match answer.left.is_empty() {
                         true => pass.plan.record(&answer.rows, answer.end),
                         false => *unfinished = Some(answer),
@@ -148,6 +144,28 @@ impl Harvests {
             catalogue.submit(progress.batch(device))?;
         }
         pacs.client.release().await;
+        Ok(())
+    }
+
+    /// Takes some studies of an answer, the last one first.
+    async fn take_step(
+        &self,
+        pacs: &mut Session,
+        settings: &Settings,
+        step: Vec<Listing>,
+        scope: Scope,
+        has_polled: bool,
+    ) -> Result<(), HarvestError> {
+        let mut new = Vec::new();
+        for listing in &step {
+            if scope != Scope::Recent && declared::entry(self.catalogue.view(), &listing.description.study)?.is_none() {
+                new.push(listing);
+            }
+        }
+        pacs.prefetch_series(new).await;
+        for listing in step.into_iter().rev() {
+            self.take(pacs, settings, listing, scope, has_polled).await?;
+        }
         Ok(())
     }
 
@@ -221,7 +239,7 @@ impl Harvests {
         }
         if !is_outside {
             let is_usable = Uid::parse(&listing.description.study).is_ok()
-                && pacs.add_series(&mut listing).await?
+                && pacs.add_prefetched_series(&mut listing).await?
                 && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
             if !is_usable {
                 return Ok(catalogue.skip_listed(device, &listing, State::Unusable)?);
@@ -234,7 +252,11 @@ impl Harvests {
         if is_new {
             catalogue.mark_new(&listing.description.study)?;
         }
-        match catalogue.declare(device, &settings.site, &listing, self.now_ms())? {
+        // An old study is no longer arriving, so it is quiet at once.
+        let oldest_recent = Day::at(self.now_ms(), 0).plus(-RECENT_DAYS - 1);
+        let is_old = Day::parse(&listing.description.study_date).is_some_and(|day| day < oldest_recent);
+        let received_ms = self.now_ms().saturating_sub(if is_old { self.config.quiet_period_ms } else { 0 });
+        match catalogue.declare(device, &settings.site, &listing, received_ms)? {
             State::Declared => {
                 if !is_new {
                     catalogue.add_to_backlog(&listing.description.study, self.now_ms())?;
