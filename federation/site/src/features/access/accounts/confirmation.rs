@@ -3,6 +3,7 @@
 use tessera_policy::{Confirmation, Role};
 
 use super::directory::key_of;
+use super::hash_queue::Client;
 use super::{AccountError, Accounts, Password, Principal, SignIn};
 use crate::features::audit::{Action, Concerning};
 use crate::features::emergencies::BreakGlassError;
@@ -77,7 +78,8 @@ impl SignIn {
         let stored = accounts.get(&key)?;
         lock(&accounts.lockout).begin(&key, stored.is_some(), accounts.runtime.monotonic())?;
         let stored = stored.filter(|stored| accounts.is_usable(stored));
-        let is_right = accounts.hasher.verify(password, stored.as_ref().map(|it| it.password_hash.clone())).await;
+        let hash = stored.as_ref().map(|it| it.password_hash.clone());
+        let is_right = self.check_password(Client::SignedIn, &key, password, hash).await;
         let stored = stored.filter(|_| is_right).ok_or(BreakGlassError::WrongSecondPerson)?;
         let checked = self.check_code(&key, &stored, code).await;
         if !matches!(checked, Err(crate::SiteError::Account(AccountError::WrongCode))) {

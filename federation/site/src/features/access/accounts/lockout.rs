@@ -2,10 +2,12 @@
 //! not tell which accounts exist. The counts are in memory: only the node's operator can restart it.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 
 use tessera_consensus::UnixMillis;
 
 use super::AccountError;
+use crate::lock;
 
 const ATTEMPTS_MAX: u32 = 5;
 /// How long a lock lasts, and after how long failed attempts are forgotten.
@@ -49,5 +51,44 @@ impl Lockout {
     pub fn locked_for_s(&self, name: &str, now: UnixMillis) -> Option<u64> {
         let attempts = self.0.get(name).filter(|attempts| attempts.count >= ATTEMPTS_MAX)?;
         Some(attempts.last.plus_ms(LOCK_MS).since(now).div_ceil(1_000)).filter(|seconds| *seconds > 0)
+    }
+}
+
+/// Takes back the named user's attempt when it is dropped.
+struct Unanswered<'a>(&'a Mutex<Lockout>, Option<&'a str>);
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        if let Some(name) = self.1 {
+            lock(self.0).cancel(name);
+        }
+    }
+}
+
+/// Awaits the check of an attempt that has begun. A client that leaves meanwhile learns nothing, so its attempt does not
+/// count: reloading a slow sign-in page must not lock the account.
+pub(super) async fn await_check(lockout: &Mutex<Lockout>, name: &str, check: impl Future<Output = bool>) -> bool {
+    let mut unanswered = Unanswered(lockout, Some(name));
+    let is_right = check.await;
+    unanswered.1.take();
+    is_right
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::{FutureExt, future};
+
+    use super::*;
+
+    #[test]
+    fn only_answered_attempts_lock_a_name() {
+        let (lockout, now) = (Mutex::<Lockout>::default(), UnixMillis(0));
+        for _ in 0..ATTEMPTS_MAX {
+            for check in [future::pending().boxed(), future::ready(false).boxed()] {
+                lock(&lockout).begin("li", true, now).unwrap();
+                await_check(&lockout, "li", check).now_or_never();
+            }
+        }
+        assert!(lock(&lockout).locked_for_s("li", now).is_some());
     }
 }

@@ -8,6 +8,7 @@ mod directory;
 mod duties;
 mod exports;
 mod external;
+mod hash_queue;
 mod import;
 mod initial;
 mod lockout;

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use argon2::{Argon2, PasswordHasher, PasswordVerifier};
-use futures::lock::Mutex;
+use argon2::password_hash::phc::Output;
+use argon2::{Algorithm, Argon2, Block, Params, PasswordHash, PasswordHasher, Version};
 use zeroize::Zeroizing;
 
 use super::AccountError;
+use super::hash_queue::{Client, HashQueue, Memory};
 use crate::ports::Runtime;
 use crate::{Result, SiteError};
 
@@ -68,41 +69,70 @@ impl Password {
         let hash = Argon2::default().hash_password_with_salt(self.0.as_bytes(), &salt);
         hash.map(|hash| hash.to_string()).map_err(|_| SiteError::inconsistent("cannot hash a password"))
     }
+
+    fn derive(&self, argon2: &Argon2<'_>, salt: &[u8], memory: &mut Memory) -> Option<Output> {
+        let mut output = vec![0; argon2.params().output_len().unwrap_or(Params::DEFAULT_OUTPUT_LEN)];
+        memory.resize(argon2.params().block_count(), Block::default());
+        argon2.hash_password_into_with_memory(self.0.as_bytes(), salt, &mut output, memory).ok()?;
+        Output::new(&output).ok()
+    }
+
+    /// The library's verification, in reused memory. `None` unless the hash is an Argon2 hash in PHC format.
+    fn matches(&self, hash: &str, memory: &mut Memory) -> Option<bool> {
+        let hash = PasswordHash::new(hash).ok()?;
+        let algorithm = Algorithm::try_from(hash.algorithm.as_str()).ok()?;
+        let argon2 = Argon2::new(algorithm, Version::try_from(hash.version?).ok()?, Params::try_from(&hash).ok()?);
+        // Outputs are compared in constant time.
+        Some(self.derive(&argon2, &hash.salt?, memory)? == hash.hash?)
+    }
 }
 
-/// Computes one hash at a time, so that a flood of sign-ins takes one processor and 19 MiB at most.
 pub(super) struct Hasher {
     runtime: Arc<dyn Runtime>,
-    turn: Arc<Mutex<()>>,
+    queue: HashQueue,
 }
 
 impl Hasher {
     pub fn new(runtime: Arc<dyn Runtime>) -> Self {
-        Self { runtime, turn: Arc::default() }
+        Self { runtime, queue: HashQueue::default() }
     }
 
     /// Checks a user's new password against the rules, and returns its hash in PHC format.
     pub async fn hash_new(&self, user: &str, password: Password) -> Result<String> {
         password.check(user)?;
         let salt = self.runtime.random();
-        self.in_turn(move || password.hash(salt)).await
+        let work = move |memory: &mut Memory| {
+            // The library allocates its own.
+            *memory = Memory::new();
+            password.hash(salt)
+        };
+        self.queue.run(&*self.runtime, Client::NewPassword, work).await
     }
 
     /// Without a hash it takes just as long, so the time does not tell which accounts exist or are external.
-    pub async fn verify(&self, password: Password, hash: Option<String>) -> bool {
-        self.in_turn(move || match hash.filter(|hash| hash.starts_with('$')) {
-            Some(hash) => Argon2::default().verify_password(password.0.as_bytes(), hash.as_str()).is_ok(),
-            None => {
-                drop(std::hint::black_box(password.hash([0; 16])));
+    pub async fn verify(&self, client: Client, password: Password, hash: Option<String>) -> bool {
+        let work = move |memory: &mut Memory| {
+            hash.and_then(|hash| password.matches(&hash, memory)).unwrap_or_else(|| {
+                std::hint::black_box(password.derive(&Argon2::default(), &[0; 16], memory));
                 false
-            }
-        })
-        .await
+            })
+        };
+        self.queue.run(&*self.runtime, client, work).await
     }
+}
 
-    async fn in_turn<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        // The work holds the turn, because it goes on when its client has left.
-        let turn = self.turn.clone().lock_owned().await;
-        self.runtime.offload(move || (work(), turn).0).await
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reused_memory_verifies_the_librarys_hashes() {
+        let [right, wrong] = ["长城 correct horse", "a wrong guess"].map(|it| Password::from(it.to_owned()));
+        let (hash, mut memory) = (right.hash([7; 16]).unwrap(), Memory::new());
+        assert!(hash.starts_with("$argon2id$v=19$m=19456,t=2,p=1$"));
+        assert_eq!([&wrong, &right, &wrong].map(|it| it.matches(&hash, &mut memory)), [false, true, false].map(Some));
+        for other in ["", "initial:1:00", hash.rsplit_once('$').unwrap().0] {
+            assert_eq!(right.matches(other, &mut memory), None, "{other}");
+        }
     }
 }

@@ -6,6 +6,8 @@ use tessera_policy::USER_ID_CHARS_MAX;
 use tessera_storage::engine::Batch;
 
 use super::directory::{Stored, key_of};
+use super::hash_queue::Client;
+use super::lockout::await_check;
 use super::steps::Passed;
 use super::totp::SecondFactor;
 use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup};
@@ -54,7 +56,8 @@ impl SignIn {
             |stored| accounts.account(stored).principal.caller(),
         );
         let stored = stored.filter(|stored| accounts.is_usable(stored));
-        let is_right = accounts.hasher.verify(password, stored.as_ref().map(|it| it.password_hash.clone())).await;
+        let hash = stored.as_ref().map(|it| it.password_hash.clone());
+        let is_right = self.check_password(Client::Address(address.clone()), &key, password, hash).await;
         let checked = match stored.as_ref().filter(|_| is_right) {
             Some(stored) => self.check_code(&key, stored, code).await,
             None => Err(AccountError::WrongCredentials.into()),
@@ -82,6 +85,16 @@ impl SignIn {
             lock(&accounts.sessions).end(&session);
         }
         self.resume(session, Activity::User)
+    }
+
+    pub(super) async fn check_password(
+        &self,
+        client: Client,
+        key: &str,
+        password: Password,
+        hash: Option<String>,
+    ) -> bool {
+        await_check(&self.accounts.lockout, key, self.accounts.hasher.verify(client, password, hash)).await
     }
 
     pub(super) async fn check_code(&self, key: &str, stored: &Stored, code: Option<String>) -> Result<()> {
@@ -177,7 +190,10 @@ impl SignIn {
     async fn confirm_password(&self, session: &SignedIn, password: Password) -> Result<()> {
         let (accounts, key) = (&self.accounts, &session.account_key());
         lock(&accounts.lockout).begin(key, true, accounts.runtime.monotonic())?;
-        if !accounts.hasher.verify(password, accounts.get(key)?.map(|stored| stored.password_hash)).await {
+        if !self
+            .check_password(Client::SignedIn, key, password, accounts.get(key)?.map(|stored| stored.password_hash))
+            .await
+        {
             self.record(session, Action::SignInFailed, "account.wrong_password").await;
             return Err(AccountError::WrongPassword.into());
         }
