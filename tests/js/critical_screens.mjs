@@ -67,7 +67,7 @@ export async function seenOnEveryScreen(page, patient, shots) {
   await shownImages(own);
   await counted(own);
   await screenshot(own, shots, 'critical-own-window');
-  await own.route('**/api/v1/alarm', route => route.abort());
+  await own.route('**/api/v1/changes*', route => route.abort());
   await see(own, '本机可能漏收危急值');
   await counted(own);
   await own.close();

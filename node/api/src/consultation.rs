@@ -50,7 +50,6 @@ operations! {
         async fn list_consultations(list: Option<String>, all: Option<bool>, cursor: Option<u64>) -> CaseList;
 
         /// The caller's alerts. With `after`, this waits up to 20 seconds for another revision.
-        #[http(Get "/consultations/changes?after", Consultations)]
         async fn consultation_changes(after: Option<u32>) -> CaseChanges;
 
         /// Save the caller's draft.

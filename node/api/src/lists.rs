@@ -2,6 +2,7 @@
 
 use crate::access::{BreakGlassCase, OfferedStudy, RestrictedQuery};
 use crate::algorithms::AlgorithmJob;
+use crate::consultation::CaseChanges;
 use crate::merges::{MergeSearch, PatientMerge};
 use crate::operation::operations;
 use crate::paging::{Page, Window};
@@ -14,6 +15,12 @@ operations! {
         /// The review queue: unreviewed cases, oldest first, and with `all` then reviewed ones, newest first.
         #[http(Get "/break-glass-reviews?all", Audit)]
         async fn review_queue(all: Option<bool>, window: Window) -> Page<BreakGlassCase>;
+
+        /// The caller's alerts. With `after`, this waits up to 20 seconds for another revision.
+        ///
+        /// With `critical`, only the cases with critical findings are listed, and the others are counted.
+        #[http(Get "/consultations/changes?after&critical", Consultations)]
+        async fn consultation_changes(after: Option<u32>, critical: Option<bool>) -> CaseChanges;
 
         /// List the merges of one patient or of all. Those that were made or undone last come first.
         #[http(Post "/merges/search", Desk)]

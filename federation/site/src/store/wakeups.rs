@@ -32,6 +32,14 @@ pub enum Topic {
     Alerts,
     Recalls,
     Referrals,
+    /// Break-glass cases that await review.
+    Reviews,
+    /// Requests for bulk exports.
+    Exports,
+    /// Other hospitals' research projects that await a decision.
+    Applications,
+    /// Recalled copies of the site's research projects.
+    Projects,
 }
 
 impl Topic {

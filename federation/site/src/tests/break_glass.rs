@@ -148,3 +148,12 @@ fn a_long_history_offers_its_newest_studies_and_counts_the_others() {
     assert!(dates.eq((1903..2003).rev().map(|year| format!("{year}0101"))));
     assert!(matches!(case.answer, Answer::Offered { withheld: 3, .. }));
 }
+
+#[test]
+fn a_case_and_its_review_wake_the_officers() {
+    let world = World::with_study();
+    let [holder, requester] = [A, B].map(|at| world[at].signed_in("privacy", Role::LegalOfficer));
+    let case = world[A].wakes(&holder, "reviews", || world[B].wakes(&requester, "reviews", || open(&world, B, 1)));
+    let id = case.id().to_string();
+    world[A].wakes(&holder, "reviews", || ok(world[A].access.break_glass.review(&holder, &id, true, "")));
+}

@@ -167,7 +167,7 @@ fn a_list_is_exported_once_as_another_officer_approved_it() {
     let export = |node: &Node, of_user: &str| {
         error_code(ready(node.users.accounts.admit_list_export(&auditor, ExportKind::AuditTrail, of_user)))
     };
-    assert_eq!(export(&world[A], "sun"), WAITS);
+    assert_eq!(world[A].wakes(&officer, "exports", || export(&world[A], "sun")), WAITS);
     assert_eq!([&auditor, &root].map(|by| decide(&world[A], by, true)), [Some("account.not_approver"); 2]);
     let sibling = world[A].new_user_at("township", "qian", SecurityOfficer);
     assert_eq!(decide(&world[A], &sibling, true), Some("account.export_not_found"));

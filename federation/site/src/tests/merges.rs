@@ -302,6 +302,7 @@ fn an_orders_prompt_ends_with_the_link_that_led_to_its_study() {
         let follow_up = &node.feeds.follow_up;
         assert!(follow_up.clone().run(Step::Check, node.transfer_queue.clone()).now_or_never().is_none());
         assert_eq!(ok(follow_up.pending_prompts(&doctor)).len(), prompts);
+        assert_eq!(node.orders.topics_with_patients(&doctor), crate::features::consoles::Topic::OF_ORDERS);
         world[wrong_at].remove_rows(&row);
         world.register(A);
         assert!(node.orders.clone().run_closing().now_or_never().is_none());

@@ -79,3 +79,13 @@ fn todays_list_takes_a_missing_name_from_a_copy_while_it_is_open() {
     world.revoke(B, consent, None).unwrap();
     assert_eq!(name(), None);
 }
+
+#[test]
+fn an_order_without_a_prompt_wakes_only_todays_patients() {
+    let world = World::new();
+    let (node, li) = (&world[B], doctor(&world[B], "li.wei"));
+    for change in [OrderChange::New, OrderChange::Cancel] {
+        let apply = || order(node, change, record("P41", "王芳"), "Li.Wei");
+        node.does_not_wake(&li, "prompts", || node.wakes(&li, "patients", apply));
+    }
+}

@@ -344,6 +344,9 @@ fn removing_a_wrong_link_stops_an_acceptance_and_alerts_to_an_earlier_one() {
         world[B].wakes(&world[B].caller(), "alerts", || ok(world[B].recognition.alerts.round()));
         let open = ok(world[B].recognition.alerts.open(&world[B].caller()));
         assert_eq!(Vec::from_iter(open.iter().flat_map(|it| &it.alerts).map(|it| it.kind)), [AlertKind::Unlinked]);
+        for (at, expected) in [(B, 1), (A, 0)] {
+            assert_eq!(ok(world[B].recognition.alerts.open(&world[at].physician())).len(), expected);
+        }
         assert!(check().prompt.is_none());
     }
 }

@@ -294,7 +294,7 @@ fn a_consent_that_only_the_ledger_has_is_found() {
 #[test]
 fn the_own_hospital_needs_approval_and_consent_and_recalls_like_any_other() {
     let (world, _) = applied();
-    let trial = Trial::apply(&world, A, "hospital-a", "wang");
+    let trial = world[A].wakes(&officer(&world), "applications", || Trial::apply(&world, A, "hospital-a", "wang"));
     let applicant = Caller { role: Role::LegalOfficer, ..trial.researcher.clone() };
     let decided = ready(world[A].exchange.research.decide(&applicant, &trial.id, true, String::new()));
     assert_eq!((error_code(decided), trial.stage(&world)), (Some("research.not_found"), Stage::Pending));
@@ -304,7 +304,7 @@ fn the_own_hospital_needs_approval_and_consent_and_recalls_like_any_other() {
     trial.deliver(&world);
     assert_eq!(trial.readable(&world), 1);
     world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), PATIENT, None)).unwrap();
-    trial.run(&world);
+    world[A].wakes(&trial.researcher, "projects", || trial.run(&world));
     assert_eq!((trial.readable(&world), trial.copies(&world)[0].recall.map(|it| it.1)), (0, Some(Cause::NotPermitted)));
 }
 

@@ -13,6 +13,10 @@ export const TOPICS = {
   'alerts': ['recognition-alerts'],
   'recalls': ['recalls'],
   'referrals': ['referrals', 'pending'],
+  'reviews': ['reviews', 'unreviewed'],
+  'exports': ['bulk-exports', 'count'],
+  'applications': ['research-applications'],
+  'projects': ['research-projects'],
 };
 const TRANSIENT = ['console.unreachable', 'console.unexpected', 'request.busy'];
 const FALLBACK_MS = 20_000;

@@ -70,6 +70,10 @@ const fn permission_for(topic: Topic) -> Option<Permission> {
         Topic::Cases | Topic::CaseAlerts => Some(Permission::Consultations),
         Topic::Patients | Topic::Prompts | Topic::Alerts | Topic::Recalls => Some(Permission::Decisions),
         Topic::Referrals => Some(Permission::Readings),
+        Topic::Reviews => Some(Permission::Audit),
+        Topic::Exports => Some(Permission::Controls),
+        Topic::Applications => Some(Permission::ResearchApproval),
+        Topic::Projects => Some(Permission::Research),
         _ => None,
     }
 }

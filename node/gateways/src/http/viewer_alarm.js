@@ -1,8 +1,8 @@
 
 // Announces critical findings and emergencies in a viewer that has a window of its own; the console does so for its frames.
-// It polls with the console's ticket (see stream.ts), so it outlasts the console's tab and the session, and names no patient.
+// It follows the change stream with the console's ticket (see stream.ts), so it outlasts the console's tab and the session, and names no patient.
 function tesseraAlarm() {
-  const [POLL_MS, TIMEOUT_MS] = [5000, 15_000];
+  const [PAUSE_MS, RETRY_MS, TIMEOUT_MS] = [300, 3000, 30_000];
   if (window.frameElement) return;
   const TEXTS = {
     findings: ['有 # 项危急值待处理，请立即查看！', 'Critical findings are waiting: #.'],
@@ -10,7 +10,7 @@ function tesseraAlarm() {
     unanswered: ['有 # 例急诊尚无人接诊，请立即电话联系阅片医院！', 'Emergency requests that nobody has accepted: #.'],
   };
   const INTERRUPTED = ['本机可能漏收危急值和急诊提醒，请检查网络并重新登录。', 'Critical findings and emergencies may be missing. Check the network, and sign in again.'];
-  let [news, needsTicket, wasValid] = ['', true, false];
+  let [news, position, needsTicket, wasValid] = ['', '', true, false];
   const language = document.documentElement.lang === 'zh' ? 0 : 1;
   const banner = Object.assign(document.createElement('div'), { id: 'tessera-alarm' });
   banner.setAttribute('role', 'alert');
@@ -41,7 +41,10 @@ function tesseraAlarm() {
   async function update() {
     if (needsTicket) await renewTicket().catch(console.debug);
     const ticket = localStorage.getItem('tessera.alarm');
-    const counts = ticket ? await call('alarm', { ticket }) : { findings: 0 };
+    const answer = ticket ? await call(`changes?after=${position}`, { ticket }) : { alarm: { findings: 0 } };
+    const counts = answer.alarm;
+    if (!counts) return false;
+    position = ticket && counts.findings != null ? `alarm.${answer.stamps.alarm}` : '';
     const message = Object.entries(TEXTS).filter(([name]) => counts[name]).map(([name, it]) => it[language].replace('#', counts[name])).join(' ');
     if (message && message !== news && document.fullscreenElement) document.exitFullscreen().catch(console.debug);
     news = message;
@@ -53,14 +56,16 @@ function tesseraAlarm() {
 
   // An interruption keeps the last news.
   async function poll() {
+    const [before, began] = [position, performance.now()];
     const isCurrent = await update().catch(() => false);
+    if (!isCurrent) position = '';
     const message = isCurrent ? news : `${news} ${INTERRUPTED[language]}`.trim();
     if (message !== text.textContent) text.textContent = message;
     Object.assign(banner.style, news ? { background: '#b3151f', color: '#fff' } : { background: '#ffd54a', color: '#000' });
     const parent = document.getElementById('tessera-closed') ?? document.documentElement;
     if (!text.textContent) banner.remove();
     else if (banner.parentElement !== parent) parent.append(banner);
-    setTimeout(poll, POLL_MS);
+    setTimeout(poll, position && position !== before ? PAUSE_MS : began + RETRY_MS - performance.now());
   }
   void poll();
 }

@@ -2,6 +2,7 @@
 
 use tessera_api::access::{BreakGlassCase, OfferedStudy, RestrictedQuery};
 use tessera_api::algorithms::AlgorithmJob;
+use tessera_api::consultation::CaseChanges;
 use tessera_api::lists::ListApi;
 use tessera_api::merges::{MergeSearch, PatientMerge};
 use tessera_api::paging::{Page, Window};
@@ -27,6 +28,10 @@ impl ListApi for Context {
         let found =
             self.site().access.break_glass.queue_page(&self.caller, all == Some(true), paging(&window)?).await?;
         Ok(page(found.items.into_iter().map(|it| self.operations.case_shown(it)), found.next))
+    }
+
+    async fn consultation_changes(&self, after: Option<u32>, critical: Option<bool>) -> Result<CaseChanges> {
+        self.operations.case_changes(after, critical == Some(true)).await
     }
 
     async fn list_merges(&self, body: MergeSearch, window: Window) -> Result<Page<PatientMerge>> {

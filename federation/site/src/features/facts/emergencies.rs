@@ -11,6 +11,7 @@ use tessera_policy::{BreakGlassReasonError, Identifier, ReasonCode, UserAssertio
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock, message};
 
@@ -181,6 +182,11 @@ impl Cases {
         }
         UNREVIEWED_CASES.delete(&self.store, batch, &name);
         REVIEWED_CASES.put(&self.store, batch, &name, case);
+    }
+
+    /// Wakes the reviewers' consoles, once a new or reviewed case is submitted.
+    pub(crate) fn announce(&self, case: &Case) {
+        self.store.wakeups.announce(Audience::Site(case.own_site()), &[Topic::Reviews]);
     }
 
     /// Stores the holder's newest answer durably.

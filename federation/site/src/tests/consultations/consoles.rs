@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::features::consoles::{Topic, Watch};
+use crate::features::encounters::OpenEncounter;
 
 const NOTHING: [Topic; 0] = [];
 
@@ -20,13 +21,17 @@ fn recheck_s(alliance: &Alliance, topic: Topic) -> Option<u64> {
 #[test]
 fn a_correction_reaches_todays_patients_within_half_a_minute() {
     let alliance = Alliance::new();
-    let waiting = watch(&alliance, CLINIC, "doctor");
+    let visit = OpenEncounter { patient: "resident:11010519491231002X".into(), ..Default::default() };
+    ok(alliance[CLINIC].access.encounters.open(&alliance[CLINIC].signed_in("doctor", Role::Physician), visit));
+    let [waiting, without_patients] = ["doctor", "nurse"].map(|user| watch(&alliance, CLINIC, user));
     alliance[CLINIC].consoles().worklists.writer.changes.local_change();
     alliance.executor.advance(20_000);
     assert_eq!(recheck_s(&alliance, Topic::Patients), Some(5));
     alliance.executor.advance(5_000);
     watch(&alliance, CLINIC, "doctor");
-    assert_eq!(woken(waiting), Topic::OF_ORDERS);
+    watch(&alliance, CLINIC, "nurse");
+    assert_eq!(woken(waiting), [Topic::Patients]);
+    assert_eq!(woken(without_patients), NOTHING);
 }
 
 #[test]

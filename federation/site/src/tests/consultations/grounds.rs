@@ -30,8 +30,13 @@ impl Alliance {
             (Self::new(), "[[hosting]]\nprovider = 'hospital-b'\nmode = 'whole'\nresponsible = 'doctor'");
         this.propose(CLINIC, PolicyDocument::Hosting, text).map(drop).unwrap();
         this.at(CLINIC).writer.notices.enable();
-        this.misfile();
-        this.pass(1);
+        let doctor = this.user("doctor").1;
+        let sibling = crate::Caller { site: crate::tests::harness::site_id("township"), ..doctor.clone() };
+        let hold = || {
+            this.misfile();
+            this.pass(1);
+        };
+        this[CLINIC].does_not_wake(&sibling, "cases", || this[CLINIC].wakes(&doctor, "case-alerts", hold));
         assert_eq!(this.held_and_requested(), (1, 0));
         this
     }

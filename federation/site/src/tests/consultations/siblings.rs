@@ -306,7 +306,8 @@ fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
     world.settle_cases();
     let top = || service.pressing(&expert, List::Worklist).remove(0);
     assert_eq!(top().id().to_string(), first);
-    answer(&world, "AI", result(later.clone(), 1, "BLEED"));
+    let suspect = || world[A].wakes(&expert, "cases", || answer(&world, "AI", result(later.clone(), 1, "BLEED")));
+    world[A].does_not_wake(&world[A].signed_in("bystander", Role::Nurse), "cases", suspect);
     assert_eq!(top().id(), second);
     for (caller, sees) in [(&doctor, true), (&expert, false)] {
         let runs = ok(world[A].algorithms().runs(caller, Task::Diagnosis, Some(later.study.clone())));

@@ -96,6 +96,15 @@ impl Node {
         result
     }
 
+    /// Asserts that it does not.
+    #[track_caller]
+    pub fn does_not_wake<T>(&self, user: &Caller, topic: &str, change: impl FnOnce() -> T) -> T {
+        let watch = self.consoles().watch(user).into_iter().find(|it| <&str>::from(it.topic) == topic).unwrap();
+        let result = change();
+        assert!(futures::FutureExt::now_or_never(watch.changed).is_none(), "{topic} was announced");
+        result
+    }
+
     /// Creates an account at one of the node's sites, and signs it in.
     pub fn new_user_at(&self, site: &str, user: &str, role: Role) -> Caller {
         let (site, password, roles) = (site_id(site), "长城 correct horse".to_owned().into(), [role].into());

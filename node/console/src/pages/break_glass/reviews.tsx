@@ -3,6 +3,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Badge, Button, Checkbox, Descriptions, Form, Input, Radio, Tag } from 'antd';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Field, FormDialog } from '../../components/form';
 import { Person } from '../../components/people';
 import { PagedTable, usePages } from '../../components/table';
@@ -12,16 +13,14 @@ import { useSession } from '../../session/state';
 import type { Case } from './case';
 
 const QUEUE = 'reviews';
-const POLL_MS = 20_000;
 const COUNTED_MAX = 99;
 
 /** The IDs of the unreviewed cases. */
 function useUnreviewed() {
   const params = { query: { limit: COUNTED_MAX + 1 } };
   return useQuery({
-    queryKey: [QUEUE, 'unreviewed'],
+    queryKey: TOPICS.reviews,
     queryFn: async () => (await call(api.GET('/break-glass-reviews', { params, ...BACKGROUND }))).items.map(({ id }) => id),
-    refetchInterval: POLL_MS,
     refetchOnWindowFocus: true,
     enabled: !useSession().isLocked,
   }).data;

@@ -1,4 +1,4 @@
-// Provides the cases with alerts, and the numbers of cases that wait.
+// Provides the cases with critical findings, and the numbers of cases that wait.
 import { useQuery } from '@tanstack/react-query';
 import { createContext, type ReactNode, useContext, useMemo, useSyncExternalStore } from 'react';
 import { useAbilities } from '../../abilities';
@@ -30,7 +30,7 @@ export const useIsVisible = () => useSyncExternalStore(subscribeToVisibility, ()
 async function readAlerts() {
   const request = new AbortController();
   setTimeout(() => request.abort(), TIMEOUT_MS);
-  const answer = await call(api.GET('/consultations/changes', { ...BACKGROUND, signal: request.signal }));
+  const answer = await call(api.GET('/consultations/changes', { params: { query: { critical: true } }, ...BACKGROUND, signal: request.signal }));
   return { ...answer, clockOffsetMs: Date.parse(answer.now) - Date.now() };
 }
 

@@ -3,21 +3,22 @@ import { useQuery } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Loaded } from '../../components/feedback';
 import { FormDialog, TextField } from '../../components/form';
 import { useText } from '../../i18n';
-import { COUNT_POLL_MS, PAGE_POLL_MS, pathOf, type Project, ProjectCard } from './project';
+import { PAGE_POLL_MS, pathOf, type Project, ProjectCard } from './project';
 
 type Verb = 'researchApprove' | 'researchDecline' | 'researchEnd';
 
 const VERBS: Record<string, Verb[]> = { pending: ['researchApprove', 'researchDecline'], approved: ['researchEnd'] };
 const stageOf = (project: Project) => project.holders[0]?.stage ?? 'ended';
 
-const useApplications = (refetchInterval: number) =>
-  useQuery({ queryKey: ['research-applications'], queryFn: () => call(api.GET('/research/applications', BACKGROUND)), refetchInterval });
+const useApplications = (refetchInterval: number | false = false) =>
+  useQuery({ queryKey: TOPICS.applications, queryFn: () => call(api.GET('/research/applications', BACKGROUND)), refetchInterval });
 
 export function ApplicationCount() {
-  const count = useApplications(COUNT_POLL_MS).data?.filter(it => stageOf(it) === 'pending').length;
+  const count = useApplications().data?.filter(it => stageOf(it) === 'pending').length;
   return count ? ` (${count})` : null;
 }
 

@@ -3,6 +3,7 @@ import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Tabs } from 'antd';
 import { useState } from 'react';
 import { api, ApiError, BACKGROUND, call } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { Dialog, FormDialog } from '../../components/form';
 import { PagedTable, usePages } from '../../components/table';
@@ -11,13 +12,13 @@ import { formatBytes, formatDate, formatMinute, formatModalities } from '../../f
 import { useText } from '../../i18n';
 import { downloadTable } from '../../i18n/tables';
 import { Counts } from './counts';
-import { COUNT_POLL_MS, PAGE_POLL_MS, pathOf, type Project, ProjectCard } from './project';
+import { PAGE_POLL_MS, pathOf, type Project, ProjectCard } from './project';
 
-const useProjects = (refetchInterval: number) =>
-  useQuery({ queryKey: ['research-projects'], queryFn: () => call(api.GET('/research/projects', BACKGROUND)), refetchInterval });
+const useProjects = (refetchInterval: number | false = false) =>
+  useQuery({ queryKey: TOPICS.projects, queryFn: () => call(api.GET('/research/projects', BACKGROUND)), refetchInterval });
 
 export function RecallCount() {
-  const count = useProjects(COUNT_POLL_MS).data?.reduce((sum, it) => sum + it.recalled, 0);
+  const count = useProjects().data?.reduce((sum, it) => sum + it.recalled, 0);
   return count ? ` (${count})` : null;
 }
 

@@ -9,7 +9,6 @@ import { type TextKey, useText } from '../../i18n';
 export type Project = Schema['ResearchProject'];
 
 export const PAGE_POLL_MS = 3000;
-export const COUNT_POLL_MS = 60_000;
 export const pathOf = ({ id }: Project) => ({ params: { path: { id } } });
 
 export function CriteriaText({ of: it }: { of: Schema['ResearchCriteria'] }) {

@@ -3,6 +3,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Button, Tag } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { TOPICS } from '../../api/topics';
 import { Field, FormDialog, TextField } from '../../components/form';
 import { NumberInput } from '../../components/number_input';
 import { Person } from '../../components/people';
@@ -13,11 +14,10 @@ import { useText } from '../../i18n';
 type Export = Schema['BulkExport'];
 
 const KEY = 'bulk-exports';
-const POLL_MS = 60_000;
 const COLOURS = { pending: 'orange', approved: 'green', refused: 'red', used: undefined };
 
 export function PendingExportCount() {
-  const { data } = useQuery({ queryKey: [KEY, 'count'], queryFn: () => call(api.GET('/bulk-exports', BACKGROUND)), refetchInterval: POLL_MS });
+  const { data } = useQuery({ queryKey: TOPICS.exports, queryFn: () => call(api.GET('/bulk-exports', BACKGROUND)) });
   const count = data?.items.filter(it => it.state === 'pending' && it.may_decide).length;
   return count ? ` (${count})` : null;
 }

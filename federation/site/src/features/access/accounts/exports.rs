@@ -15,6 +15,7 @@ use super::tokens::USER_SUFFIX;
 use super::{AccountError, Accounts};
 use crate::features::audit::Action;
 use crate::store::tables;
+use crate::store::wakeups::{Audience, Topic};
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, lock, message};
 
@@ -204,7 +205,9 @@ impl Accounts {
             BULK_EXPORTS.journal_as(&self.store, &mut batch, &name, export);
         }
         BULK_EXPORTS.put(&self.store, &mut batch, &name, export);
-        self.store.submit(batch)
+        self.store
+            .submit(batch)
+            .inspect(|_| self.store.wakeups.announce(Audience::Site(&export.site), &[Topic::Exports]))
     }
 
     /// The requests and the decisions in force at the caller's sites, newest first.

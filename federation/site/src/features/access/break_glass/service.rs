@@ -92,7 +92,9 @@ impl BreakGlass {
         let mut batch = self.audit.batch_about(caller, Action::BreakGlass, &about(&case), &detail)?;
         self.cases.put(&mut batch, &case);
         let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice.to_bytes(), None);
-        self.audit.durable(self.commands.enqueue(vec![draft], batch)?).await?;
+        let ticket = self.commands.enqueue(vec![draft], batch)?;
+        self.cases.announce(&case);
+        self.audit.durable(ticket).await?;
         self.ask_holder(case).await
     }
 
@@ -219,6 +221,7 @@ impl BreakGlass {
             (case, self.commands.enqueue(drafts, batch)?)
         };
         self.changes.local_change();
+        self.cases.announce(&case);
         self.audit.durable(ticket).await.map(|()| case)
     }
 

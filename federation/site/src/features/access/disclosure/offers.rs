@@ -206,6 +206,7 @@ impl Offers {
         };
         self.cases.put(&mut batch, &case);
         self.store.submit(batch)?;
+        self.cases.announce(&case);
         tracing::warn!(%requester, case = %case.id(), "another site used break-glass access; review it within 72 hours");
         Ok(Ok(case))
     }

@@ -100,6 +100,10 @@ impl Index {
         if done.len() < excess { Err(OrderError::TooMany.into()) } else { Ok(done) }
     }
 
+    fn crowded_sites(&self) -> Vec<SiteId> {
+        self.by_expiry.iter().filter(|it| it.1.len() >= ORDERS_MAX / 10 * 9).map(|it| it.0.clone()).collect()
+    }
+
     fn remove(&mut self, id: &OrderId) {
         let Some(order) = self.by_id.remove(id) else { return };
         order.details.numbers().for_each(|number| _ = self.by_number.remove(&(number.clone(), *id)));
@@ -139,6 +143,10 @@ impl OrderBook {
     /// Held from reading an order until its change is submitted.
     pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
         lock(&self.updating)
+    }
+
+    pub(super) fn crowded_sites(&self) -> Vec<SiteId> {
+        lock(&self.index).crowded_sites()
     }
 
     pub(super) fn on_change(&self) -> EventListener {
@@ -265,5 +273,18 @@ impl OrderBook {
             expired.iter().for_each(|id| index.remove(id));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_site_is_named_before_its_closed_orders_are_evicted() {
+        let [county, township] = ["county", "township"].map(|it| it.parse::<SiteId>().unwrap());
+        let orders = |count| (0..count).map(|it| (UnixMillis(it), [0; 16])).collect();
+        let by_expiry = [(county.clone(), orders(180_000)), (township, orders(179_999))].into();
+        assert_eq!(Index { by_expiry, ..Index::default() }.crowded_sites(), [county]);
     }
 }

@@ -33,7 +33,15 @@ impl Orders {
     /// Who a patient is by this site's open orders, crosswalk and studies, or else by the resident ID number. The
     /// operation that shows it authorises and audits that.
     pub fn patient_details(&self, caller: &Caller, patient: &Identifier) -> Result<Demographics> {
-        let mut aliases = self.input.aliases(patient)?;
+        self.details_under(caller, patient, self.input.aliases(patient)?)
+    }
+
+    fn details_under(
+        &self,
+        caller: &Caller,
+        patient: &Identifier,
+        mut aliases: Vec<Identifier>,
+    ) -> Result<Demographics> {
         // Strangers share a placeholder.
         aliases.retain(|it| it.defect().is_none());
         aliases.sort_by_key(|it| it != patient);
@@ -115,6 +123,16 @@ impl OrderFollowUp {
         Ok(all)
     }
 
+    fn awaits_decision(&self, caller: &Caller, patient: &Identifier, aliases: &[Identifier]) -> Result<bool> {
+        // Most patients have no undecided prompt, and need not be resolved again.
+        if self.checks.book.of_patient(aliases)?.iter().all(|it| it.decision.is_some()) {
+            return Ok(false);
+        }
+        let prompts = self.checks.recent_prompts(caller, patient)?;
+        let waiting = prompts.iter().map(|it| self.checks.book.awaits_decision(it));
+        Ok(waiting.collect::<Result<Vec<_>>>()?.contains(&true))
+    }
+
     fn list_patients(&self, caller: &Caller) -> Result<(Vec<TodaysPatient>, bool)> {
         let (mut patients, mut rows) = (Vec::<TodaysPatient>::new(), BTreeMap::<Identifier, usize>::new());
         for (at, patient, order) in self.contacts(caller)? {
@@ -124,10 +142,8 @@ impl OrderFollowUp {
                 return Ok((patients, true));
             }
             if row == patients.len() {
-                let details = self.orders.patient_details(caller, &patient)?;
-                let prompts = self.checks.recent_prompts(caller, &patient)?;
-                let waiting = prompts.iter().map(|it| self.checks.book.awaits_decision(it));
-                let awaits_decision = waiting.collect::<Result<Vec<_>>>()?.contains(&true);
+                let details = self.orders.details_under(caller, &patient, aliases.clone())?;
+                let awaits_decision = self.awaits_decision(caller, &patient, &aliases)?;
                 patients.push(TodaysPatient { patient, details, at, orders: Vec::new(), awaits_decision });
             }
             rows.extend(aliases.into_iter().map(|it| (it, row)));

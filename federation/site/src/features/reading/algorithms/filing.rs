@@ -115,7 +115,7 @@ impl Algorithms {
         }
         drop(writing);
         if is_flagged {
-            self.triage.reorder();
+            self.triage.reorder(&job.study);
         }
         Ok(())
     }

@@ -85,7 +85,7 @@ impl Algorithms {
     /// Accepts or rejects a job's results for good. The worker then files the accepted ones.
     pub async fn decide(&self, caller: &Caller, task: Task, decision: Decision) -> Result<()> {
         let ticket = self.put_verdict(caller, task, &decision)?;
-        self.triage.reorder();
+        self.triage.reorder(&decision.study);
         self.audit.durable(ticket).await
     }
 

@@ -43,6 +43,7 @@ use crate::features::disclosure::Holder;
 use crate::features::messages::Messages;
 use crate::ports::{Images, Runtime, Transfers};
 use crate::retry::{Backoff, Round, Trigger, retry_on_error};
+use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Ordered, Paging, Store, tables};
 use crate::{Base, Caller, Result, lock};
 
@@ -223,6 +224,9 @@ impl Copies {
             DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, origin);
         }
         self.messages.submit(batch)?;
+        if copy.recall.is_some() {
+            self.store.wakeups.announce(Audience::Site(&copy.key.site), &[Topic::Projects]);
+        }
         match copy.state {
             State::Making => self.to_make.fire(),
             State::Arriving => self.to_fetch[copy.set.usage as usize].fire(),

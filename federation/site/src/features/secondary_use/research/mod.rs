@@ -35,6 +35,7 @@ use crate::features::deidentified::{Cause, Copies, CopyError, DeidentifiedCopy, 
 use crate::features::disclosure::Holder;
 use crate::retry::Trigger;
 use crate::store::tables;
+use crate::store::wakeups::{Audience, Topic};
 use crate::{Caller, Result, lock};
 
 tables! {
@@ -211,6 +212,7 @@ impl Research {
         }
         RESEARCH_PROJECTS.put(store, &mut batch, &key, &project);
         store.submit(batch)?;
+        store.wakeups.announce(Audience::Site(site), &[Topic::Applications, Topic::Projects]);
         Ok(project)
     }
 
@@ -229,6 +231,9 @@ impl Research {
         }
         RESEARCH_PROJECTS.put(store, &mut batch, &key, &present);
         store.submit(batch)?;
+        if decisions(&present) != before {
+            store.wakeups.announce(Audience::Site(site), &[Topic::Applications, Topic::Projects]);
+        }
         Ok(present)
     }
 

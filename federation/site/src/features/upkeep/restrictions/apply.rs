@@ -60,7 +60,10 @@ impl Restrictions {
         let results = Vec::from_iter(entries.iter().map(|entry| self.store.write_each([entry], apply)));
         let applied: Result<()> = results.into_iter().collect();
         self.changes.local_change();
-        self.store.wakeups.announce(Audience::Everybody, &[Topic::Recalls, Topic::Referrals]);
+        self.store.wakeups.announce(
+            Audience::Everybody,
+            &[Topic::Recalls, Topic::Referrals, Topic::Exports, Topic::Applications, Topic::Projects],
+        );
         self.store.journal.replayed.notify(usize::MAX);
         applied.inspect_err(|error| tracing::error!(%error, "failed to replay a restriction; will retry"))
     }

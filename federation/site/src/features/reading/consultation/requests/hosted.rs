@@ -51,16 +51,19 @@ impl Requests {
         let (mut batch, case, entry) =
             (Batch::new(), ConsultationId::from_bytes([0; 16]), u64::from_be_bytes(self.runtime.random()));
         HELD_READINGS.put(&self.store, &mut batch, uid, &uid.into());
-        self.writer
-            .notices
-            .put(&mut batch, &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site, user });
-        self.messages.submit(batch).map(|_| self.book.announce(Audience::Everybody))
+        self.writer.notices.put(
+            &mut batch,
+            &Notice { kind: NoticeKind::Held, at: self.clock.now(), case, entry, site: site.clone(), user },
+        );
+        self.messages.submit(batch).map(|_| self.book.announce(Audience::Site(&site)))
     }
 
     pub(crate) fn forget_held(&self, uid: &str) -> Result<()> {
         if self.is_held(uid)? {
             HELD_READINGS.remove(&self.store, uid)?;
-            self.book.announce(Audience::Everybody);
+            // Only the study's record names its site, and it may be deleted.
+            let site = catalogue::study(self.catalogue.view(), uid)?.and_then(|it| it.site.parse().ok());
+            self.book.announce(site.as_ref().map_or(Audience::Everybody, Audience::Site));
         }
         Ok(())
     }
