@@ -257,6 +257,7 @@ impl Archive {
         // Until the tombstones are durable nothing arrives, so that no receipt is older than one of them.
         receiver.into_iter().try_for_each(|forgotten| forgotten.map(|receipt| self.pixels.settled(receipt.id)))?;
         locked(&self.emptied).extend(emptied);
+        self.deletions.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         Ok(())
     }
 

@@ -125,6 +125,8 @@ pub struct Archive {
     keeping: RwLock<()>,
     /// Packs of which nothing is needed any more: they go first when space is given back.
     emptied: Mutex<BTreeSet<u64>>,
+    /// How often objects were deleted since the start.
+    deletions: AtomicU64,
     /// Bytes of objects of unlisted senders that are being received.
     coming_aside: AtomicU64,
     arrivals: arrivals::Arrivals,
@@ -174,6 +176,7 @@ impl Archive {
             pixels_directory: pixels.to_owned(),
             keeping: RwLock::new(()),
             emptied: Mutex::default(),
+            deletions: AtomicU64::default(),
             coming_aside: AtomicU64::new(0),
             arrivals: arrivals::Arrivals::default(),
             devices: Devices::new(&config),

@@ -31,7 +31,10 @@ pub const PACE_BYTES_PER_S: u64 = 8 * 1024 * 1024;
 const MEASURING: Duration = Duration::from_secs(600);
 /// The most lost time that is made up for at full speed.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
-/// Looking for missing packs takes at most one part in so many of the time.
+/// The pause between two searches for missing packs, for each pack. No event announces such a loss.
+const CENSUS_PAUSE_MS: u64 = 50;
+const CENSUS_PAUSE_MAX: Duration = Duration::from_secs(3600);
+/// Naming damage takes at most one part in so many of the time.
 const NAMING_SHARE: u32 = 20;
 const NAMING_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// The least time between the starts of two rounds.
@@ -159,9 +162,16 @@ async fn read_database(archive: &Arc<Archive>) {
 
 /// Finds the names of damaged objects, for ever.
 pub async fn name_damages(archive: Arc<Archive>) {
+    let mut census_at = Instant::now();
     loop {
         let (naming, began) = (archive.clone(), Instant::now());
-        let named = spawn_blocking(move || naming.find_damaged_studies()).await;
+        let with_census = census_at <= began;
+        let named = spawn_blocking(move || naming.update_findings(with_census)).await;
+        if with_census {
+            let space = archive.pixels.space();
+            let pause = Duration::from_millis((space.local_packs + space.evicted_packs) * CENSUS_PAUSE_MS);
+            census_at = began + pause.min(CENSUS_PAUSE_MAX);
+        }
         if let Ok(Err(error)) = named {
             tracing::error!(error = format!("{error:#}"), "failed to identify the damaged objects");
         }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tessera_base::locked;
@@ -27,6 +28,8 @@ const ROOM_BYTES: u64 = 256 << 20;
 const LOOKS_FOR: Duration = Duration::from_secs(2);
 /// Discarded items whose bytes are given up in one step; ingest waits meanwhile.
 const FORGOTTEN_AT_ONCE: usize = 64;
+/// Damaged places that are counted to notice a repair.
+const DAMAGES_MAX: usize = 10_000;
 
 /// How far the packs have been looked at.
 #[derive(Default)]
@@ -34,6 +37,28 @@ struct Round {
     last: u64,
     /// What is copied of these again and again would only take more space: they are left to the operator until the next start.
     damaged: BTreeSet<u64>,
+    /// The packs that were mostly live. They are not read again until something may have changed that.
+    live: BTreeSet<u64>,
+    packs: Vec<u64>,
+    /// The counts of deletions and of damaged places.
+    counts: (u64, usize),
+}
+
+impl Round {
+    /// The packs to read, starting after the last one. A removed pack can make other packs' tombstones unnecessary.
+    fn due(&mut self, packs: Vec<u64>, counts: (u64, usize)) -> Vec<u64> {
+        if counts != self.counts || self.packs.iter().any(|pack| packs.binary_search(pack).is_err()) {
+            self.live.clear();
+        }
+        (self.packs, self.counts) = (packs, counts);
+        let (before, behind) = self.packs.split_at(self.packs.partition_point(|pack| *pack <= self.last));
+        behind
+            .iter()
+            .chain(before)
+            .copied()
+            .filter(|it| !self.live.contains(it) && !self.damaged.contains(it))
+            .collect()
+    }
 }
 
 /// Gives space back until `stop`.
@@ -89,17 +114,17 @@ impl Archive {
             self.compact_if_worth(*pack, stop)?;
         }
         let begun = Instant::now();
-        let (before, behind) = packs.split_at(packs.partition_point(|pack| *pack <= round.last));
-        for pack in behind.iter().chain(before).filter(|pack| !emptied.contains(pack)) {
-            round.last = *pack;
-            if round.damaged.contains(pack) {
-                continue;
-            }
-            if let Err(error) = self.compact_if_worth(*pack, stop) {
-                if matches!(error.downcast_ref(), Some(StoreError::Damaged { .. })) {
-                    round.damaged.insert(*pack);
+        let counts = (self.deletions.load(Ordering::SeqCst), self.pixels.damages(DAMAGES_MAX)?.len());
+        for pack in round.due(packs, counts).into_iter().filter(|pack| !emptied.contains(pack)) {
+            round.last = pack;
+            match self.compact_if_worth(pack, stop) {
+                Ok(is_worth) => round.live.extend((!is_worth).then_some(pack)),
+                Err(error) => {
+                    if matches!(error.downcast_ref(), Some(StoreError::Damaged { .. })) {
+                        round.damaged.insert(pack);
+                    }
+                    return Err(error.context(format!("pack {pack}")));
                 }
-                return Err(error.context(format!("pack {pack}")));
             }
             if stop.is_cancelled() || begun.elapsed() > LOOKS_FOR {
                 break;
@@ -108,11 +133,13 @@ impl Archive {
         Ok(())
     }
 
-    fn compact_if_worth(&self, pack: u64, stop: &CancellationToken) -> anyhow::Result<()> {
+    /// Returns whether the pack is worth compacting, even if that has to wait.
+    fn compact_if_worth(&self, pack: u64, stop: &CancellationToken) -> anyhow::Result<bool> {
         let usage = self.pixels.usage(pack)?;
+        let is_worth = usage.live_bytes * 2 <= usage.bytes;
         let has_room = usage.live_bytes == 0 || self.pixels.free_bytes()? > usage.live_bytes + ROOM_BYTES;
-        if usage.live_bytes * 2 > usage.bytes || !has_room {
-            return Ok(());
+        if !is_worth || !has_room {
+            return Ok(is_worth);
         }
         let (begun, mut passed) = (Instant::now(), 0);
         let mut pace = |bytes: u64| {
@@ -131,7 +158,7 @@ impl Archive {
             Err(StoreError::PackInUse { .. } | StoreError::BrokenOff) => {}
             Err(error) => return Err(error.into()),
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Gives up the bytes of what was discarded, unless something else here is made of them.
@@ -165,6 +192,22 @@ mod tests {
     use super::super::testing::{data_set, open};
     use super::*;
     use crate::ingest::Origin;
+
+    #[test]
+    fn a_live_pack_is_read_again_only_after_a_change() {
+        let mut round = Round::default();
+        for (event, packs, counts, expected) in [
+            ("the start", vec![1, 2], (0, 1), vec![1, 2]),
+            ("nothing", vec![1, 2], (0, 1), vec![]),
+            ("a new pack", vec![1, 2, 3], (0, 1), vec![3]),
+            ("a deletion", vec![1, 2, 3], (1, 1), vec![1, 2, 3]),
+            ("a compaction", vec![2, 3], (1, 1), vec![2, 3]),
+            ("a repair", vec![2, 3], (1, 0), vec![2, 3]),
+        ] {
+            assert_eq!(round.due(packs, counts), expected, "after {event}");
+            round.live.extend(expected);
+        }
+    }
 
     #[tokio::test]
     async fn what_was_discarded_is_forgotten_unless_it_is_needed() {

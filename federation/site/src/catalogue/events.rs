@@ -21,6 +21,7 @@ pub(super) struct Events {
     /// Counts the writes that changed a study or a hold.
     pub study_changes: AtomicU64,
     pub algorithms: Event,
+    pub(super) uploaded: super::uploaded::UploadedPatients,
 }
 
 pub(super) struct NotifyingEngine {
@@ -63,7 +64,7 @@ impl Engine for NotifyingEngine {
                 _ => {}
             }
         }
-        let ticket = self.feed.submit(batch)?;
+        let ticket = self.events.uploaded.follow(batch, |batch| self.feed.submit(batch))?;
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
         for (happened, event) in [

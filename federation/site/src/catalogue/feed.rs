@@ -173,6 +173,11 @@ impl Feed {
         self.grew.notify(usize::MAX);
     }
 
+    /// Whether the follower has yet to read a reminder.
+    pub fn has_reminders(&self, follower: Follower) -> bool {
+        lock(&self.state).cursors.get(&follower).is_some_and(|it| !it.extra.is_empty())
+    }
+
     /// Announces a change of patients' rows, links or orders. It needs no entry: these followers begin with a scan.
     pub fn remind_of_patients(&self, patients: &[Identifier]) {
         for follower in [Follower::Orders, Follower::Alerts, Follower::Referrals] {

@@ -85,6 +85,12 @@ impl Catalogue {
         self.engine.submit(batch)
     }
 
+    /// All issuers of devices, and those of the uploaded outside studies that have this patient ID.
+    pub(crate) fn issuers_for(&self, patient_id: &str) -> Result<Vec<String>, CatalogueError> {
+        let wanted = super::LocalPatient::of("OUTSIDE", patient_id).patient_id;
+        Ok([super::device_issuers(self.view())?, self.events.uploaded.issuers(self.view(), &wanted)?].concat())
+    }
+
     /// Completes when a study next receives an object or is reopened. Listen before reading, or a change may be missed.
     pub fn on_study_opened(&self) -> EventListener {
         self.events.opened.listen()

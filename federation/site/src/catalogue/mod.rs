@@ -42,6 +42,7 @@ pub(crate) mod replay;
 pub mod retired;
 mod study_locks;
 pub mod summary;
+mod uploaded;
 
 pub use arrival::{
     Disposition, classify, classify_and_record, classify_by_content, put_totals, quarantine_bytes, record,
@@ -54,7 +55,7 @@ pub use phases::{
     QuietStudies, RECEIVING_MAX, changed_after, clear_changed, clear_unwatched, close, is_changed, mark_changed,
     put_study, reopen, reopened, unwatched_after,
 };
-pub(crate) use queries::{device_issuers, issuers_for};
+pub(crate) use queries::device_issuers;
 pub use queries::{
     is_own, issuers, object, objects_of, objects_of_hashes, quarantined_hashes, receiving, receiving_from, series_of,
     studies_after, studies_by_date, studies_of, study, totals, unlisted_bytes, zero_padded_lengths,

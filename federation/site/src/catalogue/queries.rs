@@ -66,23 +66,12 @@ pub fn issuers(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueEr
 }
 
 /// The keys of the patients of uploaded outside studies. Each such study has an issuer of its own, so there are many.
-const UPLOADED: Range<&[u8]> = b"pOUTSIDE-".as_slice()..b"pOUTSIDE.".as_slice();
+pub(super) const UPLOADED: Range<&[u8]> = b"pOUTSIDE-".as_slice()..b"pOUTSIDE.".as_slice();
 
 /// All issuers but those of uploaded outside studies.
 pub(crate) fn device_issuers(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
     let between = |from: &[u8], to: &[u8]| issuers_between(view, from, to, usize::MAX);
     Ok([between(b"p", UPLOADED.start)?, between(UPLOADED.end, b"q")?].concat())
-}
-
-/// [`device_issuers`], and those of the uploaded outside studies that have this patient ID.
-pub(crate) fn issuers_for(view: &dyn View, patient_id: &str) -> Result<Vec<String>, CatalogueError> {
-    let (mut issuers, wanted) = (device_issuers(view)?, LocalPatient::of("OUTSIDE", patient_id).patient_id);
-    for (key, _) in view.scan(CATALOGUE, UPLOADED.start, Some(UPLOADED.end), usize::MAX)? {
-        let mut parts = key[1..].split(|byte| *byte == 0);
-        let issuer = parts.next().filter(|_| parts.next() == Some(wanted.as_bytes()));
-        issuers.extend(issuer.map(|it| String::from_utf8_lossy(it).into_owned()));
-    }
-    Ok(issuers)
 }
 
 fn issuers_between(view: &dyn View, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<String>, CatalogueError> {

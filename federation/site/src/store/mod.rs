@@ -11,6 +11,7 @@ mod page;
 mod prefix;
 mod records;
 pub(crate) mod schema;
+mod sweep;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ pub(crate) use ordered::Ordered;
 pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
 pub(crate) use schema::{OwnStudy, WithdrawnStudy, tables};
+pub(crate) use sweep::Sweep;
 pub use table::{NodeValue, Table};
 
 pub use vault::{NameHash, VAULT, Vault, VaultError};

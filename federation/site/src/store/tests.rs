@@ -63,6 +63,26 @@ fn pages_are_filtered_ordered_and_complete_before_and_after_their_index_is_built
 }
 
 #[test]
+fn a_sweep_visits_each_record_once_while_visited_ones_are_deleted() {
+    for (count, pages) in [(0, 1), (7, 1), (8, 2), (70, 10)] {
+        let (store, mut sweep, mut seen) = (store(), Sweep::Start, Vec::new());
+        (0..count).for_each(|key| _ = UNINDEXED.write(&store, &key, &(0, key)).unwrap());
+        for _ in 0..pages {
+            assert!(sweep != Sweep::Done);
+            for (_, key) in UNINDEXED.next_page(&store, &mut sweep, 7).unwrap() {
+                seen.push(key);
+                if key.is_multiple_of(2) {
+                    UNINDEXED.remove(&store, &key).unwrap();
+                }
+            }
+        }
+        seen.sort();
+        assert!(sweep == Sweep::Done);
+        assert_eq!(seen, Vec::from_iter(0..count));
+    }
+}
+
+#[test]
 fn a_record_of_an_earlier_version_is_migrated_and_a_later_one_is_refused() {
     let second: Table<u64, (Visit, bool)> = table(Format::Versioned(1, |_, old| Ok((decode_record(old)?, false))), &[]);
     let third: Table<u64, u8> = table(Format::Versioned(2, |version, _| Ok(version)), &[]);

@@ -122,6 +122,10 @@ fn uploaded_outside_studies_displace_no_issuer() {
         let found = world[A].identity.input.parse(typed).expect("one patient");
         assert!(found.issuer().as_str().starts_with(issuer), "{typed}");
     }
+    world[A].store_quiet(image_of("1.3.400", "OUTSIDE-400", "D39"));
+    let before = world[A].host.disk.reads();
+    assert_eq!(world[A].base.catalogue.issuers_for("D39").unwrap(), ["PACS", "OUTSIDE-400"]);
+    assert!(world[A].host.disk.reads() - before < 10);
     let warnings = load(&world, &["PACS,731,resident,110101199003070003"]).warnings;
     assert!(matches!(warnings[..], [(_, RowWarning::LostZeros { .. })]), "{warnings:?}");
 }

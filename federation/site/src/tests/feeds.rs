@@ -182,6 +182,10 @@ fn a_report_under_another_patient_id_needs_the_number_name_and_birth_date() {
             Ok(None) => "waits".to_owned(),
             Err(error) => error.to_string(),
         };
+        let indexed = node.orders.study_by_indexed_accession(&subject, &mut AccessionCache::default(), &|it| {
+            Ok(Some(Vec::from_iter((it.text.len() == 16).then(|| "1.2.3".to_owned()))))
+        });
+        assert_eq!(indexed.map_or_else(|it| it.to_string(), |it| it.map_or("waits", |_| "found").to_owned()), found);
         assert!(found.contains(expected), "{number} {name} {born}: {found}");
         assert!(node.orders.study_for_report(&subject).unwrap().is_none());
     }

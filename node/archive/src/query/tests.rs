@@ -190,6 +190,18 @@ async fn the_index_survives_crashes_and_neither_a_start_nor_a_search_reads_all_s
     catalogue::put_study(&mut batch, &StudyRecord { description, ..studies[0].clone() });
     archive.submit(batch).expect("a write");
     (0..STUDIES).for_each(|_| change(&**archive.engine(), &mut rng));
+    for (text, is_suffix, day, expected) in [
+        ("UNIQUE", false, "20250101", Some("2.1")),
+        ("UNIQUE", false, "20250102", Some("")),
+        ("IQUE", false, "20250101", Some("")),
+        ("IQUE", true, "20250101", Some("2.1")),
+        ("^", false, "20250101", None),
+    ] {
+        let before = disk.reads();
+        let found = archive.accession_candidates(text, is_suffix, &[day.into(), day.into()]).expect("a search");
+        assert_eq!(found.map(|it| it.concat()).as_deref(), expected, "{text} on {day}");
+        assert!(disk.reads() - before <= 15, "{text}: {} reads", disk.reads() - before);
+    }
     for (attribute, value, matches, reads_max) in [
         ("AccessionNumber", "UNIQUE", 1, 15),
         ("AccessionNumber", "ABSENT", 0, 0),

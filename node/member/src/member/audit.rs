@@ -16,8 +16,10 @@ use tessera_storage::engine::EngineError;
 
 use crate::member::Member;
 
-/// Pause after a whole round.
-const REST: Duration = Duration::from_secs(24 * 3600);
+/// The pause after a round is this many times as long as the round, within the bounds below.
+const REST_FACTOR: u32 = 200;
+const REST_MIN: Duration = Duration::from_secs(24 * 3600);
+const REST_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 
 /// An error of the ledger's database; if it is damage, with what to do about it.
 pub fn with_way_back(
@@ -42,10 +44,11 @@ pub fn with_way_back(
 /// Audits for ever; ends only with a fault.
 pub async fn audit(member: Arc<Member>) -> anyhow::Result<()> {
     loop {
+        let began = tokio::time::Instant::now();
         if let Err(fault) = round(&member).await? {
             return Err(with_way_back(&member.home, member.replica.federation(), fault.is_damage(), fault));
         }
-        tokio::time::sleep(REST).await;
+        tokio::time::sleep((began.elapsed() * REST_FACTOR).clamp(REST_MIN, REST_MAX)).await;
     }
 }
 

@@ -57,7 +57,8 @@ pub struct Gateway {
     senders: Vec<Sender>,
     receipts: Receipts,
     /// Locked while a JSON row is applied.
-    row_versions: Mutex<Receipts<rows::Version>>,
+    row_turn: Mutex<()>,
+    row_versions: Receipts<rows::Version>,
     kept: KeptMessages,
     traffic: Traffic,
 }
@@ -81,8 +82,8 @@ impl Gateway {
         }
         let store = &site.base.store;
         let (receipts, kept) = (Receipts::open(store.clone())?, KeptMessages::open(store.clone())?);
-        let row_versions = Mutex::new(Receipts::of_rows(store.clone())?);
-        Ok(Self { site, archive, config, senders, receipts, row_versions, kept, traffic: Traffic::default() })
+        let (row_turn, row_versions) = (Mutex::default(), Receipts::of_rows(store.clone())?);
+        Ok(Self { site, archive, config, senders, receipts, row_turn, row_versions, kept, traffic: Traffic::default() })
     }
 
     /// The study of a report, under the profile of the senders with its numbering of patients.
@@ -93,7 +94,9 @@ impl Gateway {
     ) -> tessera_site::Result<Option<StudyRecord>> {
         let is_source = |it: &Sender| it.caller.site == subject.site && it.issuer == subject.patient.issuer;
         match self.senders.iter().any(|it| it.config.patient_ids_differ && is_source(it)) {
-            true => self.site.orders.study_by_accession(subject, cache),
+            true => self.site.orders.study_by_indexed_accession(subject, cache, &|it| {
+                self.archive.accession_candidates(it.text, it.is_suffix, it.dates)
+            }),
             false => self.site.orders.study_for_report(subject),
         }
     }

@@ -277,12 +277,12 @@ fn an_archive_is_deleted_after_its_last_study() {
     let (node, portal, issued) = (&scene[A], services(&scene).1, issue(&scene, "X"));
     scene.executor.advance(16 * 366 * DAY_MS);
     scene.commit_times(2);
-    portal.links.delete_outdated().unwrap();
+    ok(portal.links.delete_outdated());
     assert_eq!(listed(&portal, &issued), [EXAMINED]);
     node.add_approvers();
     node.carry_out(&node.preview(15));
     scene.register(A);
-    portal.links.delete_outdated().unwrap();
+    ok(portal.links.delete_outdated());
     assert_eq!(error_code(open(&portal, &issued)), Some("portal.not_found"));
     let holder = node.base.store.get::<()>(crate::store::Prefix::ArchiveHolders, issued.status.link.id.as_bytes());
     assert!(matches!(holder, Ok(None)));

@@ -271,7 +271,7 @@ fn a_delivered_acceptance_is_withdrawn_once() {
         let id = scene.check_order(B).prompt.unwrap().id.to_string();
         ok(scene[B].recognition.decisions.decide(&user, &id, Choice { is_acceptance: true, ..Choice::default() }));
         assert_eq!(deliver(&scene, B, &his), "Recognition B7");
-        scene[B].results().prune().unwrap();
+        ok(scene[B].results().prune());
         match event {
             "" => {}
             "removed row" => _ = scene[B].remove_rows(&[row]),
@@ -293,7 +293,7 @@ fn a_decisions_addressee_is_kept_only_while_it_may_be_needed() {
         let (his, (doctor, id)) = (connect(&scene, B, "HOSPITAL-B"), super::citations::prompted(&scene, "胸部CT平扫"));
         let (node, is_acceptance) = (&scene[B], reason.is_none());
         let is_kept = || {
-            node.results().prune().unwrap();
+            ok(node.results().prune());
             !node.base.results.addressees(id.as_bytes()).unwrap().is_empty()
         };
         let choice = Choice { is_acceptance, reason: reason.map(str::to_owned), ..Choice::default() };

@@ -75,11 +75,11 @@ fn a_film_outlasts_a_deletion_in_the_pacs_and_polling_does_not_prolong_its_sessi
     let (_, key) = films::open(&portal, &film).unwrap();
     set_presence(&scene, Presence::Deleted);
     scene.replicate();
-    portal.links.delete_outdated().unwrap();
+    ok(portal.links.delete_outdated());
     assert_eq!(portal.watch(&key).unwrap(), FilmState::Suspended);
     assert_eq!(error_code(films::open(&portal, &film)), Some("portal.suspended"));
     set_presence(&scene, Presence::Present);
-    portal.links.delete_outdated().unwrap();
+    ok(portal.links.delete_outdated());
     scene.replicate();
     let (_, key) = films::open(&portal, &film).unwrap();
     for expected in [FilmState::Open { edition: 0 }, FilmState::Ended] {

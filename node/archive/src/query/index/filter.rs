@@ -19,6 +19,8 @@ const TAGS: [TagNumber; COLUMNS] = [ACCESSION_NUMBER, PATIENT_ID, PATIENT_NAME, 
 
 /// The first columns have mostly distinct values, which are worth looking up directly.
 pub const EXACT_COLUMNS: usize = 3;
+/// The column of accession numbers.
+const ACCESSIONS: usize = 0;
 /// The column of patient names.
 pub const NAMES: usize = 2;
 /// Two Chinese characters, or six letters. Nearly every day has any shorter piece of pinyin.
@@ -76,6 +78,14 @@ pub struct Filter(pub(super) Vec<Term>);
 impl Filter {
     pub fn accepts(&self, cells: &Cells) -> bool {
         self.0.iter().all(|term| term.needles.iter().any(|it| it.find(cells[term.column].as_bytes()).is_some()))
+    }
+
+    /// `None` if the index keeps nothing of the text.
+    pub fn of_accession(text: &str, is_suffix: bool) -> Option<Self> {
+        let whole = cell(text);
+        let suffix = whole.strip_prefix('=')?;
+        let needle = Finder::new(if is_suffix { suffix } else { whole.as_str() }).into_owned();
+        Some(Self(vec![Term { column: ACCESSIONS, needles: vec![needle] }]))
     }
 
     pub fn of(query: &Query) -> Self {

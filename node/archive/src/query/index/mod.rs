@@ -185,6 +185,30 @@ impl StudyIndex {
     }
 }
 
+impl Archive {
+    /// The UIDs of the own studies between two dates (inclusive) whose accession number may be the text, or end with
+    /// it. `None` if the index cannot tell, as while it is being built. Blocks for the disk.
+    pub fn accession_candidates(
+        &self,
+        text: &str,
+        is_suffix: bool,
+        [first, last]: &[String; 2],
+    ) -> Result<Option<Vec<String>>, CatalogueError> {
+        let is_built = self.index.read().blocks.header.unbuilt.is_none();
+        let Some(filter) = Filter::of_accession(text, is_suffix).filter(|_| is_built) else { return Ok(None) };
+        let (mut unread, mut uids) = (first.clone().into_bytes()..format!("{last}\x01").into_bytes(), Vec::new());
+        while !unread.is_empty() {
+            for key in self.index.take_last(self.catalogue().view(), &filter, &mut unread)? {
+                // A copy's key has further parts.
+                if let [_, uid] = Vec::from_iter(key.split(|byte| *byte == 0))[..] {
+                    uids.push(String::from_utf8_lossy(uid).into_owned());
+                }
+            }
+        }
+        Ok(Some(uids))
+    }
+}
+
 /// Like [`State::find_last`], without a filter.
 fn by_date(view: &dyn View, range: &Range<Vec<u8>>) -> Result<(Vec<u8>, Vec<Vec<u8>>), EngineError> {
     let [from, to] = [&range.start, &range.end].map(|key| catalogue::key(b'd', &[key.as_slice()]));

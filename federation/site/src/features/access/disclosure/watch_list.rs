@@ -15,7 +15,7 @@ use crate::catalogue::StudyRecord;
 use crate::features::classification::Class;
 use crate::features::provenance::{Cause, Ground, Label, Position};
 use crate::features::validity::Validity;
-use crate::store::{Ordered, Store, tables};
+use crate::store::{Ordered, Store, Sweep, tables};
 use crate::{Result, lock};
 
 /// Watched disclosures of one study to one site, and to all. Further requests are refused, except in an emergency.
@@ -111,10 +111,10 @@ impl WatchList {
         Ok(WATCHED_DISCLOSURES.get(&self.store, study)?.unwrap_or_default())
     }
 
-    /// The UIDs of the studies with a disclosure.
-    pub(crate) fn studies(&self) -> Result<Vec<String>> {
+    /// The UIDs of the next studies with a disclosure.
+    pub(crate) fn next_studies(&self, sweep: &mut Sweep, limit: usize) -> Result<Vec<String>> {
         let study = |all: Vec<Watch>| all.first().map(|it| it.request.study.study_uid.to_string());
-        WATCHED_DISCLOSURES.scan(&self.store).filter_map(|found| found.map(study).transpose()).collect()
+        Ok(WATCHED_DISCLOSURES.next_page(&self.store, sweep, limit)?.into_iter().filter_map(study).collect())
     }
 
     /// The UIDs of the studies with a disclosure before this time.

@@ -22,7 +22,7 @@ use crate::features::messages::Messages;
 use crate::features::provenance::{Cause, Position, Recall};
 use crate::features::validity::Viewer;
 use crate::retry::{ROUND_PAUSE, retry_on_error};
-use crate::store::tables;
+use crate::store::{Sweep, tables};
 use crate::{Caller, DAY_MS, Result, message};
 
 /// The longest lifetime that a node can give its working copies.
@@ -48,8 +48,16 @@ pub struct Recalls {
     pub(crate) audit: Arc<Audit>,
     /// When this process started. The operator's rule file changes only with a restart.
     pub(crate) started_ms: u64,
-    /// The day of the last sweep, and its restore and rules.
-    pub(crate) swept: std::sync::Mutex<(u64, Vec<u8>)>,
+    pub(crate) swept: std::sync::Mutex<Swept>,
+}
+
+/// The latest sweep.
+#[derive(Clone, Default)]
+pub(crate) struct Swept {
+    day: u64,
+    /// Its restore and rules.
+    basis: Vec<u8>,
+    progress: Sweep,
 }
 
 impl Recalls {
@@ -67,14 +75,19 @@ impl Recalls {
             for page in runtime.offload(move || this.due_sweep()).await?.chunks(SWEEP_PAGE) {
                 catalogue.feed.remind(Follower::Recalls, page.to_vec());
                 runtime.sleep(ROUND_PAUSE).await;
+                while catalogue.feed.has_reminders(Follower::Recalls) {
+                    runtime.sleep(ROUND_PAUSE).await;
+                }
             }
-            runtime.sleep(ROUND_PAUSE).await;
-            changed.await;
+            if crate::lock(&self.swept).progress == Sweep::Done {
+                runtime.sleep(ROUND_PAUSE).await;
+                changed.await;
+            }
         }
     }
 
-    /// Every watched study, if something that applies to all of them has changed since the last call. Otherwise, once
-    /// a day, those with an expired watch.
+    /// The next page of all watched studies, starting over when something that applies to all of them has changed.
+    /// After the last page, once a day, those with an expired watch.
     pub(crate) fn due_sweep(&self) -> Result<Vec<Change>> {
         let Holder { validity, store, clock, .. } = &*self.holder;
         let (now_ms, mut basis) = (clock.lower_bound().0, encode(&store.restored()));
@@ -82,21 +95,25 @@ impl Recalls {
             let versions = validity.policy.in_force(&site).ok().map(|it| it.versions.clone());
             basis.extend(encode(&(versions, &*validity.classifier.rules(site.as_str())?)));
         }
-        let (day, before) = crate::lock(&self.swept).clone();
-        let studies = match before == basis {
-            true if day == now_ms / DAY_MS => return Ok(Vec::new()),
-            true => self.holder.watched.studies_before(now_ms.saturating_sub(WATCHED_MS))?,
-            false => self.watched_studies()?,
-        };
-        if OLDER_DISCLOSURES_WATCHED.contains(store, &())? {
-            *crate::lock(&self.swept) = (now_ms / DAY_MS, basis);
+        let (mut swept, day) = (crate::lock(&self.swept).clone(), now_ms / DAY_MS);
+        if swept.basis != basis || (swept.progress == Sweep::Done && !OLDER_DISCLOSURES_WATCHED.contains(store, &())?) {
+            retry_on_error(self.watch_older(), "the disclosures of an earlier release")?;
+            swept = Swept { day, basis, progress: Sweep::Start };
         }
+        let studies = if swept.progress == Sweep::Done && swept.day != day {
+            swept.day = day;
+            self.holder.watched.studies_before(now_ms.saturating_sub(WATCHED_MS))?
+        } else {
+            self.holder.watched.next_studies(&mut swept.progress, SWEEP_PAGE)?
+        };
+        *crate::lock(&self.swept) = swept;
         Ok(studies.into_iter().map(Change::Study).collect())
     }
 
+    #[cfg(test)]
     pub(crate) fn watched_studies(&self) -> Result<Vec<String>> {
-        retry_on_error(self.watch_older(), "the disclosures of an earlier release")?;
-        self.holder.watched.studies()
+        self.watch_older()?;
+        self.holder.watched.next_studies(&mut Sweep::Start, usize::MAX)
     }
 
     /// Watches the disclosures of earlier releases, once, with the present facts as their grounds.

@@ -9,7 +9,7 @@ use tessera_policy::{Defect, Identifier, IdentifierKind, Issuer};
 use super::issuers::Issuers;
 use super::links::CONFIRMED;
 use super::{Identities, IdentityError};
-use crate::catalogue::{self, LocalPatient, StudyRecord};
+use crate::catalogue::{LocalPatient, StudyRecord};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
@@ -93,7 +93,7 @@ impl PatientInput {
     /// The patients of one site, or of the whole node, with exactly this ID, by their images or their rows.
     fn known_with_any_issuer(&self, only: Option<&LocalSite>, patient_id: &str) -> Result<BTreeSet<Identifier>> {
         let identities = &self.identities;
-        let in_images = catalogue::issuers_for(identities.catalogue.view(), patient_id)?;
+        let in_images = identities.catalogue.issuers_for(patient_id)?;
         let is_searched = |site: &str| only.is_none_or(|only| only.id.as_str() == site);
         let mut candidates = BTreeSet::new();
         for site in self.config.sites.iter().filter(|site| is_searched(site.id.as_str())) {

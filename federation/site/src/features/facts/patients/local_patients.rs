@@ -7,7 +7,7 @@ use tessera_policy::{Identifier, Issuer};
 
 use super::{IdentityError, PatientInput};
 use crate::Result;
-use crate::catalogue::{self, LocalPatient};
+use crate::catalogue::LocalPatient;
 
 impl PatientInput {
     /// A site's patient ID as the ledger names it. An empty issuer is the site's. A placeholder is refused.
@@ -90,7 +90,7 @@ impl PatientInput {
         issuers: &BTreeSet<&str>,
         patient_id: &str,
     ) -> Result<BTreeSet<Identifier>> {
-        let mut others = catalogue::issuers_for(self.identities.catalogue.view(), patient_id)?;
+        let mut others = self.identities.catalogue.issuers_for(patient_id)?;
         others.extend(self.config.shared_issuers.iter().cloned());
         let mut found = BTreeSet::new();
         for issuer in issuers.iter().copied().chain(others.iter().map(String::as_str)) {

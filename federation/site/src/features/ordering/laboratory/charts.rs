@@ -194,13 +194,14 @@ impl Laboratory {
                 false => LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?,
             };
         }
-        self.delete_orphaned_reviews()
+        Ok(())
     }
 
     pub async fn run_expiry(self: Arc<Self>) -> Result<()> {
         loop {
             let this = self.clone();
             retry_on_error(self.orders.runtime.offload(move || this.delete_expired()).await, "the expiry of results")?;
+            retry_on_error(self.delete_orphaned_reviews().await, "the expiry of pathology reviews")?;
             self.orders.runtime.sleep(EXPIRY_CHECK).await;
         }
     }

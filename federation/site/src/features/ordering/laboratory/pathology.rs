@@ -1,5 +1,7 @@
 //! Records whether a study's imaging diagnosis agreed with a pathology conclusion.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use tessera_consensus::UnixMillis;
@@ -88,11 +90,14 @@ impl Laboratory {
         Ok(valid)
     }
 
-    pub(super) fn delete_orphaned_reviews(&self) -> Result<()> {
-        for found in PATHOLOGY_REVIEWS.scan(&self.store) {
-            let uid = found?.study;
-            if catalogue::study(self.orders.catalogue.view(), &uid)?.is_none() {
-                PATHOLOGY_REVIEWS.remove(&self.store, &uid)?;
+    pub(super) async fn delete_orphaned_reviews(self: &Arc<Self>) -> Result<()> {
+        PATHOLOGY_REVIEWS.sweep(&self.store, &self.orders.runtime, self, Self::delete_if_orphaned).await
+    }
+
+    fn delete_if_orphaned(&self, reviews: &[Review]) -> Result<()> {
+        for review in reviews {
+            if catalogue::study(self.orders.catalogue.view(), &review.study)?.is_none() {
+                PATHOLOGY_REVIEWS.remove(&self.store, &review.study)?;
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use super::order::ID_CHARS_MAX;
 use super::studies::LATER_DAYS_MAX;
 use super::{OrderError, Orders, ReportSubject};
 use crate::Result;
-use crate::catalogue::{self, StudyRecord, summary};
+use crate::catalogue::{self, CatalogueError, StudyRecord, summary};
 use crate::features::patients::{compete, is_other_reading};
 
 const HASH_BYTES: usize = 4;
@@ -28,6 +28,25 @@ pub fn worklist_accession(number: &str) -> String {
     short.extend(number.chars().skip(count - ID_CHARS_MAX + 2 * HASH_BYTES));
     short
 }
+
+/// The last characters of the longer number that this one may stand for.
+fn shortened_tail(number: &str) -> Option<&str> {
+    let (hash, tail) = number.split_at_checked(2 * HASH_BYTES)?;
+    (number.chars().count() == ID_CHARS_MAX && hash.bytes().all(|it| it.is_ascii_hexdigit())).then_some(tail)
+}
+
+/// Asks an index for the UIDs of the studies with an accession number. The answer may include others.
+#[non_exhaustive]
+pub struct AccessionSearch<'a> {
+    pub text: &'a str,
+    /// Whether the number need only end with the text.
+    pub is_suffix: bool,
+    /// The first and the last study date, as `YYYYMMDD`.
+    pub dates: &'a [String; 2],
+}
+
+/// Answers `None` if it cannot tell.
+type Index<'a> = &'a dyn Fn(&AccessionSearch<'_>) -> Result<Option<Vec<String>>, CatalogueError>;
 
 pub(super) fn has_accession(study: &StudyRecord, number: &str) -> bool {
     let own = study.description.accession.as_str();
@@ -64,12 +83,38 @@ impl Orders {
         Ok(numbered)
     }
 
+    fn indexed_uids(&self, number: &str, dates: &[String; 2], index: Index<'_>) -> Result<Option<Vec<String>>> {
+        let (short, mut uids) = (worklist_accession(number), Vec::new());
+        let searches = match shortened_tail(number) {
+            Some(tail) => BTreeMap::from([(tail, true)]),
+            None => BTreeMap::from([(number, false), (short.as_str(), false)]),
+        };
+        for (text, is_suffix) in searches {
+            let Some(found) = index(&AccessionSearch { text, is_suffix, dates })? else { return Ok(None) };
+            for uid in found {
+                let study = catalogue::study(self.catalogue.view(), &uid)?;
+                uids.extend(study.filter(|it| worklist_accession(&it.description.accession) == short).map(|_| uid));
+            }
+        }
+        Ok(Some(uids))
+    }
+
     /// Like [`Self::study_for_report`], for a program whose patient IDs are not those of the images. A study with the
     /// report's UID or accession number counts as the patient's if name and birth date agree. Otherwise it is an error.
     pub fn study_by_accession(
         &self,
         subject: &ReportSubject,
         cache: &mut AccessionCache,
+    ) -> Result<Option<StudyRecord>> {
+        self.study_by_indexed_accession(subject, cache, &|_| Ok(None))
+    }
+
+    /// Like [`Self::study_by_accession`], but reads whole days only where the index answers `None`.
+    pub fn study_by_indexed_accession(
+        &self,
+        subject: &ReportSubject,
+        cache: &mut AccessionCache,
+        index: Index<'_>,
     ) -> Result<Option<StudyRecord>> {
         let (anchor, offsets) = match subject.observed.get(..8).and_then(Day::parse) {
             Some(day) => (day, -1..=LATER_DAYS_MAX),
@@ -79,12 +124,17 @@ impl Orders {
             cache.0.clear();
         }
         let mut uids = vec![subject.study_uid.clone()];
-        for day in offsets.map(|offset| anchor.plus(offset)) {
-            let numbered = match cache.0.entry(day) {
-                Entry::Occupied(entry) => entry.into_mut(),
-                Entry::Vacant(entry) => entry.insert(self.accessions_on(day)?),
-            };
-            for number in subject.numbers().iter().filter(|it| !it.is_empty()) {
+        let dates = [offsets.start(), offsets.end()].map(|offset| anchor.plus(*offset).compact());
+        for number in subject.numbers().iter().filter(|it| !it.is_empty()) {
+            if let Some(found) = self.indexed_uids(number, &dates, index)? {
+                uids.extend(found);
+                continue;
+            }
+            for day in offsets.clone().map(|offset| anchor.plus(offset)) {
+                let numbered = match cache.0.entry(day) {
+                    Entry::Occupied(entry) => entry.into_mut(),
+                    Entry::Vacant(entry) => entry.insert(self.accessions_on(day)?),
+                };
                 uids.extend(numbered.get(&worklist_accession(number)).into_iter().flatten().cloned());
             }
         }

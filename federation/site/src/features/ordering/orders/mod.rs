@@ -32,7 +32,7 @@ use crate::message;
 
 pub use crate::features::reports::CaptureRefusal;
 pub use crate::features::work_items::OrderId;
-pub use accessions::{AccessionCache, worklist_accession};
+pub use accessions::{AccessionCache, AccessionSearch, worklist_accession};
 pub(crate) use book::OrderBook;
 pub use captures::{CaptureTargets, NewCapture};
 pub use contacts::{Contacts, Referral};

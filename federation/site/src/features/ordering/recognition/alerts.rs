@@ -29,7 +29,7 @@ use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
-use crate::store::{Ordered, Store, tables};
+use crate::store::{Ordered, Store, Sweep, tables};
 use crate::text::Message;
 use crate::{Caller, InputError, Result, lock};
 
@@ -68,6 +68,8 @@ pub(crate) struct Progress {
     due: BTreeMap<Vec<u8>, Tag>,
     /// The prompts whose decisions may have lost their link.
     decided: BTreeSet<RecognitionId>,
+    /// The passes over all accepted records and over all prompts.
+    sweeps: [Sweep; 2],
 }
 
 pub struct Alerts {
@@ -273,7 +275,7 @@ impl Alerts {
             return Ok((false, Vec::new()));
         }
         let (mut unsalted, restart) = (Vec::new(), |_: &_| lock(&self.progress).read = None);
-        self.read_entries().inspect_err(restart)?;
+        self.read_entries().and_then(|()| self.continue_sweeps()).inspect_err(restart)?;
         while let Some((_, tag)) = { lock(&self.progress).due.pop_first() } {
             unsalted.extend(self.check(&tag).inspect_err(restart)?);
         }
@@ -300,13 +302,27 @@ impl Alerts {
             from = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
         }
         if needs_all {
-            ACCEPTED_RECORDS.scan(&self.store).try_for_each(|watch| watch.map(|it| self.make_due(it.tag)))?;
-            for prompt in PROMPTS.scan(&self.store) {
-                let Prompt { id, decision, .. } = prompt?;
-                lock(&self.progress).decided.extend(decision.map(|_| id));
-            }
+            lock(&self.progress).sweeps = [Sweep::Start, Sweep::Start];
         }
         lock(&self.progress).read = Some(until);
+        Ok(())
+    }
+
+    /// Makes one page due, so that new changes need not wait for the whole history.
+    fn continue_sweeps(&self) -> Result<()> {
+        let [mut records, mut prompts] = lock(&self.progress).sweeps.clone();
+        for watch in ACCEPTED_RECORDS.next_page(&self.store, &mut records, Sweep::PAGE)? {
+            self.make_due(watch.tag);
+        }
+        // Decisions pile up while the outbox is full.
+        let room = Sweep::PAGE.saturating_sub(lock(&self.progress).decided.len());
+        for Prompt { id, decision, .. } in PROMPTS.next_page(&self.store, &mut prompts, room)? {
+            lock(&self.progress).decided.extend(decision.map(|_| id));
+        }
+        if records != Sweep::Done || prompts != Sweep::Done {
+            self.added.fire();
+        }
+        lock(&self.progress).sweeps = [records, prompts];
         Ok(())
     }
 

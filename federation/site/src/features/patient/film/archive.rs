@@ -151,14 +151,10 @@ impl Links {
         Ok(studies.iter().all(|it| self.config.site_or_default(&it.site).id != link.site))
     }
 
-    /// Deletes the identifiers and telephone numbers of the credentials that have ended.
-    pub(super) fn delete_former_holders(&self) -> Result<()> {
-        let now_ms = self.clock.lower_bound().0;
-        for holder in ARCHIVE_HOLDERS.scan(&self.store) {
-            let id = holder?.link;
-            if super::revocations::get(&self.store, &id)?.is_none_or(|link| link.has_ended(now_ms)) {
-                ARCHIVE_HOLDERS.remove(&self.store, &id)?;
-            }
+    /// Deletes a credential's identifiers and telephone number if it has ended.
+    pub(super) fn delete_former_holder(&self, id: &str) -> Result<()> {
+        if super::revocations::get(&self.store, id)?.is_none_or(|link| link.has_ended(self.clock.lower_bound().0)) {
+            ARCHIVE_HOLDERS.remove(&self.store, id)?;
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::archive::ARCHIVE_HOLDERS;
 use super::record::{Link, Subject};
 use super::revocations;
 use super::{FilmError, TextGateway};
@@ -289,31 +290,40 @@ impl Links {
     /// Deletes the links that expired long ago, the films of erased studies, and the archives of deleted ones.
     pub(super) async fn run_sweep(self: Arc<Self>) -> Result<()> {
         loop {
-            let links = self.clone();
-            if let Err(error) = self.runtime.offload(move || links.delete_outdated()).await {
+            if let Err(error) = self.delete_outdated().await {
                 tracing::warn!(%error, "failed to delete outdated portal links; will retry");
             }
             self.runtime.sleep(SWEEP_INTERVAL).await;
         }
     }
 
-    pub(crate) fn delete_outdated(&self) -> Result<()> {
+    pub(crate) async fn delete_outdated(self: &Arc<Self>) -> Result<()> {
+        let (store, runtime) = (&self.store, &self.runtime);
+        PORTAL_LINKS
+            .sweep(store, runtime, self, |this, page| page.iter().try_for_each(|it| this.delete_if_outdated(it)))
+            .await?;
+        ARCHIVE_HOLDERS
+            .sweep(store, runtime, self, |this, page| {
+                page.iter().try_for_each(|it| this.delete_former_holder(&it.link))
+            })
+            .await?;
+        let this = self.clone();
+        self.runtime.offload(move || this.delete_outdated_requests()).await
+    }
+
+    fn delete_if_outdated(&self, link: &Link) -> Result<()> {
         let now_ms = self.clock.lower_bound().0;
-        for link in PORTAL_LINKS.scan(&self.store) {
-            let link = link?;
-            if link.expires_ms + EXPIRED_KEPT_MS < now_ms
-                || link.subject.study().is_some_and(|study| self.is_gone(study).unwrap_or(false))
-                || self.has_outlived_studies(&link, now_ms).unwrap_or(false)
-            {
-                let (_changing, subject, mut batch) = (lock(&self.changing), link.subject.name(), Batch::new());
-                let mut ids = self.ids(&subject)?;
-                ids.retain(|other| *other != link.id);
-                PORTAL_SUBJECTS.set(&self.store, &mut batch, &subject, (!ids.is_empty()).then_some(&ids));
-                self.delete(&mut batch, &link)?;
-                self.store.submit(batch)?;
-            }
+        if link.expires_ms + EXPIRED_KEPT_MS < now_ms
+            || link.subject.study().is_some_and(|study| self.is_gone(study).unwrap_or(false))
+            || self.has_outlived_studies(link, now_ms).unwrap_or(false)
+        {
+            let (_changing, subject, mut batch) = (lock(&self.changing), link.subject.name(), Batch::new());
+            let mut ids = self.ids(&subject)?;
+            ids.retain(|other| *other != link.id);
+            PORTAL_SUBJECTS.set(&self.store, &mut batch, &subject, (!ids.is_empty()).then_some(&ids));
+            self.delete(&mut batch, link)?;
+            self.store.submit(batch)?;
         }
-        self.delete_former_holders()?;
-        self.delete_outdated_requests()
+        Ok(())
     }
 }

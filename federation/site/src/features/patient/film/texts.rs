@@ -19,6 +19,7 @@ use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
 use crate::features::reports::{Standing, standings};
 use crate::features::sensitivity::Class;
 use crate::features::validity::{Ground, Viewer};
+use crate::store::Sweep;
 use crate::supervisor::Supervisor;
 use crate::{Result, SiteError};
 
@@ -170,9 +171,9 @@ impl Links {
         ARCHIVE_HOLDERS.write(&self.store, id, &holder).map(drop)
     }
 
-    /// The credentials whose studies have changed, and in a scan all that have a telephone number. It may block.
-    fn credentials_to_check(&self, changed: Vec<String>, is_scan: bool) -> Result<[Vec<String>; 2]> {
-        let (mut ids, mut all) = (Vec::new(), Vec::new());
+    /// The credentials whose studies have changed, and in a scan the next that have a telephone number. It may block.
+    fn credentials_to_check(&self, changed: Vec<String>, mut scan: Sweep) -> Result<(Vec<String>, Sweep)> {
+        let mut ids = Vec::new();
         for uid in changed {
             let study = catalogue::study(self.catalogue.view(), &uid)?;
             let Some(found) = study.and_then(|it| self.validity.identities.resolve(&it).ok()) else { continue };
@@ -180,23 +181,19 @@ impl Links {
                 ids.extend(self.ids(&Subject::Archive(identifier).name())?);
             }
         }
-        if is_scan {
-            for holder in ARCHIVE_HOLDERS.scan(&self.store) {
-                all.extend(holder.map(|it| it.phone.and(Some(it.link)))?);
-            }
-        }
-        Ok([ids, all])
+        let page = ARCHIVE_HOLDERS.next_page(&self.store, &mut scan, SCAN_PAGE)?;
+        ids.extend(page.into_iter().filter(|it| it.phone.is_some()).map(|it| it.link));
+        Ok((ids, scan))
     }
 
     async fn run_texts(self: Arc<Self>) -> Result<()> {
         // When each credential is to be checked.
         let (mut due, mut scan_ms) = (BTreeMap::<String, u64>::new(), 0);
-        let mut unscanned = Vec::<String>::new();
+        let mut scan = Sweep::Done;
         loop {
             let (links, now_ms) = (self.clone(), self.runtime.monotonic().0);
-            let is_scan = scan_ms <= now_ms && unscanned.is_empty();
-            if is_scan {
-                scan_ms = now_ms + SCAN_MS;
+            if scan_ms <= now_ms && scan == Sweep::Done {
+                (scan, scan_ms) = (Sweep::Start, now_ms + SCAN_MS);
             }
             let mut changed = Vec::new();
             let note = |it: Change| {
@@ -204,11 +201,11 @@ impl Links {
                 std::future::ready(Ok(()))
             };
             self.catalogue.feed.catch_up(Follower::PatientTexts, &*self.runtime, note).await?;
-            match self.runtime.offload(move || links.credentials_to_check(changed, is_scan)).await {
-                Ok([ids, all]) => {
-                    unscanned.extend(all);
-                    let page = unscanned.split_off(unscanned.len().saturating_sub(SCAN_PAGE));
-                    due.extend(ids.into_iter().chain(page).map(|id| (id, now_ms)));
+            let from = std::mem::take(&mut scan);
+            match self.runtime.offload(move || links.credentials_to_check(changed, from)).await {
+                Ok((ids, next)) => {
+                    scan = next;
+                    due.extend(ids.into_iter().map(|id| (id, now_ms)));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "failed to look for reports to announce; will retry");

@@ -10,22 +10,19 @@ use tessera_federation::RecognitionId;
 use super::Results;
 use crate::catalogue::evidence;
 use crate::features::deletions::{Item, was_deleted};
-use crate::features::recognition::PROMPTS;
+use crate::features::recognition::{PROMPTS, Prompt};
 use crate::{DAY_MS, Result};
 
 /// Keeps the first round away from the work of a start.
 const FIRST_PAUSE: Duration = Duration::from_millis(DAY_MS / 24);
 const PAUSE: Duration = Duration::from_millis(7 * DAY_MS);
-/// Prompts in one write, during which decisions wait.
-const PAGE: usize = 256;
 
 impl Results {
     pub(crate) async fn run_pruning(self: Arc<Self>) -> Result<()> {
         let runtime = &self.alerts.runtime;
         runtime.sleep(FIRST_PAUSE).await;
         loop {
-            let this = self.clone();
-            match runtime.offload(move || this.prune()).await {
+            match self.prune().await {
                 Err(error) if error.is_disk_failure() => return Err(error),
                 Err(error) => tracing::warn!(%error, "failed to prune the addressees of results; will retry"),
                 Ok(()) => {}
@@ -34,21 +31,24 @@ impl Results {
         }
     }
 
-    /// It starts from the prompts, because an addressee's record does not name its prompt. It may block.
-    pub(crate) fn prune(&self) -> Result<()> {
-        let prompts = PROMPTS.scan(&self.queue.store).map(|it| Ok(it?.id));
-        for page in self.prunable(prompts)?.chunks(PAGE) {
-            // A decision may have been corrected since the scan.
-            let _updating = self.alerts.book.lock();
-            self.queue.delete_addressees(&self.prunable(page.iter().copied().map(Ok))?)?;
-        }
-        Ok(())
+    /// It starts from the prompts, because an addressee's record does not name its prompt.
+    pub(crate) async fn prune(self: &Arc<Self>) -> Result<()> {
+        PROMPTS.sweep(&self.queue.store, &self.alerts.runtime, self, Self::prune_page).await
     }
 
-    fn prunable(&self, prompts: impl Iterator<Item = Result<RecognitionId>>) -> Result<Vec<RecognitionId>> {
+    fn prune_page(&self, prompts: &[Prompt]) -> Result<()> {
+        let found = self.prunable(prompts.iter().map(|it| it.id))?;
+        if found.is_empty() {
+            return Ok(());
+        }
+        // A decision may have been corrected since it was read.
+        let _updating = self.alerts.book.lock();
+        self.queue.delete_addressees(&self.prunable(found.into_iter())?)
+    }
+
+    fn prunable(&self, prompts: impl Iterator<Item = RecognitionId>) -> Result<Vec<RecognitionId>> {
         let mut found = Vec::new();
         for id in prompts {
-            let id = id?;
             if !self.queue.addressees(id.as_bytes())?.is_empty() && !self.may_be_withdrawn(&id)? {
                 found.push(id);
             }
