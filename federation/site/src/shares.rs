@@ -61,7 +61,7 @@ pub struct Shares {
 }
 
 impl Shares {
-    pub(crate) fn new(sites: usize, runtime: Arc<dyn Runtime>) -> Self {
+    pub fn new(sites: usize, runtime: Arc<dyn Runtime>) -> Self {
         Self { sites, runtime, drawn: Mutex::default(), refused: Mutex::default() }
     }
 

@@ -20,7 +20,18 @@ impl PatientKeys {
         identifier: &Identifier,
         caching: Caching,
     ) -> Result<Vec<IdentifierKey>> {
-        let level = if self.is_known(identifier)? { None } else { self.require_share(site)? };
+        self.require_share(site, identifier)?;
+        self.charged_to(site, identifier, caching).await
+    }
+
+    /// The same, but it may exceed the site's share.
+    pub(crate) async fn charged_to(
+        &self,
+        site: &SiteId,
+        identifier: &Identifier,
+        caching: Caching,
+    ) -> Result<Vec<IdentifierKey>> {
+        let level = if self.is_known(identifier)? { None } else { self.budget.usage()?.as_ref().map(level_of) };
         let keys = self.for_reading(identifier, caching).await?;
         level.into_iter().for_each(|level| self.shares.draw(site, level, 1));
         Ok(keys)
@@ -37,11 +48,12 @@ impl PatientKeys {
         Ok(recent.iter().any(|it| it.year() == year) || self.cached(identifier, year)?.is_some())
     }
 
-    fn require_share(&self, site: &SiteId) -> Result<Option<Level>> {
-        let Some(usage) = self.budget.usage()? else { return Ok(None) };
+    /// Fails if an identifier's keys would exceed the site's share.
+    pub(crate) fn require_share(&self, site: &SiteId, identifier: &Identifier) -> Result<()> {
+        let Some(usage) = self.budget.usage()? else { return Ok(()) };
         let level = level_of(&usage);
-        if self.shares.may_draw(site, level) {
-            return Ok(Some(level));
+        if !self.shares.is_on_reserve(level) || self.is_known(identifier)? || self.shares.may_draw(site, level) {
+            return Ok(());
         }
         let error =
             KeyError::BudgetExhausted { allowed: usage.live.allowed, resets_at: usage.resets_at, retry_in_ms: None };

@@ -320,6 +320,12 @@ fn routing_cost(requests: u32) -> usize {
     ok(service.routing.route_due(&mut attempts));
     let cost = world[A].host.disk.reads() - reads;
 
+    let skipped = service.book.open_cases().into_iter().find(|it| attempts.may_skip(it)).unwrap();
+    let mut refused =
+        crate::features::consultation::Case { state: skipped.state.clone(), record: skipped.record.clone() };
+    refused.state.vacancies.values_mut().for_each(|it| it.refusal = "no consent".into());
+    assert!(!attempts.may_skip(&refused));
+
     sign(&world, &case, &expert);
     let messages = &world[B].exchange.messages;
     messages.queued().unwrap().iter().for_each(|it| _ = ok(messages.deliver(it)));

@@ -2,16 +2,20 @@
 //!
 //! The ledger has no way to withdraw a proposal, so one that nobody has completed in a week may be replaced.
 
-use tessera_consensus::kernel::KIND_MEMBERSHIP;
+use tessera_consensus::NodeId;
 use tessera_consensus::kernel::membership::{Change, Proposal, Proposed, approved_at, proposals};
+use tessera_consensus::kernel::{self, KIND_MEMBERSHIP};
 use tessera_consensus::wire::v1::Leaf;
 use tessera_federation::outbox::URGENT_COMMANDS_MAX;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use crate::member::Member;
 
-/// These two repeat a released rule of `kernel::membership`.
+/// These three repeat a released rule of `kernel::membership`.
 const OPEN_MAX: usize = 8;
 const OPEN_IN_CORE_MAX: usize = 32;
+const OPEN_OUTSIDE_CORE_MAX: usize = 256;
 const PROTECTED_MS: u64 = 7 * 86_400_000;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -32,7 +36,28 @@ fn room(own: &[(Change, bool)], max: usize, new: &Change) -> Room {
     }
 }
 
+fn limit_warning(proposers: impl Iterator<Item = NodeId>, core: &[NodeId]) -> Option<Message> {
+    let count = proposers.filter(|it| !core.contains(it)).count();
+    (count * 10 >= OPEN_OUTSIDE_CORE_MAX * 9).then(|| {
+        message!(
+            "nodes outside the core have {count} open membership proposals; beyond {}, the node with the most loses \
+             its oldest: have them approved (`tessera members`)",
+            OPEN_OUTSIDE_CORE_MAX
+        )
+    })
+}
+
 impl Member {
+    /// Warns as the limit of all nodes outside the core nears. A refusal would let some of them block the others.
+    pub fn proposal_limit_warning(&self) -> anyhow::Result<Option<Message>> {
+        let open = proposals(self.replica.view())?;
+        if open.is_empty() {
+            return Ok(None);
+        }
+        let core = Vec::from_iter(kernel::core(self.replica.view())?.seats.iter().map(|it| it.node));
+        Ok(limit_warning(open.iter().filter_map(|it| Some(it.approvals.first()?.0)), &core))
+    }
+
     /// An approval takes no room. Proposals in the outbox count as open.
     pub(super) fn room_for(&self, new: &Change) -> anyhow::Result<Room> {
         let (state, mut queued) = (self.replica.view(), Vec::new());
@@ -65,9 +90,16 @@ impl Member {
 
 #[cfg(test)]
 mod tests {
-    use tessera_consensus::{Hash, NodeId};
+    use tessera_consensus::Hash;
 
     use super::*;
+
+    #[test]
+    fn only_proposals_from_outside_the_core_count_towards_the_warning() {
+        let (core, member) = (NodeId::new(Hash::blake3(&[])), NodeId::new(Hash::blake3(&[b"member"])));
+        let warns = |(node, count)| limit_warning(std::iter::repeat_n(node, count), &[core]).is_some();
+        assert_eq!([(member, 230), (member, 231), (core, 231)].map(warns), [false, true, false]);
+    }
 
     #[test]
     fn a_proposal_gives_way_only_when_stale_or_to_a_suspension() {

@@ -208,3 +208,25 @@ async fn resolve(host: &str) -> std::io::Result<BTreeSet<IpAddr>> {
     let found = tokio::time::timeout(RESOLVE_TIMEOUT, tokio::net::lookup_host((host, 0))).await??;
     Ok(found.map(|address| address.ip().to_canonical()).take(ADDRESSES_MAX).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::node::testing::{A, World};
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_site_leaves_devices_for_its_siblings() {
+        let world = World::found().await;
+        let node = &world.nodes[A];
+        let opened = Registry::open(node.archive.devices().clone(), &node.site, node.home.root()).expect("opened");
+        // With this many sites, each has one device.
+        let shares = Arc::new(Shares::new(DEVICES_MAX, node.site.base.ports.runtime.clone()));
+        let registry = Registry { shares, ..Arc::into_inner(opened).expect("not shared") };
+        for (title, fits) in [("CT", true), ("MR", false), ("CT", true)] {
+            let new = serde_json::json!({ "title": title, "address": "127.0.0.1:104", "replace": true });
+            let added = registry.add(&node.operations.caller(), serde_json::from_value(new).expect("a device")).await;
+            assert_eq!(added.is_ok(), fits, "{title}");
+        }
+        assert_eq!(registry.shares.warnings().len(), 1);
+    }
+}

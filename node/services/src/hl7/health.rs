@@ -48,6 +48,15 @@ impl Gateway {
         (count > 0).then_some(review).into_iter().chain((count > 0 && evicted > 0).then_some(lost)).chain(unlisted)
     }
 
+    pub(crate) fn receipt_warning(&self) -> Option<Message> {
+        (self.receipts.is_evicting_early() || self.row_versions.is_evicting_early()).then(|| {
+            message!(
+                "so many HL7 messages or rows arrive that a repeat within a week may be applied again; check the \
+                 senders, and resend no old messages"
+            )
+        })
+    }
+
     pub fn warnings(&self) -> impl Iterator<Item = String> {
         self.coded_warnings().map(String::from)
     }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tessera_base::locked;
+use tessera_base::time::monotonic;
 use tessera_site::Result;
 use tessera_site::store::{Store, Table, node_tables};
 use tessera_storage::engine::Batch;
@@ -13,11 +14,34 @@ use super::rows::Version;
 
 /// About a hundred days of a large hospital's feed.
 const RECEIPTS_MAX: u64 = 2_000_000;
+/// A ring that turns over in fewer days causes a warning.
+const DAYS_MIN: u64 = 7;
+const DAY_MS: u64 = 86_400_000;
 
 pub type Digest = [u8; 32];
 
 /// The digest in each slot, and how many were ever written.
 type Ring = (&'static Table<u64, Digest>, &'static Table<(), u64>);
+
+/// Counts evictions a day at a time. Times are monotonic.
+#[derive(Default)]
+struct Turnover {
+    day_ends_ms: u64,
+    evicted: u64,
+    warns_until_ms: u64,
+}
+
+impl Turnover {
+    fn note_eviction(&mut self, slots: u64, now_ms: u64) {
+        if now_ms >= self.day_ends_ms {
+            (self.day_ends_ms, self.evicted) = (now_ms + DAY_MS, 0);
+        }
+        self.evicted += 1;
+        if self.evicted * DAYS_MIN > slots {
+            self.warns_until_ms = now_ms + DAY_MS;
+        }
+    }
+}
 
 pub struct Receipts<T: 'static = ()> {
     store: Arc<Store>,
@@ -26,6 +50,7 @@ pub struct Receipts<T: 'static = ()> {
     /// How many were ever written.
     count: Mutex<u64>,
     slots: u64,
+    turnover: Mutex<Turnover>,
 }
 
 impl Receipts {
@@ -48,7 +73,11 @@ impl Receipts<Version> {
 impl<T: Serialize + DeserializeOwned> Receipts<T> {
     fn at(store: Arc<Store>, values: &'static Table<Digest, T>, ring: Ring) -> Result<Self> {
         let count = ring.1.get(&store, &())?.unwrap_or(0);
-        Ok(Self { store, values, ring, count: Mutex::new(count), slots: RECEIPTS_MAX })
+        Ok(Self { store, values, ring, count: Mutex::new(count), slots: RECEIPTS_MAX, turnover: Mutex::default() })
+    }
+
+    pub fn is_evicting_early(&self) -> bool {
+        monotonic().0 < locked(&self.turnover).warns_until_ms
     }
 
     pub fn get(&self, digest: &Digest) -> Result<Option<T>> {
@@ -68,6 +97,7 @@ impl<T: Serialize + DeserializeOwned> Receipts<T> {
         let (slot, (ring, written)) = (*count % self.slots, self.ring);
         if let Some(oldest) = ring.get(&self.store, &slot)? {
             self.values.delete(&self.store, &mut batch, &oldest);
+            locked(&self.turnover).note_eviction(self.slots, monotonic().0);
         }
         self.values.put(&self.store, &mut batch, digest, value);
         ring.put(&self.store, &mut batch, &slot, digest);
@@ -89,6 +119,16 @@ pub(super) mod tests {
     pub fn store() -> Arc<Store> {
         let vault = Vault::new(&[7; 32], FederationId::new(Hash::blake3(&[b"test"])), tessera_base::rng());
         Store::new(Arc::new(MemoryEngine::open(&[VAULT]).expect("an engine")), vault)
+    }
+
+    #[test]
+    fn only_a_ring_that_turns_over_within_a_week_warns() {
+        let receipts = Receipts { slots: 7, ..Receipts::open(store()).expect("opened") };
+        let warns = |byte: &u8| receipts.add(&[*byte; 32]).is_ok() && receipts.is_evicting_early();
+        assert_eq!((1..20).find(warns), Some(9));
+        let mut slow = Turnover::default();
+        (0..20).for_each(|day| slow.note_eviction(7, day * DAY_MS));
+        assert_eq!(slow.warns_until_ms, 0);
     }
 
     #[test]

@@ -28,7 +28,7 @@ mod statistics;
 mod status;
 mod storage;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 #[cfg(test)]
 mod wording_tests;
 

@@ -179,6 +179,9 @@ impl Node {
         warnings.add("registration", operations.coded_submission_warnings());
         warnings.add("lookup_budget", operations.coded_lookup_budget_warnings()?);
         warnings.add("site_share", self.site.base.shares.warnings());
+        warnings.add("limit", self.site.orders.limit_warnings());
+        warnings.add("limit", self.member.proposal_limit_warning()?);
+        warnings.add("limit", self.hl7.receipt_warning());
         warnings.add("relay", self.member.relays_sentence()?);
         warnings.add("address", self.member.coded_address_warning()?);
         warnings.add("divergence", self.member.coded_divergence_warnings());

@@ -320,3 +320,17 @@ fn only_its_own_site_changes_a_harvest() {
         assert_eq!(ready(scene.harvests.change(&caller, "PACS", Change::Pause)).is_ok(), expected, "{site}");
     }
 }
+
+#[test]
+fn a_site_leaves_harvests_for_its_siblings() {
+    let world = World::with_shared_node();
+    let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
+    let harvests = Harvests::new(&world[A], Arc::new(FakePacs { contents: Arc::default(), catalogue, runtime }));
+    let start = |number: u32| {
+        let request = StartHarvest { device: format!("PACS{number}"), ..Default::default() };
+        ready(harvests.start(&world[A].caller(), request))
+    };
+    assert_eq!((0..128).find(|it| start(*it).is_err()), Some(116));
+    assert!(world[A].base.shares.warnings()[0].as_str().contains("further harvests"));
+    assert!(start(0).is_ok());
+}

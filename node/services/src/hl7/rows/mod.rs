@@ -60,7 +60,7 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     let key = digest(source.into_iter().chain(row.key()).map(|it| it.trim().as_bytes()));
     let receipt = digest([key.as_slice(), serde_json::to_vec(row).map_err(Error::internal)?.as_slice()]);
 
-    let versions = gateway.row_versions.lock().await;
+    let (_row_turn, versions) = (gateway.row_turn.lock().await, &gateway.row_versions);
     let last = versions.get(&key)?;
     if gateway.receipts.contains(&receipt)? {
         return Ok(IntakeResult { outcome: IntakeOutcome::Repeated, warnings: Vec::new() });

@@ -22,7 +22,7 @@ pub(super) const USER_SUFFIX: &str = "@token";
 pub(super) const DAYS_MAX: u32 = 3_660;
 /// Lets secret scanners recognise a token.
 const SECRET_PREFIX: &str = "tessera_";
-const TOKENS_MAX: usize = 10_000;
+const TOKENS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 
 tables! {
     /// A token's hash: the token.

@@ -12,6 +12,7 @@ use tessera_storage::engine::Ticket;
 
 use super::UnreadableRecords;
 use crate::features::audit::{LookupLog, Occasion};
+use crate::features::encounter_book::is_clinician;
 use crate::features::patients::{CONFIRMED, Identities, Links, PatientInput};
 use crate::features::policy::LookupGate;
 use crate::features::provenance::Ground;
@@ -222,6 +223,12 @@ impl Persons {
         Ok(self.identities.studies_under(&known)?.iter().any(|study| caller.may_see(&study.site)))
     }
 
+    /// Neither a request nor an encounter states its urgency, so anybody who is being treated counts.
+    fn may_be_emergency(&self, caller: &Caller, typed: &Identifier) -> Result<bool> {
+        Ok(is_clinician(caller.role)
+            || self.gate.encounters.list(Some(&self.input.aliases(typed)?)).iter().any(|it| it.site == caller.site))
+    }
+
     async fn search(
         &self,
         caller: &Caller,
@@ -240,6 +247,9 @@ impl Persons {
         while let Some(identifier) = search.queue.pop_front() {
             let keys = match used_for {
                 Use::Other => self.keys.for_reading_as(&identifier, Caching::Forget, priority).await,
+                _ if self.keys.is_on_reserve()? && self.may_be_emergency(caller, typed)? => {
+                    self.keys.charged_to(&caller.site, &identifier, Caching::Forget).await
+                }
                 _ => self.keys.within_share(&caller.site, &identifier, Caching::Forget).await,
             };
             let keys = match keys {

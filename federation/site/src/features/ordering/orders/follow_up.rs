@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join};
+use tessera_clinical::consultation::Urgency;
 use tessera_federation::RecognitionId;
 use tessera_policy::{Purpose, Role, VisibilityClass};
 
@@ -17,7 +18,7 @@ use crate::catalogue::StudyGuard;
 use crate::catalogue::feed;
 use crate::features::audit::{Action, Concerning};
 use crate::features::disclosure::{DisclosureError, FetchStudy, Fetched, Retrieval};
-use crate::features::history::{History, HistoryEntry};
+use crate::features::history::{Gap, History, HistoryEntry};
 use crate::features::prefetch::{Prefetch, PrefetchQueue};
 use crate::features::recognition::{CheckGap, OrderChecks, Prompt, StudyChanges};
 use crate::features::validity::Viewer;
@@ -113,7 +114,8 @@ impl OrderFollowUp {
     /// Returns whether the answer was complete.
     async fn check(&self, order: &Order, clinician: &Caller) -> Result<bool> {
         let Some(item) = self.text_to_check(clinician, order) else { return Ok(true) };
-        let parts = self.checks.check_parts(clinician, &order.patient.reveal_command_form(), item).await?;
+        let (patient, earlier) = (order.patient.reveal_command_form(), self.orders.book.prompts(order)?);
+        let parts = self.checks.recheck_parts(clinician, &patient, item, &earlier).await?;
         let prompts = Vec::from_iter(parts.iter().map(|it| it.check.prompt.as_ref().map(|prompt| prompt.id)));
         prompts.iter().flatten().try_for_each(|id| self.checks.book.note_department(id, &order.details.location))?;
         // Every part's best study comes before any part's second best.
@@ -127,8 +129,11 @@ impl OrderFollowUp {
                 self.orders.catalogue.feed.add(&feed::Change::Assessed(study));
             }
         }
+        // Without the keys, a recheck would miss what has arrived and end the wait.
+        let is_recheck = self.orders.book.awaits_priors(order.id)?;
         let is_transient = |gap: &CheckGap| {
             matches!(gap, CheckGap::Failed(_) | CheckGap::TimedOut | CheckGap::Stale | CheckGap::PromptNotStored(_))
+                || (is_recheck && matches!(gap, CheckGap::History(Gap::Identifier { .. })))
         };
         let is_complete = !parts.iter().flat_map(|it| &it.check.gaps).any(is_transient);
         self.orders.book.await_priors(order.id, &parts, is_complete).map(|()| is_complete)
@@ -204,6 +209,9 @@ impl OrderFollowUp {
         let Some(clinician) = self.orders.encounters.clinician_of_site(&program, &order.details.clinician)? else {
             return Ok(true);
         };
+        if order.urgency() == Urgency::Routine {
+            self.history.persons.keys.require_share(&order.site, &order.patient)?;
+        }
         if order.step == Step::Prefetch {
             return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician, queue).await };
         }

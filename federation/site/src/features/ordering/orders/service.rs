@@ -14,6 +14,7 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::encounters::Encounters;
 use crate::features::identity::{PatientInput, PatientRecord};
 use crate::ports::Runtime;
+use crate::text::Message;
 use crate::{Caller, Result, SiteError, message};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +71,17 @@ pub(super) fn is_open(order: &Order) -> bool {
 }
 
 impl Orders {
+    /// One for each site that has used nine tenths of its limit.
+    pub fn limit_warnings(&self) -> Vec<Message> {
+        let warning = |site: SiteId| {
+            message!(
+                "{site} is near its limit of orders, at which closed ones are deleted early and a late message can \
+                 reopen them; check what its systems send"
+            )
+        };
+        self.book.crowded_sites().into_iter().map(warning).collect()
+    }
+
     /// A site's open orders, by their scheduled time.
     pub fn scheduled(&self, site: &SiteId) -> Vec<Arc<Order>> {
         let mut open = self.book.listed(&List::Open(site.clone()), |_| true);

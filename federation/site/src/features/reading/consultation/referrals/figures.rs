@@ -47,8 +47,7 @@ fn add(totals: &mut Totals, referral: &Referral, change: i32) {
     }
 }
 
-/// Splits ascending rows into pages that overlap by one row. The newest come last, because a regulator of an earlier
-/// release keeps only the last report.
+/// Splits ascending rows into pages that overlap by one row. The newest come last.
 fn reports(rows: &[(Flow, Counts)], is_in_full: bool) -> Vec<SiteFigures> {
     let older = rows.len().saturating_sub(REPORTED_MAX);
     let starts = (0..older).step_by(REPORTED_MAX - 1).filter(|_| is_in_full);
@@ -126,8 +125,9 @@ impl Referrals {
                     if before == Some(version) {
                         continue;
                     }
-                    // The day's first report has the older figures too.
-                    for report in reports(&own, before.is_none_or(|(day, _)| day != today)) {
+                    // The day's first report has the older figures too. An earlier release would take a page for all.
+                    let is_in_full = before.is_none_or(|(day, _)| day != today) && cases.ledger.has_protocol_4()?;
+                    for report in reports(&own, is_in_full) {
                         cases.messages.put(
                             &mut batch,
                             (site.clone(), to.clone(), REFERRAL_FIGURES),

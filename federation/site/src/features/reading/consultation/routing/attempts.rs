@@ -1,7 +1,8 @@
 //! Remembers which cases found no expert, so that a change of one case does not route every waiting one again.
 //!
-//! Cases with the same needs and obstacles form a queue. Each round goes down a queue until a few have failed, so a free
-//! place still goes to the most pressing case. The others are tried when they change, and after [`TICK_MS`].
+//! Cases with the same requester, needs, earlier experts and obstacles form a queue. Each round goes down a queue until
+//! a few have failed, so a free place still goes to the most pressing case. The others are tried when they change, and
+//! after [`TICK_MS`].
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,10 @@ fn queue_of(case: &Case) -> Vec<u8> {
     let (state, it) = (&case.state, &case.state.request);
     let needs = (it.service, it.urgency, &it.specialty, &it.named, &it.hosting, it.accepts_associate);
     let obstacles = Vec::from_iter(state.vacancies.values().flat_map(|it| &it.excluded).map(|it| it.0));
-    encode(&(needs, &state.study().modalities, state.seats(), obstacles))
+    let asked = Vec::from_iter(state.assignments.iter().map(|it| (&it.offer.expert, it.offer.seat, it.is_open())));
+    // The access rules refuse one patient's case, which says nothing about the next.
+    let refused = state.vacancies.values().any(|it| !it.refusal.is_empty()).then(|| case.id());
+    encode(&(state.owner(), needs, &state.study().modalities, state.seats(), obstacles, asked, refused))
 }
 
 impl Attempts {
@@ -37,7 +41,7 @@ impl Attempts {
         self.failures.clear();
     }
 
-    pub(super) fn may_skip(&self, case: &Case) -> bool {
+    pub(crate) fn may_skip(&self, case: &Case) -> bool {
         case.state.request.urgency != Urgency::Emergency
             && case.state.claimant().is_none()
             && self.failed.get(&case.id()).is_some_and(|it| it.0 == case.record.log.len())
