@@ -51,8 +51,10 @@ pub fn store(hospital: &Hospital) {
 }
 
 fn download(hospital: &Hospital, client: &Client, path: &str) -> Vec<u8> {
-    let (mut client, file) = (client.clone(), hospital.scratch.path().join("download"));
-    client.options.extend(["--output".to_owned(), text(&file)]);
+    // Several threads download at once.
+    let file = tempfile::NamedTempFile::new_in(hospital.scratch.path()).expect("a file");
+    let mut client = client.clone();
+    client.options.extend(["--output".to_owned(), text(file.path())]);
     assert_eq!(client.get(path).status, 200, "{path}");
     std::fs::read(file).expect("a file")
 }
