@@ -90,7 +90,7 @@ fn a_patient_under_treatment_is_looked_up_beyond_the_sites_share() {
     let [program, physician] = [Role::Service, Role::Physician].map(|it| Caller::operator(doctor.site.clone(), "", it));
     let typed = |number| patient(number).reveal_command_form();
     let history = |caller, number| error_code(ready(node.history.of(caller, &typed(number))));
-    assert_eq!([history(&program, 2), history(&physician, 2)], [Some("keys.budget_exhausted"), None]);
+    assert_eq!([history(&program, 2), history(&physician, 2)], [Some("keys.budget_exhausted"); 2]);
     for number in [3, 4] {
         ok(node.access.encounters.open(&doctor, OpenEncounter { patient: typed(number), ..Default::default() }));
     }

@@ -12,7 +12,6 @@ use tessera_storage::engine::Ticket;
 
 use super::UnreadableRecords;
 use crate::features::audit::{LookupLog, Occasion};
-use crate::features::encounter_book::is_clinician;
 use crate::features::patients::{CONFIRMED, Identities, Links, PatientInput};
 use crate::features::policy::LookupGate;
 use crate::features::provenance::Ground;
@@ -225,8 +224,7 @@ impl Persons {
 
     /// Neither a request nor an encounter states its urgency, so anybody who is being treated counts.
     fn may_be_emergency(&self, caller: &Caller, typed: &Identifier) -> Result<bool> {
-        Ok(is_clinician(caller.role)
-            || self.gate.encounters.list(Some(&self.input.aliases(typed)?)).iter().any(|it| it.site == caller.site))
+        Ok(self.gate.encounters.list(Some(&self.input.aliases(typed)?)).iter().any(|it| it.site == caller.site))
     }
 
     async fn search(
