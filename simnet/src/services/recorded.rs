@@ -87,7 +87,8 @@ pub(super) struct Recorded {
     pub assessed: u64,
 }
 
-fn open_step(body: &CommandBody, sealed: &[u8], regulator: &SealingKey) -> Option<(RecognitionId, Step)> {
+/// A retraction opens, but is no step that counts.
+fn open_step(body: &CommandBody, sealed: &[u8], regulator: &SealingKey) -> Option<(RecognitionId, Option<Step>)> {
     let (public, parts) = (StepPublic::from_bytes(&body.public).ok()?, TwoPartBody::from_bytes(sealed).ok()?);
     let binding = StudyKey::binding(body.kind, &body.public);
     let opened = open_sealed(regulator, Envelope::Statistics, &binding, parts.for_regulators.first()?).ok()?;
@@ -96,9 +97,12 @@ fn open_step(body: &CommandBody, sealed: &[u8], regulator: &SealingKey) -> Optio
         (PromptStep::Viewed, None) => Step::Viewed,
         (PromptStep::Decided(_), Some(DecisionStatistics::Accepted { price_fen })) => Step::Accepted { price_fen },
         (PromptStep::Decided(_), Some(DecisionStatistics::Repeated { reason, .. })) => Step::Repeated { reason },
+        (PromptStep::Decided(subject), None) if subject == *public.prompt.as_bytes() => {
+            return Some((public.prompt, None));
+        }
         _ => return None,
     };
-    Some((public.prompt, step))
+    Some((public.prompt, Some(step)))
 }
 
 /// Reads the entries that took effect, for every hospital.
@@ -113,7 +117,7 @@ pub(super) fn read(replica: &Replica, founding: &Founding, regulator: &SealingKe
         let Some(recorded) = author.and_then(|host| all.get_mut(&host)) else { continue };
         if body.kind == RECOGNITION_STEP {
             match entry.sealed.and_then(|sealed| open_step(&body, &sealed, regulator)) {
-                Some(step) => recorded.steps.push(step),
+                Some((id, step)) => recorded.steps.extend(step.map(|it| (id, it))),
                 None => recorded.unreadable.push(index),
             }
         } else if body.kind == STUDY {

@@ -170,8 +170,7 @@ impl PatientKeys {
     /// The last year in which the local ledger can have records. A year that begins while the core is unreachable has
     /// none here, and its keys cannot be obtained.
     pub(crate) fn last_year_in_ledger(&self) -> Result<u16> {
-        let newest = kernel::time(self.ledger.state())?.plus_ms(CLOCK_SKEW_MS_MAX);
-        self.newest_year_with_key(year_of(newest).max(self.ledger.domain().founding_year))
+        last_year_in(&self.ledger)
     }
 
     /// How the keys for registering a study are charged.
@@ -225,7 +224,7 @@ impl PatientKeys {
         }
         let protected_from = index_keys::protected_from(self.ledger.state())?;
         let year = match protected_from {
-            Some(_) => self.newest_year_with_key(self.this_year())?,
+            Some(_) => newest_year_with_key(&self.ledger, self.this_year())?,
             None => self.this_year().min(self.last_known_year()?),
         };
         let error = match self.of_years(identifier, year..=year, Caching::Store, priority).await {
@@ -269,15 +268,6 @@ impl PatientKeys {
     /// because the core can activate protocol 3 while this node is cut off.
     fn may_have_missed_protection(&self) -> Result<bool> {
         Ok(self.last_known_year()? < self.this_year() && index_keys::protected_from(self.ledger.state())?.is_none())
-    }
-
-    /// Skips back over the protected years whose key the core has yet to generate.
-    fn newest_year_with_key(&self, mut year: u16) -> Result<u16> {
-        let Some(first) = index_keys::protected_from(self.ledger.state())? else { return Ok(year) };
-        while year > first && index_keys::sharing(self.ledger.state(), year)?.is_none() {
-            year -= 1;
-        }
-        Ok(year)
     }
 
     pub fn cached(&self, identifier: &Identifier, year: u16) -> Result<Option<IdentifierKey>> {
@@ -423,4 +413,19 @@ impl PatientKeys {
         }
         self.store.submit(batch).map(drop)
     }
+}
+
+/// See [`PatientKeys::last_year_in_ledger`].
+pub(crate) fn last_year_in(ledger: &Ledger) -> Result<u16> {
+    let newest = kernel::time(ledger.state())?.plus_ms(CLOCK_SKEW_MS_MAX);
+    newest_year_with_key(ledger, year_of(newest).max(ledger.domain().founding_year))
+}
+
+/// Skips back over the protected years whose key the core has yet to generate.
+fn newest_year_with_key(ledger: &Ledger, mut year: u16) -> Result<u16> {
+    let Some(first) = index_keys::protected_from(ledger.state())? else { return Ok(year) };
+    while year > first && index_keys::sharing(ledger.state(), year)?.is_none() {
+        year -= 1;
+    }
+    Ok(year)
 }

@@ -8,9 +8,11 @@ use tessera_storage::engine::Batch;
 
 use super::citations::prompted;
 use super::*;
+use crate::DAY_MS;
 use crate::catalogue::backlog::{Coverage, Listed};
 use crate::features::assessment::{MappingChange, MappingTarget};
 use crate::features::orders::{NewBooking, StatedPatient, Step};
+use crate::features::persons::{Arrivals, Awaited};
 use crate::features::recognition::Choice;
 use crate::tests::harness::REGULATOR;
 
@@ -179,4 +181,55 @@ fn an_order_is_reviewed_at_once_when_a_study_leaves_its_patient() {
     assert_eq!(open(), 1, "either study may be the order's");
     scene.move_away("1.2.91");
     assert_eq!(open(), 0);
+}
+
+#[test]
+fn a_decision_outlasts_a_corrected_name() {
+    let scene = Scene::linked();
+    let (doctor, id) = prompted(&scene, "胸部CT平扫");
+    let choice = Choice { is_acceptance: true, ..Choice::default() };
+    ok(scene[B].recognition.decisions.decide(&doctor, &id.to_string(), choice));
+    let attributes = Attributes { name: Some("Phantom^Una".into()), ..Attributes::default() };
+    let action = IdentityAction::Correct { study: EXAMINED.into(), attributes };
+    let decision = IdentityDecision { action, reason: "misspelt".into() };
+    ok(scene[A].identity.review.decide(&scene[A].caller(), decision, Arc::new(drop)));
+    (0..3).for_each(|_| scene.replicate());
+    assert!(scene[C].person(&identifier(PERSON)).found.studies.iter().any(|it| it.withdrawn.is_some()));
+    assert_eq!(scene[C].history_of(&identifier(PERSON), "doctor").decisions.len(), 1);
+}
+
+#[test]
+fn a_recheck_after_a_day_keeps_the_orders_earlier_prompt() {
+    let scene = Scene::linked();
+    let (doctor, node) = (scene.order_during_backlog(), &scene[B]);
+    let pending = || Vec::from_iter(ok(node.feeds.follow_up.pending_prompts(&doctor)).iter().map(|it| it.id));
+    let before = pending();
+    scene.executor.advance(DAY_MS + 60_000);
+    scene[A].store_quiet(Description { study_description: "头颅CT平扫".into(), ..scan("1.2.92", "X") });
+    let mut worker = Box::pin(node.feeds.follow_up.clone().run(Step::Check, node.transfer_queue.clone()));
+    for _ in 0..4 {
+        scene.publish(A);
+        assert!(worker.as_mut().now_or_never().is_none());
+    }
+    assert_eq!(pending()[1..], before[..]);
+}
+
+#[test]
+fn a_new_year_renews_the_awaited_tags_once() {
+    let scene = Scene::linked();
+    scene.order_during_backlog();
+    let (node, ledger) = (&scene[B], &scene[B].base.ledger);
+    let (arrivals, backlogs) = (Arrivals::new(ledger), node.base.completeness.incomplete_sites().unwrap());
+    for (days, is_due) in [(1, false), (250, true), (1, false)] {
+        let mut awaited = Awaited::from_now(ledger);
+        awaited.add(ledger, &node.person(&identifier(PERSON)), &node.site_id(), &backlogs).unwrap();
+        arrivals.watch([1; 16], awaited.clone()).unwrap();
+        scene.executor.advance(days * DAY_MS);
+        scene.commit_filler(1);
+        assert_eq!(arrivals.any_due(&*node.base.ports.runtime).now_or_never().is_some(), is_due);
+        // As after a restart.
+        arrivals.watch([2; 16], awaited).unwrap();
+        assert_eq!(arrivals.take_due().len(), 2 * usize::from(is_due));
+        arrivals.forget([2; 16]);
+    }
 }

@@ -149,3 +149,15 @@ fn a_gap_is_announced_until_a_pass_covers_it() {
         assert!(scene.has_listed(20) && told(world).is_empty(), "{end:?}");
     }
 }
+
+#[test]
+fn the_first_pass_ends_although_its_undated_query_stalls_the_pacs() {
+    let images = vec![chest_ct(20, 400)];
+    let scene = Scene::running(Contents { images, fault: Fault::Stalls, ..Contents::default() });
+    scene.pass(120);
+    let said = said(&scene.world);
+    assert!(scene.has_listed(20) && said.starts_with("the PACS may not list all studies without a date"), "{said}");
+    lock(&scene.pacs).fault = Fault::None;
+    scene.change(Change::Rescan);
+    assert!(told(&scene.world).is_empty());
+}

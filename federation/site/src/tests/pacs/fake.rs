@@ -18,6 +18,8 @@ pub enum Fault {
     None,
     Down,
     Hangs,
+    /// A query for studies without a date range takes it down for a moment.
+    Stalls,
     /// Every query but the probe ends so, without a match.
     Empty(End),
     Unreadable,
@@ -148,6 +150,9 @@ impl PacsClient for FakePacs {
         contents.series_queries += usize::from(matches!(query, Query::Series(_)));
         match contents.fault {
             Fault::Hangs => Box::pin(future::pending()),
+            Fault::Stalls if matches!(query, Query::Studies(it) if it.dates.is_none()) => {
+                Box::pin(future::err(PacsError::Unavailable("it is busy".into())))
+            }
             Fault::Down => Box::pin(future::err(PacsError::Unavailable("it is down".into()))),
             _ => Box::pin(future::ok(contents.answer(query))),
         }

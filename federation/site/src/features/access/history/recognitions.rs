@@ -43,7 +43,7 @@ pub(crate) trait Recognitions: Send + Sync {
     fn omitted(&self, studies: &[FoundStudy]) -> Result<Vec<Gap>>;
 
     /// This site's decisions for a patient, and other sites' decisions on the patient's studies, newest first. The
-    /// latter leave when they are retracted or their record is withdrawn.
+    /// latter leave when they are retracted or their study leaves the patient.
     fn decisions(
         &self,
         caller: &Caller,

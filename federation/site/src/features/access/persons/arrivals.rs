@@ -20,6 +20,7 @@ use tessera_federation::{history, machine};
 use super::Person;
 use crate::features::completeness::IncompleteSite;
 use crate::ledger::Ledger;
+use crate::patient_keys::last_year_in;
 use crate::ports::Runtime;
 use crate::retry::{ROUND_PAUSE, Trigger, retry_on_error};
 use crate::{Result, lock};
@@ -30,12 +31,14 @@ pub(crate) struct Awaited {
     /// The size of the ledger before the lookup.
     since: u64,
     pub tags: BTreeSet<Tag>,
+    /// The newest year whose keys gave tags. A later year's tags take another lookup.
+    year: Option<u16>,
 }
 
 impl Awaited {
     /// Call it before the lookup, so that nothing arrives unnoticed in between.
     pub fn from_now(ledger: &Ledger) -> Self {
-        Self { since: ledger.replica().size().0, tags: BTreeSet::new() }
+        Self { since: ledger.replica().size().0, ..Self::default() }
     }
 
     /// Awaits the person's studies in these backlogs, and the first assessments of other sites' studies.
@@ -54,6 +57,7 @@ impl Awaited {
                 || !person.gaps.is_empty()
         };
         let year = person.keys.iter().map(IdentifierKey::year).max().filter(|_| !backlogs.is_empty());
+        self.year = year;
         // Around New Year, writers may still use the key before the newest.
         for key in person.keys.iter().filter(|key| year.is_some_and(|newest| newest - key.year() <= 1)) {
             self.add_next(ledger, key, Chain::Presence)?;
@@ -87,7 +91,11 @@ impl Awaited {
 
     pub fn join(mut self, other: Self) -> Self {
         self.tags.extend(other.tags);
-        Self { since: self.since.min(other.since), ..self }
+        Self { since: self.since.min(other.since), year: self.year.into_iter().chain(other.year).min(), ..self }
+    }
+
+    fn lacks_year(&self, year: u16) -> bool {
+        self.year.is_some_and(|it| it < year)
     }
 
     fn has_arrived(&self, ledger: &Ledger) -> Result<bool> {
@@ -99,8 +107,15 @@ impl Awaited {
                 return Ok(true);
             }
         }
-        Ok(false)
+        Ok(self.lacks_year(newest_key_year(ledger)?))
     }
+}
+
+/// The newest year for which a lookup gets keys. The first protected year may have none yet.
+fn newest_key_year(ledger: &Ledger) -> Result<u16> {
+    let (state, year) = (ledger.state(), last_year_in(ledger)?);
+    let is_first = machine::index_keys::protected_from(state)? == Some(year);
+    Ok(year - u16::from(is_first && machine::index_keys::sharing(state, year)?.is_none()))
 }
 
 /// The tags that an entry takes, supersedes or assesses.
@@ -121,6 +136,8 @@ type Waiter = [u8; 16];
 struct State {
     /// The number of entries that were compared.
     read: u64,
+    /// The ledger's year at that time.
+    year: u16,
     waiting: BTreeMap<Waiter, Awaited>,
     by_tag: BTreeSet<(Tag, Waiter)>,
     due: BTreeSet<Waiter>,
@@ -136,6 +153,13 @@ impl State {
     fn wake(&mut self, waiter: Waiter) {
         self.remove(waiter);
         self.due.insert(waiter);
+    }
+
+    fn set_year(&mut self, year: u16) {
+        if std::mem::replace(&mut self.year, year) != year {
+            let outdated = Vec::from_iter(self.waiting.iter().filter(|it| it.1.lacks_year(year)).map(|it| *it.0));
+            outdated.into_iter().for_each(|waiter| self.wake(waiter));
+        }
     }
 }
 
@@ -206,6 +230,7 @@ impl Arrivals {
             let mut state = lock(&self.state);
             let (from, until, mut due) = (LedgerSize(state.read), replica.size(), Vec::new());
             if from == until {
+                state.set_year(newest_key_year(&self.ledger)?);
                 return Ok(());
             }
             // A recovery of the core has shortened the ledger, or unread entries were pruned.

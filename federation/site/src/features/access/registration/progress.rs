@@ -77,6 +77,7 @@ impl Registrar {
             if is_unsorted && backlog != Coverage::All {
                 backlog = backlog.max(Coverage::From(today));
             }
+            backlog = backlog.max(self.beyond_held(&site.id)?);
             let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());
             let gaps = own().map(|it| it.gaps).fold(Coverage::All, Coverage::max);
             let missing = Missing { backlog, gaps, stale_since: own().filter_map(|it| it.stale_since).min() };

@@ -9,6 +9,7 @@ use futures::future::{self, select_all};
 use tessera_consensus::UnixMillis;
 
 use super::backfill::BackfillState;
+use super::site_share::HeldStudies;
 use super::{BackfillPause, Registrar, RegistrationError};
 use crate::catalogue::{self, RECEIVING_MAX, StudyRecord, backlog, declared};
 use crate::patient_keys::{KeyError, Priority};
@@ -33,6 +34,7 @@ pub(crate) struct WorkerState {
     /// The last study that was attempted. The next round begins after it, so a failing study holds up no other.
     cursor: String,
     pub(super) backfill: BackfillState,
+    pub(super) held: HeldStudies,
     stalled_by: Option<SiteError>,
     backfill_pause: Option<BackfillPause>,
     /// Monotonic.

@@ -36,6 +36,10 @@ impl OrderBook {
         self.arrivals.watch(order, awaited.unwrap_or_default())
     }
 
+    pub(super) fn awaits_priors(&self, order: OrderId) -> Result<bool> {
+        AWAITED_PRIORS.contains(&self.store, &order)
+    }
+
     fn resume_waiting(&self) -> Result<()> {
         for stored in AWAITED_PRIORS.scan(&self.store) {
             let (order, awaited) = stored?;

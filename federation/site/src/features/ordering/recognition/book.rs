@@ -222,10 +222,15 @@ impl PromptBook {
     }
 }
 
-/// Whether this revision or a later one was withdrawn. Its decisions may then be another patient's.
-fn is_withdrawn(study: &StudyDetails, all: &[FoundStudy]) -> bool {
-    let mut withdrawn = all.iter().filter(|it| it.withdrawn.is_some()).map(|it| &it.details);
-    withdrawn.any(|it| it.site == study.site && it.record == study.record && it.revision >= study.revision)
+/// Whether this revision or a later one was withdrawn, and the study has not returned to this patient as it does after
+/// a corrected name. Its decisions may then be another patient's.
+fn has_left(study: &StudyDetails, all: &[FoundStudy]) -> bool {
+    let of_site = || all.iter().filter(|it| it.details.site == study.site);
+    let mut withdrawn = of_site().filter(|it| it.withdrawn.is_some()).map(|it| &it.details);
+    let current = of_site().filter(|it| it.ended.or(it.withdrawn).is_none());
+    let mut shown = current.filter_map(|it| it.details.shown.as_ref().zip(study.shown.as_ref()));
+    withdrawn.any(|it| it.record == study.record && it.revision >= study.revision)
+        && !shown.any(|(now, then)| now.study_uid == then.study_uid)
 }
 
 impl Recognitions for PromptBook {
@@ -240,7 +245,7 @@ impl Recognitions for PromptBook {
     fn omitted(&self, studies: &[FoundStudy]) -> Result<Vec<Gap>> {
         let mut gaps = Vec::new();
         for study in studies.iter().filter(|it| it.details.shown.is_some()) {
-            if self.published.has_unread_decisions(&study.details.salt)? && !is_withdrawn(&study.details, studies) {
+            if self.published.has_unread_decisions(&study.details.salt)? && !has_left(&study.details, studies) {
                 gaps.push(Gap::of_decisions(study));
             }
         }
@@ -265,7 +270,7 @@ impl Recognitions for PromptBook {
                 self.published.decisions(&details.salt)?
             {
                 if known.insert((id, site.clone()))
-                    && !is_withdrawn(details, studies)
+                    && !has_left(details, studies)
                     && !self.is_retracted(id, &site, &details.salt)?
                 {
                     let (holder, study, is_certified) =

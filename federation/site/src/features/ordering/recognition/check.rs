@@ -183,7 +183,7 @@ impl OrderChecks {
     pub async fn check(self: &Arc<Self>, caller: &Caller, patient: &str, order: &str) -> Result<OrderCheck> {
         let (site, order) = (self.config.site_of(caller)?, checked_text(order)?);
         let mapping = self.standards.catalogue().and_then(|it| self.mappings.map_order(&it.value, site, order));
-        Ok(self.check_mapped(caller, patient, order, mapping, LOOKUP_WAIT).await?.check)
+        Ok(self.check_mapped(caller, patient, order, mapping, LOOKUP_WAIT, &[]).await?.check)
     }
 
     /// Like [`Self::check`], for each examination of an order. There is at least one, and each has its own prompt.
@@ -193,6 +193,17 @@ impl OrderChecks {
         patient: &str,
         order: &str,
     ) -> Result<Vec<CheckedPart>> {
+        self.recheck_parts(caller, patient, order, &[]).await
+    }
+
+    /// Like [`Self::check_parts`] for an order that keeps its `earlier` prompts, however old they are.
+    pub(crate) async fn recheck_parts(
+        self: &Arc<Self>,
+        caller: &Caller,
+        patient: &str,
+        order: &str,
+        earlier: &[RecognitionId],
+    ) -> Result<Vec<CheckedPart>> {
         let (site, order) = (self.config.site_of(caller)?, checked_text(order)?);
         let mapped: Vec<(String, Result<Mapping>)> = match self.parts(site, order) {
             Ok(parts) => parts.into_iter().map(|(text, mapping)| (text, Ok(mapping))).collect(),
@@ -200,7 +211,7 @@ impl OrderChecks {
         };
         let (mut parts, mut wait) = (Vec::new(), LOOKUP_WAIT);
         for (text, mapping) in mapped {
-            let part = self.check_mapped(caller, patient, &text, mapping, wait).await?;
+            let part = self.check_mapped(caller, patient, &text, mapping, wait, earlier).await?;
             // The doctor waits for an unreachable core only once.
             if part.check.gaps.iter().any(|it| matches!(it, CheckGap::TimedOut)) {
                 wait = Duration::ZERO;
@@ -217,6 +228,7 @@ impl OrderChecks {
         order: &str,
         mapping: Result<Mapping>,
         wait: Duration,
+        earlier: &[RecognitionId],
     ) -> Result<CheckedPart> {
         let (patient, as_of) = (self.input.parse(patient)?, self.ledger.certified_at());
         let (suggestions, candidates, gaps) = (Vec::new(), Vec::new(), Vec::new());
@@ -225,7 +237,7 @@ impl OrderChecks {
         let (mut outcome, mut logged) = (Ok(()), None);
         match mapping.and_then(|mapping| self.items(&caller.site, order, mapping, &mut part.check)) {
             Ok(items) if items.is_empty() => {}
-            Ok(items) => outcome = self.find_candidates(caller, items, &mut part, &mut logged, wait).await,
+            Ok(items) => outcome = self.find_candidates(caller, items, &mut part, &mut logged, wait, earlier).await,
             Err(error) => part.check.gaps.push(CheckGap::Failed(error)),
         }
         // The prompt's sync usually covers the lookup's record. A lookup that is not logged is not answered.
@@ -282,6 +294,7 @@ impl OrderChecks {
         part: &mut CheckedPart,
         logged: &mut Option<Ticket>,
         wait: Duration,
+        earlier: &[RecognitionId],
     ) -> Result<()> {
         let check = &mut part.check;
         let (ordered, patient) = (check.item.clone(), check.patient.clone());
@@ -309,7 +322,7 @@ impl OrderChecks {
                 let Backlogs { all, awaited, .. } = &mut part.backlogs;
                 awaited.add(&self.ledger, &person, &caller.site, all)?;
                 awaited.tags.extend(check.candidates.iter().filter(|it| it.is_pending()).map(|it| it.study.tag));
-                match self.raise(caller, check, ordered, person.identifiers).await {
+                match self.raise(caller, check, ordered, person.identifiers, earlier).await {
                     Ok(prompt) => check.prompt = prompt,
                     Err(error) => check.gaps.push(CheckGap::PromptNotStored(error)),
                 }
@@ -324,7 +337,7 @@ impl OrderChecks {
         check.gaps.push(gap);
         // The doctor can still decide on what an earlier check found.
         if let Some(ordered) = ordered {
-            check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered)?;
+            check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered, earlier)?;
         }
         Ok(())
     }
@@ -430,11 +443,20 @@ impl OrderChecks {
         Ok(gaps)
     }
 
-    /// The site's prompt for this patient and item within the last day, unless it may have been another person's.
-    fn recent_prompt(&self, caller: &Caller, patient: &[Identifier], item: &OrderedItem) -> Result<Option<Prompt>> {
-        let is_same = |it: &Prompt| it.site == caller.site && it.item.code == item.code;
-        let newest = self.book.of_patient(patient)?.into_iter().find(is_same);
-        Ok(newest.filter(|it| self.clock.now().since(it.at) < SAME_PROMPT_MS && !it.may_be_of_other_person()))
+    /// The site's prompt for this patient and item, from the `earlier` ones or else within the last day, unless it may
+    /// have been another person's.
+    fn recent_prompt(
+        &self,
+        caller: &Caller,
+        patient: &[Identifier],
+        item: &OrderedItem,
+        earlier: &[RecognitionId],
+    ) -> Result<Option<Prompt>> {
+        let mut same = self.book.of_patient(patient)?;
+        same.retain(|it| it.site == caller.site && it.item.code == item.code);
+        let newest = same.first().filter(|it| self.clock.now().since(it.at) < SAME_PROMPT_MS);
+        let kept = same.iter().filter(|it| earlier.contains(&it.id));
+        Ok(kept.chain(newest).find(|it| !it.may_be_of_other_person()).cloned())
     }
 
     async fn raise(
@@ -443,6 +465,7 @@ impl OrderChecks {
         check: &OrderCheck,
         item: OrderedItem,
         identifiers: Vec<Identifier>,
+        earlier: &[RecognitionId],
     ) -> Result<Option<Prompt>> {
         let recognisable = check.candidates.iter().filter(|it| it.obstacles.is_empty()).map(|it| it.study.clone());
         let (candidates, at) = (recognisable.collect(), self.clock.now());
@@ -461,16 +484,21 @@ impl OrderChecks {
             decision: None,
             alerts: Vec::new(),
         };
-        let (prompt, ticket) = self.store_prompt(caller, new)?;
+        let (prompt, ticket) = self.store_prompt(caller, new, earlier)?;
         if let Some(ticket) = ticket {
             self.book.store.durable(ticket).await?;
         }
         Ok(prompt)
     }
 
-    fn store_prompt(&self, caller: &Caller, new: Prompt) -> Result<(Option<Prompt>, Option<Ticket>)> {
+    fn store_prompt(
+        &self,
+        caller: &Caller,
+        new: Prompt,
+        earlier: &[RecognitionId],
+    ) -> Result<(Option<Prompt>, Option<Ticket>)> {
         let (_updating, has_none) = (self.book.lock(), new.candidates.is_empty());
-        let (prompt, steps) = match self.recent_prompt(caller, &new.identifiers, &new.item)? {
+        let (prompt, steps) = match self.recent_prompt(caller, &new.identifiers, &new.item, earlier)? {
             Some(doubted) if doubted.is_in_doubt() && !has_none => (new, vec![(PromptStep::Prompted, None)]),
             Some(decided) if decided.decision.is_some() => return Ok((Some(decided), None)),
             Some(open) if has_none => (Prompt { is_outdated: true, ..open }, Vec::new()),

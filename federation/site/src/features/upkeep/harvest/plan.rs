@@ -145,6 +145,15 @@ impl Plan {
         self.plan_next_part();
     }
 
+    /// Takes note that [`Self::next`] stalls the archive. Dates are split. The search for undated studies ends with a
+    /// gap instead, because splitting it takes further queries over the whole archive.
+    pub(super) fn record_stall(&mut self) {
+        match self.position() {
+            Some(_) => self.record(&[], End::Refused),
+            None => self.give_up(&Window::default()),
+        }
+    }
+
     fn record_test(&mut self, key: usize, rows: &[Row], end: End) {
         let Some(character) = self.untested(key) else { return };
         // An archive that ignores case, or takes `_` as a wildcard, answers with values that lack the character.

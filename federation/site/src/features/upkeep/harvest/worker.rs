@@ -24,6 +24,8 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(300);
 pub(super) const IDLE_PAUSE: Duration = Duration::from_secs(1);
 /// After so many studies of one answer, a poll may interrupt a longer pass.
 const STEP_STUDIES: usize = 32;
+/// After one query has silenced a responsive PACS so many times in a row, it is taken to be too large.
+const STALLS_MAX: u32 = 3;
 
 /// An answer whose studies are being taken.
 struct Answered {
@@ -41,6 +43,21 @@ impl Answered {
         left.reverse();
         left.sort_by_cached_key(|it| Day::parse(&it.description.study_date));
         Ok(Self { left, rows, end })
+    }
+
+    /// Like [`Self::of`], but `None` for a query that keeps stalling the PACS. An outage counts as one stall at most.
+    async fn unless_stalling(
+        pacs: &mut Session,
+        window: &Window,
+        stalls: &mut u32,
+    ) -> Result<Option<Self>, HarvestError> {
+        if *stalls > 0 {
+            pacs.check().await?;
+        }
+        *stalls += 1;
+        let answer = if *stalls > STALLS_MAX { None } else { Some(Self::of(pacs, window).await?) };
+        *stalls = 0;
+        Ok(answer)
     }
 }
 
@@ -68,9 +85,9 @@ impl Harvests {
     }
 
     async fn keep_running(&self, settings: &Settings) {
-        let mut retry_pause = RETRY_PAUSE_MIN;
+        let (mut retry_pause, mut stalls) = (RETRY_PAUSE_MIN, 0);
         loop {
-            let Err(error) = self.run_due_passes(settings).await else {
+            let Err(error) = self.run_due_passes(settings, &mut stalls).await else {
                 retry_pause = RETRY_PAUSE_MIN;
                 self.runtime.sleep(IDLE_PAUSE).await;
                 continue;
@@ -87,7 +104,7 @@ impl Harvests {
         }
     }
 
-    async fn run_due_passes(&self, settings: &Settings) -> Result<(), HarvestError> {
+    async fn run_due_passes(&self, settings: &Settings, stalls: &mut u32) -> Result<(), HarvestError> {
         let (catalogue, device) = (&self.catalogue, &settings.device);
         let mut progress = Progress::read(catalogue.view(), device)?;
         let before = (progress.requested, progress.passes.len());
@@ -124,9 +141,15 @@ impl Harvests {
                 }
                 Some(window) => {
                     let unfinished = &mut answers[usize::from(pass.scope == Scope::Recent)];
-                    let mut answer = match unfinished.take() {
-                        Some(answer) => answer,
-                        None => Answered::of(&mut pacs, &window).await?,
+                    let answer = match unfinished.take() {
+                        None if pass.scope == Scope::Recent => Some(Answered::of(&mut pacs, &window).await?),
+                        None => Answered::unless_stalling(&mut pacs, &window, stalls).await?,
+                        answer => answer,
+                    };
+                    let Some(mut answer) = answer else {
+                        pass.plan.record_stall();
+                        catalogue.submit(progress.batch(device))?;
+                        continue;
                     };
                     lock(&self.errors).remove(device);
                     let step = answer.left.split_off(answer.left.len().saturating_sub(STEP_STUDIES));
