@@ -219,7 +219,7 @@ fn operators_who_state_the_same_backlog_enact_its_allowance() {
 
 #[test]
 fn a_paused_backlog_resumes_as_soon_as_it_has_an_allowance() {
-    let world = World::with_workers();
+    let world = World::with_study().start_workers();
     leave_keys(&world[CLINIC], Priority::Backfill, 0);
     world[CLINIC].store_quiet(chest_ct(20, 900));
     world.commit_times(5);
@@ -244,6 +244,20 @@ fn a_small_backlog_is_announced_if_it_lasts() {
         assert_eq!(told(&world), expected);
         world.executor.advance(60_000);
     }
+    world.register(CLINIC);
+    assert!(told(&world).is_empty());
+}
+
+#[test]
+fn a_new_study_that_waits_for_tomorrows_keys_is_announced() {
+    let world = World::with_study();
+    leave_keys(&world[CLINIC], Priority::Live, 0);
+    world[CLINIC].store_quiet(chest_ct(20, 0));
+    assert!(ok(world[CLINIC].registration.registrar.register_quiet()).failure.is_some());
+    world.commit_times(2);
+    assert_eq!(told(&world), [Some(days_ago(-1))]);
+    world.executor.advance(DAY_MS);
+    world.commit_times(2);
     world.register(CLINIC);
     assert!(told(&world).is_empty());
 }

@@ -19,7 +19,7 @@ const ENTRIES_OF_STUDY: usize = 8;
 pub(super) type HeldStudies = BTreeMap<String, BTreeSet<(Coverage, String)>>;
 
 impl Registrar {
-    /// What the studies that wait for a site's share leave complete.
+    /// What the studies that wait for a budget leave complete.
     pub(super) fn beyond_held(&self, site: &SiteId) -> Result<Coverage> {
         let (view, mut worker) = (self.catalogue.view(), lock(&self.worker));
         let Some(held) = worker.held.get_mut(site.as_str()) else { return Ok(Coverage::All) };
@@ -35,17 +35,22 @@ impl Registrar {
     /// Charges a study to its site, or returns `false` if it must wait. Revisions and corrections never wait.
     pub(super) async fn draw_share(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {
         let is_drawn = self.try_draw_share(study, resolution).await?;
+        self.set_held(study, !is_drawn);
+        Ok(is_drawn)
+    }
+
+    /// The other sites are told of a study that waits for a budget.
+    pub(super) fn set_held(&self, study: &StudyRecord, is_held: bool) {
         let (newest, day) = (Day::at(self.clock.now().0, 0).plus(1), Day::parse(&study.description.study_date));
         let coverage = day.map_or(Coverage::Dated, |it| Coverage::From(it.min(newest).plus(1)));
         let (entry, mut worker) = ((coverage, study.description.study.clone()), lock(&self.worker));
         let held = worker.held.entry(study.site.clone()).or_default();
-        if !is_drawn {
+        if is_held {
             held.insert(entry);
         } else if held.last() != Some(&entry) {
             // The newest stays until it is registered.
             held.remove(&entry);
         }
-        Ok(is_drawn)
     }
 
     async fn try_draw_share(&self, study: &StudyRecord, resolution: &Resolution) -> Result<bool> {

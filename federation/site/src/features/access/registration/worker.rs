@@ -215,6 +215,11 @@ impl Registrar {
                 attempts.pause = Some(BackfillPause::LookupBudget { allowed, resets_at });
             }
             Err(error) => {
+                if matches!(error, SiteError::Keys(KeyError::BudgetExhausted { retry_in_ms: None, .. }))
+                    && let Some(study) = backlog::open_study(self.catalogue.view(), &uid)?
+                {
+                    self.set_held(&study, true);
+                }
                 attempts.failures.push(error);
                 may_be_deferred = false;
             }
