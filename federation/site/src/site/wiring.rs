@@ -276,6 +276,7 @@ impl LookupServices {
             appending: Default::default(),
             appended: Default::default(),
             staged: Default::default(),
+            staged_keys: Default::default(),
         });
         let unreadable = Arc::new(UnreadableRecords::default());
         let gate = LookupGate {

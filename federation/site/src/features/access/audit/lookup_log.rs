@@ -205,6 +205,7 @@ pub struct LookupLog {
     pub(crate) appended: Trigger,
     /// How many records this process has staged.
     pub(crate) staged: AtomicU64,
+    pub(crate) staged_keys: Mutex<super::log_staging::StagedKeys>,
 }
 
 impl LookupLog {

@@ -16,6 +16,7 @@ mod links;
 mod local_patients;
 mod resolve;
 mod respelling;
+mod row_cache;
 mod rows;
 mod separation;
 mod spelling;

@@ -8,6 +8,7 @@ use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defe
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
+use super::row_cache::RowCache;
 use crate::catalogue::feed::{self, Feed, Follower};
 use crate::ledger::AccessChanges;
 use crate::store::journal::wire::Kind;
@@ -112,6 +113,7 @@ pub(crate) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
     editing: Mutex<()>,
+    cache: RowCache<Row>,
     feed: Arc<Feed>,
     changes: Arc<AccessChanges>,
 }
@@ -151,7 +153,7 @@ impl Rows {
             tracing::info!("indexing the crosswalk; this happens once");
             while index.build_page(&CROSSWALK, &basis, add)? {}
         }
-        Ok(Self { store, issuers, editing: Mutex::default(), feed, changes })
+        Ok(Self { store, issuers, editing: Mutex::default(), cache: RowCache::new(), feed, changes })
     }
 
     /// Parses a row, and marks it as confirmed if an operator has confirmed its identifier for this patient.
@@ -179,8 +181,13 @@ impl Rows {
     }
 
     pub fn mentioning(&self, identifier: &Identifier) -> Result<Vec<Row>> {
-        let records = self.records(Term::Mentions(identifier.canonical_bytes()));
-        Ok(records.take(PAIRS_PER_IDENTIFIER_MAX).collect::<Result<Vec<_>>>()?.concat())
+        let name = identifier.canonical_bytes();
+        // A defect is confirmed without an edit.
+        let is_stable = |row: &Row| row.parsed.identifier().defect().is_none();
+        self.cache.get_or_read(&name, is_stable, || {
+            let records = self.records(Term::Mentions(name.clone()));
+            Ok(records.take(PAIRS_PER_IDENTIFIER_MAX).collect::<Result<Vec<_>>>()?.concat())
+        })
     }
 
     /// The rows for a local patient ID.
@@ -270,7 +277,7 @@ impl RowEdit<'_> {
     }
 
     pub fn submit(self) -> Result<Ticket> {
-        let ticket = self.rows.store.submit(self.batch)?;
+        let ticket = self.rows.cache.bypassed(|| self.rows.store.submit(self.batch))?;
         if self.has_removal {
             // A follower that was quicker than this may have used a cached answer.
             self.rows.changes.local_change();

@@ -253,7 +253,10 @@ impl Requests {
             }
         }
         self.cases.watch(&mut change, &state.study().uid, &state.studies, grounds)?;
-        HELD_READINGS.delete(&self.store, &mut change.batch, state.study().uid.as_str());
+        // Every list of held studies would pass a needless deletion mark.
+        if HELD_READINGS.contains(&self.store, state.study().uid.as_str())? {
+            HELD_READINGS.delete(&self.store, &mut change.batch, state.study().uid.as_str());
+        }
         if let Some(caller) = caller {
             let confirmation = if state.identity == Identity::Confirmed { ", confirming the patient" } else { "" };
             self.cases.audit_step(
