@@ -47,7 +47,7 @@ options! {
     backlog: 100, 20000, "Studies of ten years in the city's PACS";
     backlog_first: 0, 0, "With 1, the day waits for the whole backlog, so that its rate is measured alone";
     rounds: 4, 6, "Parts of the day, each with an outage and a comparison";
-    round_seconds: 4, 180, "The time over which a round's events are spread";
+    round_seconds: 4, 120, "The time over which a round's events are spread";
     outage_seconds: 3, 40, "The length of an outage; 0 for none";
     idle_seconds: 0, 60, "The time for which idle consoles are measured after the day";
     workers: 8, 24, "Events that can be in progress at once";
