@@ -101,6 +101,9 @@ fn a_full_node_warns_refuses_clearly_and_still_serves_alarms() {
 
     let refused = li.get("/api/v1/patients/today");
     assert_eq!((refused.status, refused.code().as_str()), (503, "request.busy"));
+    let mut reloading = li.clone();
+    reloading.options.push("--compressed".to_owned());
+    assert_eq!(["", "app.js", "app.css"].map(|file| reloading.get(&format!("/console/{file}")).status), [200; 3]);
     let ticket = li.get("/api/v1/alarm/ticket").json();
     assert_eq!(li.post("/api/v1/changes", &ticket).json()["alarm"]["findings"], 0);
     assert_eq!(li.get("/api/v1/consultations/changes").json()["alerts"], json!([]));

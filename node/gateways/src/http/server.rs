@@ -48,8 +48,13 @@ const UNSENT_BYTES: u32 = 256 << 10;
 const BACKLOG: i32 = 4_096;
 /// How long a reserved connection may take to send its request.
 const RESERVED_PATIENCE: Duration = Duration::from_secs(5);
-/// What it takes to hear of a critical finding, sign in, read it and acknowledge it, and to monitor the node.
-const RESERVED_ROUTES: [(&str, &str); 12] = [
+/// What it takes to load the console, hear of a critical finding, sign in and acknowledge it, and to monitor the node.
+const RESERVED_ROUTES: [(&str, &str); 17] = [
+    ("GET", "/"),
+    ("GET", "/console"),
+    ("GET", "/console/"),
+    ("GET", "/console/app.js"),
+    ("GET", "/console/app.css"),
     ("POST", "/api/v1/changes"),
     ("POST", "/api/v1/alarm"),
     ("GET", "/api/v1/alarm/ticket"),
