@@ -66,6 +66,8 @@ pub(crate) struct Unlisted {
     pub pass_ms: u64,
     /// The day of the last poll, if that is too long ago.
     pub stale_since: Option<Day>,
+    /// What no unusable study or unreadable match reaches into.
+    pub skipped: Coverage,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -208,7 +210,7 @@ impl Catalogue {
     }
 
     pub(crate) fn set_unlisted(&self, device: &str, new: Option<&Unlisted>) -> Result<()> {
-        let new = new.filter(|it| it.gaps != Coverage::All || it.stale_since.is_some());
+        let new = new.filter(|it| it.gaps.max(it.skipped) != Coverage::All || it.stale_since.is_some());
         self.set_report(key(UNLISTED, &[device]), new)
     }
 

@@ -181,6 +181,22 @@ fn put_entry(view: &dyn View, study: &str, new: &Entry, batch: &mut Batch) -> Re
     Ok(())
 }
 
+/// Stops counting a study as unusable.
+pub(super) fn forget_unusable(
+    view: &dyn View,
+    device: &str,
+    study: &str,
+    batch: &mut Batch,
+) -> Result<(), CatalogueError> {
+    if entry(view, study)?.is_some_and(|it| it.state == State::Unusable && it.device == device) {
+        let Counts(mut counts) = counts(view, device)?;
+        counts[State::Unusable as usize] = counts[State::Unusable as usize].saturating_sub(1);
+        store(batch, key(b'E', &[device.as_bytes()]), &Counts(counts));
+        batch.delete(CATALOGUE, entry_key(study));
+    }
+    Ok(())
+}
+
 /// Counts an object that arrives for a declared study. The PACS's count stands unless more have arrived.
 pub(super) fn add_object(
     view: &dyn View,

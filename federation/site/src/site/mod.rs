@@ -8,6 +8,7 @@ mod film_wiring;
 pub(crate) mod inbox;
 mod media_wiring;
 mod restriction_wiring;
+mod tally_wiring;
 mod wiring;
 
 use std::sync::Arc;
@@ -43,15 +44,18 @@ use crate::features::contracts::Contracts;
 use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_QUESTION;
 use crate::features::disclosure::{OLDER_STUDIES, Receipts, WorkingCopies};
+use crate::features::examinations::Examinations;
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
 use crate::features::messages::Messages;
 use crate::features::orders::{Orders, Repeats};
+use crate::features::overview::Overviews;
 use crate::features::peer_review::PeerReview;
 use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
 use crate::features::reconciliation::Reconciliation;
+use crate::features::register::Register;
 use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
 use crate::features::reports::Reports;
 use crate::features::research::Research;
@@ -60,6 +64,7 @@ use crate::features::results::Results;
 use crate::features::retention::Retention;
 use crate::features::sensitivity::Sensitivity;
 use crate::features::statistics::Statistics;
+use crate::features::tallies::Tallies;
 use crate::features::teaching::Teaching;
 use crate::features::teaching::wire::TEACHING;
 use crate::features::transfers::Queue;
@@ -116,6 +121,7 @@ pub struct Site {
     pub exchange: ExchangeServices,
     pub feeds: FeedServices,
     pub orders: Arc<Orders>,
+    pub examinations: Arc<Examinations>,
     pub reports: Arc<Reports>,
     pub retention: Arc<Retention>,
     pub transfer_queue: Arc<Queue>,
@@ -123,6 +129,9 @@ pub struct Site {
     pub history: Arc<History>,
     pub contracts: Arc<Contracts>,
     pub statistics: Arc<Statistics>,
+    pub tallies: Arc<Tallies>,
+    pub register: Arc<Register>,
+    pub overviews: Arc<Overviews>,
     pub submitter: Arc<Submitter>,
     pub supervisor: Arc<Supervisor>,
 }
@@ -187,11 +196,16 @@ impl Site {
             runtime: ports.runtime.clone(),
         });
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
+        let examinations =
+            Examinations::open(&recognition.checks, &feeds.follow_up.orders, &quality.assessor, &users.accounts)?;
         let exchange = ExchangeServices::open(&base, &disclosure, &users, &quality, &feeds.follow_up.orders)?;
         users.audit.upgrade_views(|| note_foreign_cases(&users.audit, &exchange.consultations.book))?;
         users.audit.recover();
         users.audit.fetchers.add_missing_ids(catalogue.view())?;
         let transfer_queue = Queue::open(&base, &lookups, &users, &access, &exchange, &feeds)?;
+        let tallies = tally_wiring::tallies(&base, &quality, &exchange, &examinations);
+        let register = Register::open(&base, &setup.sealing, &tallies)?;
+        let overviews = Overviews::new(ledger.clone(), register.clone());
         let contracts = contracts(&base, audit);
         let statistics =
             Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
@@ -223,12 +237,16 @@ impl Site {
             recognition,
             exchange,
             orders: feeds.follow_up.orders.clone(),
+            examinations,
             transfer_queue,
             feeds,
             activity,
             history,
             contracts,
             statistics,
+            tallies,
+            register,
+            overviews,
             submitter,
         })
     }
@@ -257,7 +275,9 @@ impl Site {
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
         supervisor.spawn("restriction journal", &self.restrictions(), crate::features::restrictions::Restrictions::run);
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
+        supervisor.spawn("liveness", &self.base.completeness.liveness, |it| it.run());
         supervisor.spawn("transfer queue", &self.transfer_queue, Queue::run);
+        supervisor.spawn("oversight register", &self.register, Register::run);
         if self.base.ledger.is_observer() {
             supervisor.spawn("statistics", &self.statistics, Statistics::run);
             supervisor.spawn("activity", &self.activity, Activity::run);
@@ -267,6 +287,7 @@ impl Site {
             supervisor.spawn("sensitivity scan", &self.access.sensitivity, Sensitivity::run_scan);
             supervisor.spawn("assessor", &self.quality.assessor, Assessor::run);
             supervisor.spawn("repeated examination", &self.repeats(), Repeats::run);
+            supervisor.spawn("examination count", &self.examinations, Examinations::run);
             supervisor.spawn("recognition alert", &self.recognition.alerts, Alerts::run);
             supervisor.spawn("identity check", &self.identity.reconciler, Reconciler::follow_patients);
             supervisor.spawn("identity doubt", &self.identity.reconciler, Reconciler::watch_doubts);
@@ -289,7 +310,7 @@ impl Site {
             supervisor.spawn("consultation delivery", &consultations.exchange, |it| it.run_deliveries());
             supervisor.spawn("consultation deadline", &consultations.routing, |it| it.run_deadlines());
             supervisor.spawn("consultation routing", &consultations.routing, |it| it.run_routing());
-            supervisor.spawn("consultation tally", &consultations.figures, |it| it.run_tallies());
+            supervisor.spawn("tally", &self.tallies, Tallies::run);
             supervisor.spawn("consultation access", &consultations.monitor, |it| it.run_access());
             supervisor.spawn("peer review access", &self.exchange.peer_review, PeerReview::run_access);
             supervisor.spawn("consultation prefetch", &consultations.images, |it| it.run_prefetch());

@@ -13,6 +13,7 @@ use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{Lane, LedgerSize};
 use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Answer, Settled};
+use tessera_federation::wire::v2::DOCUMENT;
 use tessera_federation::wire::v3::{INDEX_KEY_KINDS, kind_name};
 
 use super::pacing::{Pacing, Refused, Starved, limit_bytes};
@@ -198,7 +199,9 @@ impl Submitter {
         self.commands.release_slots(settled);
         // A round of key sharing normally ends before its slowest node has answered.
         let is_late = INDEX_KEY_KINDS.contains(&settled.kind) && settled.outcome == Err(rejections::ENDED_BEFORE);
-        if let (Err(rejection), false) = (settled.outcome, is_late) {
+        // Completeness statements overtake each other by design.
+        let is_overtaken = settled.kind == DOCUMENT && settled.outcome == Err(rejections::DOCUMENT_CHANGED);
+        if let (Err(rejection), false) = (settled.outcome, is_late || is_overtaken) {
             let (kind, why) = (kind_name(settled.kind).unwrap_or("kernel"), rejections::sentence(rejection));
             tracing::warn!(kind, index = settled.index.0, why, "the ledger rejected a command of this node");
         }

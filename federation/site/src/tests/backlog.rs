@@ -3,9 +3,19 @@
 use std::num::NonZeroU32;
 
 use tessera_clinical::Day;
+use tessera_consensus::Lane;
+use tessera_consensus::kernel::gates::Knows;
+use tessera_consensus::kernel::quotas::Quota;
+use tessera_consensus::kernel::{self, KIND_KNOWS, StateRead};
+use tessera_consensus::replica::keeping::ReplicaRole;
+use tessera_consensus::state::STATE;
+use tessera_consensus::wire::{encode, own};
 use tessera_federation::machine::documents;
+use tessera_storage::engine::Batch;
 
-use super::harness::{A, B, C, CLINIC, Node, QUIET_PERIOD_MS, START, World, examined, ok, patient, ready, site_id};
+use super::harness::{
+    A, B, C, CLINIC, Node, QUIET_PERIOD_MS, REGULATOR, START, World, examined, ok, patient, ready, site_id,
+};
 use crate::catalogue::backlog::Coverage;
 use crate::catalogue::{self, Description};
 use crate::features::completeness::{IncompleteSite, Missing, notice};
@@ -260,4 +270,110 @@ fn a_new_study_that_waits_for_tomorrows_keys_is_announced() {
     world.commit_times(2);
     world.register(CLINIC);
     assert!(told(&world).is_empty());
+}
+
+/// Makes every replica count the node's bulk quota as used up for today.
+fn use_up_quota(world: &World, at: usize) {
+    let prefix = [&b"ks"[..], world[at].id().hash().as_bytes()].concat();
+    for replica in (A..=REGULATOR).map(|it| world[it].replica()) {
+        let (streams, mut batch) = (replica.view().read_prefix(&prefix, usize::MAX).unwrap(), Batch::new());
+        for (key, value) in streams.into_iter().filter(|(key, _)| key.last() == Some(&u8::from(Lane::Bulk))) {
+            let used = own(&encode(&(world.now().0 / DAY_MS, Quota::of(Lane::Bulk).entries, 0_u64)));
+            batch.put(STATE, key, encode(&kernel::StreamRecord { used, ..own(&value) }));
+        }
+        replica.engine().submit(batch).unwrap();
+    }
+}
+
+#[test]
+fn an_exhausted_quota_is_announced_until_the_registrations_are_in() {
+    let world = World::with_study();
+    world[A].enqueue_filler(200);
+    world[A].store_quiet(chest_ct(20, 0));
+    world[A].register_quiet();
+    use_up_quota(&world, A);
+    world.register(A);
+    assert_eq!(state_at_b(&world, 20), CheckState::Unknown);
+    assert!(said(&world).contains("the daily write quota is used up"), "{}", said(&world));
+    world.executor.advance(DAY_MS);
+    for _ in 0..8 {
+        world[A].register_quiet();
+        world.commit();
+        assert!(!told(&world).is_empty() || !world[B].person(&patient(20)).found.studies.is_empty());
+    }
+    assert!(told(&world).is_empty());
+}
+
+#[test]
+fn a_setback_overtakes_queued_progress_and_is_not_undone_by_it() {
+    let world = World::with_study();
+    let publish = |backlog| {
+        let missing = Missing { backlog, ..Missing::NOTHING };
+        world[A].base.completeness.publish(&world[A].site_id(), missing, days_ago(0), true).unwrap();
+    };
+    publish(Coverage::From(days_ago(50)));
+    world.commit();
+    // The second is a setback only against the queued statement.
+    for days in [20, 30] {
+        world[A].enqueue_filler(300);
+        publish(Coverage::All);
+        publish(Coverage::From(days_ago(days)));
+        for _ in 0..5 {
+            world.commit();
+            assert_eq!(told(&world), [Some(days_ago(20))]);
+        }
+        assert_eq!(world[A].outbox().waiting(), 0);
+    }
+    publish(Coverage::All);
+    world.commit();
+    assert!(told(&world).is_empty());
+}
+
+/// Lets time pass while the core certifies, and only these nodes are switched on.
+pub(super) fn pass_with(world: &World, running: &[usize], minutes: u64) {
+    for _ in 0..minutes / 5 {
+        world.executor.advance(299_000);
+        world.commit();
+        running.iter().for_each(|it| world[*it].base.completeness.liveness.run_once().unwrap());
+    }
+}
+
+/// Hospital C runs an earlier release.
+pub(super) fn upgrade_all_but_c(world: &World) {
+    [A, B, CLINIC].iter().for_each(|it| world[*it].enqueue(KIND_KNOWS, Knows::new(4).to_bytes(), None));
+    world.commit();
+}
+
+#[test]
+fn a_silent_node_is_named_even_after_its_last_entry_is_pruned() {
+    let mut world = World::with_study();
+    upgrade_all_but_c(&world);
+    world.grant(CLINIC, &patient(1));
+    world.commit_filler(256);
+    let size = world[B].replica().size();
+    assert!(world[B].replica().thin_out(ReplicaRole::Light, &world[B].id(), size).unwrap());
+    pass_with(&world, &[A, B], 175);
+    assert_eq!((state_at_b(&world, 20), world[B].replica().size().0 - size.0), (CheckState::None, 2));
+    pass_with(&world, &[A, B], 10);
+    assert_eq!(state_at_b(&world, 20), CheckState::Unknown);
+    assert!(world[A].base.completeness.silence_warning().unwrap().unwrap().as_str().contains("clinic"));
+    ok(world[B].base.store.sync());
+    world.restart(B);
+    assert!(told(&world).len() == 1 && said(&world).contains("switched off or cut off"));
+    for (minutes, sites) in [(15, 1), (5, 0)] {
+        pass_with(&world, &[A, B, CLINIC], minutes);
+        assert_eq!(told(&world).len(), sites);
+    }
+}
+
+#[test]
+fn an_outage_of_the_core_makes_only_those_silent_that_do_not_return() {
+    let world = World::with_study();
+    upgrade_all_but_c(&world);
+    pass_with(&world, &[A, B, CLINIC], 30);
+    world.executor.advance(DAY_MS);
+    for sites in [0, 0, 0, 1] {
+        pass_with(&world, &[A, B], 5);
+        assert_eq!(told(&world).len(), sites);
+    }
 }

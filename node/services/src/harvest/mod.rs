@@ -127,6 +127,7 @@ impl Harvests {
                      operator decides; see `tessera harvest status`"
                 ));
             }
+            warnings.extend(self.service.skipped_warning(&device)?);
             if gap_count + unusable + unreadable > 0 {
                 warnings
                     .push(message!("some studies in {device} may not be indexed; `tessera harvest status` says which"));

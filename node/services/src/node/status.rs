@@ -99,7 +99,12 @@ impl Node {
             name: self.config.name.clone(),
             node: self.member.node.to_string(),
             role: self.member.present_role()?.into(),
-            sites: self.config.site.iter().map(|site| site.legal_name.clone()).collect(),
+            sites: self
+                .config
+                .site
+                .iter()
+                .map(|site| self.site.base.ledger.name_or(&site.id, &site.legal_name))
+                .collect(),
             federation: self.member.replica.genesis().name.clone(),
             federation_id: self.member.replica.federation().to_string(),
             ledger_size: self.member.replica.size().0,
@@ -146,6 +151,7 @@ impl Node {
         warnings.add("clock", operations.coded_clock_warnings());
         warnings.add("membership", self.member.standing_sentence()?);
         warnings.add("membership", self.member.coded_site_warnings()?);
+        warnings.add("membership", self.site.base.completeness.silence_warning()?);
         warnings.add("accounts", tessera_base::accounts_marker::warning(&self.home, &self.site));
         let aside = totals.variants + totals.quarantined;
         let quarantined =

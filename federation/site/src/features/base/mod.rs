@@ -4,3 +4,7 @@ pub mod commitments;
 pub mod completeness;
 pub(crate) mod deletions;
 pub mod governance;
+pub(crate) mod liveness;
+pub(crate) mod marks;
+pub mod measures;
+pub(crate) mod sealed_tally;

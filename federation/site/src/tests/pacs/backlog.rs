@@ -161,3 +161,42 @@ fn the_first_pass_ends_although_its_undated_query_stalls_the_pacs() {
     scene.change(Change::Rescan);
     assert!(told(&scene.world).is_empty());
 }
+
+#[test]
+fn an_unusable_study_is_announced_if_it_has_a_patient_and_until_it_is_repaired_or_deleted() {
+    let invalid = |age| Description { study: "no UID".into(), ..chest_ct(21, age) };
+    for (study, expected, state, repaired) in [
+        (invalid(20), vec![Some(days_ago(19))], CheckState::Unknown, None),
+        (invalid(900), vec![Some(days_ago(899))], CheckState::None, None),
+        (
+            Description { series: "no UID".into(), ..chest_ct(21, 20) },
+            vec![Some(days_ago(19))],
+            CheckState::Unknown,
+            Some(chest_ct(21, 20)),
+        ),
+        (Description { patient_id: String::new(), ..invalid(20) }, vec![], CheckState::None, None),
+    ] {
+        let scene = Scene::listing([study.clone()]);
+        scene.pass(100);
+        assert_eq!((&told(&scene.world), state_at_b(&scene.world, 21)), (&expected, state));
+        let warning = scene.harvests.skipped_warning("PACS").unwrap();
+        assert_eq!(warning.is_some_and(|it| it.as_str().contains(&study.study)), !expected.is_empty());
+        lock(&scene.pacs).images = Vec::from_iter(repaired);
+        scene.change(Change::Rescan);
+        let unusable = scene.harvests.list().unwrap()[0].counts.of(declared::State::Unusable);
+        assert!(told(&scene.world).is_empty() && (unusable == 0 || expected.is_empty()));
+    }
+}
+
+#[test]
+fn an_unreadable_match_is_announced_until_a_pass_reads_its_dates() {
+    let images = vec![chest_ct(20, 400)];
+    let scene = Scene::running(Contents { images, fault: Fault::Unreadable, ..Contents::default() });
+    for fault in [Fault::Unreadable, Fault::None] {
+        lock(&scene.pacs).fault = fault;
+        scene.pass(60);
+        assert_eq!(state_at_b(&scene.world, 21), CheckState::Unknown, "{fault:?}");
+    }
+    scene.change(Change::Rescan);
+    assert!(scene.has_listed(20) && told(&scene.world).is_empty());
+}

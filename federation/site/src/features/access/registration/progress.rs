@@ -66,24 +66,35 @@ impl Registrar {
             || is_paused
             || waiting >= ANNOUNCED_MIN
             || !backlog::listings(view)?.is_empty();
+        let is_over_quota = self.ledger.is_over_quota()?;
+        lock(&self.worker).is_over_quota = is_over_quota;
         let mut backlogs = Vec::new();
         for site in &self.config.sites {
             let is_told = is_lasting || self.completeness.has_announced_backlog(&site.id)?;
             backlogs.push(if is_told { backlog::coverage(view, site.id.as_str())? } else { Coverage::All });
         }
         // Only now, because a harvest records its gaps before it reports their dates as listed.
-        let (unlisted, mut is_left) = (backlog::all_unlisted(view)?, waiting > 0 && !is_lasting);
+        let (unlisted, mut is_left) = (backlog::all_unlisted(view)?, is_over_quota || (waiting > 0 && !is_lasting));
         for (site, mut backlog) in self.config.sites.iter().zip(backlogs) {
             if is_unsorted && backlog != Coverage::All {
                 backlog = backlog.max(Coverage::From(today));
             }
             backlog = backlog.max(self.beyond_held(&site.id)?);
             let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());
-            let gaps = own().map(|it| it.gaps).fold(Coverage::All, Coverage::max);
-            let missing = Missing { backlog, gaps, stale_since: own().filter_map(|it| it.stale_since).min() };
+            let gaps = own().map(|it| it.gaps.max(it.skipped)).fold(Coverage::All, Coverage::max);
+            let stale_since = own().filter_map(|it| it.stale_since).min();
+            let missing = Missing { backlog, gaps, stale_since, is_over_quota, silent_since: None };
             is_left |= self.completeness.publish(&site.id, missing, today, is_paused)?;
         }
         Ok(is_left)
+    }
+
+    /// The quota can run out after the last study was queued.
+    pub(super) fn wake_if_quota_changed(&self) -> Result<()> {
+        if self.ledger.is_over_quota()? != lock(&self.worker).is_over_quota {
+            self.catalogue.wake_registrar();
+        }
+        Ok(())
     }
 
     /// For how long every round has left studies waiting.

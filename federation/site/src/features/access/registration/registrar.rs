@@ -23,6 +23,7 @@ use crate::catalogue::{self, Catalogue, StudyRecord, declared, holds};
 use crate::clock::Clock;
 use crate::features::classification::Classifier;
 use crate::features::completeness::Completeness;
+use crate::features::marks::Mark;
 use crate::features::patients::{Identities, Links};
 use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys, Priority};
@@ -283,7 +284,10 @@ impl Registrar {
         self.registrations.put(&mut batch, &registration);
         self.registrations.put_manifest(&mut batch, &manifest, details.salt);
         self.registrations.put_pending(&mut batch, &registration);
-        allocator.enqueue(self.draft(&study, &manifest, &details, target, &slot)?, batch).map(drop)
+        let draft = self.draft(&study, &manifest, &details, target, &slot)?;
+        let mark = Mark::study(record::month_of(&study.description.study_date), &manifest.site);
+        mark.put(&self.store, &mut batch, &draft.public, draft.sealed.as_deref().unwrap_or_default());
+        allocator.enqueue(draft, batch).map(drop)
     }
 
     /// Whether objects, crosswalk rows, a correction or another visibility arrived while the keys were awaited.
@@ -338,7 +342,13 @@ impl Registrar {
         let sealed = StudySealed {
             version: v1::VERSION,
             for_patient: key.seal_format(Binding::tag(v1::STUDY, Part::Details, &tag), details, &mut rng),
-            for_regulators: record::statistics(study, manifest, &tag, &self.ledger.regulators()?, &mut rng)?,
+            for_regulators: record::statistics(
+                study,
+                manifest,
+                &tag,
+                &self.ledger.regulators_for(&manifest.site)?,
+                &mut rng,
+            )?,
         };
         sealed.validate()?;
         let context = CommandContext::Study { study: study.description.study.clone(), tag };
@@ -383,6 +393,7 @@ impl Registrar {
 
 impl OutcomeHandler for Registrar {
     fn before_outcomes(&self) -> Result<()> {
+        self.wake_if_quota_changed()?;
         self.restore.scan()
     }
 

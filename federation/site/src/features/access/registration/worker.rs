@@ -35,6 +35,8 @@ pub(crate) struct WorkerState {
     cursor: String,
     pub(super) backfill: BackfillState,
     pub(super) held: HeldStudies,
+    /// At the last round.
+    pub(super) is_over_quota: bool,
     stalled_by: Option<SiteError>,
     backfill_pause: Option<BackfillPause>,
     /// Monotonic.

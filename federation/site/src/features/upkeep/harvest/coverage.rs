@@ -1,5 +1,5 @@
-//! Records what a harvest has not listed, for the registrar to publish: the rest of its first pass, its gaps, and the
-//! time since its last poll.
+//! Records what a harvest has not listed, for the registrar to publish: the rest of its first pass, its gaps, what it
+//! has skipped, and the time since its last poll.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use super::job::{Progress, Scope};
 use super::{Gap, HarvestError, Harvests};
 use crate::catalogue::backlog::{self, Coverage, Listed, Unlisted};
 use crate::catalogue::declared::{self, State};
+use crate::features::liveness::SILENT_AFTER_MS;
 use crate::features::pacs::{HOUR_MS, Settings};
 use crate::lock;
 
@@ -74,8 +75,13 @@ impl Harvests {
     fn unlisted(&self, settings: &Settings, progress: &Progress) -> Result<Unlisted, HarvestError> {
         let before = backlog::unlisted(self.catalogue.view(), &settings.device)?;
         let started_ms = |scope: Scope| progress.finished[scope as usize].as_ref().map(|it| it.started_ms);
-        // A node that has just started tries the PACS first, and keeps what it has said until a poll succeeds.
+        // A node that was silent ceases to be so before it has listed what it missed.
+        let silent_ms = u64::from(settings.poll_seconds) * 1_000 + SILENT_AFTER_MS;
+        let polled = progress.finished[Scope::Recent as usize].as_ref();
+        let was_off = polled.is_some_and(|it| self.now_ms().saturating_sub(it.ended_ms) >= silent_ms);
+        // Any other node that has just started tries the PACS first, and keeps what it has said until a poll succeeds.
         let is_stopped = settings.is_paused
+            || was_off
             || lock(&self.errors).contains_key(&settings.device)
             || before.as_ref().is_some_and(|it| it.stale_since.is_some());
         let allowed_ms = u64::from(settings.poll_seconds) * 1_000 + OVERDUE_MS;
@@ -85,6 +91,12 @@ impl Harvests {
         let pass_ms = started_ms(Scope::Dated).unwrap_or(0);
         let known = before.filter(|it| it.pass_ms == pass_ms).map_or(Coverage::All, |it| it.gaps);
         let (gaps, stale_since) = (known.max(beyond_gaps(progress)), stale_ms.map(|it| Day::at(it, 0)));
-        Ok(Unlisted { site: settings.site.clone(), gaps, pass_ms, stale_since })
+        Ok(Unlisted {
+            site: settings.site.clone(),
+            gaps,
+            pass_ms,
+            stale_since,
+            skipped: self.beyond_skipped(&settings.device)?,
+        })
     }
 }

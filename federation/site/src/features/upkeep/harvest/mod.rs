@@ -13,6 +13,7 @@ mod reconcile;
 mod salvage;
 mod schedule;
 mod session;
+mod skipped;
 mod status;
 #[cfg(test)]
 mod tests;

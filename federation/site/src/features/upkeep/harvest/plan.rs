@@ -11,7 +11,7 @@ use super::window::{KEYS, PATIENT_ID, Pattern, Row, Window};
 
 /// Earlier studies are in one window. Dates outside `FIRST_YEAR..=LAST_YEAR` count as missing.
 const YEARLY_FROM: i32 = 2000;
-const FIRST_YEAR: i32 = 1900;
+pub(super) const FIRST_YEAR: i32 = 1900;
 const LAST_YEAR: i32 = 2099;
 /// No archive is taken to cap its answers at one match.
 const CAP_MIN: usize = 2;
@@ -164,10 +164,15 @@ impl Plan {
         self.alphabets[key].found.extend(is_found.then_some(character));
     }
 
+    /// Whether an answer is known not to be capped. Any other is asked for again in parts.
+    pub(super) fn is_complete(&self, rows: &[Row], end: End) -> bool {
+        end == End::Success && rows.len() < self.largest.max(CAP_MIN)
+    }
+
     fn record_query(&mut self, window: &Window, rows: &[Row], end: End) {
         self.refusals = if end == End::Refused && rows.is_empty() { self.refusals + 1 } else { 0 };
         let has_keys = window.keys != Window::default().keys;
-        if end == End::Success && rows.len() < self.largest.max(CAP_MIN) {
+        if self.is_complete(rows, end) {
             let is_dated = window.dates.is_some() && !has_keys;
             self.dated += rows.iter().filter(|row| is_dated && window.has_date(row)).count();
             return;

@@ -53,6 +53,8 @@ pub struct Session {
     /// All series of some studies, by the study's UID.
     prefetched: BTreeMap<String, Vec<Match>>,
     may_match_lists: bool,
+    /// The UID of the last study whose series were asked for, if that succeeded without a match.
+    pub without_series: String,
     pub queries: u64,
     /// Matches that could not be read, or had no Study Instance UID.
     pub unreadable: u64,
@@ -72,6 +74,7 @@ impl Harvests {
             marks: BTreeMap::new(),
             prefetched: BTreeMap::new(),
             may_match_lists: true,
+            without_series: String::new(),
             queries: 0,
             unreadable: 0,
         })
@@ -166,6 +169,8 @@ impl Session {
     /// Adds a study's series to its listing, ordered by UID. Returns `false` if the PACS lists none.
     pub async fn add_series(&mut self, listing: &mut Listing) -> Result<bool, HarvestError> {
         let (matches, end) = self.find(Query::Series(&listing.description.study), SERIES_MAX).await?;
+        let has_none = matches.is_empty() && end == End::Success;
+        self.without_series = if has_none { listing.description.study.clone() } else { String::new() };
         Ok(self.set_series(listing, matches.into_iter().flatten().collect()) && end != End::Refused)
     }
 

@@ -135,6 +135,7 @@ impl Harvests {
                         if pass.scope != Scope::Recent {
                             swept.clear();
                         }
+                        self.forget_skipped(device, pass).await?;
                         progress.finish(self.now_ms());
                     }
                     lock(&self.errors).remove(device);
@@ -154,6 +155,12 @@ impl Harvests {
                     lock(&self.errors).remove(device);
                     let step = answer.left.split_off(answer.left.len().saturating_sub(STEP_STUDIES));
                     self.take_step(&mut pacs, settings, step, pass.scope, has_polled).await?;
+                    // A narrower query may miss it, so an answer for a single day counts even if it is capped.
+                    let is_narrowest = pass.plan.is_complete(&answer.rows, answer.end)
+                        || window.dates.is_none_or(|(first, last)| first == last);
+                    if is_narrowest && answer.rows.iter().any(|it| it.study.is_empty()) {
+                        self.skip_unreadable(device, &window)?;
+                    }
                     match answer.left.is_empty() {
                         true => pass.plan.record(&answer.rows, answer.end),
                         false => *unfinished = Some(answer),
@@ -265,7 +272,7 @@ impl Harvests {
                 && pacs.add_prefetched_series(&mut listing).await?
                 && (listing.objects_stated() as usize) < STUDY_OBJECTS_MAX;
             if !is_usable {
-                return Ok(catalogue.skip_listed(device, &listing, State::Unusable)?);
+                return Ok(self.skip_unusable(pacs, &listing)?);
             }
             if pacs.has_sharing_mark(&listing).await? {
                 return Ok(catalogue.skip_listed(device, &listing, State::Outside)?);
@@ -284,6 +291,7 @@ impl Harvests {
                 if !is_new {
                     catalogue.add_to_backlog(&listing.description.study, self.now_ms())?;
                 }
+                self.set_skipped(device, &listing, false)?;
                 self.note(&listing).and_then(|()| self.schedule_listed(&listing.description, Scope::Recent))
             }
             _ => Ok(()),

@@ -3,10 +3,15 @@
 use super::{Probe, Sample, Scene};
 use crate::features::registration::EraseStudy;
 use crate::store::journal::UNAPPLIED;
+use crate::tests::backlog::{pass_with, upgrade_all_but_c};
 use crate::tests::harness::{A, STUDY, ok};
 
 pub(super) fn samples() -> Vec<Sample> {
-    vec![Sample::new("upkeep: the journal", journal), Sample::new("upkeep: the profile", profile)]
+    vec![
+        Sample::new("upkeep: the journal", journal),
+        Sample::new("upkeep: the profile", profile),
+        Sample::new("upkeep: liveness", liveness),
+    ]
 }
 
 fn journal(scene: &mut Scene) -> Vec<Probe> {
@@ -26,5 +31,11 @@ fn profile(scene: &mut Scene) -> Vec<Probe> {
     scene[A].restrictions().open(files, false).unwrap();
     ok(scene[A].restrictions().record_profile());
     scene.commit();
+    Vec::new()
+}
+
+fn liveness(scene: &mut Scene) -> Vec<Probe> {
+    upgrade_all_but_c(&scene.0);
+    pass_with(&scene.0, &[A], 10);
     Vec::new()
 }

@@ -1,0 +1,174 @@
+//! Finds the nodes that are switched off or cut off, and keeps this node from being taken for one.
+//!
+//! An idle node writes a no-op as a sign of life. Every node compares the others' stream positions with those of its last
+//! round, and stores when they moved, because a light replica prunes the entries. All times are the ledger's.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use serde::{Deserialize, Serialize};
+use tessera_consensus::kernel::{self, KIND_NOTHING, gates};
+use tessera_consensus::wire::v1::{Leaf, Role};
+use tessera_consensus::{Incarnation, Lane, LedgerIndex, NodeId, Sequence, Stream, UnixMillis};
+use tessera_federation::wire::v4;
+use tessera_storage::engine::Batch;
+
+use crate::ledger::Ledger;
+use crate::ports::Runtime;
+use crate::store::{Store, tables};
+use crate::submission::{CommandContext, Commands};
+use crate::{Result, lock};
+
+/// A node that writes signs of life is silent once its last entry is this old.
+pub const SILENT_AFTER_MS: u64 = 3 * 3_600_000;
+/// No replica prunes a no-op, so they are rare.
+const SIGN_AFTER_MS: u64 = 2 * 3_600_000;
+const SIGN_OF_LIFE: &[u8] = b"tessera/alive/1\0";
+const ROUND_EVERY_MS: u64 = 300_000;
+/// A longer time between two rounds may be an outage of the core. The nodes then get as long to write again.
+const GRACE_MS: u64 = 900_000;
+
+tables! {
+    /// Node: when it last wrote to the ledger, and whether it is silent.
+    LAST_HEARD: Table<NodeId, Heard> {
+        number: 505, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
+        restore: Backup, correction: Impersonal, deletion: When("the node is suspended or removed"),
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+struct Heard {
+    node: NodeId,
+    /// With the next sequence number of each lane.
+    position: (Incarnation, [Sequence; 2]),
+    at: UnixMillis,
+    silent_since: Option<UnixMillis>,
+}
+
+/// The times of the first and the last of a run of rounds without an interruption.
+#[derive(Clone, Copy)]
+struct Rounds {
+    first: UnixMillis,
+    last: UnixMillis,
+}
+
+pub(crate) struct Liveness {
+    commands: Arc<Commands>,
+    ledger: Arc<Ledger>,
+    store: Arc<Store>,
+    runtime: Arc<dyn Runtime>,
+    rounds: Mutex<Option<Rounds>>,
+    /// Caches [`Self::silent`].
+    silent: Mutex<Option<Vec<(NodeId, UnixMillis)>>>,
+}
+
+impl Liveness {
+    pub fn new(commands: Arc<Commands>, ledger: Arc<Ledger>, store: Arc<Store>, runtime: Arc<dyn Runtime>) -> Self {
+        Self { commands, ledger, store, runtime, rounds: Mutex::default(), silent: Mutex::default() }
+    }
+
+    /// The silent nodes and when each was last heard, the earliest first.
+    pub fn silent(&self) -> Result<Vec<(NodeId, UnixMillis)>> {
+        let mut cached = lock(&self.silent);
+        if let Some(silent) = &*cached {
+            return Ok(silent.clone());
+        }
+        let all = LAST_HEARD.all(&self.store)?;
+        let mut silent = Vec::from_iter(all.iter().filter_map(|it| Some((it.node, it.silent_since?))));
+        silent.sort_by_key(|(node, since)| (*since, *node));
+        Ok(cached.insert(silent).clone())
+    }
+
+    pub async fn run(self: Arc<Self>) -> Result<()> {
+        self.ledger.caught_up().await;
+        loop {
+            let (rounds, this) = (self.ledger.wait_for(|| self.next_round()).await, self.clone());
+            if let Err(error) = self.runtime.offload(move || this.round(rounds)).await {
+                tracing::warn!(%error, "failed to check for silent nodes; will retry");
+            }
+        }
+    }
+
+    /// `None` until a round is due.
+    fn next_round(&self) -> Option<Rounds> {
+        let (now, mut rounds) = (self.ledger.certified_at()?, lock(&self.rounds));
+        rounds.take_if(|it| now.0.abs_diff(it.last.0) > GRACE_MS);
+        let rounds = rounds.get_or_insert(Rounds { first: now, last: now });
+        (now.since(rounds.last) >= ROUND_EVERY_MS).then(|| {
+            rounds.last = now;
+            *rounds
+        })
+    }
+
+    fn round(&self, Rounds { first, last: now }: Rounds) -> Result<()> {
+        let mut stored = BTreeMap::from_iter(LAST_HEARD.all(&self.store)?.into_iter().map(|it| (it.node, it)));
+        let mut batch = Batch::new();
+        for node in self.watched_nodes()? {
+            let before = stored.remove(&node);
+            let mut heard = self.last_heard(node, before, now)?;
+            if now.since(heard.at) < SILENT_AFTER_MS {
+                // A node that has just returned gets one more round to send its outbox, or to state what it lacks.
+                heard.silent_since.take_if(|since| before.is_some_and(|it| it.at != *since || it.at == heard.at));
+            } else if now.since(first) >= GRACE_MS {
+                heard.silent_since = Some(heard.at);
+            }
+            if before != Some(heard) {
+                LAST_HEARD.put(&self.store, &mut batch, &node, &heard);
+            }
+            if node == self.ledger.node() && now.since(heard.at) >= SIGN_AFTER_MS {
+                self.queue_sign_of_life()?;
+            }
+        }
+        stored.keys().for_each(|node| LAST_HEARD.delete(&self.store, &mut batch, node));
+        if !batch.is_empty() {
+            self.store.submit(batch)?;
+            *lock(&self.silent) = None;
+        }
+        Ok(())
+    }
+
+    /// The nodes that write signs of life. Earlier releases write none, and nor does a node on its own.
+    fn watched_nodes(&self) -> Result<Vec<NodeId>> {
+        let (mut active, mut watched) = (kernel::nodes(self.ledger.state())?, Vec::new());
+        active.retain(kernel::NodeRecord::is_active);
+        for record in active.iter().filter(|it| active.len() > 1 && it.role != Role::Observer) {
+            let node = record.join.node_id();
+            watched.extend((gates::known_by(self.ledger.state(), &node)? >= v4::PROTOCOL).then_some(node));
+        }
+        Ok(watched)
+    }
+
+    fn last_heard(&self, node: NodeId, before: Option<Heard>, now: UnixMillis) -> Result<Heard> {
+        let (state, replica) = (self.ledger.state(), self.ledger.replica());
+        let incarnation = kernel::incarnation(state, &node)?.unwrap_or_default();
+        let streams = Lane::ALL.map(|lane| Stream { node, incarnation, lane });
+        let next = [kernel::next_sequence(state, &streams[0])?, kernel::next_sequence(state, &streams[1])?];
+        let (position, mut at) = ((incarnation, next), UnixMillis(0));
+        if let Some(unchanged) = before.filter(|it| it.position == position) {
+            return Ok(unchanged);
+        }
+        for (stream, next) in streams.iter().zip(next).filter(|(_, next)| next.0 > 0) {
+            // A pruned entry is no newer than the first one that is kept.
+            let placed = replica.placed(stream, Sequence(next.0 - 1))?;
+            let index = placed.map_or(LedgerIndex(replica.kept().entries.0), |it| it.index);
+            let leaf = replica.kept_entry(index)?.map(|it| Leaf::from_bytes(&it.leaf)).transpose()?;
+            at = at.max(leaf.map_or(now, |it| it.time));
+        }
+        Ok(Heard { node, position, at, silent_since: before.and_then(|it| it.silent_since) })
+    }
+
+    /// Any urgent command that waits will serve as one.
+    fn queue_sign_of_life(&self) -> Result<()> {
+        if self.commands.outbox().oldest(Lane::Urgent).is_none() {
+            let draft = CommandContext::None.draft(Lane::Urgent, KIND_NOTHING, SIGN_OF_LIFE.to_vec(), None);
+            self.commands.enqueue(vec![draft], Batch::new())?;
+        }
+        Ok(())
+    }
+
+    /// What the worker does at a certificate.
+    #[cfg(test)]
+    pub fn run_once(&self) -> Result<()> {
+        self.next_round().map_or(Ok(()), |it| self.round(it))
+    }
+}
