@@ -74,7 +74,7 @@ pub struct StatusDone {
     pub queues: Vec<crate::delivery::DeliveryQueue>,
     /// Entries of the ledger by kind.
     pub entries: Vec<(String, u64)>,
-    /// On an observer: what the sites hold, by month, newest first.
+    /// On an observer: what the sites hold, by month, newest first. At most 2,400 rows; the statistics have all.
     pub volumes: Vec<VolumeShown>,
     /// What needs a person's attention.
     pub warnings: Vec<String>,

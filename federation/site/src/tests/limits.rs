@@ -190,4 +190,35 @@ fn a_regulator_lists_the_volumes_of_every_site_and_month() {
     ok(world[REGULATOR].base.store.sync());
     world.restart(REGULATOR);
     assert_eq!(world[REGULATOR].statistics.volumes(&world[REGULATOR].caller()).len(), 2_790);
+    assert_eq!(
+        world[REGULATOR].statistics.newest_volumes(),
+        world[REGULATOR].statistics.try_volumes().unwrap()[..2_400]
+    );
+}
+
+#[test]
+fn a_regulator_adds_to_saved_volumes_and_counts_none_twice() {
+    let mut world = World::with_study();
+    let studies = |world: &World| {
+        let statistics = &world[REGULATOR].statistics;
+        statistics.count_certified().unwrap();
+        assert_eq!(statistics.newest_volumes(), statistics.try_volumes().unwrap());
+        Vec::from_iter(statistics.newest_volumes().iter().map(|it| it.volume.studies))
+    };
+    assert_eq!(studies(&world), [1]);
+    // An erasure makes the regulator save, and its study stays counted.
+    ok(world[A]
+        .registration
+        .erasure
+        .erase(&world[A].caller(), EraseStudy { study: STUDY.into(), reason: "asked".into() }));
+    world.commit_times(2);
+    assert_eq!(studies(&world), [1]);
+    assert!(REGULATOR_VOLUMES.get(&world[REGULATOR].base.store, &()).unwrap().unwrap().volumes.is_empty());
+    world[A].store_quiet(super::harness::image("1.2.99", 1));
+    world.register(A);
+    assert_eq!(studies(&world), [2]);
+    ok(world[REGULATOR].base.store.sync());
+    world.restart(REGULATOR);
+    world.commit();
+    assert_eq!(studies(&world), [2]);
 }

@@ -10,11 +10,11 @@ use super::Context;
 
 impl StatisticsApi for Context {
     fn statistics(&self) -> Result<Statistics> {
-        let (status, activity) = (self.node.status()?, self.site().activity.totals());
+        let (status, activity) = (self.node.status()?, self.site().activity.try_totals()?);
         Ok(Statistics {
             as_of: status.certified_at,
             sites: self.sites()?,
-            volumes: status.volumes,
+            volumes: self.node.operations.volumes_shown(self.site().statistics.try_volumes()?),
             totals: status.entries.into_iter().collect(),
             disclosures: activity.disclosures.into_iter().map(disclosure_count).collect(),
             break_glass: activity.break_glass.into_iter().map(break_glass_count).collect(),

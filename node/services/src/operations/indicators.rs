@@ -119,7 +119,7 @@ impl IndicatorApi for Operations {
 
     fn recognition_statistics(&self) -> Result<RecognitionStatistics> {
         let (scope, indicators) = match self.site.base.ledger.is_observer() {
-            true => (StatisticsScope::Federation, self.site.statistics.indicators()),
+            true => (StatisticsScope::Federation, self.answer(self.site.statistics.try_indicators())?),
             false => (StatisticsScope::Hospital, self.answer(self.site.quality.counts.indicators(&self.caller()))?),
         };
         let recognition = indicators.prompts.into_iter().map(|(group, it)| counts_shown(group, it));
@@ -144,10 +144,9 @@ impl IndicatorApi for Operations {
         });
         let (base, caller) = (&self.site.base, self.caller());
         let hospitals = base.ledger.hospitals()?;
-        let covered = hospitals
-            .iter()
-            .map(|it| &it.id)
-            .filter(|id| base.ledger.is_observer() || (base.config.is_own(id) && caller.may_see(id.as_str())));
+        let covered = hospitals.iter().map(|it| &it.id).filter(|id| {
+            base.ledger.oversees(id).unwrap_or_default() || (base.config.is_own(id) && caller.may_see(id.as_str()))
+        });
         Ok(RecognitionStatistics {
             scope,
             recognition: recognition.collect(),

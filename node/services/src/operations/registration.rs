@@ -27,7 +27,12 @@ impl RegistrationApi for Operations {
 }
 
 impl Operations {
+    /// Those of the newest months.
     pub fn volumes(&self) -> Vec<VolumeShown> {
+        self.volumes_shown(self.site.statistics.newest_volumes())
+    }
+
+    pub(crate) fn volumes_shown(&self, volumes: Vec<MonthlyVolume>) -> Vec<VolumeShown> {
         let shown = |MonthlyVolume { month, site, volume }| VolumeShown {
             month: format!("{:04}-{:02}", month / 100, month % 100),
             site: site.to_string(),
@@ -36,6 +41,6 @@ impl Operations {
             objects: volume.objects,
             bytes: volume.bytes,
         };
-        self.site.statistics.volumes(&self.caller()).into_iter().map(shown).collect()
+        volumes.into_iter().map(shown).collect()
     }
 }

@@ -11,14 +11,15 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::replica::LedgerEntry;
 use tessera_consensus::wire::v1::{CommandBody, Leaf};
 use tessera_consensus::{LedgerIndex, LedgerSize, SiteId, UnixMillis};
-use tessera_federation::blind::envelope::Envelope;
-use tessera_federation::blind::{Binding, Part, SealingKey, open_sealed};
+use tessera_federation::blind::SealingKey;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, AmendmentPublic, StudyPublic, StudySealed, StudyStatistics, Tag};
+use tessera_federation::wire::v1::{self, AmendmentPublic, StudyPublic, StudyStatistics, Tag};
 use tessera_storage::engine::Batch;
 
-use crate::features::indicators::{Change, FederationCounts, Indicators, SiteMonth, SiteMonths};
+use crate::features::indicators::{
+    Edits, FederationCounts, Grouped, Indicators, SiteMonth, SiteMonths, open_study_statistics, or_logged,
+};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -30,6 +31,8 @@ const SCAN_BYTES: usize = 1024 * 1024;
 const BODY_WAIT_MS: u64 = DAY_MS;
 /// The totals are saved after this many entries; the rest is counted again after a restart.
 const SAVE_INTERVAL_ENTRIES: u64 = 10_000;
+/// The volumes that stay in memory, for the status.
+const NEWEST_VOLUMES_MAX: usize = 2_400;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Volume {
@@ -50,12 +53,19 @@ pub struct MonthlyVolume {
 pub(crate) struct Totals {
     counted: LedgerSize,
     saved: LedgerSize,
+    /// As releases up to 0.3 kept them. The first save empties it.
     pub volumes: BTreeMap<(u32, SiteId), Volume>,
     unreadable: u64,
 }
 
 tables! {
-    /// A regulator's totals of studies, and how far the ledger was counted.
+    /// Month and site: a regulator's totals of studies.
+    MONTHLY_VOLUMES: Table<SiteMonth, (SiteMonth, Option<Volume>)> {
+        number: 506, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
+        correction: Impersonal, deletion: When("it counts nothing"),
+    }
+    /// How far a regulator has counted the ledger. Releases up to 0.3 kept the totals of studies here too.
     pub(crate) REGULATOR_VOLUMES: Table<(), Totals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"volumes"), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
@@ -75,16 +85,55 @@ tables! {
     }
 }
 
-impl Totals {
+impl Grouped for Option<Volume> {
+    fn groups(&self) -> usize {
+        self.iter().len()
+    }
+}
+
+/// The volumes of the newest months.
+#[derive(Default)]
+struct Newest {
+    rows: BTreeMap<SiteMonth, Volume>,
+    /// Every later one is in `rows`.
+    dropped: Option<SiteMonth>,
+}
+
+impl Newest {
+    fn set(&mut self, key: &SiteMonth, volume: Option<Volume>) {
+        match volume.filter(|_| Some(key) > self.dropped.as_ref()) {
+            Some(volume) => self.rows.insert(key.clone(), volume),
+            None => self.rows.remove(key),
+        };
+        if self.rows.len() > NEWEST_VOLUMES_MAX {
+            self.dropped = self.rows.pop_first().map(|(key, _)| key);
+        }
+    }
+}
+
+fn newest_first(rows: BTreeMap<SiteMonth, Volume>) -> Vec<MonthlyVolume> {
+    rows.into_iter().rev().map(|((month, site), volume)| MonthlyVolume { month, site, volume }).collect()
+}
+
+/// What a page of entries changes. It is applied at its end, so that an error halfway counts nothing twice.
+struct PageTotals {
+    counted: LedgerSize,
+    unreadable: u64,
+    volumes: Edits<Option<Volume>>,
+}
+
+impl PageTotals {
     fn add(&mut self, statistics: Option<StudyStatistics>) {
         let Some(statistics) = statistics else {
             self.unreadable += 1;
             return;
         };
-        let volume = self.volumes.entry((statistics.month, statistics.site)).or_default();
-        volume.studies = volume.studies.saturating_add(1);
-        volume.objects = volume.objects.saturating_add(statistics.objects.into());
-        volume.bytes = volume.bytes.saturating_add(statistics.bytes);
+        self.volumes.push((statistics.month, statistics.site), move |it| {
+            let volume = it.get_or_insert_default();
+            volume.studies = volume.studies.saturating_add(1);
+            volume.objects = volume.objects.saturating_add(statistics.objects.into());
+            volume.bytes = volume.bytes.saturating_add(statistics.bytes);
+        });
     }
 
     fn subtract(&mut self, statistics: Option<StudyStatistics>) {
@@ -92,14 +141,15 @@ impl Totals {
             self.unreadable = self.unreadable.saturating_sub(1);
             return;
         };
-        let key = (statistics.month, statistics.site);
-        let Some(volume) = self.volumes.get_mut(&key) else { return };
-        volume.studies = volume.studies.saturating_sub(1);
-        volume.objects = volume.objects.saturating_sub(statistics.objects.into());
-        volume.bytes = volume.bytes.saturating_sub(statistics.bytes);
-        if volume.studies == 0 {
-            self.volumes.remove(&key);
-        }
+        self.volumes.push((statistics.month, statistics.site), move |it| {
+            let Some(volume) = it else { return };
+            volume.studies = volume.studies.saturating_sub(1);
+            volume.objects = volume.objects.saturating_sub(statistics.objects.into());
+            volume.bytes = volume.bytes.saturating_sub(statistics.bytes);
+            if volume.studies == 0 {
+                *it = None;
+            }
+        });
     }
 }
 
@@ -112,6 +162,8 @@ pub struct Statistics {
     counts: FederationCounts,
     /// Counted and saved with the totals.
     indicators: Mutex<SiteMonths<Indicators>>,
+    volumes: Mutex<SiteMonths<Option<Volume>>>,
+    newest: Mutex<Newest>,
 }
 
 impl Statistics {
@@ -121,19 +173,48 @@ impl Statistics {
         sealing: Arc<SealingKey>,
         runtime: Arc<dyn Runtime>,
     ) -> Result<Self> {
-        let totals = Mutex::new(REGULATOR_VOLUMES.get(&store, &())?.unwrap_or_default());
-        let mut indicators = SiteMonths::open(&MONTHLY_INDICATORS, &store)?;
-        indicators.migrate(REGULATOR_INDICATORS.get(&store, &())?.unwrap_or_default());
+        let mut totals = REGULATOR_VOLUMES.get(&store, &())?.unwrap_or_default();
+        let (mut volumes, mut earlier) =
+            (SiteMonths::open(&MONTHLY_VOLUMES, &store)?, Edits::<Option<Volume>>::default());
+        for (key, volume) in std::mem::take(&mut totals.volumes) {
+            earlier.push(key, move |it| *it = Some(volume));
+        }
+        volumes.prepare(&store, earlier)?.force(|_, _| {});
+        let mut newest = Newest::default();
+        volumes.parts(&store).try_for_each(|part| part.map(|(key, volume)| newest.set(&key, volume)))?;
+        let (mut indicators, mut earlier) =
+            (SiteMonths::open(&MONTHLY_INDICATORS, &store)?, Edits::<Indicators>::default());
+        earlier.migrate(REGULATOR_INDICATORS.get(&store, &())?.unwrap_or_default());
+        indicators.prepare(&store, earlier)?.force(|_, _| {});
+        let (totals, volumes, newest) = (Mutex::new(totals), Mutex::new(volumes), Mutex::new(newest));
         let counts = FederationCounts { ledger: ledger.clone(), sealing: sealing.clone() };
-        Ok(Self { store, ledger, sealing, runtime, totals, counts, indicators: Mutex::new(indicators) })
+        Ok(Self {
+            store,
+            ledger,
+            sealing,
+            runtime,
+            totals,
+            counts,
+            indicators: Mutex::new(indicators),
+            volumes,
+            newest,
+        })
     }
 
-    /// All hospitals' recognition and quality figures. Empty on every node but an observer.
+    /// Like [`Self::try_indicators`], but empty if the disk fails.
     pub fn indicators(&self) -> Indicators {
-        let months = lock(&self.indicators);
-        let prompts = months.parts().flat_map(|it| it.prompts.clone()).collect();
-        let quality = months.parts().flat_map(|it| it.quality.clone()).collect();
-        Indicators { prompts, quality }
+        or_logged(self.try_indicators())
+    }
+
+    /// Reads all hospitals' recognition and quality figures from disk. Empty on every node but an observer.
+    pub fn try_indicators(&self) -> Result<Indicators> {
+        let (months, mut all) = (lock(&self.indicators), Indicators::default());
+        for part in months.parts(&self.store) {
+            let (_, part) = part?;
+            all.prompts.extend(part.prompts);
+            all.quality.extend(part.quality);
+        }
+        Ok(all)
     }
 
     /// The sites with so many groups that their further figures are not counted.
@@ -143,15 +224,24 @@ impl Statistics {
 
     /// How many active regulators there are beyond those to which a record can seal its statistics.
     pub fn unserved_regulators(&self) -> Result<usize> {
-        Ok(self.ledger.regulators()?.len().saturating_sub(v1::REGULATORS_MAX))
+        self.ledger.unserved_regulators()
     }
 
-    /// The newest months first. Empty on every node but an observer.
+    /// Like [`Self::try_volumes`], but empty if the disk fails.
     pub fn volumes(&self, _caller: &Caller) -> Vec<MonthlyVolume> {
-        let totals = lock(&self.totals);
-        let rows = totals.volumes.iter().rev();
-        rows.map(|((month, site), volume)| MonthlyVolume { month: *month, site: site.clone(), volume: *volume })
-            .collect()
+        or_logged(self.try_volumes())
+    }
+
+    /// Reads every month from disk, the newest first. Empty on every node but an observer.
+    pub fn try_volumes(&self) -> Result<Vec<MonthlyVolume>> {
+        let months = lock(&self.volumes);
+        let rows = months.parts(&self.store).map(|part| part.map(|(key, volume)| (key, volume.unwrap_or_default())));
+        rows.collect::<Result<_>>().map(newest_first)
+    }
+
+    /// The first rows of those, without reading the disk.
+    pub fn newest_volumes(&self) -> Vec<MonthlyVolume> {
+        newest_first(lock(&self.newest).rows.clone())
     }
 
     /// How many records' statistics could not be read.
@@ -187,9 +277,9 @@ impl Statistics {
         if entries.is_empty() {
             return Err(SiteError::inconsistent("the ledger has fewer entries than its recorded size"));
         }
-        // Counted on a copy, so that an error halfway counts nothing twice.
-        let (mut totals, mut has_erasure, mut awaits_body) = (current.clone(), false, false);
-        let mut changes: Vec<Change> = Vec::new();
+        let mut totals =
+            PageTotals { counted: current.counted, unreadable: current.unreadable, volumes: Edits::default() };
+        let (mut changes, mut has_erasure, mut awaits_body) = (Edits::<Indicators>::default(), false, false);
         for entry in &entries {
             let (index, leaf) = (LedgerIndex(totals.counted.0), Leaf::from_bytes(&entry.leaf)?);
             if !self.is_erased(index, &leaf, entry)? {
@@ -200,19 +290,23 @@ impl Statistics {
                 has_erasure |= leaf.command.body.kind == v1::ERASURE;
                 self.count_entry(&mut totals, index, &leaf.command.body, entry.sealed.as_deref())?;
             }
-            changes.extend(self.counts.changes(index, &leaf.command.body, entry.sealed.as_deref())?);
+            for change in self.counts.changes(index, &leaf.command.body, entry.sealed.as_deref())? {
+                changes.add(change);
+            }
             totals.counted.0 += 1;
         }
-        let mut indicators = lock(&self.indicators);
-        changes.into_iter().for_each(|change| indicators.apply(change));
-        *current = totals;
+        let (store, mut indicators, mut volumes) = (&*self.store, lock(&self.indicators), lock(&self.volumes));
+        let changes = indicators.prepare(store, changes)?;
+        volumes.prepare(store, totals.volumes)?.force(|key, volume| lock(&self.newest).set(key, *volume));
+        changes.count();
+        (current.counted, current.unreadable) = (totals.counted, totals.unreadable);
         // An erased record cannot be counted again after a restart.
         if has_erasure || current.counted.0 - current.saved.0 >= SAVE_INTERVAL_ENTRIES {
             let mut batch = Batch::new();
             current.saved = current.counted;
             REGULATOR_VOLUMES.put(&self.store, &mut batch, &(), &current);
             REGULATOR_INDICATORS.put(&self.store, &mut batch, &(), &Indicators::default());
-            indicators.save(&self.store, batch)?;
+            indicators.save(store, batch, |batch| volumes.save(store, batch, |batch| store.submit(batch).map(drop)))?;
         }
         Ok(!awaits_body)
     }
@@ -224,7 +318,7 @@ impl Statistics {
 
     fn count_entry(
         &self,
-        totals: &mut Totals,
+        totals: &mut PageTotals,
         index: LedgerIndex,
         body: &CommandBody,
         sealed: Option<&[u8]>,
@@ -235,7 +329,10 @@ impl Statistics {
             && let Ok(public) = StudyPublic::from_bytes(&body.public)
             && was_applied(&public.tag)?
         {
-            totals.add(self.open_statistics(body, &public.tag, sealed)?);
+            let statistics = self.open_statistics(body, &public.tag, sealed)?;
+            if statistics.is_some() || self.expects_statistics(body)? {
+                totals.add(statistics);
+            }
             return public.supersedes.map_or(Ok(()), |superseded| self.subtract(totals, &superseded));
         }
         if body.kind == v1::AMENDMENT
@@ -248,29 +345,33 @@ impl Statistics {
         Ok(())
     }
 
+    /// A record does not show its site, so it is meant for this regulator for certain only if all its node's sites are.
+    fn expects_statistics(&self, body: &CommandBody) -> Result<bool> {
+        let (scope, directory) = (self.ledger.regulator_scope(&self.ledger.node())?, self.ledger.directory()?);
+        Ok(self.ledger.sites_of(&body.stream.node)?.iter().all(|it| scope.covers(&directory, &it.id)))
+    }
+
     fn entry_with(&self, tag: &Tag) -> Result<Option<LedgerIndex>> {
         Ok(machine::tag(self.ledger.state(), tag)?.map(|record| record.index))
     }
 
     /// Subtracts what the record under `tag` added.
-    fn subtract(&self, totals: &mut Totals, tag: &Tag) -> Result<()> {
+    fn subtract(&self, totals: &mut PageTotals, tag: &Tag) -> Result<()> {
         let Some(index) = self.entry_with(tag)? else { return Ok(()) };
         let Some(entry) = self.ledger.replica().entry(index)? else { return Ok(()) };
         let leaf = Leaf::from_bytes(&entry.leaf)?;
         if !self.is_erased(index, &leaf, &entry)? {
-            totals.subtract(self.open_statistics(&leaf.command.body, tag, entry.sealed.as_deref())?);
+            let statistics = self.open_statistics(&leaf.command.body, tag, entry.sealed.as_deref())?;
+            if statistics.is_some() || self.expects_statistics(&leaf.command.body)? {
+                totals.subtract(statistics);
+            }
         }
         Ok(())
     }
 
     /// The statistics that a record seals to this node; `None` if they are missing or cannot be trusted.
     fn open_statistics(&self, body: &CommandBody, tag: &Tag, sealed: Option<&[u8]>) -> Result<Option<StudyStatistics>> {
-        let own = self.sealing.public();
-        let Some(sealed) = sealed.and_then(|sealed| StudySealed::from_bytes(sealed).ok()) else { return Ok(None) };
-        let Some(sealed) = sealed.for_regulators.iter().find(|sealed| sealed.recipient == own) else { return Ok(None) };
-        let binding = Binding::tag(v1::STUDY, Part::Statistics, tag).bytes();
-        let opened = open_sealed(&self.sealing, Envelope::Statistics, &binding, sealed).ok();
-        let statistics = opened.and_then(|opened| StudyStatistics::from_bytes(&opened).ok());
+        let statistics = sealed.and_then(|sealed| open_study_statistics(&self.sealing, tag, sealed));
         let sites = self.ledger.sites_of(&body.stream.node)?;
         Ok(statistics.filter(|statistics| sites.iter().any(|declared| declared.id == statistics.site)))
     }

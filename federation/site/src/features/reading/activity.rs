@@ -16,7 +16,7 @@ use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseS
 use tessera_storage::engine::Batch;
 
 use crate::features::consultation::{Figures, Findings, Group, Series, Tally, count_step, open_tally};
-use crate::features::indicators::{Grouped, SiteMonth, SiteMonths};
+use crate::features::indicators::{Edits, Grouped, SiteMonth, SiteMonths, or_logged};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -124,21 +124,23 @@ struct Counter {
 impl Counter {
     /// Also takes over the counts of an earlier release.
     fn open(store: &Store) -> Result<Self> {
-        let mut months = SiteMonths::open(&MONTHLY_ACTIVITY, store)?;
+        let (mut months, mut edits) = (SiteMonths::open(&MONTHLY_ACTIVITY, store)?, Edits::<Part>::default());
         let earlier = ACTIVITY_TOTALS.get(store, &())?.unwrap_or_default();
         for (group, count) in earlier.disclosures {
-            months.load((group.flow.month, group.flow.holder.clone()), |it| _ = it.disclosures.insert(group, count));
+            edits
+                .push((group.flow.month, group.flow.holder.clone()), move |it| _ = it.disclosures.insert(group, count));
         }
         for (flow, counts) in earlier.break_glass {
-            months.load((flow.month, flow.requester.clone()), |it| _ = it.break_glass.insert(flow, counts));
+            edits.push((flow.month, flow.requester.clone()), move |it| _ = it.break_glass.insert(flow, counts));
         }
         for (group, counts) in earlier.consultations {
-            months.load((group.month, group.requester.clone()), |it| _ = it.consultations.insert(group, counts));
+            edits.push((group.month, group.requester.clone()), move |it| _ = it.consultations.insert(group, counts));
         }
         for ((series, node), findings) in RECEIVED_TALLIES.get(store, &())?.unwrap_or_default() {
             let key = (series.0.month, series.0.requester.clone());
-            months.load(key, |it| _ = it.tallies.insert((series, node), findings));
+            edits.push(key, move |it| _ = it.tallies.insert((series, node), findings));
         }
+        months.prepare(store, edits)?.force(|_, _| {});
         Ok(Self { counted: earlier.counted, months })
     }
 
@@ -146,35 +148,34 @@ impl Counter {
         let mut batch = Batch::new();
         RECEIVED_TALLIES.put(store, &mut batch, &(), &BTreeMap::new());
         ACTIVITY_TOTALS.put(store, &mut batch, &(), &ActivityTotals { counted: self.counted, ..Default::default() });
-        self.months.save(store, batch)
+        self.months.save(store, batch, |batch| store.submit(batch).map(drop))
     }
 
-    fn add(&mut self, counted: Counted) {
-        let months = &mut self.months;
+    fn add(edits: &mut Edits<Part>, counted: Counted) {
         match counted {
-            Counted::Disclosure(group) => months.count((group.flow.month, group.flow.holder.clone()), |it| {
+            Counted::Disclosure(group) => edits.push((group.flow.month, group.flow.holder.clone()), move |it| {
                 *it.disclosures.entry(group).or_default() += 1;
             }),
-            Counted::Basis(group) => months.count((group.flow.month, group.flow.holder.clone()), |it| {
+            Counted::Basis(group) => edits.push((group.flow.month, group.flow.holder.clone()), move |it| {
                 let unrecorded = DisclosureGroup { basis: None, ..group.clone() };
                 let Some(count) = it.disclosures.remove(&unrecorded) else { return };
                 it.disclosures.extend((count > 1).then(|| (unrecorded, count - 1)));
                 *it.disclosures.entry(group).or_default() += 1;
             }),
-            Counted::Case(flow) => months.count((flow.month, flow.requester.clone()), |it| {
+            Counted::Case(flow) => edits.push((flow.month, flow.requester.clone()), move |it| {
                 it.break_glass.entry(flow).or_default().cases += 1;
             }),
-            Counted::Review(flow, is_justified) => months.count((flow.month, flow.holder.clone()), |it| {
+            Counted::Review(flow, is_justified) => edits.push((flow.month, flow.holder.clone()), move |it| {
                 let counts = it.break_glass.entry(flow).or_default();
                 counts.reviewed += 1;
                 counts.unjustified += u64::from(!is_justified);
             }),
-            Counted::Consultation(group, step) => months.count((group.month, group.requester.clone()), |it| {
+            Counted::Consultation(group, step) => edits.push((group.month, group.requester.clone()), move |it| {
                 count_step(it.consultations.entry(group).or_default(), step);
             }),
             Counted::Tally(node, rows) => {
                 for (series, findings) in rows {
-                    months.count((series.0.month, series.0.requester.clone()), |it| {
+                    edits.push((series.0.month, series.0.requester.clone()), move |it| {
                         it.tallies.entry((series, node)).or_default().merge(findings, u64::max);
                     });
                 }
@@ -227,11 +228,16 @@ impl Activity {
         Ok(Self { store, ledger, sealing, runtime, totals: Mutex::new(totals) })
     }
 
-    /// Empty on every node but an observer.
+    /// Like [`Self::try_totals`], but empty if the disk fails.
     pub fn totals(&self) -> ActivityTotals {
+        or_logged(self.try_totals())
+    }
+
+    /// Reads every month from disk. Empty on every node but an observer.
+    pub fn try_totals(&self) -> Result<ActivityTotals> {
         let counter = lock(&self.totals);
         let empty = ActivityTotals { counted: counter.counted, ..Default::default() };
-        counter.months.parts().cloned().fold(empty, ActivityTotals::with_part)
+        counter.months.parts(&self.store).try_fold(empty, |totals, part| Ok(totals.with_part(part?.1)))
     }
 
     /// The sites with so many groups that their further entries are not counted.
@@ -258,10 +264,9 @@ impl Activity {
             let leaves = replica.leaves_here(from, until)?;
             let counted = leaves.iter().map(|(index, leaf)| self.read(*index, &leaf.command.body));
             let counted = counted.collect::<Result<Vec<_>>>()?;
-            let mut totals = lock(&self.totals);
-            for counted in counted.into_iter().flatten() {
-                totals.add(counted);
-            }
+            let (mut totals, mut edits) = (lock(&self.totals), Edits::default());
+            counted.into_iter().flatten().for_each(|it| Counter::add(&mut edits, it));
+            totals.months.prepare(&self.store, edits)?.count();
             totals.counted = leaves.last().map_or(until, |(last, _)| LedgerSize(last.0 + 1));
             if from.0 / SAVE_INTERVAL_ENTRIES < totals.counted.0 / SAVE_INTERVAL_ENTRIES {
                 totals.save(&self.store)?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tessera_api::Result;
 use tessera_api::consultation::{ConsultationFigureApi, ConsultationFigures, ConsultationStatistics};
 use tessera_consensus::SiteId;
+use tessera_site::features::consultation::late_cases;
 
 use super::super::indicators::month_text;
 use super::super::{InvalidField, Operations};
@@ -84,7 +85,7 @@ impl ConsultationFigureApi for Operations {
     fn consultation_statistics(&self) -> Result<ConsultationStatistics> {
         let federation = self.site.base.ledger.is_observer();
         let mut figures = match federation {
-            true => self.site.activity.totals().consultations,
+            true => self.answer(self.site.activity.try_totals())?.consultations,
             false => self.answer(self.consultations().figures(&self.caller()))?,
         };
         figures.retain(|_, counts| *counts != Default::default());
@@ -92,7 +93,9 @@ impl ConsultationFigureApi for Operations {
             figures.keys().flat_map(|it| it.provider.iter().chain([&it.requester])).collect();
         let site_names = sites.into_iter().map(|site| (site.to_string(), self.site_name(site))).collect();
         let waived = self.answer(self.consultations().waived(&self.caller()))?;
+        let late = late_cases(&figures);
         let rows = figures.into_iter().map(|(group, it)| ConsultationFigures {
+            late: late.get(&group).copied().unwrap_or(0),
             waived_fen: waived.get(&group).copied().unwrap_or(0),
             month: month_text(group.month),
             requester: group.requester.to_string(),

@@ -17,7 +17,7 @@ use tessera_federation::wire::v2::{
 };
 
 use super::sealing::open_statistics;
-use super::{Grouped, Indicators, PromptGroup, QualityCounts, QualityGroup, QualityMark, SiteMonths};
+use super::{Edits, Grouped, Indicators, PromptGroup, QualityCounts, QualityGroup, QualityMark};
 use crate::Result;
 use crate::ledger::Ledger;
 
@@ -37,13 +37,13 @@ impl Grouped for Indicators {
     }
 }
 
-impl SiteMonths<Indicators> {
-    pub fn apply(&mut self, change: Change) {
+impl Edits<Indicators> {
+    pub fn add(&mut self, change: Change) {
         match change {
-            Change::Step(group, step, decision) => self.count((group.month, group.site.clone()), |it| {
+            Change::Step(group, step, decision) => self.push((group.month, group.site.clone()), move |it| {
                 it.prompts.entry(group).or_default().count(step, decision.as_ref());
             }),
-            Change::Study(mark, by) => self.count((mark.group.month, mark.group.site.clone()), |it| {
+            Change::Study(mark, by) => self.push((mark.group.month, mark.group.site.clone()), move |it| {
                 let mut counts = it.quality.remove(&mark.group).unwrap_or_default();
                 counts.count(&mark, by);
                 it.quality.extend((counts != QualityCounts::default()).then_some((mark.group, counts)));
@@ -54,10 +54,10 @@ impl SiteMonths<Indicators> {
     /// Takes over the figures that an earlier release kept in one record.
     pub fn migrate(&mut self, earlier: Indicators) {
         for (group, counts) in earlier.prompts {
-            self.load((group.month, group.site.clone()), |it| _ = it.prompts.insert(group, counts));
+            self.push((group.month, group.site.clone()), move |it| _ = it.prompts.insert(group, counts));
         }
         for (group, counts) in earlier.quality {
-            self.load((group.month, group.site.clone()), |it| _ = it.quality.insert(group, counts));
+            self.push((group.month, group.site.clone()), move |it| _ = it.quality.insert(group, counts));
         }
     }
 }

@@ -16,10 +16,10 @@ use tessera_clinical::{Grade, Outcome};
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
 
-pub(crate) use federation::{Change, FederationCounts};
+pub(crate) use federation::FederationCounts;
 pub use local::LocalCounts;
-pub(crate) use sealing::two_part_body;
-pub(crate) use site_months::{Grouped, SiteMonth, SiteMonths};
+pub(crate) use sealing::{open_statistics, open_study_statistics, two_part_body};
+pub(crate) use site_months::{Edits, Grouped, SiteMonth, SiteMonths, or_logged};
 
 /// Distinct reasons that one group tells apart.
 const REASONS_MAX: usize = 128;
