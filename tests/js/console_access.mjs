@@ -300,6 +300,7 @@ async function oversight() {
   await capture(officer, 'disclosures-en');
 
   const page = await signIn('regulator', ZH);
+  await go(page, '统计分析');
   await tab(page, '紧急调阅');
   await page.getByRole('img', { name: '各医院被调阅次数' }).getByText('hospital-c').waitFor();
   const cases = await downloaded(page, button(page, '导出 CSV'));

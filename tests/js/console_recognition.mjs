@@ -45,8 +45,10 @@ async function figuresBefore() {
   await go(page, 'Indicators');
   await see(page, 'No order has raised a prompt');
   await eventually(async () => assert.equal(await figure(page, 'Prompted'), '0'));
-  await eventually(async () => assert.equal(await figure(page, 'Acceptance rate'), '— 0 / 0'));
   await captureBoth(page, 'figures-before');
+  const own = await signIn('reviewer', EN);
+  await go(own, 'Indicators');
+  await eventually(async () => assert.equal(await figure(own, 'Acceptance rate'), '— 0 / 0'));
 }
 
 async function ordersWithoutPrompt(page) {
@@ -222,20 +224,31 @@ async function repeatWithoutCore() {
   await captureBoth(page, 'cut-off');
 }
 
-async function figuresAfter() {
-  const page = await signIn('regulator', EN);
+async function ownFigures() {
+  const page = await signIn('reviewer', EN);
   await go(page, 'Indicators');
   const expected = {
     Prompted: '2', Viewed: '100.0% 2 / 2', 'Acceptance rate': '50.0% 1 / 2', Unanswered: '0.0% 0 / 2',
     'Examinations avoided': '1', 'Cost avoided (¥)': '200',
   };
   for (const [name, value] of Object.entries(expected)) await eventually(async () => assert.equal(await figure(page, name), value, name));
+  await page.getByRole('radio', { name: 'Ordering hospital' }).check();
+  assert.match(await downloaded(page, button(page, 'Export this table').first()), /hospital-b\)",2,2,2,1,1,0,1,2,0,2,200\r\n/);
+}
+
+async function figuresAfter() {
+  await ownFigures();
+  const page = await signIn('regulator', EN);
+  await go(page, 'Indicators');
+  const expected = { Prompted: '2', Viewed: '100.0% 2 / 2', 'First decision: accept': '1', 'First decision: repeat': '1', Unanswered: '0.0% 0 / 2' };
+  for (const [name, value] of Object.entries(expected)) await eventually(async () => assert.equal(await figure(page, name), value, name));
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /Acceptance rate|avoided/);
   await see(row(page, '06 Other'), '1 / 1');
   await see(row(page, 'hospital-a'), '0 / 0');
   await captureBoth(page, 'figures-after');
   const all = await downloaded(page, button(page, 'Export all as CSV'));
   assert.match(all, /hospital-b/);
-  assert.match(await downloaded(page, button(page, 'Export this table')), /hospital-b\)",2,2,2,1,1,0,1,2,0,2,200\r\n/);
+  assert.match(await downloaded(page, button(page, 'Export this table')), /hospital-b\)",2,2,2,1,1,0,0,2\r\n/);
 
   await tab(page, 'Image quality');
   await eventually(async () => assert.equal(await figure(page, 'Failed'), '20.0% 1 / 5'));

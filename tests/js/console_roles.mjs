@@ -114,6 +114,8 @@ async function administrator() {
 
 async function regulator() {
   const { page } = await signIn('', 'regulator', 'zh-CN');
+  await page.getByRole('region', { name: '重点关注' }).waitFor();
+  await go(page, '统计分析');
   await page.getByRole('img', { name: '各医院检查量' }).locator('path[fill="#0b6a86"]').first().waitFor();
   await page.getByRole('img', { name: '各月检查量' }).hover();
   await capture(page, 'statistics-zh');

@@ -8,3 +8,6 @@ function subscribe(changed: () => void) {
 
 /** The part of the address after `#/`. */
 export const useRoute = () => useSyncExternalStore(subscribe, () => window.location.hash.replace(/^#\/?/, ''));
+
+/** The route's parameters, which follow a `?`. */
+export const useRouteQuery = () => new URLSearchParams(useRoute().replace(/^[^?]*/, ''));

@@ -35,9 +35,12 @@ import { Consents } from './pages/desk/consents';
 import { Encounters } from './pages/desk/encounters';
 import { Crosswalk } from './pages/desk/crosswalk';
 import { Identity } from './pages/desk/identity';
+import { Directory } from './pages/directory/page';
 import { Experts } from './pages/experts/page';
 import { Films } from './pages/films/page';
 import { Indicators } from './pages/indicators/page';
+import { Oversight } from './pages/oversight/page';
+import { MonthlyReports } from './pages/oversight/reports';
 import { forgetPatient } from './pages/patients/current';
 import { Patients } from './pages/patients/search';
 import { PeerReview } from './pages/peer_review/page';
@@ -48,6 +51,7 @@ import { AlertCount, Alerts } from './pages/recognition/alerts';
 import { PromptPage } from './pages/recognition/page';
 import { ReferralCount, Referrals } from './pages/referrals/list';
 import { ReferralPage } from './pages/referrals/page';
+import { Repeats } from './pages/repeats/page';
 import { ApplicationCount, ResearchApproval } from './pages/research/approval';
 import { RecallCount, Research } from './pages/research/page';
 import { BulkExports, PendingExportCount } from './pages/security/bulk_exports';
@@ -67,11 +71,14 @@ interface Page {
   /** Both the route and the title. */
   id: TextKey;
   permission: Schema['Permission'];
+  /** Another permission that opens a part of the page. */
+  alternative?: Schema['Permission'];
   View: ComponentType;
   /** Shown beside the title in the navigation. */
   Count?: ComponentType;
   showsPatients?: boolean;
   needsHospital?: boolean;
+  needsObserver?: boolean;
 }
 
 const ACCOUNT: Page = { id: 'account', permission: 'own-account', View: Account };
@@ -118,13 +125,17 @@ const PAGES: Page[] = [
   { id: 'sensitivity', permission: 'sensitivity', View: Sensitivity, showsPatients: true },
   { id: 'research', permission: 'research', View: Research, Count: RecallCount, showsPatients: true, needsHospital: true },
   { id: 'research-approval', permission: 'research-approval', View: ResearchApproval, Count: ApplicationCount, needsHospital: true },
+  { id: 'oversight', permission: 'statistics', View: Oversight },
+  { id: 'monthly-reports', permission: 'statistics', View: MonthlyReports, needsObserver: true },
   { id: 'statistics', permission: 'statistics', View: Statistics },
   { id: 'indicators', permission: 'indicators', View: Indicators },
+  { id: 'repeated-examinations', permission: 'indicators', alternative: 'grading', View: Repeats, showsPatients: true, needsHospital: true },
   { id: 'policies', permission: 'policies', View: Policies },
   { id: 'copy-review', permission: 'copy-review', View: CopyReview, showsPatients: true, needsHospital: true },
   { id: 'mapping', permission: 'mapping', View: Mapping, needsHospital: true },
   { id: 'catalogue', permission: 'catalogue', View: Catalogue },
   { id: 'experts', permission: 'catalogue', View: Experts },
+  { id: 'directory', permission: 'catalogue', View: Directory },
 ];
 /** More pages than this get a row of their own. */
 const INLINE_PAGES_MAX = 5;
@@ -135,9 +146,9 @@ export function Shell() {
   const route = useRoute();
   const { may } = useAbilities();
   useDraftGuard();
-  const suitsNode = (page: Page) => !(is_observer && page.needsHospital);
-  const pages = PAGES.filter(page => may(page.permission) && suitsNode(page));
-  const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE, REFERRAL].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route);
+  const suitsNode = (page: Page) => !(is_observer ? page.needsHospital : page.needsObserver);
+  const pages = PAGES.filter(page => [page.permission, page.alternative].some(it => it && may(it)) && suitsNode(page));
+  const named = /^\w+\/\w+$/.test(route) ? [PROMPT, CASE, REFERRAL].find(({ id }) => route.startsWith(`${id}/`)) : [...pages, ACCOUNT].find(({ id }) => id === route.split('?')[0]);
   const page = named ?? pages[0] ?? ACCOUNT;
   const link = ({ id, Count }: Page) => ({ key: id, label: <a href={`#/${id}`}>{t(id)}{Count && <Boundary fallback=" ?"><Count /></Boundary>}</a> });
   // Loading the page again discards everything that it holds.

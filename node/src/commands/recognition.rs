@@ -10,8 +10,8 @@ use serde::de::DeserializeOwned;
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::recognition::{
     Candidate, CheckState, ItemName, MappingImport, MappingReview, NewDecision, NewMapping, OrderCheck, OrderQuery,
-    Prompt, RecallNotice, RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StudyAssessment,
-    TableImport,
+    Prompt, RecallNotice, RecognitionCatalogue, RecognitionDecision, RecognitionStatistics, StatisticsScope,
+    StudyAssessment, TableImport,
 };
 use tessera_api::{self as api, Call, client};
 use tessera_base::say::say;
@@ -326,20 +326,21 @@ fn print_statistics(figures: &RecognitionStatistics) {
     if figures.recognition.is_empty() && figures.quality.is_empty() {
         say!("nothing has been counted yet");
     }
+    let is_regulator = matches!(figures.scope, StatisticsScope::Federation);
+    if is_regulator {
+        say!("First decisions on prompts are not results. For repeats and savings, run `tessera oversight show`.");
+    }
     for it in &figures.recognition {
         let (decided, yuan) = (it.accepted + it.repeated - it.exempt, it.cost_avoided_fen as f64 / 100.0);
         let reasons: Vec<_> = it.reasons.iter().map(|(code, count)| format!(", {count} for reason {code}")).collect();
-        say!(
-            "{} {} {}  viewed {}/{} prompts, accepted {}/{decided} decisions, {} repeated{}, {yuan:.2} yuan avoided",
-            it.month,
-            it.site,
-            it.modality,
-            it.viewed,
-            it.prompted,
-            it.accepted,
-            it.repeated,
-            reasons.concat()
-        );
+        let (accepted, repeated, reasons) = (it.accepted, it.repeated, reasons.concat());
+        let decisions = match is_regulator {
+            true => format!("first decisions: {accepted} to accept, {repeated} to repeat{reasons}"),
+            false => {
+                format!("accepted {accepted}/{decided} decisions, {repeated} repeated{reasons}, {yuan:.2} yuan avoided")
+            }
+        };
+        say!("{} {} {}  viewed {}/{} prompts, {decisions}", it.month, it.site, it.modality, it.viewed, it.prompted);
     }
     for site in figures.idle_sites() {
         say!("{site}  no prompts");

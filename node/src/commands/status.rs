@@ -1,8 +1,9 @@
 //! `tessera status`, in the language of the locale.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tessera_api::status::RelayState;
+use tessera_api::status::{RelayState, VolumeShown};
 use tessera_base::say::say;
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -26,6 +27,25 @@ async fn within<T>(limit: Duration, answer: impl Future<Output = anyhow::Result<
 
 fn row(label: &str, text: impl Into<Message>) {
     say!("{} {}", column(label, 11), localised(&text.into()));
+}
+
+/// One line, because a regulator has a row for every site and month.
+fn volume_summary(volumes: &[VolumeShown]) -> Option<Message> {
+    let months = volumes.iter().map(|it| it.month.as_str());
+    let (first, last) = (months.clone().min()?, months.max()?);
+    let sites = BTreeSet::from_iter(volumes.iter().map(|it| &it.site)).len();
+    let sum = |count: fn(&VolumeShown) -> u64| volumes.iter().map(count).fold(0, u64::saturating_add);
+    let (studies, objects, megabytes) =
+        (sum(|it| it.examinations), sum(|it| it.objects), sum(|it| it.bytes) as f64 / 1e6);
+    Some(message!(
+        "{} studies, {} objects, {:.1} MB at {} sites, {} to {}; see `tessera oversight show`",
+        studies,
+        objects,
+        megabytes,
+        sites,
+        first,
+        last
+    ))
 }
 
 pub async fn run(options: cli::Status) -> anyhow::Result<()> {
@@ -85,19 +105,7 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
     if let Some(carried) = &status.carried {
         row("relaying", message!("{} connections for {} members", carried.circuits, carried.members));
     }
-    for volume in &status.volumes {
-        row(
-            "volume",
-            message!(
-                "{} {:<28} {:>7} studies, {:>9} objects, {:>10.1} MB",
-                volume.month,
-                volume.site_name,
-                volume.examinations,
-                volume.objects,
-                volume.bytes as f64 / 1e6
-            ),
-        );
-    }
+    volume_summary(&status.volumes).into_iter().for_each(|summary| row("volume", summary));
     for warning in status.warning_messages() {
         row("attention", warning);
     }
@@ -107,6 +115,22 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn volumes_are_summed_over_sites_and_months() {
+        let volumes = [("2026-02", "a"), ("2026-02", "b"), ("2025-12", "a")].map(|(month, site)| VolumeShown {
+            month: month.into(),
+            site: site.into(),
+            examinations: 2,
+            objects: 10,
+            bytes: 500_000,
+            ..VolumeShown::default()
+        });
+        let summary = volume_summary(&volumes).expect("a summary");
+        assert!(summary.as_str().starts_with("6 studies, 30 objects, 1.5 MB at 2 sites, 2025-12 to 2026-02;"));
+        assert!(summary.chinese().contains("2 家医院共 6 项检查"));
+        assert!(volume_summary(&[]).is_none());
+    }
 
     #[tokio::test]
     async fn a_node_that_never_answers_is_an_error() {

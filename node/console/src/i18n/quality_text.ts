@@ -99,7 +99,7 @@ export const QUALITY_TEXT = {
   // Figures
   indicators: ['Indicators', '业务指标'],
   hospitalFigures: ["This hospital's figures.", '本院数据。'],
-  federationFigures: ['The figures of all hospitals. They name no patient and no staff.', '全联盟数据，不含患者和医务人员身份信息。'],
+  federationFigures: ['The figures that this regulator receives. They name no patient and no staff.', '本监管节点收到的各医院数据，不含患者和医务人员身份信息。'],
   orderingSite: ['Ordering hospital', '开单医院'],
   notStated: ['Not stated', '未注明'],
   groupBy: ['Group by', '分组方式'],
@@ -119,9 +119,12 @@ export const QUALITY_TEXT = {
   shareOfRepeats: ['Share of repeats', '占重新检查比例'],
   scanExtent: ['Extent', '扫描范围'],
   countsPerformed: ['An examination that was performed here counts as a repeat, even after an acceptance.', '本院实际做了检查的，即使曾点击互认，也计为重新检查，不计节约费用。'],
+  firstDecisions: ['First decisions on prompts', '互认提醒首次处理'],
+  firstAccepted: ['First decision: accept', '首次选择互认'],
+  firstRepeated: ['First decision: repeat', '首次选择重新检查'],
   countsFirstDecisions: [
-    "These are the doctors' first decisions, without later corrections or examinations that were performed all the same.",
-    '此处按医师首次作出的决定统计，未反映此后的更正和互认后仍做的检查。',
+    "These are doctors' first decisions on prompts, not results. They omit corrections, examinations performed all the same, and orders that nobody checked. Oversight has the repeats, the recognition rate and the savings.",
+    '此处仅统计医师收到提醒后的首次选择，不代表互认成效：不含此后的更正、互认后仍做的检查和未经查询的开单。重复检查、互认率和实际节约费用请看“监管总览”。',
   ],
   recognitionFormula: [
     'Acceptance rate = accepted / (accepted + repeated − exempt repeats). Viewed and unanswered are shares of all prompts. Cost uses catalogue prices.',

@@ -75,15 +75,23 @@ export const COLUMNS: Record<string, string> = {
   waived_by: '减免人',
 };
 
+/** A regulator's table counts first decisions on prompts, whatever was performed afterwards. */
+export const FIRST_DECISION_COLUMNS = {
+  ...COLUMNS,
+  accepted: '首次选择互认',
+  repeated: '首次选择重新检查',
+  cost_avoided_yuan: '首次选择互认的项目金额（元，非实际节约）',
+};
+
 const { role, action, title, purpose, basis, service, duty } = TERMS;
 const CODED: Record<string, Record<string, Entry>> = { role, action, title, purpose, basis, service, duty, copy_state: TERMS.deidentifiedState, recall: TERMS.copyClosure, closure: TERMS.copyClosure };
 const CELL = /("(?:[^"]|"")*"|[^,\r\n]*)(,|\r?\n)/g;
 
-export function tableInChinese(table: string): string {
+export function tableInChinese(table: string, columns = COLUMNS): string {
   const head: string[] = [];
   let [isHead, position] = [true, 0];
   const translated = (value: string, column = '') => {
-    if (isHead) return COLUMNS[value] ?? value.replace(/^reason_/, '不互认原因 ');
+    if (isHead) return columns[value] ?? value.replace(/^reason_/, '不互认原因 ');
     return column === 'detail' ? inChinese(value) : (CODED[column]?.[value]?.[1] ?? value);
   };
   return table.replace(CELL, (_, cell: string, end: string) => {
@@ -95,7 +103,7 @@ export function tableInChinese(table: string): string {
   });
 }
 
-export async function downloadTable(name: string, content: Blob) {
+export async function downloadTable(name: string, content: Blob, columns = COLUMNS) {
   const isChinese = document.documentElement.lang.startsWith('zh');
-  download(name, isChinese ? new Blob(['\ufeff', tableInChinese(await content.text())], { type: 'text/csv' }) : content);
+  download(name, isChinese ? new Blob(['\ufeff', tableInChinese(await content.text(), columns)], { type: 'text/csv' }) : content);
 }

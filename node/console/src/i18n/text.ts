@@ -17,8 +17,11 @@ import { LAB_TEXT } from './laboratory';
 import { MEETING_TEXT } from './meetings';
 import { OUTCOME_TEXT } from './reading_quality';
 import { MERGE_TEXT } from './merges';
+import { OVERSIGHT_TEXT } from './oversight';
 import { PATIENT_TEXT } from './patient_text';
+import { DIRECTORY_TEXT } from './directory';
 import { PRIOR_TEXT } from './priors';
+import { REPEAT_TEXT } from './repeats';
 import { RESULT_TEXT } from './results';
 import { RESEARCH_TEXT } from './research';
 import { COPY_TEXT } from './deidentified';
@@ -138,6 +141,8 @@ export const TEXT = {
   // Patients
   ...PATIENT_TEXT,
   ...PRIOR_TEXT,
+  ...REPEAT_TEXT,
+  ...DIRECTORY_TEXT,
   patients: ['Patient imaging', '影像调阅'],
   searchPatient: ['Resident ID, patient ID or name', '身份证号、患者号或姓名'],
   patientId: ['Resident ID or patient ID', '身份证号或患者号'],
@@ -332,7 +337,11 @@ export const TEXT = {
   statistics: ['Statistics', '统计分析'],
   asOf: ['As of {time}', '数据截至 {time}'],
   hospitals: ['Hospitals', '成员医院'],
-  studyRecords: ['Study records', '检查登记记录'],
+  studiesRegistered: ['Registered studies', '已登记检查数'],
+  studiesInScope: [
+    "Studies are those registered in this regulator's area since it was admitted. The other figures cover the whole federation.",
+    '检查数仅含本监管节点加入后、监管范围内登记的检查；其余为全联盟数据。',
+  ],
   consentRecords: ['Consent records', '授权记录'],
   siteId: ['Site ID', '机构代码'],
   month: ['Month', '月份'],
@@ -363,4 +372,5 @@ export const TEXT = {
   ...HARVEST_TEXT,
   ...TRANSFER_TEXT,
   ...FILM_TEXT,
+  ...OVERSIGHT_TEXT,
 } satisfies Record<string, Entry>;

@@ -1,6 +1,6 @@
-//! Mutual recognition, quality control and peer review in the console.
+//! Mutual recognition, its oversight, quality control and peer review in the console.
 //!
-//! `tests/js/console_recognition.mjs` and `tests/js/console_quality.mjs` have the walks. These tests prepare the
+//! `tests/js/console_{recognition,oversight,quality}.mjs` have the walks. These tests prepare the
 //! federation, and change it between them. `TESSERA_SHOTS=FOLDER` keeps the screenshots.
 
 use std::path::{Path, PathBuf};
@@ -128,7 +128,12 @@ fn the_console_prompts_a_doctor_who_reads_and_accepts_and_the_regulator_counts_i
     }
     let id = format!("resident:{PATIENT}");
     let issued = a.run(&["consent", "code", "--id", &id, "--to-site", b.seat.name]).success().stdout;
-    let accounts = [(B, "doctor", "physician"), (B, "nurse", "nurse"), (OBSERVER, "regulator", "regulator")];
+    let accounts = [
+        (B, "doctor", "physician"),
+        (B, "nurse", "nurse"),
+        (B, "reviewer", "quality-reviewer"),
+        (OBSERVER, "regulator", "regulator"),
+    ];
     let walks = Walks::new(&federation, "console_recognition.mjs", &accounts, json!({"code": issued.lines().next()}));
 
     for name in ["figuresBefore", "accept", "ownReport"] {
@@ -154,6 +159,16 @@ fn the_console_prompts_a_doctor_who_reads_and_accepts_and_the_regulator_counts_i
     walks.walk("correction");
     store(&federation, B, &[("2.25.308", 0, "CHEST", "胸部CT平扫", 5)]);
     walks.walk("lateReason");
+}
+
+#[test]
+fn the_console_takes_a_regulator_from_the_overview_to_a_site_and_a_monthly_report() {
+    let federation = Federation::found(&SEATS, &[]);
+    store(&federation, A, &[("2.25.311", 0, "CHEST", "胸部CT平扫", 1), ("2.25.312", 0, "HEAD", "头颅CT平扫", 5)]);
+    store(&federation, B, &[("2.25.313", 0, "NECK", "颈部CT平扫", 5)]);
+    federation.settle();
+    let accounts = [(B, "admin", "administrator"), (OBSERVER, "regulator", "regulator")];
+    Walks::new(&federation, "console_oversight.mjs", &accounts, json!({})).walk("regulator,hospital,province");
 }
 
 #[test]

@@ -7,7 +7,8 @@ import { Failure } from '../../components/feedback';
 import { type Column, DataTable, PAGINATION } from '../../components/table';
 import { csv, download } from '../../download';
 import { type TextKey, useText } from '../../i18n';
-import { downloadTable } from '../../i18n/tables';
+import { downloadTable, FIRST_DECISION_COLUMNS } from '../../i18n/tables';
+import { useSession } from '../../session/state';
 import { StackedChart } from '../statistics/bar_chart';
 import type { Dimension } from '../statistics/filters';
 
@@ -48,11 +49,12 @@ export function Totals<Row>({ rows, measures }: { rows: Row[]; measures: Measure
 /** Saves every row that the node has, whatever the filters are. */
 export function ExportAll({ table }: { table: 'recognition' | 'quality' }) {
   const { t } = useText();
+  const { is_observer } = useSession();
   const save = useMutation({
     mutationFn: () => table === 'quality'
       ? call(api.GET('/recognition/statistics/quality.csv', { parseAs: 'blob' }))
       : call(api.GET('/recognition/statistics/recognition.csv', { params: { query: { all_sites: true } }, parseAs: 'blob' })),
-    onSuccess: content => downloadTable(`${table}.csv`, content),
+    onSuccess: content => downloadTable(`${table}.csv`, content, is_observer ? FIRST_DECISION_COLUMNS : undefined),
   });
   return <><Button loading={save.isPending} onClick={() => save.mutate()}>{t('exportAll')}</Button><Failure error={save.error} /></>;
 }

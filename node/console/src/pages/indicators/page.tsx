@@ -26,7 +26,7 @@ export function Indicators() {
           <Tabs
             destroyOnHidden
             items={[
-              { key: 'recognition', label: t('recognition'), children: <RecognitionFigures {...statistics} /> },
+              { key: 'recognition', label: t(statistics.scope === 'federation' ? 'firstDecisions' : 'recognition'), children: <RecognitionFigures {...statistics} /> },
               { key: 'quality', label: t('quality'), children: <QualityFigures {...statistics} /> },
               { key: 'consultation', label: t('consultation'), children: <ConsultationFigures /> },
               { key: 'referrals', label: t('referrals'), children: <ReferralFigures /> },

@@ -1,5 +1,7 @@
-// How often doctors were prompted, what they decided and why, and what that saved.
-import { Card } from 'antd';
+// How often doctors were prompted, what they decided and why. Only a hospital's own figures follow what was performed,
+// so a regulator is shown no rate and no saving here.
+import { Alert, Button, Card } from 'antd';
+import { useAbilities } from '../../abilities';
 import { REASON_NOT_STATED, useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
@@ -25,12 +27,26 @@ const ACCEPTANCE: Measure<Counts> = ['acceptanceRate', rows => [accepted(rows), 
 const UNANSWERED: Measure<Counts> = ['undecided', rows => [unanswered(rows), prompted(rows)]];
 const COST: Measure<Counts> = ['costAvoided', rows => sum<Counts>(row => row.cost_avoided_fen)(rows) / 100];
 
-const TOTALS: Measure<Counts>[] = [PROMPTED, VIEWED, ACCEPTANCE, UNANSWERED, ['examinationsAvoided', accepted], COST];
-const COLUMNS: Measure<Counts>[] = [PROMPTED, VIEWED, ['accepted', accepted], ['repeated', repeated], ['exempt', exempt], ACCEPTANCE, UNANSWERED, COST];
-const BARS: Bar<Counts>[] = [['accepted', accepted, COLOURS.good], ['repeated', repeated, COLOURS.caution], ['undecided', unanswered, COLOURS.neutral]];
+const FIRST_DECISIONS: Measure<Counts>[] = [PROMPTED, VIEWED, ['firstAccepted', accepted], ['firstRepeated', repeated], ['exempt', exempt], UNANSWERED];
+const UNANSWERED_BAR: Bar<Counts> = ['undecided', unanswered, COLOURS.neutral];
+
+const VIEWS: Record<Schema['StatisticsScope'], { totals: Measure<Counts>[]; measures: Measure<Counts>[]; bars: Bar<Counts>[] }> = {
+  hospital: {
+    totals: [PROMPTED, VIEWED, ACCEPTANCE, UNANSWERED, ['examinationsAvoided', accepted], COST],
+    measures: [PROMPTED, VIEWED, ['accepted', accepted], ['repeated', repeated], ['exempt', exempt], ACCEPTANCE, UNANSWERED, COST],
+    bars: [['accepted', accepted, COLOURS.good], ['repeated', repeated, COLOURS.caution], UNANSWERED_BAR],
+  },
+  federation: {
+    totals: FIRST_DECISIONS,
+    measures: FIRST_DECISIONS,
+    bars: [['firstAccepted', accepted, COLOURS.good], ['firstRepeated', repeated, COLOURS.caution], UNANSWERED_BAR],
+  },
+};
 
 export function RecognitionFigures({ scope, recognition, reasons, site_names, sites = [], clinicians = [] }: Schema['RecognitionStatistics']) {
   const { t } = useText();
+  const { may } = useAbilities();
+  const { totals, ...view } = VIEWS[scope];
   const month: Dimension<Counts> = ['month', row => row.month, value => value];
   const site: Dimension<Counts> = ['orderingSite', row => row.site, id => site_names[id] ?? id];
   const modality: Dimension<Counts> = ['modality', row => row.modality, value => value || t('notStated')];
@@ -44,16 +60,19 @@ export function RecognitionFigures({ scope, recognition, reasons, site_names, si
   const unattributed = prompted(shown) - prompted(shares);
   return (
     <div className="stack">
+      {scope === 'federation' && (
+        <Alert type="warning" showIcon title={t('countsFirstDecisions')} action={may('statistics') && <Button href="#/oversight">{t('oversight')}</Button>} />
+      )}
       <div className="row">{filters.controls}<ExportAll table="recognition" /></div>
-      <Totals rows={shown} measures={TOTALS} />
-      <p className="muted">{t('recognitionFormula')} {t(scope === 'federation' ? 'countsFirstDecisions' : 'countsPerformed')}</p>
+      <Totals rows={shown} measures={totals} />
+      {scope === 'hospital' && <p className="muted">{t('recognitionFormula')} {t('countsPerformed')}</p>}
       {!shown.length && <Notice type="info" title={t('noPrompts')} />}
       {(!!shown.length || scope === 'federation') && (
-        <Breakdown file="recognition" rows={shown} listed={listed} dimensions={scope === 'federation' ? [site, month, modality] : [month, modality, site]} bars={BARS} measures={COLUMNS} />
+        <Breakdown file="recognition" rows={shown} listed={listed} dimensions={scope === 'federation' ? [site, month, modality] : [month, modality, site]} {...view} />
       )}
       {!!shares.length && (
         <>
-          <Breakdown file="recognition" rows={shares} dimensions={[department, doctor]} bars={BARS} measures={COLUMNS} />
+          <Breakdown file="recognition" rows={shares} dimensions={[department, doctor]} {...view} />
           {unattributed > 0 && <p className="muted">{t('promptsWithoutDoctor', { count: unattributed })}</p>}
           <Departments clinicians={clinicians} />
         </>

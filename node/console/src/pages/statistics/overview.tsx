@@ -7,7 +7,7 @@ import { DataTable } from '../../components/table';
 import { Tiles } from '../../components/tiles';
 import { csv, download } from '../../download';
 import { formatBytes, formatTime } from '../../format';
-import { useText } from '../../i18n';
+import { type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { BreakGlassStatistics, DisclosureStatistics } from './activity';
 import { BarChart } from './bar_chart';
@@ -15,18 +15,23 @@ import { sumsBy, useFilters } from './filters';
 
 type Volume = Schema['Volume'];
 
+/** The ledger's count of records would include a study again for each correction. */
+const studiesTile = (volumes: Volume[]): [TextKey, number] => ['studiesRegistered', volumes.reduce((sum, it) => sum + it.examinations, 0)];
+
 export function Statistics() {
   const { t } = useText();
+  const { is_observer } = useSession();
   const query = useQuery({ queryKey: ['statistics'], queryFn: () => call(api.GET('/statistics')) });
   return (
     <Loaded query={query}>
       {statistics => (
         <>
           <p className="muted">{t('asOf', { time: formatTime(statistics.as_of) })}</p>
+          {is_observer && <p className="muted">{t('studiesInScope')}</p>}
           <Tiles
             figures={[
               ['hospitals', statistics.sites.length],
-              ['studyRecords', statistics.totals.study ?? 0],
+              ...(is_observer ? [studiesTile(statistics.volumes)] : []),
               ['consentRecords', statistics.totals.consent ?? 0],
               ['disclosures', statistics.totals.disclosure ?? 0],
             ]}
