@@ -4,6 +4,9 @@ mod changes;
 mod directory;
 mod pruned;
 pub(crate) mod quota;
+mod regulators;
+mod site_directory;
+mod versions;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
@@ -21,6 +24,11 @@ use tessera_storage::engine::View;
 pub use changes::{AccessChanges, Changes};
 pub use directory::ForeignRecord;
 pub use pruned::PrunedEntries;
+pub use regulators::RegulatorScope;
+pub(crate) use regulators::Scopes;
+pub use site_directory::Directory;
+pub use tessera_clinical::directory::{County, DirectoryEntry};
+pub(crate) use versions::{Governed, Versions};
 
 use crate::{Result, SiteError, lock};
 
@@ -42,6 +50,9 @@ pub struct Ledger {
     certified_protocol: AtomicU32,
     advanced: Event,
     grew: Event,
+    members: Mutex<Option<Arc<directory::Members>>>,
+    directories: versions::Versions<Directory>,
+    scopes: versions::Versions<Scopes>,
 }
 
 impl Ledger {
@@ -56,6 +67,9 @@ impl Ledger {
             certified_protocol: AtomicU32::new(0),
             advanced: Event::new(),
             grew: Event::new(),
+            members: Mutex::default(),
+            directories: versions::Versions::default(),
+            scopes: versions::Versions::default(),
         }
     }
 

@@ -49,6 +49,7 @@ use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
 use crate::features::messages::Messages;
+use crate::features::monthly_report::MonthlyReports;
 use crate::features::orders::{Orders, Repeats};
 use crate::features::overview::Overviews;
 use crate::features::peer_review::PeerReview;
@@ -132,6 +133,7 @@ pub struct Site {
     pub tallies: Arc<Tallies>,
     pub register: Arc<Register>,
     pub overviews: Arc<Overviews>,
+    pub monthly_reports: Arc<MonthlyReports>,
     pub submitter: Arc<Submitter>,
     pub supervisor: Arc<Supervisor>,
 }
@@ -206,6 +208,7 @@ impl Site {
         let tallies = tally_wiring::tallies(&base, &quality, &exchange, &examinations);
         let register = Register::open(&base, &setup.sealing, &tallies)?;
         let overviews = Overviews::new(ledger.clone(), register.clone());
+        let monthly_reports = MonthlyReports::new(&base, &users.audit, &register, &overviews);
         let contracts = contracts(&base, audit);
         let statistics =
             Arc::new(Statistics::open(store.clone(), ledger.clone(), setup.sealing, ports.runtime.clone())?);
@@ -247,6 +250,7 @@ impl Site {
             tallies,
             register,
             overviews,
+            monthly_reports,
             submitter,
         })
     }

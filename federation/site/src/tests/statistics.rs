@@ -10,7 +10,7 @@ use crate::features::statistics::{MonthlyVolume, Volume};
 use crate::ports::Runtime;
 
 /// Commits a study record in a slot of `writer`'s chain, with statistics in hospital A's name.
-fn register(world: &World, writer: usize, slot: u64, supersedes: Option<u64>, month: u32, objects: u32) {
+pub(super) fn register(world: &World, writer: usize, slot: u64, supersedes: Option<u64>, month: u32, objects: u32) {
     let (node, site) = (&world[writer], world[writer].site_id());
     let (key, mut rng) = (ok(node.base.keys.for_writing(&patient(1))), node.host.runtime.rng());
     let tag_of = |slot| key.tag(Chain::Site { site: &site, kind: v1::STUDY }, slot);

@@ -155,7 +155,7 @@ pub(super) fn statistics(
 }
 
 /// The month of a study date as YYYYMM. Devices write year 1 when they know no date.
-fn month_of(study_date: &str) -> u32 {
+pub(super) fn month_of(study_date: &str) -> u32 {
     let month = study_date.get(..6).and_then(|month| month.parse().ok());
     month.filter(|month| MONTHS.contains(month)).unwrap_or(UNKNOWN_MONTH)
 }

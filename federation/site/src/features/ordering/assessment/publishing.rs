@@ -20,6 +20,7 @@ use super::{Assessment, Assessor, GivenGrade};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
 use crate::features::indicators::two_part_body;
+use crate::features::marks::Mark;
 use crate::store::{OwnStudy, tables};
 use crate::submission::{CommandContext, OutcomeHandler};
 
@@ -116,7 +117,15 @@ impl Assessor {
         details.validate()?;
         let public = AssessmentPublic { version, of, number }.to_bytes();
         let for_readers = StudyKey::new(&salt).seal(v2::ASSESSMENT, &public, &details, &mut rng);
-        let sealed = two_part_body(&self.ledger, (v2::ASSESSMENT, &public), Some(for_readers), &statistics, &mut rng)?;
+        let sealed = two_part_body(
+            &self.ledger,
+            &statistics.site,
+            (v2::ASSESSMENT, &public),
+            Some(for_readers),
+            &statistics,
+            &mut rng,
+        )?;
+        Mark::assessment(&statistics).put(&self.store, batch, &public, &sealed);
         let publication = Publication { of, number, summary, is_pending: true };
         PUBLISHED_ASSESSMENTS.put(&self.store, batch, uid, &publication);
         Ok(Some(CommandContext::Assessment { study: uid.clone() }.draft(

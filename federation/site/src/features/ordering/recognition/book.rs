@@ -20,10 +20,12 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::outcome::{Outcome, PROMPT_OUTCOMES, ledger_ids};
 use super::{Prompt, RecognitionError};
+use crate::catalogue::feed;
 use crate::features::assessment::{Published, Standards};
 use crate::features::history::Gap;
 use crate::features::history::recognitions::{Recognitions, RecordedDecision};
 use crate::features::indicators::{LocalCounts, two_part_body};
+use crate::features::marks::Mark;
 use crate::features::patients::patient_term;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -127,6 +129,9 @@ impl PromptBook {
         let decision = self.original_decision(&prompt.id)?.or_else(|| prompt.decision.clone());
         PROMPTS.put(&self.store, batch, &prompt.id, &Prompt { decision, ..prompt.clone() });
         OPEN_ALERTS.set(&self.store, batch, &prompt.id, prompt.has_open_alert().then_some(&prompt.id));
+        if prompt.decision.is_some() {
+            feed::Change::Prompt(prompt.id).note(batch);
+        }
         Ok(())
     }
 
@@ -161,7 +166,7 @@ impl PromptBook {
             let ids: Vec<_> = [prompt.id].into_iter().chain(self.ids_under(identifier)?).collect();
             PATIENT_PROMPTS.put(&self.store, &mut batch, identifier, &ids);
         }
-        let drafts = steps.iter().map(|step| self.draft(prompt, step, corrections));
+        let drafts = steps.iter().map(|step| self.draft(&mut batch, prompt, step, corrections));
         self.commands.enqueue(drafts.collect::<Result<_>>()?, batch).inspect(|_| self.announce(prompt))
     }
 
@@ -173,7 +178,7 @@ impl PromptBook {
         }
     }
 
-    fn draft(&self, prompt: &Prompt, (step, decision): &Step, corrections: usize) -> Result<Draft> {
+    fn draft(&self, batch: &mut Batch, prompt: &Prompt, (step, decision): &Step, corrections: usize) -> Result<Draft> {
         let (version, kind, mut rng) = (v2::VERSION, v2::RECOGNITION_STEP, self.runtime.rng());
         let id = ledger_ids(prompt.id).nth(corrections).filter(|_| decision.is_some()).unwrap_or(prompt.id);
         let public = StepPublic { version, prompt: id, site: prompt.site.clone(), step: *step }.to_bytes();
@@ -186,7 +191,8 @@ impl PromptBook {
         // Without statistics, no release of a regulator counts a correction as a second decision.
         let decision = decision.clone().filter(|_| corrections == 0);
         let statistics = StepStatistics { version, month, modality, decision };
-        let sealed = two_part_body(&self.ledger, (kind, &public), for_readers, &statistics, &mut rng)?;
+        let sealed = two_part_body(&self.ledger, &prompt.site, (kind, &public), for_readers, &statistics, &mut rng)?;
+        Mark::step(&prompt.site, *step, &statistics).put(&self.store, batch, &public, &sealed);
         Ok(CommandContext::None.draft(Lane::Bulk, kind, public, Some(sealed)))
     }
 

@@ -14,6 +14,7 @@ use tessera_storage::engine::Batch;
 use super::outcome::ledger_ids;
 use super::{PromptBook, StudyChanges};
 use crate::features::indicators::two_part_body;
+use crate::features::marks::Mark;
 use crate::submission::CommandContext;
 use crate::{Result, lock};
 
@@ -42,12 +43,15 @@ impl PromptBook {
         if self.is_retracted(written, &prompt.site, &study.salt)? {
             lock(&self.retracting).remove(&written);
         } else if !lock(&self.retracting).contains(&written) {
-            let (kind, public) = (v2::RECOGNITION_STEP, retraction(written, &prompt.site, &study.salt).to_bytes());
+            let (step, mut batch) = (retraction(written, &prompt.site, &study.salt), Batch::new());
+            let (kind, public) = (v2::RECOGNITION_STEP, step.to_bytes());
             let (month, modality) = (prompt.month, prompt.item.modality.clone());
             let statistics = StepStatistics { version: v2::VERSION, month, modality, decision: None };
-            let sealed = two_part_body(&self.ledger, (kind, &public), None, &statistics, &mut self.runtime.rng())?;
+            let sealed =
+                two_part_body(&self.ledger, &prompt.site, (kind, &public), None, &statistics, &mut self.runtime.rng())?;
+            Mark::step(&step.site, step.step, &statistics).put(&self.store, &mut batch, &public, &sealed);
             let draft = CommandContext::None.draft(Lane::Bulk, kind, public, Some(sealed));
-            self.commands.enqueue(vec![draft], Batch::new())?;
+            self.commands.enqueue(vec![draft], batch)?;
             lock(&self.retracting).insert(written);
         }
         Ok(())

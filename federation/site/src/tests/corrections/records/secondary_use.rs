@@ -12,7 +12,7 @@ use crate::features::retention::Target;
 use crate::features::teaching::Source;
 use crate::features::teaching::wire::{Audience, Plan};
 use crate::tests::films::services;
-use crate::tests::harness::{A, B, EXAMINED, START, image_of, ok, ready};
+use crate::tests::harness::{A, B, EXAMINED, REGULATOR, START, image_of, ok, ready};
 use crate::tests::research::{Trial, agree_on_research};
 use crate::tests::teaching::exercise;
 
@@ -26,8 +26,15 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample::new("secondary_use: archive", archive),
         Sample { early: add_image, settle, ..Sample::new("secondary_use: research", research) },
         Sample { early: add_image, settle, ..Sample::new("secondary_use: teaching", teaching) },
+        Sample { at: REGULATOR, ..Sample::new("secondary_use: monthly report", monthly_report) },
         Sample::new("secondary_use: retention", retention),
+        Sample { at: REGULATOR, settle: count_entries, ..Sample::new("secondary_use: register", next_month) },
     ]
+}
+
+fn monthly_report(scene: &mut Scene) -> Vec<Probe> {
+    ok(scene[REGULATOR].monthly_reports.issue(&scene[REGULATOR].caller(), None, 202_605));
+    Vec::new()
 }
 
 fn add_image(scene: &mut Scene) {
@@ -86,5 +93,17 @@ fn retention(scene: &mut Scene) -> Vec<Probe> {
     ok(node.retention.place_hold(&node.caller(), Target::Patient(PERSON.into()), "纠纷"));
     node.add_approvers();
     assert_eq!(node.carry_out(&node.preview(30)), (1, 0));
+    Vec::new()
+}
+
+fn count_entries(scene: &Scene) {
+    while scene[REGULATOR].register.count_page().unwrap() {}
+}
+
+fn next_month(scene: &mut Scene) -> Vec<Probe> {
+    scene.executor.advance(4 * DAY_MS);
+    scene.commit();
+    scene.commit_filler(1);
+    count_entries(scene);
     Vec::new()
 }

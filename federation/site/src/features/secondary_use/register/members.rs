@@ -1,0 +1,190 @@
+//! Follows the membership, the core, the regulator's scope and the time zone, as they were at each entry.
+
+use tessera_clinical::settings::Settings;
+use tessera_consensus::checkpoint::threshold;
+use tessera_consensus::kernel::membership::{self, Change, Proposed};
+use tessera_consensus::kernel::{self, NodeRecord, epochs, gates};
+use tessera_consensus::wire::v1::{Leaf, Role};
+use tessera_consensus::{Epoch, LedgerIndex, NodeId, SiteId, UnixMillis};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{self, DocumentPart, DocumentVote};
+
+use super::NodeState;
+use super::fold::Fold;
+use crate::Result;
+use crate::features::policy::PolicyDocument;
+use crate::ledger::{Governed, RegulatorScope};
+
+const FOLLOWED: [u8; 3] = [Zone::DOCUMENT_TYPE, PolicyDocument::Directory as u8, PolicyDocument::RegulatorScopes as u8];
+const PROPOSALS_MAX: usize = 256;
+
+/// The federation's offset from UTC in hours; `None` if its settings cannot be read.
+pub(super) struct Zone(Option<i8>);
+
+impl Governed for Zone {
+    const DOCUMENT_TYPE: u8 = PolicyDocument::RecognitionSettings as u8;
+
+    fn read(_: u32, text: Option<&str>) -> Self {
+        Self(text.and_then(|it| Settings::parse(it).ok()).map(|it| it.utc_offset_hours))
+    }
+}
+
+impl Default for Zone {
+    fn default() -> Self {
+        Self::read(0, Some(&PolicyDocument::RecognitionSettings.default_text()))
+    }
+}
+
+impl Fold<'_> {
+    /// Starts a new book from the genesis.
+    pub fn found(&mut self) -> Result<()> {
+        let genesis = self.ledger.replica().genesis();
+        for join in &genesis.joins {
+            self.admit(&NodeRecord::new(join.clone()), genesis.created);
+        }
+        self.follow_zone()?;
+        self.book.head.month = self.book.head.month_of(LedgerIndex(0), genesis.created);
+        self.book.head.period.protocol = gates::PROTOCOL_VERSION_AT_FOUNDING;
+        self.follow_core()
+    }
+
+    /// Passes over a hospital's pruned entries, and takes from the state what they may have said about it.
+    pub fn skip_to(&mut self, index: LedgerIndex, time: UnixMillis) -> Result<()> {
+        self.book.head.size.0 = index.0;
+        self.follow_zone()?;
+        self.book.advance_to(self.book.head.month_of(index, time), true);
+        self.book.head.period.protocol = gates::protocol(self.ledger.state())?;
+        if let Some(own) = kernel::node(self.ledger.state(), &self.ledger.node())? {
+            self.admit(&own, time);
+        }
+        self.follow_core()
+    }
+
+    /// Whether a site is or was a member. A hospital knows only the sites of the nodes that represent it.
+    pub fn knows(&self, site: &SiteId) -> bool {
+        self.book.head.period.nodes.values().any(|it| it.sites.contains(site))
+    }
+
+    /// Whether a node represented a site when it wrote an entry.
+    pub fn represented(&self, node: &NodeId, site: &SiteId, index: LedgerIndex) -> bool {
+        let head = &self.book.head;
+        head.period.nodes.get(node).is_some_and(|it| it.sites.contains(site))
+            && head.added.get(&(*node, site.clone())).is_none_or(|added| *added < index)
+    }
+
+    pub fn membership(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {
+        let proposed = Proposed::from_bytes(&leaf.command.body.public)?;
+        if matches!(proposed.change, Change::Core(_)) {
+            return self.follow_core();
+        }
+        if !self.has_taken_effect(index, &proposed)? {
+            return Ok(());
+        }
+        let head = &mut self.book.head;
+        match proposed.change {
+            Change::Admit(join) => self.admit(&NodeRecord::new(*join), leaf.time),
+            Change::Suspend(node) | Change::Remove(node) => {
+                head.period.nodes.entry(node).and_modify(|it| it.left = it.left.or(Some(leaf.time)));
+            }
+            Change::Resume(node) => _ = head.period.nodes.entry(node).and_modify(|it| it.left = None),
+            Change::AddSites { node, sites } => {
+                let Some(known) = head.period.nodes.get_mut(&node) else { return Ok(()) };
+                let new = Vec::from_iter(sites.into_iter().map(|it| it.id).filter(|it| !known.sites.contains(it)));
+                head.added.extend(new.iter().map(|site| ((node, site.clone()), index)));
+                known.sites.extend(new);
+            }
+            Change::Protocol(version) => head.period.protocol = head.period.protocol.max(version),
+            Change::Core(_) | Change::Quota { .. } | Change::ShareKeys => {}
+        }
+        self.follow_scope()
+    }
+
+    /// Whether the proposal is settled, and had all the approvals that it needed with this entry.
+    fn has_taken_effect(&self, index: LedgerIndex, proposed: &Proposed) -> Result<bool> {
+        let (moment, head) = (self.ledger.replica().moment(), &self.book.head);
+        let approval = |node: &NodeId| membership::approved_at(moment.view(), node, proposed);
+        let of_core = head.core.iter().map(approval).collect::<Result<Vec<_>, _>>()?;
+        if of_core.iter().flatten().filter(|at| **at <= index).count() < threshold(head.core.len()) {
+            return Ok(false);
+        }
+        // A site's present node must agree to another.
+        if let Change::Admit(join) = &proposed.change {
+            let has_site = |node: &&NodeState| join.join.sites.iter().any(|it| node.sites.contains(&it.id));
+            for node in head.period.nodes.values().filter(has_site) {
+                if approval(&node.id)? > Some(index) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(of_core.iter().all(|at| *at <= Some(index))
+            && membership::proposals(moment.view())?.iter().all(|open| open.proposed.id != proposed.id))
+    }
+
+    fn admit(&mut self, record: &NodeRecord, time: UnixMillis) {
+        let (id, head) = (record.join.node_id(), &mut self.book.head);
+        let sites = Vec::from_iter(record.sites().map(|it| it.id.clone()));
+        if id == self.ledger.node() {
+            head.period.admitted.get_or_insert(head.month);
+        }
+        let is_followed = self.ledger.is_observer() || sites.iter().any(|it| self.config.is_own(it));
+        if is_followed && record.role != Role::Observer {
+            let new = NodeState::new(id, record.join.join.name.clone(), Vec::new(), time);
+            head.period.nodes.entry(id).or_insert(new).sites = sites;
+        }
+    }
+
+    pub fn follow_core(&mut self) -> Result<()> {
+        let (moment, head, mut epoch) = (self.ledger.replica().moment(), &mut self.book.head, Epoch(0));
+        while let Some(end) = epochs::end(moment.view(), epoch)?.filter(|it| head.size.contains(it.entry)) {
+            epoch = end.next;
+        }
+        head.core = epochs::record(moment.view(), epoch)?.iter().flat_map(|it| &it.seats).map(|it| it.node).collect();
+        head.period.core.extend(&head.core);
+        Ok(())
+    }
+
+    /// Old versions are costly to read, so this skips the entries that cannot enact a followed document.
+    pub fn document(&mut self, leaf: &Leaf) -> Result<()> {
+        let (body, proposals) = (&leaf.command.body, &mut self.book.head.proposals);
+        if body.kind == v2::DOCUMENT {
+            let DocumentPart { header, part, .. } = DocumentPart::from_bytes(&body.public)?;
+            if !FOLLOWED.contains(&header.subject.document_type) || part + 1 < header.parts {
+                return Ok(());
+            }
+            proposals.push_front(header.id(&body.stream.node));
+            proposals.truncate(PROPOSALS_MAX);
+        } else if !proposals.contains(&DocumentVote::from_bytes(&body.public)?.proposal) {
+            return Ok(());
+        }
+        self.follow_zone()?;
+        self.follow_scope()
+    }
+
+    fn follow_scope(&mut self) -> Result<()> {
+        if !self.ledger.is_observer() {
+            return Ok(());
+        }
+        let head = &mut self.book.head;
+        let scope = self.ledger.regulator_scope_at(&self.ledger.node(), head.size)?;
+        head.outside.clear();
+        if scope != RegulatorScope::All {
+            let (directory, sites) = (self.ledger.directory_at(head.size)?, head.period.nodes.values());
+            head.outside.extend(sites.flat_map(|it| &it.sites).filter(|it| !scope.covers(&directory, it)).cloned());
+        }
+        head.period.outside.extend(head.outside.iter().cloned());
+        Ok(())
+    }
+
+    /// Settings that cannot be read leave the zone as it was.
+    fn follow_zone(&mut self) -> Result<()> {
+        let head = &mut self.book.head;
+        // A hospital may have pruned the entries of old versions.
+        let has_all = self.ledger.is_observer() || !self.ledger.is_pruned();
+        let size = if has_all { head.size } else { self.ledger.replica().certified_size() };
+        let next = LedgerIndex(head.size.0);
+        if let Some(hours) = self.zones.at(self.ledger, size)?.0.filter(|it| *it != head.zone(next)) {
+            head.zones.insert(next, hours);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,294 @@
+//! The regulator's counts by month and site, their recomputation, and a hospital's view of its own.
+
+use tessera_clinical::Grade;
+use tessera_consensus::kernel::KIND_MEMBERSHIP;
+use tessera_consensus::kernel::membership::{Change, Proposed};
+use tessera_consensus::replica::keeping::ReplicaRole;
+use tessera_consensus::{Hash, LedgerSize};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v1::{self, BreakGlassPublic};
+use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic};
+use tessera_federation::{BreakGlassId, ConsultationId};
+use tessera_storage::engine::Batch;
+
+use super::harness::{A, B, C, CLINIC, EXAMINED, REGULATOR, World, examined, ok, patient, site_id};
+use super::statistics::register;
+use crate::DAY_MS;
+use crate::features::measures::Measure::{self, *};
+use crate::features::measures::{Measures, Source};
+use crate::features::policy::PolicyDocument;
+use crate::features::register::{Cell, Checkpoint, Counted, NodeState, Snapshot, add_months};
+use crate::features::registration::EraseStudy;
+use crate::features::tallies::Tally;
+use crate::ports::Runtime;
+
+/// The tests begin on its 28th day.
+const MAY: u32 = 202_605;
+const JUNE: u32 = 202_606;
+const YEAR: std::ops::RangeInclusive<u32> = 202_601..=202_612;
+
+fn snapshot(world: &World, at: usize) -> Snapshot {
+    world[at].register.snapshot(YEAR).unwrap().ready().expect("few entries")
+}
+
+/// The regulator's cell, which a recomputation must confirm.
+#[track_caller]
+fn cell(world: &World, month: u32, of: usize) -> Cell {
+    let taken = snapshot(world, REGULATOR);
+    recompute(world, &taken);
+    taken.cells.get(&(month, world[of].site_id())).cloned().unwrap_or_default()
+}
+
+/// Returns how many marks it needed.
+#[track_caller]
+fn recompute(world: &World, taken: &Snapshot) -> u64 {
+    let again = world[REGULATOR].register.recompute(taken.checkpoint, YEAR).unwrap().expect("the same root");
+    assert_eq!(again.snapshot, *taken);
+    again.marks_used
+}
+
+/// May's counts, which must be complete, and the same at the hospital.
+#[track_caller]
+fn counts<const N: usize>(world: &World, of: usize, measures: [Measure; N]) -> [u64; N] {
+    let (cell, own, site) = (cell(world, MAY, of), snapshot(world, of), world[of].site_id());
+    let of_ledger = |it: &Cell| Vec::from_iter(it.measures.iter().filter(|it| it.0.source() == Source::Ledger));
+    assert!(own.cells.keys().all(|it| it.1 == site));
+    assert_eq!(of_ledger(&own.cells[&(MAY, site)]), of_ledger(&cell));
+    assert!(cell.partial.is_empty());
+    measures.map(|it| cell.measures.get(it).expect("known"))
+}
+
+fn erase(world: &World) {
+    let request = EraseStudy { study: EXAMINED.into(), reason: "asked".into() };
+    ok(world[A].registration.erasure.erase(&world[A].caller(), request));
+    world.commit_times(2);
+}
+
+/// Commits a tally about hospital A in May.
+fn state(world: &World, author: usize, size: LedgerSize, count: (Measure, u64)) {
+    let mut tally = Tally::of(world.now(), [((MAY, world[A].site_id()), Measures::from_iter([count]))]);
+    tally.certified_size = size.0;
+    let (node, regulator) = (&world[author], world[REGULATOR].host.credentials.sealing.public());
+    let drafts = tally.drafts(&node.id(), &regulator, &mut node.host.runtime.rng());
+    node.base.commands.enqueue(drafts, Batch::new()).unwrap();
+    world.commit();
+}
+
+#[test]
+fn a_study_counts_once_until_it_is_erased_and_earlier_snapshots_stay_reproducible() {
+    let (mut world, measures) = (World::with_assessed_study(), [Registered, QualityChecked, QualityFailed]);
+    world[A].store_quiet(examined(EXAMINED, 2, "胸部CT平扫"));
+    world.publish(A);
+    world.grade(EXAMINED, Grade::A);
+    assert_eq!(counts(&world, A, measures), [1, 1, 0]);
+    world.grade(EXAMINED, Grade::D);
+    assert_eq!(counts(&world, A, measures), [1, 1, 1]);
+    assert_eq!(counts(&world, C, measures), [0, 0, 0]);
+    let before = snapshot(&world, REGULATOR);
+    assert_eq!(recompute(&world, &before), 0);
+
+    erase(&world);
+    world.restart(REGULATOR);
+    world.commit();
+    assert_eq!(counts(&world, A, measures), [0, 0, 0]);
+    assert_eq!(counts(&world, A, [RecordsWritten]), [2]);
+    assert_eq!(snapshot(&world, REGULATOR).changed_since(before.checkpoint.size), [MAY]);
+    assert_eq!(recompute(&world, &before), 2, "both revisions are erased");
+    let forged = Checkpoint { root: Hash::blake3(&[]), ..before.checkpoint };
+    assert_eq!(world[REGULATOR].register.recompute(forged, YEAR).unwrap(), None);
+}
+
+#[test]
+fn a_record_that_was_erased_before_it_was_counted_leaves_no_doubt_and_its_prompt_stays() {
+    let world = World::with_assessed_study();
+    ok(world[B].recognition.checks.check(&world[B].caller(), &patient(1).reveal_command_form(), "CT-CHEST"));
+    erase(&world);
+    assert_eq!(counts(&world, A, [Registered, QualityChecked]), [0, 0]);
+    assert_eq!(counts(&world, B, [Prompts, Decisions]), [1, 0]);
+}
+
+#[test]
+fn what_cannot_be_known_is_not_zero() {
+    let world = World::new();
+    for (slot, month) in (0..).zip([MAY, 202_603, JUNE, 201_105]) {
+        register(&world, A, slot, None, month, 1);
+    }
+    register(&world, B, 0, None, MAY, 1);
+    world.executor.advance(5 * DAY_MS);
+    world.commit();
+    for (why, month, of, measure, expected) in [
+        ("only its own record", MAY, A, Registered, (Some(1), false)),
+        ("written in another's name", MAY, B, Registered, (None, false)),
+        ("no entries", MAY, C, Registered, (Some(0), false)),
+        ("protocol 1", MAY, C, Prompts, (None, false)),
+        ("no tally", MAY, C, Avoided, (None, false)),
+        ("the backlog", 202_603, A, Registered, (Some(1), true)),
+        ("before the founding", 202_604, A, Registered, (None, false)),
+        ("dated in the future", JUNE, A, Registered, (Some(0), false)),
+    ] {
+        let cell = cell(&world, month, of);
+        assert_eq!((cell.measures.get(measure), cell.partial.contains(&measure)), expected, "{why}");
+    }
+    assert_eq!(snapshot(&world, REGULATOR).changed_since(LedgerSize(0)), [202_603, MAY]);
+    let own = &snapshot(&world, A).cells[&(MAY, world[A].site_id())];
+    assert_eq!(own.measures.get(Registered), None, "as under an earlier release, no mark was stored");
+}
+
+#[test]
+fn a_month_no_longer_changes_once_its_studies_may_expire() {
+    let (world, oldest) = (World::new(), add_months(MAY, -179));
+    register(&world, A, 0, None, oldest, 1);
+    world.executor.advance(5 * DAY_MS);
+    world.commit();
+    register(&world, A, 1, Some(0), JUNE, 1);
+    let taken = world[REGULATOR].register.snapshot([oldest]).unwrap().ready().unwrap();
+    assert_eq!(taken.cells[&(201_106, world[A].site_id())].measures.get(Registered), Some(1));
+}
+
+#[test]
+fn a_countys_regulator_knows_only_the_public_counts_of_other_sites() {
+    let world = World::with_study();
+    (3..=4).for_each(|version| world.activate_protocol(version));
+    let before = snapshot(&world, REGULATOR);
+    let directory = "site,name,code,grade,telephone,city,county,alliances\nhospital-b,乙医院,,,,甲市,甲县,\n";
+    world.enact(PolicyDocument::Directory, directory);
+    let scopes = format!("node,name,city,county\n{},regulator,甲市,甲县\n", world[REGULATOR].id());
+    world.enact(PolicyDocument::RegulatorScopes, &scopes);
+    let known = [B, C].map(|of| [Registered, Emergencies].map(|it| cell(&world, MAY, of).measures.get(it)));
+    assert_eq!(known, [[Some(0), Some(0)], [None, Some(0)]]);
+    recompute(&world, &before);
+}
+
+#[test]
+fn lateness_counts_against_the_site_that_had_the_case() {
+    let [late, in_time] = [false, true].map(|is_in_time| CaseStep::Reported { fee_fen: 0, seconds: 1, is_in_time });
+    let overdue = CaseStep::Overdue;
+    for (why, steps, expected) in [
+        ("in time", vec![(in_time, Some(B))], [[0, 0], [1, 0], [0, 0]]),
+        ("never reported", vec![(overdue, Some(B))], [[0, 0], [1, 1], [0, 0]]),
+        ("reported late", vec![(overdue, Some(B)), (late, Some(B))], [[0, 0], [1, 1], [0, 0]]),
+        ("rescued", vec![(overdue, Some(B)), (late, Some(C))], [[0, 0], [1, 1], [1, 0]]),
+        ("nobody had it", vec![(overdue, None), (late, Some(C))], [[1, 1], [0, 0], [1, 0]]),
+        ("no overdue step", vec![(late, Some(B))], [[0, 0], [1, 1], [0, 0]]),
+        ("a restore", vec![(overdue, Some(B)), (overdue, Some(C)), (late, Some(C))], [[0, 0], [1, 1], [1, 0]]),
+    ] {
+        let world = World::with_study();
+        for (entry, (step, provider)) in (0..).zip(steps) {
+            let public = CaseStepPublic {
+                version: v2::VERSION,
+                case: ConsultationId::from_bytes([1; 16]),
+                entry,
+                requester: world[A].site_id(),
+                provider: provider.map(|at| world[at].site_id()),
+                service: 0,
+                month: MAY,
+                at: world.now(),
+                step,
+                document: Hash::blake3(&[]),
+            };
+            world[A].enqueue(v2::CONSULTATION_STEP, public.to_bytes(), None);
+        }
+        world.commit();
+        assert_eq!([A, B, C].map(|of| counts(&world, of, [ReportsDue, ReportsLate])), expected, "{why}");
+    }
+}
+
+#[test]
+fn each_party_reviews_an_emergency_in_any_order() {
+    let (world, break_glass) = (World::with_study(), BreakGlassId::from_bytes([1; 16]));
+    let (site, holder, at) = (world[B].site_id(), world[A].site_id(), world.now());
+    let notice = BreakGlassPublic { version: v1::VERSION, break_glass, site, holder, at };
+    let review = |by: usize| {
+        let public = BreakGlassReviewPublic {
+            version: v2::VERSION,
+            break_glass,
+            requester: world[B].site_id(),
+            holder: world[A].site_id(),
+            opened: at,
+            is_by_holder: by == A,
+            is_justified: true,
+        };
+        world[by].enqueue(v2::BREAK_GLASS_REVIEW, public.to_bytes(), None);
+        world.commit();
+        [A, B].map(|of| counts(&world, of, [Emergencies, EmergenciesUnreviewed]))
+    };
+    assert_eq!(review(A), [[0, 0], [0, 0]]);
+    world[B].enqueue(v1::BREAK_GLASS, notice.to_bytes(), None);
+    assert_eq!(review(A), [[1, 0], [1, 1]]);
+    let before = snapshot(&world, REGULATOR);
+    assert_eq!(review(B), [[1, 0], [1, 0]]);
+    recompute(&world, &before);
+}
+
+#[test]
+fn a_statement_keeps_what_the_ledger_said_then_and_key_counts_add_up() {
+    let world = World::new();
+    register(&world, A, 0, None, MAY, 1);
+    let size = world[A].replica().size();
+    state(&world, A, size, (NoneExisted, 9));
+    register(&world, A, 1, None, MAY, 1);
+    state(&world, A, size, (NoneExisted, 1));
+    register(&world, A, 2, None, MAY, 1);
+    for (author, sum, is_partial) in [(A, 5, true), (B, 10, true), (B, 10, true), (C, 15, false)] {
+        state(&world, author, size, (KeyRequests, 5));
+        let cell = cell(&world, MAY, A);
+        assert_eq!((cell.measures.get(KeyRequests), cell.partial.contains(&KeyRequests)), (Some(sum), is_partial));
+    }
+    let Cell { measures, statement, .. } = cell(&world, MAY, A);
+    let statement = statement.unwrap();
+    assert_eq!(measures.get(NoneExisted), Some(1));
+    let registered = [statement.ledger_then, statement.ledger_on_arrival, measures].map(|it| it.get(Registered));
+    assert_eq!(registered, [1, 2, 3].map(Some));
+}
+
+#[test]
+fn each_month_keeps_its_nodes_as_they_were() {
+    let world = World::with_study();
+    let clinic = |month: u32| {
+        let nodes = snapshot(&world, REGULATOR).nodes.remove(&month).unwrap();
+        nodes.into_iter().find(|it| it.id == world[CLINIC].id())
+    };
+    let (in_may, removal) = (clinic(MAY), Proposed::new([9; 16], Change::Remove(world[CLINIC].id())).to_bytes());
+    world.executor.advance(5 * DAY_MS);
+    world[CLINIC].enqueue_filler(1);
+    world[A].enqueue(KIND_MEMBERSHIP, removal.clone(), None);
+    world.commit();
+    let (proposed, last_entry) = (snapshot(&world, REGULATOR), world.now());
+    world[B].enqueue(KIND_MEMBERSHIP, removal, None);
+    world.commit();
+    assert_eq!(clinic(JUNE).map(|it| (it.last_entry, it.left)), Some((Some(last_entry), Some(world.now()))));
+    world.executor.advance(30 * DAY_MS);
+    world.commit();
+    assert_eq!((clinic(MAY), clinic(202_607)), (in_may, None));
+    assert_eq!(proposed.as_of(MAY).0, 1_780_243_200_000, "midnight in China");
+    recompute(&world, &proposed);
+    let june = world[REGULATOR].register.snapshot([JUNE]).unwrap().ready().unwrap();
+    assert_eq!(world[REGULATOR].register.recompute(june.checkpoint, [JUNE]).unwrap().unwrap().snapshot, june);
+}
+
+#[test]
+fn a_register_says_that_it_is_behind_or_missed_pruned_entries_and_rests_when_idle() {
+    let world = World::new();
+    world[A].record_grant(&patient(1));
+    world.commit_filler(crate::features::register::OUTSTANDING_MAX + 1);
+    let (node, certified) = (&world[CLINIC], world[CLINIC].replica().certified_size());
+    assert_eq!(node.register.snapshot(YEAR).unwrap(), Counted::CatchingUp { counted: LedgerSize(0), certified });
+    assert!(node.replica().thin_out(ReplicaRole::Full, &node.id(), certified).unwrap());
+    while node.register.count_page().unwrap() {}
+    world.commit();
+    let written = node.base.store.engine().durable();
+    assert_eq!(snapshot(&world, CLINIC).cells[&(MAY, node.site_id())].measures.get(Emergencies), None);
+    assert_eq!(node.base.store.engine().durable().number(), written.number());
+}
+
+#[test]
+fn generated_cells_are_read_back_after_a_restart() {
+    let (mut world, site) = (World::new(), site_id("generated"));
+    let node = NodeState::new(world[A].id(), "generated".into(), vec![site.clone()], world.now());
+    let measures = Measures::from_iter([(Registered, 7), (Avoided, 2)]);
+    world[REGULATOR].register.fill(202_602, vec![node], [(site.clone(), measures)]).unwrap();
+    world.restart(REGULATOR);
+    world.commit();
+    let cell = &snapshot(&world, REGULATOR).cells[&(202_602, site)];
+    assert_eq!([Registered, Avoided, Prompts].map(|it| cell.measures.get(it)), [7, 2, 0].map(Some));
+}
