@@ -704,6 +704,10 @@ pub struct ConsultationFigures {
     /// Summed over the reported cases.
     pub turnaround_seconds: u64,
     pub overdue: u64,
+    /// The cases that missed their deadline with this provider, reported or not. The on-time rate is
+    /// `reported_in_time / (reported_in_time + late)`.
+    #[serde(default)]
+    pub late: u64,
     pub reassigned: u64,
     pub declined: u64,
     pub cancelled: u64,

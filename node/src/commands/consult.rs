@@ -312,9 +312,8 @@ fn print_statistics(figures: &ConsultationStatistics) {
         };
         let (requested, in_time, overdue) =
             (sum(|it| it.requested), sum(|it| it.reported_in_time), sum(|it| it.overdue));
-        say!(
-            "{month} {requester}  {requested} requested, {in_time}/{reported} reported in time, {overdue} overdue{mean}"
-        );
+        let due = in_time + sum(|it| it.late);
+        say!("{month} {requester}  {requested} requested, {in_time}/{due} reported in time, {overdue} overdue{mean}");
         say!("    {}/{} critical findings told in time", sum(|it| it.critical_in_time), sum(|it| it.critical));
         for it in rows.iter().filter(|it| it.readings > 0) {
             let expert = it.expert.as_ref().map(|user| format!("{user}@")).unwrap_or_default();

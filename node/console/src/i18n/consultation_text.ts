@@ -256,6 +256,7 @@ export const CONSULTATION_TEXT = {
   casesReported: ['Signed reports', '签发报告数'],
   reportedInTime: ['Reported in time', '按时报告'],
   meanTurnaround: ['Mean turnaround (min)', '平均用时（分钟）'],
+  missedDeadline: ['Missed the deadline', '未按时报告'],
   overdueCases: ['Overdue cases', '超时例数'],
   casesCancelled: ['Cancelled', '取消例数'],
   casesDeclined: ['Declined', '未承接次数'],
@@ -268,8 +269,8 @@ export const CONSULTATION_TEXT = {
   timeliness: ['Timeliness', '时效'],
   workload: ['Workload', '工作量'],
   consultationFormula: [
-    'Reported in time = signed by the deadline / signed reports. Turnaround runs from the request to the signed report. Critical told in time = acknowledged or telephoned in time / raised. Readings are reports, audits and opinions. A case counts in the month of its request.',
-    '按时报告 = 时限内签发数 / 签发报告数。用时自提交申请起至报告签发止。危急值及时通报率 = 时限内确认或电话通知数 / 危急值数。阅片人次包括书写、审核和会诊意见。均按申请月份统计。',
+    'Reported in time = signed by the deadline / (those + cases that missed it, reported or not). A missed deadline counts against whoever had the case then. Turnaround runs from the request to the signed report. Critical told in time = acknowledged or telephoned in time / raised. Readings are reports, audits and opinions. A case counts in the month of its request.',
+    '按时报告 = 时限内签发数 /（时限内签发数 + 超时例数，含尚未报告的）。超时计入到期时承办该会诊的一方。用时自提交申请起至报告签发止。危急值及时通报率 = 时限内确认或电话通知数 / 危急值数。阅片人次包括书写、审核和会诊意见。均按申请月份统计。',
   ],
   noConsultations: ['No consultation has been requested in this period.', '所选范围内暂无会诊。'],
   settlement: ['Settlement', '费用结算'],

@@ -15,9 +15,10 @@ type Count = { [Name in keyof Counts]-?: Counts[Name] extends number ? Name : ne
 
 const total = (name: Count) => sum<Counts>(row => row[name]);
 const [reported, inTime, readings] = [total('reported'), total('reported_in_time'), total('readings')];
+const late = sum<Counts>(row => row.late ?? row.overdue);
 
 const REQUESTED: Measure<Counts> = ['casesRequested', total('requested')];
-const IN_TIME: Measure<Counts> = ['reportedInTime', rows => [inTime(rows), reported(rows)]];
+const IN_TIME: Measure<Counts> = ['reportedInTime', rows => [inTime(rows), inTime(rows) + late(rows)]];
 const TURNAROUND: Measure<Counts> = ['meanTurnaround', rows => Math.round((100 * total('turnaround_seconds')(rows)) / 60 / reported(rows)) / 100];
 const OVERDUE: Measure<Counts> = ['overdueCases', total('overdue')];
 const CRITICAL: Measure<Counts> = ['criticalInTime', rows => [total('critical_in_time')(rows), total('critical')(rows)]];
@@ -28,10 +29,10 @@ const FEES: Measure<Counts> = ['fees', rows => sum<Counts>(row => row.fee_fen - 
 const TOTALS = [REQUESTED, IN_TIME, TURNAROUND, OVERDUE, CRITICAL, READINGS];
 const TIMELINESS: Measure<Counts>[] = [REQUESTED, IN_TIME, TURNAROUND, OVERDUE, ['casesCancelled', total('cancelled')], CRITICAL, UNTOLD];
 const WORKLOAD: Measure<Counts>[] = [
-  READINGS, ['casesReported', reported], IN_TIME, ['casesDeclined', total('declined')], ['casesReassigned', total('reassigned')],
+  READINGS, ['casesReported', reported], IN_TIME, OVERDUE, ['casesDeclined', total('declined')], ['casesReassigned', total('reassigned')],
   ['reportsCorrected', total('corrected')], FEES,
 ];
-const TIMELINESS_BARS: Bar<Counts>[] = [['reportedInTime', inTime, COLOURS.good], ['reportedLate', rows => reported(rows) - inTime(rows), COLOURS.bad]];
+const TIMELINESS_BARS: Bar<Counts>[] = [['reportedInTime', inTime, COLOURS.good], ['missedDeadline', late, COLOURS.bad]];
 const WORKLOAD_BARS: Bar<Counts>[] = [
   ['readingCount', readings, COLOURS.good], ['casesDeclined', total('declined'), COLOURS.neutral], ['casesReassigned', total('reassigned'), COLOURS.caution],
 ];

@@ -99,6 +99,26 @@ pub(crate) fn count_step(counts: &mut Counts, step: CaseStep) {
     }
 }
 
+/// The cases that count as late in each group: those that it had when they became overdue, whoever reported them.
+///
+/// A late report can arrive before its case is marked overdue. Such reports count too, as far as they outnumber the
+/// overdue cases of their month, requester and service. A provider cannot tell, because it sees only its own part.
+pub fn late_cases(figures: &Figures) -> BTreeMap<Group, u64> {
+    let requests = |group: &Group| Group { provider: None, expert: None, ..group.clone() };
+    let excess = |it: &Counts| it.reported.cast_signed() - (it.reported_in_time + it.overdue).cast_signed();
+    let mut unmarked = BTreeMap::<Group, i64>::new();
+    for (group, counts) in figures.iter().filter(|it| figures.contains_key(&requests(it.0))) {
+        *unmarked.entry(requests(group)).or_default() += excess(counts);
+    }
+    let late = figures.iter().map(|(group, counts)| {
+        let left = unmarked.entry(requests(group)).or_default();
+        let here = excess(counts).min(*left).max(0);
+        *left -= here;
+        (group.clone(), counts.overdue + here.unsigned_abs())
+    });
+    late.collect()
+}
+
 /// Adds steps to this hospital's totals. Hold the book's lock.
 pub(super) fn add(store: &Store, batch: &mut Batch, steps: Vec<(Group, CaseStep)>) -> Result<()> {
     let mut changed = Figures::new();
