@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use tessera_clinical::Day;
 use tessera_consensus::wire::v1::Role;
 use tessera_consensus::{NodeId, kernel};
 use tessera_federation::blind::{BlindError, Evaluated, Evaluator, KeyShare, OverBudget, OwnShare, SealingKey};
 use tessera_federation::machine::index_keys;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRefusal, BlindRequest, BlindYear, HpkeSealed};
-use tessera_storage::engine::Ticket;
+use tessera_storage::engine::{Batch, Ticket};
 
-use super::{Allowances, KeyError};
+use super::{Allowances, KeyError, key_counts};
 use crate::clock::{Clock, year_of};
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
@@ -47,6 +48,9 @@ tables! {
     }
 }
 
+/// The date in the federation's time zone, which is a feature's setting.
+type Today = Box<dyn Fn() -> Option<Day> + Send + Sync>;
+
 pub struct KeyEvaluator {
     store: Arc<Store>,
     ledger: Arc<Ledger>,
@@ -62,6 +66,7 @@ pub struct KeyEvaluator {
     /// Held while a node's count is read and written back.
     charging: Mutex<()>,
     refusals: AtomicU64,
+    pub(crate) today: OnceLock<Today>,
 }
 
 /// What a request is evaluated with.
@@ -88,9 +93,9 @@ impl KeyEvaluator {
             OwnShare::open(domain, &node, &sealing, sealed).inspect_err(warn).ok()
         });
         let share = received.or_else(|| OwnShare::of_founding(domain, &node, &sealing).ok());
-        let (opened, charging, refusals) = Default::default();
+        let (opened, charging, refusals, today) = Default::default();
         let share = share.map_or_else(OnceLock::new, OnceLock::from);
-        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, opened, allowances, charging, refusals })
+        Ok(Self { store, ledger, clock, peers, runtime, sealing, share, opened, allowances, charging, refusals, today })
     }
 
     /// The requests that this core node has refused as over their node's budget since the process started.
@@ -98,7 +103,7 @@ impl KeyEvaluator {
         self.refusals.load(Ordering::Relaxed)
     }
 
-    pub(super) fn has_keys(&self) -> bool {
+    pub(crate) fn has_keys(&self) -> bool {
         self.share.get().is_some()
     }
 
@@ -181,7 +186,14 @@ impl KeyEvaluator {
         keys: &Keys<'_>,
     ) -> Result<Result<Option<Ticket>, OverBudget>> {
         let now = self.allowances.now();
-        let Some(allowance) = self.allowances.of(&asking, now)? else { return Ok(Ok(None)) };
+        let Some(allowance) = self.allowances.of(&asking, now)? else {
+            let _charging = lock(&self.charging);
+            // Without a budget, a full disk stops no lookup.
+            return match self.store.submit(self.count(&asking, request, keys)?) {
+                Err(error) if !error.is_disk_full() => Err(error),
+                _ => Ok(Ok(None)),
+            };
+        };
         // A shared key takes several answers, so each holder grants that many times as much, in a count of its own.
         let (table, answers) = match keys {
             Keys::Whole(_) => (&KEYS_EVALUATED, 1),
@@ -193,10 +205,28 @@ impl KeyEvaluator {
         let share = allowance.share(seats).saturating_mul(answers as u64);
         let _charging = lock(&self.charging);
         let mut evaluated: Evaluated = table.get(&self.store, &asking)?.unwrap_or_default();
-        match evaluated.charge(now, request, share) {
-            Ok(()) => Ok(Ok(Some(table.write(&self.store, &asking, &evaluated)?))),
-            Err(over) => Ok(Err(over)),
+        if let Err(over) = evaluated.charge(now, request, share) {
+            return Ok(Err(over));
         }
+        let mut batch = self.count(&asking, request, keys)?;
+        table.put(&self.store, &mut batch, &asking, &evaluated);
+        Ok(Ok(Some(self.store.submit(batch)?)))
+    }
+
+    /// The write that adds a request to the month's count. Hold `charging`.
+    fn count(&self, asking: &NodeId, request: &BlindRequest, keys: &Keys<'_>) -> Result<Batch> {
+        let answered: Vec<_> = match keys {
+            Keys::Whole(_) => request.years.iter().map(|asked| (asked, None)).collect(),
+            Keys::Shares(shares) => {
+                shares.iter().map(|(asked, it)| (*asked, Some(it.commitment().threshold()))).collect()
+            }
+        };
+        let today = self.today.get().and_then(|today| today()).unwrap_or_else(|| Day::at(self.clock.now().0, 0));
+        let (node, mut batch) = (kernel::node(self.ledger.state(), asking)?, Batch::new());
+        if let Some(site) = node.and_then(|it| it.into_sites().into_iter().next()) {
+            key_counts::add(&self.store, &mut batch, (today.month(), site.id), &answered)?;
+        }
+        Ok(batch)
     }
 
     /// Seals the blinding keys to a core node; `None` if `asking` is not in the core or this node has no keys.

@@ -10,6 +10,7 @@ mod budget;
 mod cooldown;
 mod dealer;
 mod evaluator;
+mod key_counts;
 mod recent;
 mod site_share;
 mod threshold;
@@ -35,6 +36,7 @@ pub use budget::{BudgetUsage, LookupBudget, PoolUsage};
 use cooldown::{Cooldown, Cooldowns};
 pub use dealer::KeyDealer;
 pub use evaluator::KeyEvaluator;
+pub(crate) use key_counts::KeyCount;
 use recent::RecentKeys;
 pub use tessera_federation::blind::Priority;
 

@@ -36,7 +36,7 @@ pub struct ConsultationConfig {
     pub sms_secret_file: Option<PathBuf>,
     /// PEM file with the certificate authorities to trust for the gateway. If unset, the system's.
     pub sms_ca_file: Option<PathBuf>,
-    /// How often regulators are sent the counts of critical findings; at most once a second. If unset, daily. Shorten it
+    /// How often regulators are sent the tallies of monthly counts; at most once a second. If unset, daily. Shorten it
     /// only for a demonstration: each tally stays in the ledger, and frequent ones show a regulator which case it was.
     pub tally_interval_ms: Option<u64>,
 }

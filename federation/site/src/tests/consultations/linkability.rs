@@ -27,11 +27,11 @@ fn revisions(node: &Node, number: u32) -> Vec<UnixMillis> {
     studies.iter().map(|it| node.base.ledger.leaf(it.place.index).unwrap().time).collect()
 }
 
-fn raise(alliance: &Alliance, id: &str) {
+pub(super) fn raise(alliance: &Alliance, id: &str) {
     alliance.act("chest", id, Step::Critical { code: String::new(), text: "气胸".into() }).unwrap();
 }
 
-fn acknowledge(alliance: &Alliance, id: &str) {
+pub(super) fn acknowledge(alliance: &Alliance, id: &str) {
     let finding = alliance.seen_by("doctor", id).state.critical[0].id;
     alliance.act("doctor", id, Step::Acknowledge { finding, note: String::new() }).unwrap();
 }
@@ -84,7 +84,7 @@ fn a_critical_finding_causes_no_entry_and_only_a_regulator_can_count_it() {
         let alliance = Alliance::new();
         let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
         alliance.read("chest", &id);
-        let worker = alliance[CLINIC].exchange.consultations.figures.clone().run_tallies();
+        let worker = alliance[CLINIC].tallies.clone().run();
         alliance[CLINIC].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
         alliance.commit_times(3);
         let before = alliance[A].replica().size().0;
@@ -127,7 +127,7 @@ fn a_finding_counts_once_across_an_upgrade_and_a_restore() {
     alliance.act("doctor", &id, Step::Note { text: "已转出".into(), key_image: None }).unwrap();
     acknowledge(&alliance, &id);
     let tallied = |alliance: &Alliance| {
-        [CLINIC, C].iter().for_each(|node| alliance.at(*node).figures.send_tally().unwrap());
+        [CLINIC, C].iter().for_each(|node| alliance[*node].tallies.send().unwrap());
         counted(alliance)
     };
     assert_eq!(tallied(&alliance), (1, 1));
@@ -165,7 +165,7 @@ fn a_short_interval_brings_a_finding_to_the_regulator_on_the_same_day() {
     let alliance = Alliance::new();
     let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
     alliance.at(CLINIC).tally_interval_ms.set(MINUTE_MS).unwrap();
-    let worker = alliance[CLINIC].exchange.consultations.figures.clone().run_tallies();
+    let worker = alliance[CLINIC].tallies.clone().run();
     alliance[CLINIC].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
     assert_eq!(counted(&alliance), (0, 0));
     raise(&alliance, &id);

@@ -10,6 +10,7 @@ mod emergencies;
 mod golden;
 mod grounds;
 mod growth;
+mod lateness;
 mod linkability;
 pub(super) mod marks;
 mod meetings;

@@ -14,7 +14,7 @@ fn signed_case(alliance: &Alliance) -> String {
 
 /// The regulator's totals, which must be the requester's.
 fn totals(alliance: &Alliance, count: fn(&Counts) -> [u64; 3]) -> [u64; 3] {
-    alliance.at(CLINIC).figures.send_tally().unwrap();
+    alliance[CLINIC].tallies.send().unwrap();
     alliance.commit_times(2);
     alliance[REGULATOR].activity.count_certified().unwrap();
     let both = [

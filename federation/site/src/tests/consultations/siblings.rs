@@ -282,8 +282,9 @@ fn findings_that_a_restore_has_lost_do_not_mask_later_ones() {
         for it in &service.find(&doctor, &id).unwrap().state.critical {
             ok(service.act(&doctor, &id, Step::Acknowledge { finding: it.id, note: String::new() }));
         }
-        service.figures.send_tally().unwrap();
+        world[A].tallies.send().unwrap();
         assert_eq!(super::linkability::counted(&world), (expected, expected));
+        assert_eq!(crate::tests::tallies::findings(&world, "township"), [expected, 0]);
         world.restore_from(A, &backup);
         world.journal(A);
         world[A].confirm_restrictions();

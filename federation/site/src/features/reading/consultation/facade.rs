@@ -35,7 +35,7 @@ pub struct Consultations {
     pub laboratory: Arc<Laboratory>,
     /// Takes the prefetches. [`Site::start`](crate::Site::start) sets the site's own queue, unless another was set.
     pub queue: OnceLock<Weak<dyn PrefetchQueue>>,
-    /// The time between tallies of critical findings; a day unless it is set before the site starts.
+    /// The time between tallies to regulators; a day unless it is set before the site starts.
     pub tally_interval_ms: OnceLock<u64>,
     /// Unless it is set, this node's doctors sign with their accounts only.
     pub signer: OnceLock<Arc<dyn Signer>>,

@@ -46,7 +46,7 @@ fn disputed_report(scene: &mut Scene) -> Vec<Probe> {
     ok(scene[B].exchange.consultations.signing.signing_round());
     scene.settle_cases();
     service.outcomes(&doctor).unwrap();
-    service.figures.send_tally().unwrap();
+    scene[A].tallies.send().unwrap();
     let (parties, log) = ((doctor.site, expert.site), case.entries().cloned().collect());
     assert!(service.exchange.take_returned(Batch::new(), &parties, (case.id(), 0), log, false).unwrap());
     vec![(&["CASE_GROUNDS"], Box::new(move |scene| scene[A].exchange.consultations.study_of(&case).unwrap().is_some()))]

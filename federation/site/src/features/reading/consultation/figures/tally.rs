@@ -3,40 +3,29 @@
 //! A case can be linked to its patient by time, so a finding must cause no ledger entry, not even a sealed or a delayed
 //! one. Instead, a node that has requested a consultation seals its running totals to each regulator when it starts and
 //! once a day. Neither the time nor the size of that entry depends on the findings.
-//!
-//! A tally changes no replicated state, so it is the payload of a no-op command, which every protocol accepts.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::kernel::KIND_NOTHING;
+use tessera_consensus::wire::encode;
 use tessera_consensus::wire::v1::CommandBody;
-use tessera_consensus::wire::{decode, encode};
-use tessera_consensus::{Lane, NodeId, UnixMillis};
-use tessera_federation::blind::envelope::Envelope;
-use tessera_federation::blind::{SealingKey, open_sealed, seal_to};
-use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::HpkeSealed;
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::blind::SealingKey;
+use tessera_federation::outbox::Draft;
 use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
 use super::{CONSULTATION_COUNTS, CaseFigures, Counts, Group};
+use crate::Result;
 use crate::features::consultation::wire::{Entry, Event};
 use crate::features::consultation::{CaseState, CaseWriter, count_step};
-use crate::retry::{Round, retry_on_error};
+use crate::features::sealed_tally::{Label, pad};
 use crate::store::tables;
-use crate::submission::CommandContext;
-use crate::{DAY_MS, Result};
 
-/// Begins the command's payload.
-const LABEL: &[u8] = b"tessera/tally/1\0";
+const LABEL: Label = Label(b"tessera/tally/1\0");
 /// Every tally is padded to this size. Rows that do not fit wait for the next one.
 const TALLY_BYTES: usize = 1_000;
-const INTERVAL_MS_MIN: u64 = 1_000;
-const RETRY_PAUSE: Duration = Duration::from_secs(600);
 
 tables! {
     /// The counts of critical findings that the regulators were last sent.
@@ -55,6 +44,13 @@ tables! {
 pub(crate) struct Findings {
     pub raised: u64,
     pub told: u64,
+    pub in_time: u64,
+}
+
+/// The findings that were told or whose limit has passed. Both counts only rise. The order is the wire order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DueFindings {
+    pub due: u64,
     pub in_time: u64,
 }
 
@@ -95,29 +91,9 @@ fn select(mut rows: Tally, sent: &Sent) -> Tally {
     fitting.collect()
 }
 
-fn pad(rows: &Tally) -> Vec<u8> {
-    let encoded = encode(rows);
-    let mut padded = (encoded.len() as u16).to_be_bytes().to_vec();
-    padded.extend(encoded);
-    padded.resize(TALLY_BYTES, 0);
-    padded
-}
-
-fn unpad(padded: &[u8]) -> Option<Tally> {
-    let (length, rest) = padded.split_first_chunk::<2>()?;
-    decode("tally", rest.get(..usize::from(u16::from_be_bytes(*length)))?, TALLY_BYTES).ok()
-}
-
-fn binding(author: &NodeId) -> Vec<u8> {
-    [LABEL, encode(author).as_slice()].concat()
-}
-
 /// The tally that a command seals to this key, if it is one.
 pub(crate) fn open_tally(sealing: &SealingKey, body: &CommandBody) -> Option<Tally> {
-    let payload = body.public.strip_prefix(LABEL).filter(|_| body.kind == KIND_NOTHING)?;
-    let sealed = HpkeSealed::from_bytes(payload).ok()?;
-    let padded = open_sealed(sealing, Envelope::Statistics, &binding(&body.stream.node), &sealed).ok()?;
-    unpad(&padded)
+    LABEL.open(sealing, body)
 }
 
 /// When the finding that an entry raises or tells was raised.
@@ -155,32 +131,12 @@ impl CaseWriter {
 }
 
 impl CaseFigures {
-    /// Looks at the time with each certificate. No change of a case may cause a tally.
-    pub(crate) async fn run_tallies(self: Arc<Self>) -> Result<()> {
-        self.ledger.caught_up().await;
-        let interval_ms = (self.tally_interval_ms)().unwrap_or(DAY_MS).max(INTERVAL_MS_MIN);
-        let mut sent_in = None;
-        loop {
-            let (advanced, period) = (self.ledger.on_advance(), Some(self.clock.now().0 / interval_ms));
-            if sent_in == period {
-                advanced.await;
-            } else if retry_on_error(self.send_tally(), "tallies")? == Round::Done {
-                sent_in = period;
-            } else {
-                self.runtime.sleep(RETRY_PAUSE).await;
-            }
-        }
-    }
-
-    pub(crate) fn send_tally(&self) -> Result<()> {
+    /// The findings of the cases that this node's sites requested.
+    fn findings(&self) -> Result<Totals> {
         let mut totals = Totals::new();
         for (group, counts) in CONSULTATION_COUNTS.select(&self.store, |row| self.config.is_own(&row.0.requester))? {
             let total = totals.entry((Group { expert: None, ..group }, 0)).or_default();
             total.merge(Findings::of(&counts), u64::saturating_add);
-        }
-        // Any request makes a group, and requests are public.
-        if totals.is_empty() {
-            return Ok(());
         }
         // Read second, so that a finding which is raised meanwhile cannot count in two series.
         let later: Totals = FINDINGS_SINCE_RESTORES.get(&self.store, &())?.unwrap_or_default();
@@ -188,22 +144,53 @@ impl CaseFigures {
             totals.entry((series.0.clone(), 0)).or_default().merge(findings, u64::saturating_sub);
             totals.insert(series, findings);
         }
-        let mut sent: Sent = SENT_TALLIES.get(&self.store, &())?.unwrap_or_default();
-        let rows = select(Vec::from_iter(totals), &sent);
-        let (padded, bound_to, mut rng) = (pad(&rows), binding(&self.ledger.node()), self.runtime.rng());
-        let drafts = self.ledger.regulators()?.into_iter().filter_map(|regulator| {
-            let sealed = seal_to(&regulator, Envelope::Statistics, &bound_to, &padded, &mut rng).ok()?;
-            let payload = [LABEL, sealed.to_bytes().as_slice()].concat();
-            Some(CommandContext::None.draft(Lane::Bulk, KIND_NOTHING, payload, None))
-        });
-        let drafts = Vec::from_iter(drafts);
-        if drafts.is_empty() {
-            return Ok(());
+        Ok(totals)
+    }
+
+    /// By month, requester and restore. They count at the requester, which has to acknowledge them.
+    pub(crate) fn due_findings(&self) -> Result<BTreeMap<(u32, SiteId, u64), DueFindings>> {
+        let (_updating, now) = (self.book.lock(), self.clock.now());
+        let mut totals = self.findings()?;
+        for case in self.book.active().iter().filter(|it| it.is_own() && !it.state.request.is_in_house()) {
+            let request = &case.state.request;
+            for it in case.state.critical.iter().filter(|it| it.told.is_none() && now <= it.due) {
+                let (requester, provider) = (case.state.owner().clone(), Some(it.by.site.clone()));
+                let group = Group { month: request.month, requester, provider, service: request.service, expert: None };
+                if let Some((_, findings)) = totals.range_mut((group.clone(), 0)..=(group, it.at.0)).next_back() {
+                    findings.raised = findings.raised.saturating_sub(1);
+                }
+            }
         }
-        let (now, mut batch) = (self.clock.now(), Batch::new());
-        sent.extend(rows.into_iter().map(|(series, findings)| (series, (findings, now))));
-        SENT_TALLIES.put(&self.store, &mut batch, &(), &sent);
-        self.writer.commands.enqueue(drafts, batch).map(drop)
+        let mut cells = BTreeMap::<_, DueFindings>::new();
+        for ((group, since), findings) in totals {
+            let sum = cells.entry((group.month, group.requester, since)).or_default();
+            sum.due += findings.raised;
+            sum.in_time += findings.in_time;
+        }
+        Ok(cells)
+    }
+
+    /// A command for each regulator that has a requester in its scope. Queue them with `batch`.
+    pub(crate) fn tally(&self, batch: &mut Batch) -> Result<Vec<Draft>> {
+        let (totals, mut audience) = (self.findings()?, BTreeMap::<_, Vec<SiteId>>::new());
+        // Any request makes a group, and requests are public.
+        for site in BTreeSet::from_iter(totals.keys().map(|it| &it.0.requester)) {
+            for regulator in self.ledger.regulators_for(site)? {
+                audience.entry(regulator).or_default().push(site.clone());
+            }
+        }
+        if audience.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut sent: Sent = SENT_TALLIES.get(&self.store, &())?.unwrap_or_default();
+        let (rows, now, mut rng) = (select(Vec::from_iter(totals), &sent), self.clock.now(), self.runtime.rng());
+        sent.extend(rows.iter().map(|(series, findings)| (series.clone(), (*findings, now))));
+        SENT_TALLIES.put(&self.store, batch, &(), &sent);
+        let drafts = audience.iter().filter_map(|(regulator, sites)| {
+            let in_scope = Vec::from_iter(rows.iter().filter(|((group, _), _)| sites.contains(&group.requester)));
+            LABEL.seal(&self.ledger.node(), regulator, &pad(&in_scope, TALLY_BYTES), &mut rng)
+        });
+        Ok(drafts.collect())
     }
 }
 
@@ -212,6 +199,7 @@ mod tests {
     use tessera_clinical::consultation::Service;
 
     use super::*;
+    use crate::features::sealed_tally::unpad;
 
     fn row(month: u32) -> (Series, Findings) {
         let (requester, provider) = ("township".parse().unwrap(), Some("county".parse().unwrap()));
@@ -222,7 +210,7 @@ mod tests {
     #[test]
     fn the_format_is_frozen() {
         assert!(
-            pad(&vec![row(202_605)])
+            pad(&vec![row(202_605)], TALLY_BYTES)
                 .starts_with(b"\0\x1b\x01\xed\xae\x0c\x08township\x01\x06county\x02\0\0\x03\x02\x01\0")
         );
     }
@@ -232,7 +220,7 @@ mod tests {
         let (mut rows, mut sent) = (Vec::from_iter((2001..=2100).map(|year| row(year * 100 + 1))), Sent::new());
         for day in 0..6 {
             rows[50].1.raised += 1;
-            let received = unpad(&pad(&select(rows.clone(), &sent))).unwrap();
+            let received: Tally = unpad(&pad(&select(rows.clone(), &sent), TALLY_BYTES)).unwrap();
             assert_eq!(received.len(), 38);
             assert!(day < 3 || received[0] == rows[50]);
             sent.extend(received.into_iter().map(|(series, findings)| (series, (findings, UnixMillis(day)))));
