@@ -17,7 +17,7 @@ use crate::features::measures::Measure;
 /// The earlier steps of a case that are read. No real case has as many.
 const STEPS_MAX: usize = 1_024;
 
-/// The site that a step holds to account, and whether the case is late. The requester answers for a case that nobody has.
+/// The site that a step holds to account, and whether it is late. The requester answers for a case that nobody has.
 fn verdict(it: &CaseStepPublic) -> Option<(SiteId, bool)> {
     let is_late = match it.step {
         CaseStep::Overdue => true,

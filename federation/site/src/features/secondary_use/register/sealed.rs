@@ -118,7 +118,7 @@ impl Fold<'_> {
             return Ok(Mark::Unreadable);
         }
         let mark = self.open(index, body)?.unwrap_or(Mark::Unreadable);
-        // A step is never erased or subtracted. Other marks do not wait for the next save: the body may be gone by then.
+        // A step is never erased or subtracted. Other marks are written now: the body may be gone by the next save.
         if body.kind != v2::RECOGNITION_STEP {
             STATISTICS_MARKS.write(self.store, &key, &mark)?;
         }
