@@ -41,6 +41,8 @@ const API: &[(&str, &str)] = &[
         "GET /algorithms, GET /policies, POST /policies/text, POST /policies/form",
     ),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
+    ("regulator administrator quality-reviewer", "GET /examinations/statistics"),
+    ("radiologist quality-reviewer", "POST /examinations/search"),
     ("token", "POST /launches, POST /launches/checks"),
     (UPLOADS.0, "POST /captures, POST /captures/preview, POST /captures/targets, GET /captures/waiting"),
     (UPLOADS.0, "POST /captures/withdrawals"),
@@ -63,7 +65,7 @@ const API: &[(&str, &str)] = &[
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
          POST /user-imports, GET /user-imports/template, PUT /quality-reports/committee, \
          GET /results, POST /results/{id}/retry, DELETE /results/{id}, \
-         POST /backlog-allowances, \
+         POST /backlog-allowances, POST /regulator-scopes, POST /directory/imports, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
          GET /hl7/senders, POST /hl7/preview, PUT /site/phone, \
          GET /hl7/messages, GET /hl7/messages/{id}, DELETE /hl7/messages/{id}, POST /hl7/messages/{id}/retry, \
@@ -108,7 +110,9 @@ const API: &[(&str, &str)] = &[
          POST /research/projects/{id}/acknowledgement",
     ),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
-    ("regulator administrator", "GET /statistics"),
+    ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),
+    ("regulator administrator", "GET /oversight/reports/{number}/file, GET /oversight/report-preview"),
+    ("regulator administrator", "GET /oversight, GET /statistics"),
     ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
     ("physician radiologist privacy-officer", "GET /deidentified/devices, DELETE /deidentified/devices/{id}"),
     (
@@ -119,7 +123,7 @@ const API: &[(&str, &str)] = &[
          GET /deletion-plans/{id}/items, POST /deletion-plans/{id}/approval, POST /deletion-plans/{id}/cancellation",
     ),
     ("token *", "GET /recognition/catalogue, GET /consultations/settings, GET /consultations/experts"),
-    ("token *", "GET /consultations/critical-wording"),
+    ("token *", "GET /consultations/critical-wording, GET /directory, GET /directory/export"),
     ("physician radiologist token", "POST /recognition/checks, POST /reports, POST /reports/withdrawals"),
     (
         "physician radiologist",

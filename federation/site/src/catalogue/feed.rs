@@ -12,6 +12,7 @@ use std::time::Duration;
 use event_listener::{Event, EventListener};
 use serde::{Deserialize, Serialize};
 use strum::IntoEnumIterator;
+use tessera_federation::RecognitionId;
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Engine, EngineError, Operation, Ticket};
 
@@ -37,6 +38,10 @@ pub(crate) enum Change {
     Assessed(String),
     /// A crosswalk row with this identifier was corrected or removed. As a reminder, any change of the patient.
     Patient(Identifier),
+    /// A decided prompt's decision, alerts or performed examinations.
+    Prompt(RecognitionId),
+    /// The prompts whose examination a study performed.
+    Tied(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
@@ -44,6 +49,7 @@ pub(crate) enum Follower {
     Identity,
     Recalls,
     Repeats,
+    Examinations,
     Referrals,
     PeerReviews,
     DeidentifiedCopies,
@@ -178,9 +184,10 @@ impl Feed {
         lock(&self.state).cursors.get(&follower).is_some_and(|it| !it.extra.is_empty())
     }
 
-    /// Announces a change of patients' rows, links or orders. It needs no entry: these followers begin with a scan.
+    /// Announces a change of patients' rows, links or orders. It needs no entry: these followers begin with a scan,
+    /// or see the new link in the ledger.
     pub fn remind_of_patients(&self, patients: &[Identifier]) {
-        for follower in [Follower::Orders, Follower::Alerts, Follower::Referrals] {
+        for follower in [Follower::Orders, Follower::Alerts, Follower::Referrals, Follower::Examinations] {
             self.remind(follower, patients.iter().cloned().map(Change::Patient));
         }
     }

@@ -68,6 +68,10 @@ pub fn issuers(view: &dyn View, limit: usize) -> Result<Vec<String>, CatalogueEr
 /// The keys of the patients of uploaded outside studies. Each such study has an issuer of its own, so there are many.
 pub(super) const UPLOADED: Range<&[u8]> = b"pOUTSIDE-".as_slice()..b"pOUTSIDE.".as_slice();
 
+pub(crate) fn is_uploaded(study: &StudyRecord) -> bool {
+    study.patient.issuer.as_bytes().starts_with(&UPLOADED.start[1..])
+}
+
 /// All issuers but those of uploaded outside studies.
 pub(crate) fn device_issuers(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
     let between = |from: &[u8], to: &[u8]| issuers_between(view, from, to, usize::MAX);

@@ -1,5 +1,6 @@
 //! Order checks at hospital B, the decisions on them, and alerts.
 
+mod examinations;
 mod outcomes;
 
 use tessera_clinical::Grade;

@@ -21,7 +21,10 @@ impl AuditApi for Context {
     async fn search_audit(&self, paging: Paging, query: AuditQuery) -> Result<Page<AuditEntry>> {
         let filter = admitted(self, query, Action::AuditSearch, "audit trail").await?;
         let filter = AuditFilter { before: paging.cursor.map(u64::from), limit: paging.limit, ..filter };
+        let is_of_patient = filter.patient.is_some();
         let mut page = self.site().users.audit.search(&self.caller, filter).await?;
+        // There is one for each examination, which would bury what people did.
+        page.records.retain(|it| is_of_patient || it.event.action != Action::RepeatLookup);
         let items = entries(&mut page).collect();
         Ok(Page { items, next: page.next.map(|next| next.to_string()), truncated: page.is_incomplete })
     }

@@ -1,6 +1,7 @@
 //! Orders, and the recognition of earlier examinations.
 
 pub mod assessment;
+pub mod examinations;
 pub mod indicators;
 pub mod laboratory;
 pub mod launch;

@@ -174,6 +174,12 @@ impl Node {
         self.follow(Follower::Repeats, |it| repeats.on_change(it))
     }
 
+    /// One round of each worker that the counts of examinations depend on.
+    pub(crate) fn count_examinations(&self) {
+        ok(self.recognition.alerts.round());
+        assert_eq!([self.follow_repeats(), ok(self.examinations.round())], [Round::Done; 2]);
+    }
+
     /// One round of the workers that resubmit consents and links.
     pub fn retry_conflicts(&self) {
         ok(self.consent.recorder.retry_round());

@@ -18,10 +18,22 @@ function withStorage<T>(act: (storage: Storage) => T): T | undefined {
 
 export const forgetPatient = () => withStorage(it => it.removeItem(STORAGE_KEY));
 
+const tagOf = (csrfToken: string) => `${csrfToken.slice(0, SESSION_TAG_LENGTH)} `;
+
+/** Goes to a patient's page without putting the patient in the address. */
+export function useOpenPatient() {
+  const { session } = useSession();
+  return (patient: string) => {
+    forgetPatient();
+    withStorage(it => it.setItem(STORAGE_KEY, tagOf(session.csrf_token) + patient));
+    window.location.hash = '#/patients';
+  };
+}
+
 /** The last search, which `first` replaces. */
 export function useRememberedSearch(first?: string) {
   const { session, isLocked } = useSession();
-  const tag = `${session.csrf_token.slice(0, SESSION_TAG_LENGTH)} `;
+  const tag = tagOf(session.csrf_token);
   const [search, setSearch] = useState<Search | undefined>(() => {
     const stored = withStorage(it => it.getItem(STORAGE_KEY));
     const text = first ?? (stored?.startsWith(tag) && stored.slice(tag.length));

@@ -90,6 +90,8 @@ pub enum Action {
     Research,
     CaptureWithdrawn,
     Teaching,
+    /// The node's own lookup, to count whether a study repeats another.
+    RepeatLookup,
 }
 
 impl Action {

@@ -26,7 +26,7 @@ use crate::retry::{ROUND_PAUSE, Trigger, retry_on_error};
 use crate::{Result, lock};
 
 /// The tags under which more may arrive for a patient. The order of fields is part of the disk format.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Awaited {
     /// The size of the ledger before the lookup.
     since: u64,
@@ -68,6 +68,34 @@ impl Awaited {
             }
         }
         Ok(())
+    }
+
+    /// Awaits the end of the person's links, any site's next link, and the next study of the `holders`.
+    pub fn add_corrections(&mut self, ledger: &Ledger, person: &Person, holders: &BTreeSet<&SiteId>) -> Result<()> {
+        let (found, newest) = (&person.found, person.keys.iter().map(IdentifierKey::year).max());
+        self.tags.extend(found.links.iter().filter(|it| it.ended.is_none()).map(|it| it.place.tag));
+        let mut sites = BTreeSet::from_iter(found.studies.iter().map(|it| &it.details.site));
+        sites.extend(found.links.iter().map(|it| &it.details.site));
+        sites.extend(found.consents.iter().map(|it| &it.details.author));
+        for key in person.keys.iter().filter(|key| Some(key.year()) == newest) {
+            self.add_next(ledger, key, Chain::Presence)?;
+            let chains = sites.iter().map(|it| (*it, v1::LINK)).chain(holders.iter().map(|it| (*it, v1::STUDY)));
+            for (site, kind) in chains {
+                self.add_next(ledger, key, Chain::Site { site, kind })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a tag was taken, ended or withdrawn since the lookup, or the ledger has become shorter.
+    pub fn has_changed(&self, ledger: &Ledger) -> Result<bool> {
+        for tag in &self.tags {
+            let record = machine::tag(ledger.state(), tag)?.map(|it| it.withdrawn.max(it.ended).unwrap_or(it.index));
+            if record.max(machine::presence(ledger.state(), tag)?).is_some_and(|it| it.0 >= self.since) {
+                return Ok(true);
+            }
+        }
+        Ok(self.since > ledger.replica().size().0)
     }
 
     fn was_seen(&self, entry: Option<LedgerIndex>) -> bool {

@@ -175,6 +175,8 @@ impl Search {
 enum Use {
     History,
     OrderCheck,
+    /// Nobody waits for it, so it takes only backfill keys.
+    Background,
     /// It may serve an emergency or a withdrawal, so the site's share of the keys does not limit it.
     Other,
 }
@@ -217,6 +219,11 @@ impl Persons {
         self.search(caller, typed, Occasion::History, Use::OrderCheck).await
     }
 
+    /// The node's own lookup of one of its patients, whose identifier has no defect. The caller logs it.
+    pub(crate) async fn look_up_in_background(&self, node: &Caller, patient: &Identifier) -> Result<Person> {
+        self.collect(node, patient, Occasion::History, Use::Background).await
+    }
+
     fn has_studies_here(&self, caller: &Caller, identifier: &Identifier) -> Result<bool> {
         let known = [vec![identifier.clone()], self.links.linked_here(identifier)?].concat();
         Ok(self.identities.studies_under(&known)?.iter().any(|study| caller.may_see(&study.site)))
@@ -238,12 +245,23 @@ impl Persons {
         if occasion != Occasion::Revocation && (occasion, caller.role) != (Occasion::Consents, Role::Registrar) {
             self.gate.admit(caller, typed).await?;
         }
+        let person = self.collect(caller, typed, occasion, used_for).await?;
+        let aliases = [std::slice::from_ref(typed), &person.identifiers].concat();
+        if let Some(remaining_ms) = self.gate.encounters.remaining_ms(&aliases) {
+            self.keys.keep(&person.identifiers, remaining_ms);
+        }
+        let logged = self.log.submit_lookup(caller, occasion, &person.identifiers, person.found.current().len())?;
+        Ok((person, logged))
+    }
+
+    async fn collect(&self, caller: &Caller, typed: &Identifier, occasion: Occasion, used_for: Use) -> Result<Person> {
         // The desk finds the consent to withdraw in the patient's list.
         let is_urgent = matches!(occasion, Occasion::Revocation | Occasion::Consents);
         let priority = if is_urgent { Priority::Urgent } else { Priority::Live };
         let (mut search, mut person) = (self.start(typed, occasion).await?, Person::default());
         while let Some(identifier) = search.queue.pop_front() {
             let keys = match used_for {
+                Use::Background => self.keys.for_survey(&identifier, true).await,
                 Use::Other => self.keys.for_reading_as(&identifier, Caching::Forget, priority).await,
                 _ if self.keys.is_on_reserve()? && self.may_be_emergency(caller, typed)? => {
                     self.keys.charged_to(&caller.site, &identifier, Caching::Forget).await
@@ -288,12 +306,7 @@ impl Persons {
             person.add(identifier, keys, found);
         }
         person.gaps.extend(person.hiding_sites().into_iter().map(Gap::HiddenIdentifier));
-        let aliases = [std::slice::from_ref(typed), &person.identifiers].concat();
-        if let Some(remaining_ms) = self.gate.encounters.remaining_ms(&aliases) {
-            self.keys.keep(&person.identifiers, remaining_ms);
-        }
-        let logged = self.log.submit_lookup(caller, occasion, &person.identifiers, person.found.current().len())?;
-        Ok((person, logged))
+        Ok(person)
     }
 
     async fn start(&self, typed: &Identifier, occasion: Occasion) -> Result<Search> {

@@ -23,7 +23,7 @@ impl Identities {
                 // A study that cannot be resolved is nobody's.
                 _ => return Ok(Vec::new()),
             },
-            Change::Assessed(_) => return Ok(Vec::new()),
+            Change::Assessed(_) | Change::Prompt(_) | Change::Tied(_) => return Ok(Vec::new()),
         };
         self.joined_by_rows(patient).map(Vec::from_iter)
     }

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use tessera_clinical::recognition::Assessed;
 use tessera_clinical::{Grade, Outcome};
-use tessera_consensus::LedgerIndex;
 use tessera_consensus::kernel::{DOMAIN, StateRead};
 use tessera_consensus::wire::v1::Leaf;
+use tessera_consensus::{LedgerIndex, UnixMillis};
 use tessera_federation::blind::StudyKey;
-use tessera_federation::history::FoundStudy;
-use tessera_federation::machine::recognition::{decisions, newest_assessment};
+use tessera_federation::history::{FoundStudy, History};
+use tessera_federation::machine::recognition::{assessment, decisions, newest_assessment};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::Tag;
-use tessera_federation::wire::v2::{AssessmentDetails, DecisionDetails, StepPublic, TwoPartBody};
+use tessera_federation::wire::v2::{ASSESSMENTS_MAX, AssessmentDetails, DecisionDetails, StepPublic, TwoPartBody};
 
 use crate::Result;
 use crate::ledger::{Ledger, PrunedEntries};
@@ -36,6 +36,38 @@ impl Published {
     /// `None` if the record has none that can be read here.
     pub fn assessment(&self, record: &Tag, salt: &[u8; 16]) -> Result<Option<Assessed>> {
         let Some((_, index)) = newest_assessment(self.ledger.state(), record)? else { return Ok(None) };
+        self.assessment_in(index, salt)
+    }
+
+    /// The entries of a record's assessments, oldest first.
+    fn assessments(&self, record: &Tag) -> Result<Vec<LedgerIndex>> {
+        let entries =
+            (1..=ASSESSMENTS_MAX).map_while(|number| assessment(self.ledger.state(), record, number).transpose());
+        entries.map(|it| it.map_err(Into::into)).collect()
+    }
+
+    /// Downloads the pruned entries that tell how a patient's records stood at any earlier time.
+    pub(crate) async fn restore_timeline(&self, found: &History) -> Result<()> {
+        if !self.ledger.is_pruned() {
+            return Ok(());
+        }
+        let mut indices = Vec::from_iter(found.consents.iter().filter_map(|it| it.revoked));
+        for study in &found.studies {
+            indices.extend(self.assessments(&study.place.tag)?.into_iter().chain(study.ended).chain(study.withdrawn));
+        }
+        self.pruned.restore(indices).await
+    }
+
+    pub(crate) fn assessment_before(&self, study: &FoundStudy, time: UnixMillis) -> Result<Option<Assessed>> {
+        for index in self.assessments(&study.place.tag)?.into_iter().rev() {
+            if self.ledger.leaf(index)?.time < time {
+                return self.assessment_in(index, &study.details.salt);
+            }
+        }
+        Ok(None)
+    }
+
+    fn assessment_in(&self, index: LedgerIndex, salt: &[u8; 16]) -> Result<Option<Assessed>> {
         Ok(self.open::<AssessmentDetails>(index, &StudyKey::new(salt))?.map(|(_, it)| Assessed {
             items: it.items,
             result: it.result.and_then(|number| Outcome::ALL.get(usize::from(number)).copied()),

@@ -210,7 +210,8 @@ impl OrderFollowUp {
             return Ok(true);
         };
         if order.urgency() == Urgency::Routine {
-            self.history.persons.keys.require_share(&order.site, &order.patient)?;
+            let admitted = self.history.persons.keys.require_share(&order.site, &order.patient);
+            admitted.inspect_err(|_| self.checks.note_attempt(&clinician, &order.patient, None))?;
         }
         if order.step == Step::Prefetch {
             return if order.prefetch_max == 0 { Ok(true) } else { self.prefetch(order, &clinician, queue).await };

@@ -40,7 +40,7 @@ pub use follow_up::OrderFollowUp;
 pub use order::{Order, OrderDetails, OrderState, Step};
 pub use patients::TodaysPatient;
 pub use reception::{Booking, NewBooking, Prompted, Reception, StatedPatient};
-pub(crate) use repeats::Repeats;
+pub(crate) use repeats::{DELETION_DAYS_MAX, Repeats, repeated_prompts};
 pub use service::{OrderChange, OrderRequest, Orders, Treating, Unapplied};
 pub use studies::ReportSubject;
 

@@ -25,7 +25,7 @@ use crate::{Result, SiteError};
 /// A later study is a follow-up, unless it fulfils the order that raised the prompt.
 const UNNUMBERED_DAYS_MAX: i32 = 7;
 /// A later deletion frees space, and does not say that the study was a mistake.
-const DELETION_DAYS_MAX: i32 = 30;
+pub(crate) const DELETION_DAYS_MAX: i32 = 30;
 
 /// What ties a study to a prompt. It is stored, because orders expire. The order of variants is part of the disk format.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +45,17 @@ tables! {
         number: 291, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Backup, correction: Follows, deletion: With(|study: &OwnStudy| [&*study.0]),
     }
+}
+
+/// The prompts whose repeat a study is: at most one for each item.
+pub(crate) fn repeated_prompts(book: &PromptBook, uid: &str) -> Result<Vec<Prompt>> {
+    let mut prompts = Vec::new();
+    for id in STUDY_PROMPTS.get(&book.store, uid)?.unwrap_or_default().keys() {
+        if book.stored_outcome(id)?.performed.get(uid).is_some_and(|it| it.is_counted) {
+            prompts.extend(book.get(id)?);
+        }
+    }
+    Ok(prompts)
 }
 
 pub(crate) struct Repeats {
@@ -123,6 +134,7 @@ impl Repeats {
             return Ok(());
         }
         STUDY_PROMPTS.put(&self.book.store, &mut batch, uid, stored);
+        Change::Tied(uid.to_owned()).note(&mut batch);
         self.book.submit_outcome(&prompt, (&prompt, &outcome), &[], batch).map(drop)
     }
 

@@ -87,7 +87,7 @@ pub struct Alerts {
 }
 
 /// The study record that an entry changes.
-fn record_named(body: &CommandBody) -> Option<Tag> {
+pub(crate) fn record_named(body: &CommandBody) -> Option<Tag> {
     match body.kind {
         v1::STUDY => StudyPublic::from_bytes(&body.public).ok()?.supersedes,
         v1::AMENDMENT => AmendmentPublic::from_bytes(&body.public).ok().map(|it| it.of),
@@ -98,7 +98,7 @@ fn record_named(body: &CommandBody) -> Option<Tag> {
 }
 
 /// The keys of the links that an entry may end.
-fn links_named(body: &CommandBody) -> Vec<Vec<u8>> {
+pub(crate) fn links_named(body: &CommandBody) -> Vec<Vec<u8>> {
     let tags = match body.kind {
         v1::UNLINK => UnlinkPublic::from_bytes(&body.public).map(|it| it.link.to_vec()).unwrap_or_default(),
         v1::ERASURE => Vec::from_iter(record_named(body)),

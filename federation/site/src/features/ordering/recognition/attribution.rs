@@ -52,6 +52,11 @@ impl PromptBook {
         Ok(group.map(|group| Attribution { group, is_viewed: prompt.is_viewed }))
     }
 
+    /// The doctor under whom a prompt is counted, with the department that its order names.
+    pub(crate) fn counted_for(&self, prompt: &Prompt) -> Result<ClinicianGroup> {
+        Ok(PROMPT_ATTRIBUTIONS.get(&self.store, &prompt.id)?.map_or_else(|| group_of(prompt), |it| it.group))
+    }
+
     /// Replaces what a prompt has added to the counts. A batch can do so for one prompt. The caller holds the lock.
     pub(super) fn recount(
         &self,

@@ -235,7 +235,9 @@ impl OrderChecks {
         let check = OrderCheck { patient, item: None, suggestions, candidates, gaps, as_of, prompt: None };
         let mut part = CheckedPart::new(order.to_owned(), check);
         let (mut outcome, mut logged) = (Ok(()), None);
-        match mapping.and_then(|mapping| self.items(&caller.site, order, mapping, &mut part.check)) {
+        let items = mapping.and_then(|mapping| self.items(&caller.site, order, mapping, &mut part.check));
+        self.note_attempt(caller, &part.check.patient, part.check.item.as_ref().map(|it| it.code.clone()));
+        match items {
             Ok(items) if items.is_empty() => {}
             Ok(items) => outcome = self.find_candidates(caller, items, &mut part, &mut logged, wait, earlier).await,
             Err(error) => part.check.gaps.push(CheckGap::Failed(error)),
@@ -307,7 +309,9 @@ impl OrderChecks {
             let (site, mapped_to) = (caller.site.clone(), self.input.person_wide(&patient)?);
             let judge = move || {
                 let newest = this.newest(&person, &Vec::from_iter(items.iter().map(|it| it.code.clone())))?;
-                this.judge(&site, &items, &person, &mapped_to).map(|candidates| (person, candidates, newest))
+                let describe = |found: &FoundStudy, shown: &StudyShown| this.prior_study(found, shown);
+                let judged = this.judge((&site, this.standards.today()?), &items, &person, &mapped_to, describe);
+                judged.map(|candidates| (person, candidates, newest))
             };
             self.runtime.offload(judge).await
         };
@@ -369,20 +373,20 @@ impl OrderChecks {
     }
 
     /// Judges each study for the item that it comes closest to.
-    fn judge(
+    pub(super) fn judge(
         &self,
-        ordering: &SiteId,
+        (ordering, today): (&SiteId, Day),
         ordered: &[Item],
         person: &Person,
         mapped_to: &[Identifier],
+        describe: impl Fn(&FoundStudy, &StudyShown) -> Result<PriorStudy>,
     ) -> Result<Vec<Candidate>> {
         let (catalogue, accreditation) = (self.standards.catalogue()?, self.standards.accreditation()?);
-        let scheme =
-            Scheme { catalogue: &catalogue.value, accreditation: &accreditation.value, today: self.standards.today()? };
+        let scheme = Scheme { catalogue: &catalogue.value, accreditation: &accreditation.value, today };
         let mut candidates = Vec::new();
         for found @ FoundStudy { details, .. } in person.found.current() {
             let Some(shown) = &details.shown else { continue };
-            let study = self.prior_study(found, shown)?;
+            let study = describe(found, shown)?;
             let (site, region) = (details.site.as_str(), shown.body_region.as_str());
             let is_own = details.site == *ordering;
             let prior = Prior {
@@ -421,7 +425,13 @@ impl OrderChecks {
         self.clock.freshness_ms().is_some_and(|age| age <= self.ledger.domain().freshness_limit_ms)
     }
 
-    fn gaps(&self, caller: &Caller, person: &Person) -> Result<Vec<CheckGap>> {
+    /// Whether other sites may register studies under this identifier.
+    pub(crate) fn is_shared(&self, it: &Identifier) -> bool {
+        it.kind().is_person_wide()
+            || self.config.shared_issuers.iter().any(|issuer| issuer.eq_ignore_ascii_case(it.issuer().as_str()))
+    }
+
+    pub(super) fn gaps(&self, caller: &Caller, person: &Person) -> Result<Vec<CheckGap>> {
         // An erasure may have hidden a study, and what was erased cannot be recognised anyway.
         let is_told = |gap: &&Gap| !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
         let mut gaps: Vec<_> = person.gaps.iter().filter(is_told).cloned().map(CheckGap::History).collect();
@@ -433,11 +443,7 @@ impl OrderChecks {
                 .into_iter()
                 .map(CheckGap::Restricted),
         );
-        let is_shared = |it: &Identifier| {
-            it.kind().is_person_wide()
-                || self.config.shared_issuers.iter().any(|issuer| issuer.eq_ignore_ascii_case(it.issuer().as_str()))
-        };
-        gaps.extend((!person.identifiers.iter().any(is_shared)).then_some(CheckGap::Unlinked));
+        gaps.extend((!person.identifiers.iter().any(|it| self.is_shared(it))).then_some(CheckGap::Unlinked));
         gaps.extend((!self.is_fresh()).then_some(CheckGap::Stale));
         gaps.extend((!self.ledger.has_protocol_2()?).then_some(CheckGap::NotActive));
         Ok(gaps)

@@ -8,12 +8,14 @@
 //! [`PromptBook`] writes each step together with its count and its command, and the ledger takes each step once.
 
 mod alerts;
+mod attempts;
 mod attribution;
 mod book;
 mod changes;
 mod check;
 mod citation;
 mod decisions;
+mod hindsight;
 mod newer;
 mod outcome;
 mod outlet;
@@ -25,12 +27,14 @@ use strum::{IntoStaticStr, VariantNames};
 use crate::message;
 
 pub use alerts::Alerts;
+pub(crate) use alerts::{links_named, record_named};
 pub(crate) use book::PROMPTS;
 pub use book::PromptBook;
 pub use changes::StudyChanges;
 pub use check::{Backlogs, Candidate, CheckGap, CheckState, CheckedPart, OrderCheck, OrderChecks};
 pub use citation::Citation;
 pub use decisions::{Choice, Decisions, REASON_NOT_STATED};
+pub(crate) use hindsight::{Existed, PastOrder};
 pub use newer::NewestStudy;
 #[cfg(test)]
 pub(crate) use outcome::PROMPT_OUTCOMES;

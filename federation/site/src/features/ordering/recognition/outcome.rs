@@ -19,7 +19,7 @@ pub(super) const CORRECTIONS_MAX: usize = 8;
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {
     /// How the decision in force counts by itself.
-    pub(super) stated: Option<DecisionStatistics>,
+    pub(crate) stated: Option<DecisionStatistics>,
     /// Oldest first. The last one is in force, and the stored prompt keeps the original.
     pub(super) corrections: Vec<Decision>,
     /// This site's studies that performed the ordered examination, by UID.

@@ -30,6 +30,8 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample { early: place_order, settle: find_repeats, ..Sample::new("ordering: orders", orders) },
         Sample { at: B, ..Sample::new("ordering: acceptance", acceptance) },
         Sample { at: B, ..Sample::new("ordering: awaited priors", awaited_priors) },
+        Sample { settle: |it| it[A].count_examinations(), ..Sample::new("ordering: examinations", examinations) },
+        Sample { at: B, ..Sample::new("ordering: saving", saving) },
         Sample { at: REGULATOR, settle: count, ..Sample::new("ordering: regulator", regulator) },
     ]
 }
@@ -131,6 +133,17 @@ fn acceptance(scene: &mut Scene) -> Vec<Probe> {
     let prompt = ok(scene[B].recognition.decisions.decide(&doctor, &id.to_string(), choice));
     let is_cited = move |scene: &Scene| scene[B].recognition.decisions.why_uncitable(&prompt).unwrap().is_none();
     vec![(&["PROMPTS", "CITATIONS"], Box::new(is_cited))]
+}
+
+fn examinations(scene: &mut Scene) -> Vec<Probe> {
+    scene[A].count_examinations();
+    Vec::new()
+}
+
+fn saving(scene: &mut Scene) -> Vec<Probe> {
+    let probes = acceptance(scene);
+    scene[B].count_examinations();
+    probes
 }
 
 fn awaited_priors(scene: &mut Scene) -> Vec<Probe> {

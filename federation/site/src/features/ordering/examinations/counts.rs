@@ -1,0 +1,203 @@
+//! The running counts by month, site and doctor, and the savings among them.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+use serde::{Deserialize, Serialize};
+use strum::VariantArray;
+use tessera_consensus::SiteId;
+use tessera_consensus::wire::encode;
+use tessera_federation::RecognitionId;
+use tessera_storage::engine::Batch;
+
+use super::record::{EXAMINATIONS, Examination, Group, Orderer, Outcome};
+use super::{CORRECTION_MS_MAX, Examinations};
+use crate::features::measures::{Measure, Measures};
+use crate::features::recognition::{AlertKind, Prompt};
+use crate::store::{Ordered, tables};
+use crate::{Caller, Result};
+
+/// The order of fields is part of the disk format.
+#[derive(PartialEq, Serialize, Deserialize)]
+struct Saving {
+    group: Group,
+    price_fen: u64,
+}
+
+static BY_MONTH: Ordered<(Group, Measures)> =
+    Ordered { name: "month", terms: |(it, _)| vec![encode(&(it.month, &it.site))], position: |_| 0 };
+
+tables! {
+    /// Month and site: its examinations by outcome, and its savings.
+    SITE_EXAMINATIONS: Table<(u32, SiteId), Measures> {
+        number: 471, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("it counts nothing"),
+    }
+    /// Month, site, department and doctor: the examinations by outcome, and the savings.
+    DOCTOR_EXAMINATIONS: Table<Group, (Group, Measures)> {
+        number: 472, scope: Node, key: By(encoded), format: Frozen, indexes: [BY_MONTH],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("it counts nothing"),
+    }
+    /// Prompt: what its acceptance has saved, and for whom that is counted.
+    SAVINGS: Table<RecognitionId, Saving> {
+        number: 473, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Impersonal, deletion: When("the acceptance no longer stands"),
+    }
+}
+
+/// Whatever is unknown is empty.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Clinician {
+    pub department: String,
+    pub user: String,
+    pub name: String,
+}
+
+#[non_exhaustive]
+pub struct MonthFigures {
+    pub month: u32,
+    /// False before counting began, and in the future.
+    pub is_counted: bool,
+    /// A restore may have lost some of the month's studies.
+    pub may_be_incomplete: bool,
+    pub rows: BTreeMap<Clinician, Measures>,
+}
+
+type Amount<'a> = (&'a Group, Measure, i64);
+
+fn zeros() -> Measures {
+    Measure::VARIANTS.iter().filter(|it| **it <= Measure::SavedFen).map(|it| (*it, 0)).collect()
+}
+
+fn counts_something(counts: &Measures) -> bool {
+    counts.iter().any(|(_, count)| count > 0)
+}
+
+impl Examination {
+    fn amounts(&self) -> [Amount<'_>; 2] {
+        let exempt = i64::from(self.outcome == Outcome::Exempt);
+        [(&self.group, self.outcome.measure(), 1), (&self.group, Measure::RepeatedExempt, exempt)]
+    }
+}
+
+impl Saving {
+    fn amounts(&self) -> [Amount<'_>; 2] {
+        [(&self.group, Measure::Avoided, 1), (&self.group, Measure::SavedFen, self.price_fen as i64)]
+    }
+}
+
+impl Examinations {
+    /// The cells of this node's sites, from the first counted month to the present one.
+    ///
+    /// A month that may have lost studies in a restore lacks [`Measure::OtherStudies`], since the ledger still has them.
+    pub fn stated(&self) -> Result<BTreeMap<(u32, SiteId), Measures>> {
+        let mut cells = BTreeMap::new();
+        for month in self.counted_months()? {
+            let unknown = self.may_be_incomplete(month)?.then_some(Measure::OtherStudies);
+            for site in &self.checks.config.sites {
+                let cell = (month, site.id.clone());
+                let counts = SITE_EXAMINATIONS.get(&self.store, &cell)?.unwrap_or_else(zeros);
+                cells.insert(cell, counts.iter().filter(|it| Some(it.0) != unknown).collect());
+            }
+        }
+        Ok(cells)
+    }
+
+    /// The caller's site's counts in one month, by default the present one. It may block.
+    pub fn figures(&self, caller: &Caller, month: Option<u32>) -> Result<MonthFigures> {
+        let (month, mut rows) = (month.unwrap_or(self.standards.today()?.month()), BTreeMap::new());
+        for found in DOCTOR_EXAMINATIONS.ordered(&self.store, &BY_MONTH, vec![encode(&(month, &caller.site))], None)? {
+            let (_, (group, counts)) = found?;
+            let row = rows.entry(self.clinician(&group.orderer)?).or_insert_with(zeros);
+            counts.iter().for_each(|(measure, count)| row.add(measure, count as i64));
+        }
+        let is_counted = self.counted_months()?.contains(&month);
+        Ok(MonthFigures { month, is_counted, may_be_incomplete: self.may_be_incomplete(month)?, rows })
+    }
+
+    pub(super) fn clinician(&self, Orderer { department, doctor }: &Orderer) -> Result<Clinician> {
+        let department = if department.is_empty() { self.accounts.department(doctor)? } else { department.clone() };
+        Ok(Clinician { department, user: doctor.clone(), name: self.accounts.shown_name(doctor)? })
+    }
+
+    fn counted_months(&self) -> Result<Vec<u32>> {
+        let is_counting = !self.ledger.is_observer() && self.progress().is_scanned;
+        let months = self.first_month()?..=self.standards.today()?.month();
+        Ok(months.filter(|it| is_counting && (1..=12).contains(&(it % 100))).collect())
+    }
+
+    fn may_be_incomplete(&self, month: u32) -> Result<bool> {
+        let settings = self.standards.settings()?;
+        let day = |ms| settings.value.day_at(ms);
+        // A study that arrived after the backup may be of the day before.
+        let progress = self.progress();
+        Ok(progress.lost.iter().any(|(from, to)| (day(from.0).plus(-1).month()..=day(to.0).month()).contains(&month)))
+    }
+
+    /// Replaces a study's record, in one write with the counts.
+    pub(super) fn replace(&self, uid: &str, old: Option<&Examination>, new: Option<&Examination>) -> Result<()> {
+        if old == new {
+            return Ok(());
+        }
+        if let Some(due) = new.and_then(Examination::due) {
+            self.next_due_ms.fetch_min(due.0, Ordering::SeqCst);
+        }
+        let mut batch = self.recount(old.map(Examination::amounts), new.map(Examination::amounts))?;
+        EXAMINATIONS.set(&self.store, &mut batch, uid, new);
+        self.store.submit(batch).map(drop)
+    }
+
+    fn recount(&self, old: Option<[Amount<'_>; 2]>, new: Option<[Amount<'_>; 2]>) -> Result<Batch> {
+        let (mut sites, mut doctors, mut batch) = (BTreeMap::new(), BTreeMap::new(), Batch::new());
+        let removed = old.into_iter().flatten().map(|(group, measure, amount)| (group, measure, -amount));
+        for (group, measure, amount) in removed.chain(new.into_iter().flatten()).filter(|it| old != new && it.2 != 0) {
+            let cell = (group.month, group.site.clone());
+            let of_site = SITE_EXAMINATIONS.get(&self.store, &cell)?.unwrap_or_else(zeros);
+            let of_doctor = DOCTOR_EXAMINATIONS.get(&self.store, group)?.map_or_else(zeros, |it| it.1);
+            sites.entry(cell).or_insert(of_site).add(measure, amount);
+            doctors.entry(group.clone()).or_insert(of_doctor).add(measure, amount);
+        }
+        for (cell, counts) in &sites {
+            SITE_EXAMINATIONS.set(&self.store, &mut batch, cell, counts_something(counts).then_some(counts));
+        }
+        for row in doctors {
+            DOCTOR_EXAMINATIONS.set(&self.store, &mut batch, &row.0, counts_something(&row.1).then_some(&row));
+        }
+        Ok(batch)
+    }
+
+    pub(super) fn update_saving(&self, prompt: &Prompt) -> Result<()> {
+        let (old, new) = (SAVINGS.get(&self.store, &prompt.id)?, self.saving_of(prompt)?);
+        if old == new {
+            return Ok(());
+        }
+        let mut batch = self.recount(old.as_ref().map(Saving::amounts), new.as_ref().map(Saving::amounts))?;
+        SAVINGS.set(&self.store, &mut batch, &prompt.id, new.as_ref());
+        self.store.submit(batch).map(drop)
+    }
+
+    fn saving_of(&self, prompt: &Prompt) -> Result<Option<Saving>> {
+        let began = self.progress().began;
+        let Some(accepted) = prompt.decision.as_ref().filter(|it| it.reason.is_none() && it.at >= began) else {
+            return Ok(None);
+        };
+        let mut withdrawals = prompt.alerts.iter().filter(|it| it.kind == AlertKind::Withdrawn);
+        if prompt.may_be_of_other_person()
+            || withdrawals.any(|it| it.at.since(accepted.at) <= CORRECTION_MS_MAX)
+            || self.checks.book.performed_on(&prompt.id)?.is_some()
+        {
+            return Ok(None);
+        }
+        let (month, orderer) = (self.month_at(accepted.at)?, self.orderer_of(prompt)?);
+        Ok(Some(Saving {
+            group: Group { month, site: prompt.site.clone(), orderer },
+            price_fen: prompt.item.price_fen,
+        }))
+    }
+
+    pub(super) fn orderer_of(&self, prompt: &Prompt) -> Result<Orderer> {
+        let group = self.checks.book.counted_for(prompt)?;
+        Ok(Orderer { department: group.department, doctor: group.user })
+    }
+}

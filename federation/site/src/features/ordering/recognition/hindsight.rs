@@ -1,0 +1,162 @@
+//! Finds what an order check could have offered at an earlier time. It raises no prompt.
+//!
+//! Records, assessments and opt-outs count as the ledger had them then. Whose study each is, and whether it is
+//! concealed, counts as it is known now.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tessera_clinical::Day;
+use tessera_consensus::{LedgerIndex, SiteId, UnixMillis};
+use tessera_federation::history::{Cause, FoundStudy, Problem, Unread};
+use tessera_federation::wire::v1::{StudyDetails, StudyShown};
+use tessera_federation::{policy_site, policy_time};
+use tessera_policy::{ConsentDecision, ConsentTerms, Purpose, StudyScope, Uid};
+
+use super::{Candidate, CheckGap, OrderChecks, PriorStudy};
+use crate::features::persons::{Awaited, Gap, Person};
+use crate::{Caller, Result};
+
+/// An examination that has been performed, as if it were being ordered.
+pub(crate) struct PastOrder {
+    pub site: SiteId,
+    pub study: String,
+    pub items: Vec<String>,
+    pub day: Day,
+    pub before: UnixMillis,
+}
+
+/// The order of variants is part of the disk format.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Existed {
+    Nothing,
+    Unknown,
+    /// A recognisable study for each of these items.
+    For(Vec<String>),
+    /// Another site registered this very study first, so it was performed there.
+    SameStudy,
+}
+
+fn uid(details: &StudyDetails) -> Option<&Uid> {
+    details.shown.as_ref().map(|it| &it.study_uid)
+}
+
+/// After a corrected name, a study has a new record.
+fn is_same_study(one: &StudyDetails, other: &StudyDetails) -> bool {
+    one.site == other.site && uid(one) == uid(other) && (uid(one).is_some() || one.record == other.record)
+}
+
+fn is_temporary(gap: &Gap) -> bool {
+    matches!(
+        gap,
+        Gap::Identifier { .. }
+            | Gap::Record(Problem { cause: Cause::Unread(Unread::BodyMissing | Unread::Elsewhere), .. })
+    )
+}
+
+fn was_performed_elsewhere(order: &PastOrder, person: &Person) -> bool {
+    let same = person.found.studies.iter().filter(|it| uid(&it.details).is_some_and(|it| it.as_str() == order.study));
+    same.min_by_key(|it| it.place.index).is_some_and(|it| it.details.site != order.site)
+}
+
+impl OrderChecks {
+    /// Adds to `watched` what may correct the answer. `None` if the lookup lacks something that a later one may have.
+    pub(crate) async fn check_in_hindsight(
+        self: &Arc<Self>,
+        order: PastOrder,
+        person: Person,
+        mut watched: Awaited,
+    ) -> Result<Option<(Existed, Awaited)>> {
+        if person.gaps.iter().any(is_temporary) {
+            return Ok(None);
+        }
+        self.book.published.restore_timeline(&person.found).await?;
+        let this = self.clone();
+        self.runtime.offload(move || this.existed(&order, person, &mut watched).map(|it| Some((it, watched)))).await
+    }
+
+    fn existed(&self, order: &PastOrder, mut person: Person, watched: &mut Awaited) -> Result<Existed> {
+        if was_performed_elsewhere(order, &person) {
+            return Ok(Existed::SameStudy);
+        }
+        let present = Vec::from_iter(person.found.current().into_iter().cloned());
+        let (standing, gone): (Vec<_>, Vec<_>) = self
+            .studies_then(order, &person)?
+            .into_iter()
+            .partition(|then| present.iter().any(|now| is_same_study(&then.details, &now.details)));
+        watched.add_corrections(&self.ledger, &person, &BTreeSet::from_iter(gone.iter().map(|it| &it.details.site)))?;
+        watched.tags.extend(present.iter().filter(|it| it.details.shown.is_none()).map(|it| it.place.tag));
+        person.found.studies = standing;
+        let denials = self.denials_then(order, &person)?;
+        if denials.iter().any(|it| *it.studies() == StudyScope::All) {
+            return Ok(Existed::Unknown);
+        }
+        let gaps = self.gaps(&Caller::anonymous(order.site.clone()), &person)?;
+        let (mut is_unknown, mut offered) = (gaps.iter().any(|it| !matches!(it, CheckGap::Stale)), Vec::new());
+        for code in &order.items {
+            for Candidate { study, obstacles } in self.candidates_then(order, code, &person)? {
+                let is_it = |it: &&FoundStudy| it.details.site == study.site && uid(&it.details) == Some(&study.uid);
+                let Some(now) = present.iter().find(is_it) else { continue };
+                watched.tags.insert(now.place.tag);
+                let is_denied = denials.iter().any(|it| it.studies().covers(&study.uid));
+                match obstacles.is_empty() && !now.details.is_in_doubt() && !is_denied {
+                    true => offered.push(code.clone()),
+                    false => is_unknown = true,
+                }
+            }
+        }
+        offered.dedup();
+        Ok(match (offered.is_empty(), is_unknown) {
+            (false, _) => Existed::For(offered),
+            (true, true) => Existed::Unknown,
+            (true, false) => Existed::Nothing,
+        })
+    }
+
+    /// Whether an entry had been written by then, and the one that ends it had not.
+    fn stood(&self, order: &PastOrder, written: LedgerIndex, ended: Option<LedgerIndex>) -> Result<bool> {
+        let is_earlier = |index| self.ledger.leaf(index).map(|it| it.time < order.before);
+        Ok(is_earlier(written)? && !ended.map_or(Ok(false), is_earlier)?)
+    }
+
+    /// The other sites' records that were current then.
+    fn studies_then(&self, order: &PastOrder, person: &Person) -> Result<Vec<FoundStudy>> {
+        let mut studies = Vec::new();
+        for it in person.found.studies.iter().filter(|it| it.details.site != order.site) {
+            if self.stood(order, it.place.index, it.ended.into_iter().chain(it.withdrawn).min())? {
+                studies.push(FoundStudy { ended: None, withdrawn: None, ..it.clone() });
+            }
+        }
+        Ok(studies)
+    }
+
+    /// The denials that kept the ordering site from opening studies for treatment.
+    fn denials_then<'a>(&self, order: &PastOrder, person: &'a Person) -> Result<Vec<&'a ConsentTerms>> {
+        let mut denials = Vec::new();
+        for it in &person.found.consents {
+            let terms = &it.details.terms;
+            if terms.decision() == ConsentDecision::Deny
+                && terms.covers_requester(&policy_site(&order.site), Purpose::Treatment)
+                && terms.purposes().covers(Purpose::Treatment)
+                && !terms.is_expired(policy_time(order.before))
+                && self.stood(order, it.place.index, it.revoked)?
+            {
+                denials.push(terms);
+            }
+        }
+        Ok(denials)
+    }
+
+    /// The studies that were recognisable for an item, or might have been.
+    fn candidates_then(&self, order: &PastOrder, code: &str, person: &Person) -> Result<Vec<Candidate>> {
+        let describe = |found: &FoundStudy, shown: &StudyShown| -> Result<PriorStudy> {
+            let assessed = self.book.published.assessment_before(found, order.before)?;
+            Ok(PriorStudy { assessed, ..self.prior_study(found, shown)? })
+        };
+        let item = Vec::from_iter(self.standards.catalogue()?.value.item(code).cloned());
+        let mut candidates = self.judge((&order.site, order.day), &item, person, &[], describe)?;
+        candidates.retain(|it| it.study.date <= Some(order.day) && it.obstacles.iter().all(|it| it.is_uncertainty()));
+        Ok(candidates)
+    }
+}

@@ -1,0 +1,33 @@
+// Labels and sentences about a hospital's own repeated examinations.
+import type { Entry } from '.';
+
+export const REPEAT_TEXT = {
+  'repeated-examinations': ['Repeats', '重复检查'],
+  examsHelp: [
+    'A repeat is an examination for which another hospital already had a recognisable study, whether or not anybody checked. Corrections revise these figures.',
+    '检查时外院已有可互认结果的，无论开单时是否查询，均计为重复检查。信息更正后，统计结果随之更新。',
+  ],
+  examsRateHelp: [
+    'The rate is the repeats without an exempt reason, over all determined examinations. Undetermined ones are, for example, unmapped, of a patient without an ID number, or still waiting for their lookup.',
+    '重复检查率 = 重复检查数（不含豁免复查）÷ 已判定的检查数。无法判定的常见原因有项目未对照、患者未登记证件号，或尚在等待查询。',
+  ],
+  examsThisMonth: ['This month', '本月'],
+  examsNotCounted: ['Examinations were not counted in {month}.', '{month} 未开展统计，无数据。'],
+  examsIncomplete: ['The node was restored from a backup, so this month may lack examinations.', '本节点曾从备份恢复，该月的检查可能不全。'],
+  examsPerformed: ['Examinations', '检查人次'],
+  examsRepeatRate: ['Repeat rate', '重复检查率'],
+  examsNoneExisted: ['None existed', '无可互认检查'],
+  examsExempt: ['Exempt', '豁免复查'],
+  examsWithReason: ['Repeated with a reason', '说明理由后重复'],
+  examsPromptIgnored: ['Prompt ignored', '未处理提示'],
+  examsNeverChecked: ['Never checked', '开单时未查询'],
+  examsAcceptedThenRepeated: ['Accepted, then repeated', '互认后仍重复'],
+  examsUndetermined: ['Undetermined', '无法判定'],
+  examsOutcome: ['Outcome', '判定结果'],
+  examsAllRepeats: ['All repeats', '全部重复检查'],
+  examsStudy: ['Examination', '检查项目'],
+  examsCases: ['Cases', '病例明细'],
+  examsCasesHelp: ['Sensitive studies are not listed.', '敏感检查不在此列出。'],
+  examsCasesRestricted: ['Only quality reviewers and radiologists see the cases.', '病例明细仅限质控人员和影像医师查看。'],
+  examsOpenPatient: ['Open the patient', '查看患者'],
+} as const satisfies Record<string, Entry>;
