@@ -23,8 +23,8 @@ const SOURCES = [
 ];
 
 const TOKEN = /\/\/[^\n]*|\br(#*)".*?"\1|'(?:\\.|[^'\\])'|"((?:[^"\\]|\\.)*)"/gs;
-/** What precedes a text for the log, the command line or a developer. */
-const INTERNAL = /(\b(warn|info|debug|error|trace|\w*assert\w*|unreachable|panic)!\([^;{}]*|\b(expect|inconsistent|for_operator|run_rounds)\([^;"{})]*|(reason|description) = )$/;
+/** What precedes a text for the log, the command line or a developer, or one that has its Chinese beside it. */
+const INTERNAL = /(\b(warn|info|debug|error|trace|\w*assert\w*|unreachable|panic)!\([^;{}]*|\b(expect|inconsistent|for_operator|run_rounds|words)\([^;"{})]*|(reason|description) = )$/;
 const WARNING_FUNCTION = /^( *)(?:pub\S* )?fn \w*(?:warning|sentence)s?\(.*?^\1\}/gms;
 /** Lists of synonyms, key derivation contexts, HTTP headers, the help of metrics, and CSV headers. */
 const NO_MESSAGE = /\w\||\|\w|^tessera \d|; (charset|filename)|^[A-Z].*\.$|^month \w+ \w+_|\p{sc=Han}[ ,]\p{sc=Han}/u;

@@ -30,7 +30,9 @@ use crate::features::governance::DocumentError;
 use crate::features::history::LookupError;
 use crate::features::identity::IdentityError;
 use crate::features::messages::MessageError;
+use crate::features::monthly_report::MonthlyReportError;
 use crate::features::orders::OrderError;
+use crate::features::overview::OverviewError;
 use crate::features::peer_review::PeerReviewError;
 use crate::features::policy::PolicyError;
 use crate::features::recognition::RecognitionError;
@@ -108,6 +110,10 @@ pub enum SiteError {
     Report(#[from] ReportError),
     #[error(transparent)]
     Retention(#[from] RetentionError),
+    #[error(transparent)]
+    Overview(#[from] OverviewError),
+    #[error(transparent)]
+    MonthlyReport(#[from] MonthlyReportError),
 }
 
 /// A value in a request is invalid.
@@ -206,6 +212,8 @@ impl SiteError {
             Self::Consultation(error) => error.into(),
             Self::Order(error) => error.into(),
             Self::Report(error) => error.into(),
+            Self::MonthlyReport(error) => error.into(),
+            Self::Overview(error) => error.into(),
             Self::Retention(error) => error.into(),
         }
     }
@@ -241,6 +249,8 @@ impl SiteError {
             ConsultationError::VARIANTS,
             OrderError::VARIANTS,
             ReportError::VARIANTS,
+            MonthlyReportError::VARIANTS,
+            OverviewError::VARIANTS,
             RetentionError::VARIANTS,
         ]
         .concat()

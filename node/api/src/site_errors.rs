@@ -16,7 +16,9 @@ use tessera_site::features::film::FilmError;
 use tessera_site::features::governance::DocumentError;
 use tessera_site::features::identity::IdentityError;
 use tessera_site::features::messages::MessageError;
+use tessera_site::features::monthly_report::MonthlyReportError;
 use tessera_site::features::orders::OrderError;
+use tessera_site::features::overview::OverviewError;
 use tessera_site::features::peer_review::PeerReviewError;
 use tessera_site::features::policy::PolicyError;
 use tessera_site::features::recognition::RecognitionError;
@@ -76,6 +78,8 @@ fn kind_of(error: &SiteError) -> Kind {
         E::Teaching(error) => kind_of_teaching(error),
         E::Algorithm(AlgorithmError::Changed | AlgorithmError::DeviceInUse) => Kind::Conflict,
         E::Algorithm(AlgorithmError::NotFound) => Kind::NotFound,
+        E::Overview(OverviewError::UnknownArea) | E::MonthlyReport(MonthlyReportError::NotFound) => Kind::NotFound,
+        E::Overview(OverviewError::CatchingUp) => Kind::Unavailable,
         E::Keys(KeyError::BudgetExhausted { .. }) => Kind::TooMany,
         E::Document(DocumentError::Outdated { .. } | DocumentError::NotActive)
         | E::BreakGlass(BreakGlassError::AlreadyReviewed(..))

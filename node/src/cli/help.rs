@@ -27,7 +27,10 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
             "retention",
         ],
     ),
-    ("Recognition, quality and consultation", &["recognition", "quality", "report", "peer-review", "consult"]),
+    (
+        "Recognition, quality and consultation",
+        &["recognition", "quality", "report", "peer-review", "consult", "oversight"],
+    ),
     ("Consent and access", &["consent", "film", "encounter", "sensitive", "break-glass", "policy", "contract"]),
     (
         "Federation",
@@ -37,6 +40,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
             "join",
             "invite",
             "members",
+            "directory",
             "approve",
             "suspend",
             "resume",
