@@ -8,6 +8,7 @@ mod backup;
 mod consent;
 mod consult;
 mod devices;
+mod directory;
 mod federation;
 mod film;
 mod harvest;
@@ -17,8 +18,10 @@ mod identity;
 mod ledger;
 mod media;
 mod merges;
+mod monthly_reports;
 mod node;
 mod off_site;
+mod oversight;
 mod partner;
 mod patients;
 mod quality;
@@ -40,6 +43,7 @@ pub use backup::{Backup, ProtectKeys, Restore};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
 pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
+pub use directory::Directory;
 pub use federation::{Allowance, Approve, NodeNamed, Quota};
 pub use film::{Film, FilmOutput, FilmSlip};
 pub use harvest::{Harvest, OfDevice};
@@ -49,8 +53,10 @@ pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, Pa
 pub use ledger::{Export, Promote, Protocol, Verify};
 pub use media::VerifyMedia;
 pub use merges::{Merge, MergeDecision};
+pub use monthly_reports::MonthlyReports;
 pub use node::{Doctor, LogFormat, Node, Status};
 pub use off_site::{NamedCopy, OffSite};
+pub use oversight::OversightCommand;
 pub use partner::Partner;
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
@@ -188,6 +194,9 @@ pub enum Command {
     /// Check an order for studies that need not be repeated, and manage the catalogue
     #[command(subcommand)]
     Recognition(Recognition),
+    /// Show the regulator's overview, and issue or verify monthly reports
+    #[command(subcommand)]
+    Oversight(OversightCommand),
     /// Show the quality checks of this hospital's studies, and grade them
     #[command(subcommand)]
     Quality(Quality),
@@ -238,6 +247,9 @@ pub enum Command {
     Members(Status),
     /// Approve the ticket of a joining node, or a proposal
     Approve(Approve),
+    /// List, export and import the sites' names, telephone numbers and areas
+    #[command(subcommand)]
+    Directory(Directory),
     /// Propose or approve suspending a node until it is resumed
     Suspend(NodeNamed),
     /// Propose or approve resuming a suspended node

@@ -9,6 +9,7 @@ mod consent;
 mod consult;
 mod crosswalk;
 mod devices;
+mod directory;
 mod film;
 mod harvest;
 mod hl7;
@@ -18,7 +19,9 @@ mod ledger;
 mod media;
 mod membership;
 mod merges;
+mod monthly_reports;
 mod off_site;
+mod oversight;
 mod partner;
 mod phantom;
 mod policy;
@@ -119,11 +122,13 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Transfer(command) => transfers::run(command).await,
         Command::Erase(options) => erase(options).await,
         Command::Recognition(options) => recognition::run(options).await,
+        Command::Oversight(command) => oversight::run(command).await,
         Command::Quality(options) => quality::quality(options).await,
         Command::Report(options) => quality::report(options).await,
         Command::PeerReview(options) => quality::peer_review(options).await,
         Command::Consult(options) => consult::run(options).await,
         Command::Consent(options) => consent::run(options).await,
+        Command::Directory(options) => directory::run(options).await,
         Command::Policy(options) => policy::run(options).await,
         Command::Sensitive(options) => access::sensitive(options).await,
         Command::Encounter(options) => access::encounter(options).await,

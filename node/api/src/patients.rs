@@ -55,6 +55,9 @@ pub struct SiteName {
     pub name: String,
     /// The caller's site.
     pub is_own: bool,
+    /// From the directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub telephone: Option<String>,
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -136,6 +136,9 @@ pub struct ReferralSummary {
     pub patient: String,
     pub person: PatientDetails,
     pub by: Participant,
+    /// The receiving site's ID.
+    #[serde(default)]
+    pub to: String,
     pub to_name: String,
     pub wanted: String,
     pub sent: String,

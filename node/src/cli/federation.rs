@@ -16,6 +16,9 @@ pub struct Approve {
     /// With a ticket: also approve the lookup allowance for this many earlier studies
     #[arg(long, value_name = "STUDIES")]
     pub backlog: Option<std::num::NonZeroU32>,
+    /// With a regulator's ticket: send it only this county's figures; repeat it for several
+    #[arg(long, value_name = "[CITY/]COUNTY", conflicts_with = "backlog")]
+    pub county: Vec<String>,
 }
 
 #[derive(Args)]

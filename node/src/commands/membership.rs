@@ -52,6 +52,9 @@ fn show(proposal: &ProposalShown) {
 
 /// A ticket is a file, and a proposal's number names none.
 pub async fn approve(options: cli::Approve) -> anyhow::Result<()> {
+    if !options.county.is_empty() {
+        return approve_regulator(options).await;
+    }
     let wanted = match options.what.try_exists()? {
         true => MembershipCall::Admit { ticket: read(&options.what)? },
         false => MembershipCall::Approve { proposal: options.what.display().to_string() },
@@ -63,6 +66,23 @@ pub async fn approve(options: cli::Approve) -> anyhow::Result<()> {
     let allowance = api::backlog::BacklogAllowance::new(node, studies.get());
     super::policy::print_outcome(&call(&options.dir, api::backlog::allow_backlog(allowance)).await?)?;
     change(&options.dir, wanted).await
+}
+
+/// The admission waits until the counties are in force. For a member, only the counties change.
+async fn approve_regulator(options: cli::Approve) -> anyhow::Result<()> {
+    let ticket = read(&options.what).context("--county needs the ticket file")?;
+    let node = SignedJoin::from_bytes(&ticket).context("the file is not a valid ticket")?.node_id().to_string();
+    let counties = api::directory::RegulatorCounties::new(data_encoding::BASE64.encode(&ticket), options.county);
+    let outcome = call(&options.dir, api::directory::scope_regulator(counties)).await?;
+    super::policy::print_outcome(&outcome)?;
+    if call(&options.dir, api::membership::members()).await?.members.iter().any(|it| it.node == node) {
+        return Ok(());
+    }
+    if !matches!(outcome.state, api::policy::ProposalState::InForce) {
+        say!("The regulator is not admitted yet. Repeat this command once its county is approved.");
+        return Ok(());
+    }
+    change(&options.dir, MembershipCall::Admit { ticket }).await
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {

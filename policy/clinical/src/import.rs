@@ -5,7 +5,7 @@
 use crate::catalogue::table::{Column, Table, header_key, is_blank};
 use crate::cause::cause;
 use crate::mapping::narrow;
-use crate::{LineError, Row, accreditation, catalogue, consultation, mapping};
+use crate::{LineError, Row, accreditation, catalogue, consultation, directory, mapping};
 
 const TOTALS: [&str; 9] = ["合计", "总计", "小计", "共计", "总数", "共", "grandtotal", "subtotal", "total"];
 /// What a count or an amount has besides digits.
@@ -36,6 +36,7 @@ pub enum TableKind {
     Accreditation,
     Roster,
     LocalCodes,
+    Directory,
 }
 
 impl TableKind {
@@ -45,7 +46,19 @@ impl TableKind {
             Self::Accreditation => &accreditation::COLUMNS,
             Self::Roster => &consultation::roster::COLUMNS,
             Self::LocalCodes => &mapping::CODE_COLUMNS,
+            Self::Directory => &directory::COLUMNS,
         }
+    }
+
+    /// The positions of the columns that hold dates.
+    pub fn date_columns(self, rows: &[Row]) -> Vec<usize> {
+        self.positions(rows, &["from", "until", "licence", "ct_certificate", "mr_certificate"])
+    }
+
+    /// The positions of those of these columns that the table has.
+    pub fn positions(self, rows: &[Row], names: &[&str]) -> Vec<usize> {
+        let Ok(table) = Table::find(rows, self.columns()) else { return Vec::new() };
+        names.iter().filter_map(|name| table.header().position(name)).collect()
     }
 
     /// The line of the header, and the positions of the required columns.
@@ -56,11 +69,12 @@ impl TableKind {
         Some((header.line(), positions))
     }
 
-    /// Refuses an unknown header that may mean a missing column whose absence recognises more.
+    /// Refuses an unknown header that may mean a missing column whose absence recognises more, or loses data.
     pub fn check_headers(self, rows: &[Row]) -> Result<(), LineError> {
         let limits: &[(&str, &str)] = match self {
             Self::Catalogue => &[("hr", "纳入互认|是否认|可互认|互认状态|互认与否"), ("required_grade", "质量|质控")],
             Self::Accreditation => &[("until", "有效|期限|到期|截止|截至|失效|终止|expir"), ("from", "生效|起始|开始")],
+            Self::Directory => &[("city", "市|city"), ("telephone", "电话|手机|phone"), ("code", "机构代码|信用代码")],
             Self::Roster | Self::LocalCodes => &[],
         };
         let Ok(table) = Table::find(rows, self.columns()) else { return Ok(()) };

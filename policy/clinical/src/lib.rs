@@ -1,6 +1,7 @@
 //! The clinical rules of mutual recognition, quality control and consultation, as pure functions.
 //!
 //! - [`catalogue`] and [`accreditation`]: the examination items, and which sites may be recognised for them
+//! - [`directory`]: the sites' names and areas
 //! - [`import`]: headers, totals and periods in imported spreadsheets
 //! - [`layout`]: the tables in a report's text
 //! - [`mapping`]: from studies and orders to items
@@ -17,6 +18,7 @@ pub mod conclusion;
 pub mod consultation;
 mod day;
 pub mod deidentification;
+pub mod directory;
 pub mod dose;
 pub mod facts;
 mod grade;

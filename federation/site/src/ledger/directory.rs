@@ -1,14 +1,16 @@
 //! Who is in the federation, and whose records this node may change.
 
-use tessera_consensus::kernel::{self, NodeRecord};
-use tessera_consensus::keys::PublicKey;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tessera_consensus::kernel::{self, NodeRecord, membership};
 use tessera_consensus::wire::v1::{Role, SiteDeclaration};
-use tessera_consensus::{NodeId, SiteId};
+use tessera_consensus::{LedgerIndex, NodeId, SiteId};
 use tessera_federation::machine;
 use tessera_federation::wire::v1::Tag;
 
 use super::Ledger;
-use crate::{InputError, Result, SiteError, message};
+use crate::{InputError, Result, SiteError, lock, message};
 
 /// A record in this site's name that the ledger would not let this node change. A hospital meets these after it has
 /// moved from a shared node to its own.
@@ -21,7 +23,37 @@ pub struct ForeignRecord {
     pub author: String,
 }
 
+/// The active nodes, as their tickets declare them.
+#[derive(Default)]
+pub(crate) struct Members {
+    changed_at: Option<LedgerIndex>,
+    pub names: BTreeMap<SiteId, String>,
+    /// By ID.
+    pub hospitals: Vec<SiteDeclaration>,
+    pub regulators: Vec<(NodeId, NodeRecord)>,
+}
+
 impl Ledger {
+    /// Cached until the membership or a node's keys change.
+    pub(crate) fn members(&self) -> Result<Arc<Members>> {
+        let changed_at = membership::changed_at(self.state())?;
+        if let Some(known) = lock(&self.members).as_ref().filter(|it| it.changed_at == changed_at) {
+            return Ok(known.clone());
+        }
+        let mut members = Members { changed_at, ..Members::default() };
+        for node in kernel::nodes(self.state())?.into_iter().filter(NodeRecord::is_active) {
+            for site in node.sites() {
+                members.names.entry(site.id.clone()).or_insert_with(|| site.legal_name.clone());
+            }
+            match node.role {
+                Role::Observer => members.regulators.push((node.join.node_id(), node)),
+                Role::Core | Role::Member => members.hospitals.extend(node.into_sites()),
+            }
+        }
+        members.hospitals.sort_by(|one, other| one.id.cmp(&other.id));
+        Ok(lock(&self.members).insert(Arc::new(members)).clone())
+    }
+
     /// The core nodes other than this one.
     pub fn core_nodes(&self) -> Result<Vec<NodeId>> {
         let seats = kernel::core(self.state())?.seats;
@@ -37,12 +69,18 @@ impl Ledger {
         Ok(kernel::nodes(self.state())?.into_iter().find(|node| node.is_active() && node.represents(site)))
     }
 
-    /// The sites of all active nodes but observers, by ID.
+    /// The sites of all active nodes but observers, by ID, with the directory's names.
     pub fn hospitals(&self) -> Result<Vec<SiteDeclaration>> {
-        let nodes =
-            kernel::nodes(self.state())?.into_iter().filter(|node| node.is_active() && node.role != Role::Observer);
-        let mut sites: Vec<SiteDeclaration> = nodes.flat_map(NodeRecord::into_sites).collect();
-        sites.sort_by(|one, other| one.id.cmp(&other.id));
+        self.renamed(self.members()?.hospitals.clone())
+    }
+
+    fn renamed(&self, mut sites: Vec<SiteDeclaration>) -> Result<Vec<SiteDeclaration>> {
+        let directory = self.directory()?;
+        for site in &mut sites {
+            if let Some(entry) = directory.get(&site.id) {
+                site.legal_name.clone_from(&entry.name);
+            }
+        }
         Ok(sites)
     }
 
@@ -64,26 +102,14 @@ impl Ledger {
         if self.omits_own_site(site)? { Err(InputError::SiteNotMember(site.clone()).into()) } else { Ok(()) }
     }
 
-    /// The sites that a node represents, or represented.
+    /// The sites that a node represents, or represented, with the directory's names.
     pub fn sites_of(&self, node: &NodeId) -> Result<Vec<SiteDeclaration>> {
-        Ok(kernel::node(self.state(), node)?.map(NodeRecord::into_sites).unwrap_or_default())
-    }
-
-    /// A site's legal name, or its ID if that is unknown.
-    pub fn site_name(&self, site: &SiteId) -> String {
-        let sites = self.node_of(site).ok().flatten().map(NodeRecord::into_sites).unwrap_or_default();
-        sites.into_iter().find(|declared| declared.id == *site).map_or_else(|| site.to_string(), |it| it.legal_name)
+        self.renamed(kernel::node(self.state(), node)?.map(NodeRecord::into_sites).unwrap_or_default())
     }
 
     /// A node's name, or its short ID if that is unknown.
     pub fn node_name(&self, node: &NodeId) -> String {
         kernel::node(self.state(), node).ok().flatten().map_or_else(|| node.short(), |record| record.join.join.name)
-    }
-
-    /// The sealing keys of the active regulators.
-    pub(crate) fn regulators(&self) -> Result<Vec<PublicKey>> {
-        let nodes = kernel::nodes(self.state())?.into_iter();
-        Ok(nodes.filter(|node| node.is_active() && node.role == Role::Observer).map(|node| node.keys.sealing).collect())
     }
 
     /// Whether this node may supersede, revoke or erase what `author` wrote.

@@ -135,6 +135,10 @@ pub trait Federated: Send + Sync + 'static {
     fn admit_export<'a>(&'a self, _study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
+    /// A site's name in the directory.
+    fn listed_name(&self, _site: &SiteId) -> Option<String> {
+        None
+    }
     /// A site's legal name.
     fn site_name(&self, site: &SiteId) -> String {
         site.to_string()

@@ -126,6 +126,11 @@ impl Access {
         self.confined(device, self.federated.clone().for_device(device))
     }
 
+    /// The name of one of this node's sites: the directory's, or else the configured one.
+    pub fn own_name(&self, site: &tessera_base::config::SiteConfig) -> String {
+        self.federated.listed_name(&site.id).unwrap_or_else(|| site.legal_name.clone())
+    }
+
     fn confined(&self, caller: &Caller, federated: Arc<dyn Federated>) -> Arc<Self> {
         let (archive, lookups, headers) = (self.archive.clone(), self.lookups.clone(), self.headers.clone());
         Arc::new(Self {

@@ -55,7 +55,7 @@ pub async fn studies(
         studies.retain(|study| query.matches_study(study));
         let mut warnings = query.warnings(Level::Study);
         let page = paging::page(studies, &query, &mut warnings).into_iter();
-        let matches = page.map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study))).collect();
+        let matches = page.map(|study| StudyMatch::Local(LocalStudy::new(access, study))).collect();
         return Ok((Found { matches, warnings }, Coverage::Local));
     }
     if query.asks_for_priors() {
@@ -72,7 +72,7 @@ pub async fn study(access: &Arc<Access>, proof: &StudyAccess) -> Result<LocalStu
     let (access, proof) = (access.clone(), proof.clone());
     let read = move |_: &cancellation::Cancellation| {
         let hit = Hit::opened(access.view(), &proof)?.ok_or(AccessError::ObjectNotFound)?;
-        Ok(LocalStudy::new(access.archive(), hit.study))
+        Ok(LocalStudy::new(&access, hit.study))
     };
     cancellation::run(read).await
 }
@@ -189,6 +189,6 @@ async fn priors(
     warnings.extend(gaps.into_iter().map(Warning::Priors));
     let page = paging::page(studies, query, &mut warnings);
     listing::record(access, page.iter().map(|it| Concerning::uid(&it.description.study)).collect()).await?;
-    let matches = page.into_iter().map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study)));
+    let matches = page.into_iter().map(|study| StudyMatch::Local(LocalStudy::new(access, study)));
     Ok(Found { matches: matches.collect(), warnings })
 }

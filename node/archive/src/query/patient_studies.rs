@@ -70,7 +70,7 @@ impl Listed {
         match self {
             Self::Own { uid, patient, .. } => {
                 let study = catalogue::study(access.view(), &uid)?.filter(|study| study.patient == patient);
-                Ok(study.map(|study| StudyMatch::Local(LocalStudy::new(access.archive(), study))))
+                Ok(study.map(|study| StudyMatch::Local(LocalStudy::new(access, study))))
             }
             Self::Other(study) => Ok(Some(*study)),
         }
@@ -233,7 +233,7 @@ impl Merge<'_> {
     /// Lists a working copy under the patient ID of the query, not the holder's.
     fn copy(&self, copy: CopyRecord, records: &[&HistoryStudy]) -> LocalStudy {
         let holder = records.iter().find(|record| record.site == copy.id.holder.as_str());
-        let mut study = LocalStudy::new(self.access.archive(), copy.study);
+        let mut study = LocalStudy::new(self.access, copy.study);
         study.holder = holder.map_or(copy.id.holder.as_str(), |record| &record.site_name).to_owned();
         study.description.patient_id.clone_from(&self.patient.patient_id);
         study.description.issuer.clone_from(&self.patient.issuer);

@@ -5,8 +5,7 @@ use std::fmt;
 
 use tessera_site::catalogue::{Description, StudyRecord};
 
-use crate::Archive;
-use crate::access::{PRIORS_MAX, PriorsGap};
+use crate::access::{Access, PRIORS_MAX, PriorsGap};
 use crate::messages::COLLIDES;
 
 /// One page of results.
@@ -42,14 +41,14 @@ pub struct LocalStudy {
 impl LocalStudy {
     /// Omits the holder's patient ID from a working copy. Viewers search for a patient's other studies by that ID, and
     /// at this site it may be another person's.
-    pub(super) fn new(archive: &Archive, record: StudyRecord) -> Self {
+    pub(super) fn new(access: &Access, record: StudyRecord) -> Self {
         let StudyRecord { mut description, modalities, series, objects, site, fetched_from, .. } = record;
         if fetched_from.is_some() {
             description.patient_id.clear();
             description.issuer.clear();
         }
-        let own_site = archive.config().site.iter().find(|own| own.id.as_str() == site);
-        let holder = fetched_from.or_else(|| own_site.map(|own| own.legal_name.clone())).unwrap_or(site);
+        let own_site = access.archive().config().site.iter().find(|own| own.id.as_str() == site);
+        let holder = fetched_from.or_else(|| own_site.map(|own| access.own_name(own))).unwrap_or(site);
         Self { description, modalities, series, objects, holder }
     }
 }

@@ -223,7 +223,7 @@ pub(super) fn patients(search: &Search, hit: Hit, waiting: &Cancellation) -> Res
 }
 
 pub(super) fn studies(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<StudyMatch>, QueryError> {
-    Ok(vec![StudyMatch::Local(LocalStudy::new(search.access.archive(), hit.study))])
+    Ok(vec![StudyMatch::Local(LocalStudy::new(&search.access, hit.study))])
 }
 
 pub(super) fn only_value(query: &Query, tag: TagNumber) -> Option<&str> {

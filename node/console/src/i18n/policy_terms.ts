@@ -19,6 +19,8 @@ export const POLICY_TERMS = {
     hosting: ['Hosting', '托管设置'],
     'lookup-allowances': ['Lookup allowances', '查询追加额度'],
     'signature-trust': ['Signature certificates', '签名证书名单'],
+    directory: ['Directory', '机构名录'],
+    'regulator-scopes': ["Regulators' scopes", '监管范围'],
   },
   level: {
     national: ['National', '国家级'],

@@ -80,7 +80,8 @@ fn permissions(accounts: &Accounts, principal: &Principal) -> Vec<Permission> {
 fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
     let base = &backend.node.site.base;
     let site = session.as_ref().map_or("", |session| session.account.principal.site.as_str());
-    let site_name = base.config.site_or_default(site).legal_name.clone();
+    let own = base.config.site_or_default(site);
+    let site_name = base.ledger.name_or(&own.id, &own.legal_name);
     let is_host = base.config.site_or_default(site).id == base.config.default_site().id;
     let users = &backend.node.site.users;
     let step = session.as_ref().and_then(|it| users.sign_in.next_step(it)).map(SignInStep::from);

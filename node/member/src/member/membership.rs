@@ -19,6 +19,7 @@ use tessera_consensus::{Hash, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
 use tessera_site::features::audit::Action;
+use tessera_site::ledger::RegulatorScope;
 use tessera_site::text::{English, Message};
 use tessera_site::{Caller, message};
 
@@ -127,7 +128,7 @@ impl Member {
                 node: record.join.node_id().to_string(),
                 role: record.role.into(),
                 standing: record.standing.into(),
-                sites: record.sites().map(|site| site.legal_name.clone()).collect(),
+                sites: record.sites().map(|site| self.ledger().name_or(&site.id, &site.legal_name)).collect(),
                 convicted: coded_convicted.clone().english(),
                 coded_convicted,
             })
@@ -177,7 +178,13 @@ impl Member {
 
     fn change_in_words(&self, change: &Change) -> anyhow::Result<Message> {
         Ok(match change {
-            Change::Admit(join) => message!("admit {}", describe(join)),
+            Change::Admit(join) => match self.ledger().regulator_scope(&join.node_id())? {
+                RegulatorScope::Counties(counties) if !counties.is_empty() => {
+                    let counties = Vec::from_iter(counties.iter().map(ToString::to_string)).join(", ");
+                    message!("for the figures of {counties} only, admit {}", describe(join))
+                }
+                _ => message!("admit {}", describe(join)),
+            },
             Change::AddSites { node, sites } => {
                 message!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
             }
@@ -331,6 +338,11 @@ impl Member {
             let names: Vec<String> = lacking.iter().map(|node| self.peer_name(node)).collect();
             let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
             let why = message!("{}{names}", rejections::sentence(obstacle));
+            return Err(Error::refused(message!("cannot {what}: {why}")));
+        }
+        if let Change::Admit(ticket) = &proposed.change
+            && let Some(why) = self.site.access.policies.admission_obstacle(&ticket.join)?
+        {
             return Err(Error::refused(message!("cannot {what}: {why}")));
         }
         let what = match self.room_for(&proposed.change)? {

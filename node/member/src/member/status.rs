@@ -91,7 +91,7 @@ impl Member {
             Ok(PeerShown {
                 node: id.short(),
                 name: node.join.join.name.clone(),
-                sites: node.sites().map(|site| site.legal_name.clone()).collect(),
+                sites: node.sites().map(|site| self.ledger().name_or(&site.id, &site.legal_name)).collect(),
                 site_ids: node.sites().map(|site| site.id.to_string()).collect(),
                 addresses: self.peer_addresses(&node)?,
                 role: node.role.into(),

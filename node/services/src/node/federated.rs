@@ -175,6 +175,10 @@ impl Federated for Federation {
         async move { accounts.admit_study_export(&caller, study).await.map_err(Error::from) }.boxed()
     }
 
+    fn listed_name(&self, site: &SiteId) -> Option<String> {
+        self.site.base.ledger.listed_name(site)
+    }
+
     fn site_name(&self, site: &SiteId) -> String {
         self.site.base.ledger.site_name(site)
     }

@@ -20,7 +20,12 @@ impl PatientApi for Context {
     fn sites(&self) -> Result<Vec<SiteName>> {
         let sites = self.site().base.ledger.hospitals()?.into_iter();
         Ok(sites
-            .map(|it| SiteName { is_own: it.id == self.caller.site, id: it.id.to_string(), name: it.legal_name })
+            .map(|it| SiteName {
+                is_own: it.id == self.caller.site,
+                telephone: self.site().base.ledger.site_telephone(&it.id),
+                id: it.id.to_string(),
+                name: it.legal_name,
+            })
             .collect())
     }
 

@@ -63,7 +63,7 @@ impl Operations {
             message!(
                 "a critical finding in consultation {} is undelivered; telephone {} now",
                 it.id(),
-                it.state.owner()
+                self.listed_contact(it.state.owner())
             )
         }));
         for it in exchange.messages.undelivered()?.into_iter().filter(|it| it.raises_alert) {
@@ -77,7 +77,8 @@ impl Operations {
             };
             message!(
                 "messages to {} are undelivered, and are retried: {why}",
-                joined(sites.iter().take(NAMED_MAX), ", ") + if sites.len() > NAMED_MAX { ", …" } else { "" }
+                joined(sites.iter().take(NAMED_MAX).map(|it| self.listed_contact(it)), ", ")
+                    + if sites.len() > NAMED_MAX { ", …" } else { "" }
             )
         }));
         warnings.extend(self.delivery_queues()?.iter().filter(|it| it.expired > 0).map(|it| {

@@ -137,13 +137,13 @@ impl Operations {
             SiteError::Disclosure(DisclosureError::TransferFailed { holder, failure }) => {
                 let kept = ". The study is not shown; the data verified so far is kept";
                 let kept = if failure.is_holders_fault() { kept } else { "" };
-                message!("{}: {}{kept}", self.site_name(holder), failure.coded())
+                message!("{}: {}{kept}", self.contact(holder), failure.coded())
             }
             SiteError::Disclosure(DisclosureError::HolderUnreachable { holder, why }) => {
-                message!("{} cannot be reached, or runs an older release: {why}", self.site_name(holder))
+                message!("{} cannot be reached, or runs an older release: {why}", self.contact(holder))
             }
             SiteError::Disclosure(DisclosureError::Incomplete { holder, missing, received }) => {
-                incomplete(&self.site_name(holder), missing, *received)
+                incomplete(&self.contact(holder), missing, *received)
             }
             _ => message!("{}{}", Message::of(error).or_code(error.code()), remedy(error)),
         }
@@ -158,7 +158,8 @@ impl Operations {
             Error::refused_by(HolderRefused { code, by, why: why.to_owned(), reasons: Vec::new() }, reasons)
         };
         let here = |why: &str, reasons| {
-            let by = self.site.base.config.site_or_default(self.caller().site.as_str()).legal_name.clone();
+            let own = self.site.base.config.site_or_default(self.caller().site.as_str());
+            let by = self.site.base.ledger.name_or(&own.id, &own.legal_name);
             refused(RefusalCode::DENIED, by, why, reasons)
         };
         Some(match error {

@@ -1,4 +1,4 @@
-//! Reads an uploaded catalogue, accreditation list, roster or code table as rows.
+//! Reads an uploaded catalogue, accreditation list, roster, directory or code table as rows.
 
 use std::ops::ControlFlow;
 
@@ -7,7 +7,9 @@ use tessera_clinical::import::{TableKind, is_summary, validity_in_days};
 use tessera_clinical::{LineError, Row};
 use tessera_site::message;
 use tessera_site::text::Message;
-use tessera_table::{Cell, CellKind, LINE_BYTES_MAX, Options, Row as SheetRow, Skipped, Table, TableError};
+use tessera_table::{
+    Cell, CellKind, Date, DateError, LINE_BYTES_MAX, Options, Row as SheetRow, Skipped, Table, TableError,
+};
 
 const ROWS_MAX: usize = 25_000;
 const COLUMNS_MAX: usize = 100;
@@ -40,11 +42,46 @@ pub(super) fn read(file: Vec<u8>, sheet: Option<&str>, kind: TableKind) -> anyho
         for (row, merged) in rows.iter_mut().zip(&source).skip(at + 1) {
             fill_across(row, merged, &source[at]);
         }
+        let dates = kind.date_columns(&rows);
+        rows[at + 1..].iter_mut().try_for_each(|row| rewrite_dates(row, &dates))?;
+        if kind == TableKind::Directory {
+            let numbers = kind.positions(&rows, &["site", "code", "telephone"]);
+            source[at + 1..].iter().try_for_each(|row| check_digits(row, &numbers))?;
+        }
     }
     if kind == TableKind::Catalogue {
         validity_in_days(&mut rows);
     }
     Ok((rows, skipped))
+}
+
+/// Writes dates as `YYYY-MM-DD`. Words, plain numbers and periods are left to the table's own rules.
+fn rewrite_dates(row: &mut Row, columns: &[usize]) -> anyhow::Result<()> {
+    for (_, cell) in row.cells.iter_mut().enumerate().filter(|(at, _)| columns.contains(at)) {
+        let years = cell.split(|c: char| !c.is_numeric()).filter(|digits| digits.chars().count() >= 4).count();
+        if years > 1 || cell.parse::<f64>().is_ok() {
+            continue;
+        }
+        match Date::read(cell, None) {
+            Ok(Date { year, month, day }) => *cell = format!("{year:04}-{month:02}-{day:02}"),
+            Err(DateError::AmbiguousOrder) => {
+                let cause =
+                    message!("{} can be day/month or month/day; write the year first, as in 2030-12-31", cell.as_str());
+                return Err(at_line(row.line, &cause));
+            }
+            Err(_) => {}
+        }
+    }
+    Ok(())
+}
+
+fn check_digits(row: &SheetRow, columns: &[usize]) -> anyhow::Result<()> {
+    let mut cells = columns.iter().filter_map(|at| row.cells.get(*at));
+    let Some(cell) = cells.find(|it| matches!(it.kind, CellKind::Rounded | CellKind::Scientific)) else {
+        return Ok(());
+    };
+    let cause = message!("the spreadsheet has rounded {}; format the column as text and enter it again", cell.text);
+    Err(at_line(row.line as usize, &cause))
 }
 
 /// Names a header of two rows as the fault, where otherwise a column would seem missing or the second row invalid.
@@ -211,6 +248,28 @@ mod tests {
     fn rows_of(text: &str) -> Vec<SheetRow> {
         let table = Table::from_upload(text.into(), &Options::default()).unwrap();
         Upload { table, held_bytes: 0 }.rows(TOP_ROWS).unwrap()
+    }
+
+    #[test]
+    fn a_date_is_read_unless_it_is_ambiguous() {
+        let roster = tessera_clinical::consultation::roster::Roster::default().to_text() + "u,n,t,l,g,";
+        for (kind, start) in
+            [(TableKind::Accreditation, "机构,项目,截止日期\naa,CT,"), (TableKind::Roster, roster.as_str())]
+        {
+            for (cell, expected) in [
+                ("31/12/2030", "2030-12-31"),
+                ("12/31/2030 0:00", "2030-12-31"),
+                ("5.5.2030", "2030-05-05"),
+                ("31-Dec-2030", "2030-12-31"),
+                ("长期", "长期"),
+                ("31/12/2025 0:00-31/12/2030", "31/12/2025 0:00-"),
+                ("01/02/2030", "line 2: 01/02/2030 can be day/month or month/day"),
+            ] {
+                let rows = read(format!("{start}{cell}\n").into_bytes(), None, kind);
+                let shown = rows.map_or_else(|error| error.to_string(), |(mut rows, _)| rows[1].cells.pop().unwrap());
+                assert!(shown.starts_with(expected), "{kind:?} {cell}: {shown}");
+            }
+        }
     }
 
     #[test]

@@ -54,14 +54,16 @@ impl Operations {
 
     in_english!(statistics_warning(&self) -> Option<String> = coded_statistics_warning);
 
-    /// What the regulators' figures lack because a limit is reached.
+    /// What the regulators' figures lack because a limit is reached or a scope does not match.
     pub(crate) fn figure_limit_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let full = &self.site.statistics.uncounted_sites() | &self.site.activity.uncounted_sites();
         let sites = joined(full.iter(), ", ");
         let uncounted = message!("the figures of {sites} are incomplete: they reported more groups than are counted");
         let count = self.site.statistics.unserved_regulators()?;
         let unserved = message!("there are too many regulators: {count} of them get no statistics; suspend as many");
-        Ok((!full.is_empty()).then_some(uncounted).into_iter().chain((count > 0).then_some(unserved)).collect())
+        let mut warnings = self.site.access.policies.scope_warnings(&*self.site.base.ledger.directory()?)?;
+        warnings.extend((!full.is_empty()).then_some(uncounted).into_iter().chain((count > 0).then_some(unserved)));
+        Ok(warnings)
     }
 
     pub fn coded_rejection_warning(&self) -> anyhow::Result<Option<Message>> {

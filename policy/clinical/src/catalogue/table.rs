@@ -126,7 +126,11 @@ impl Record<'_> {
     }
 
     fn raw(&self, column: &str) -> &str {
-        let cell = self.position(column).and_then(|at| self.row.cells.get(at)).map_or("", |cell| cell.trim());
+        self.position(column).map_or("", |at| self.raw_at(at))
+    }
+
+    fn raw_at(&self, at: usize) -> &str {
+        let cell = self.row.cells.get(at).map_or("", |cell| cell.trim());
         cell.strip_prefix('\'').filter(|rest| needs_escape(rest)).unwrap_or(cell)
     }
 
@@ -141,7 +145,11 @@ impl Record<'_> {
     }
 
     pub fn list(&self, column: &str) -> Vec<String> {
-        self.raw(column).split(LIST_SEPARATORS).map(single_line).filter(|entry| !is_blank(entry)).collect()
+        self.position(column).map(|at| self.list_at(at)).unwrap_or_default()
+    }
+
+    pub fn list_at(&self, at: usize) -> Vec<String> {
+        self.raw_at(at).split(LIST_SEPARATORS).map(single_line).filter(|entry| !is_blank(entry)).collect()
     }
 
     pub fn error(&self, column: &str, cause: impl std::fmt::Display) -> LineError {

@@ -173,6 +173,12 @@ impl Committee {
         Ok(nodes.into_iter().flat_map(|it| it.into_sites()).map(|it| it.id).collect())
     }
 
+    /// Those seats, without the regulators of other counties.
+    pub fn seats_for(&self, site: &SiteId) -> Result<Vec<SiteId>> {
+        let allowed = |seat| self.cases.ledger.may_report(site, &seat).map(|may| may.then_some(seat)).transpose();
+        self.seats()?.into_iter().filter_map(allowed).collect()
+    }
+
     /// The site that gets a site's reports.
     pub fn seat_of(&self, site: &SiteId) -> Result<Option<SiteId>> {
         Ok(COMMITTEE_SEATS.get(&self.cases.store, site)?.flatten())
@@ -180,7 +186,7 @@ impl Committee {
 
     /// Names the site that gets the reports of the caller's site, and sends them. `None` ends the reporting.
     pub async fn report_to(self: &Arc<Self>, caller: &Caller, seat: Option<SiteId>) -> Result<()> {
-        let (cases, seats) = (&self.cases, self.seats()?);
+        let (cases, seats) = (&self.cases, self.seats_for(&caller.site)?);
         if cases.ledger.is_observer() || seat.as_ref().is_some_and(|it| !seats.contains(it) || *it == caller.site) {
             let why = "a hospital reports to a regulator or to another hospital of the core".into();
             return Err(ConsultationError::Invalid { field: "committee", why }.into());
@@ -233,7 +239,7 @@ impl Committee {
         let Some(seat) = self.seat_of(site)? else { return Ok(()) };
         let (messages, mut about, mut batch) = (&self.cases.messages, [0; 16], Batch::new());
         about.copy_from_slice(&blake3::hash(&encode(&(site, &seat))).as_bytes()[..16]);
-        if !self.seats()?.contains(&seat) || messages.queued()?.iter().any(|it| it.about == about) {
+        if !self.seats_for(site)?.contains(&seat) || messages.queued()?.iter().any(|it| it.about == about) {
             return Ok(());
         }
         let present = self.present_quarter()?;

@@ -2,6 +2,7 @@
 import { useMutation } from '@tanstack/react-query';
 import { Button } from 'antd';
 import { api, call, type Schema } from '../../api/client';
+import { useContacts } from '../../api/sites';
 import { Failure, Notice } from '../../components/feedback';
 import { Continuing } from '../../components/transfer';
 import { formatId, formatMinute } from '../../format';
@@ -25,7 +26,8 @@ export function CaseView({ shown, onAnswer, onOtherHolder }: Props) {
   const fetch = useMutation({ mutationFn: (study: string) => call(api.POST('/break-glass/{id}/fetches', { params, body: { study, wait: 'viewable' } })) });
   useViewer(fetch.isSuccess, [fetch.variables ?? ''], fetch.reset);
   const site = shown.holder_name;
-  const telephone = t('lastResort', { site });
+  const contact = useContacts().contactOf(shown.holder, site);
+  const telephone = t('lastResort', { site: contact });
   return (
     <div className="stack">
       <p className="muted">{t('caseUntil', { patient: formatId(shown.patient[0] ?? ''), site, time: formatMinute(shown.expires) })}</p>
@@ -37,7 +39,7 @@ export function CaseView({ shown, onAnswer, onOtherHolder }: Props) {
         <Notice type="info" title={t('caseEmpty', { site })} lines={[t('caseEmptyHelp')]} />
       )}
       {shown.state === 'answered' && shown.patient.length >= 4 && <Notice type="info" title={t('identifiersCut')} />}
-      {!!shown.withheld && <Notice type="warning" title={t('withheld', { count: shown.withheld })} lines={[t('withheldHelp', { site })]} />}
+      {!!shown.withheld && <Notice type="warning" title={t('withheld', { count: shown.withheld })} lines={[t('withheldHelp', { site: contact })]} />}
       {fetch.isPending && <Transfer study={fetch.variables} siteName={site} />}
       {fetch.error && <><RefusalNotice error={fetch.error} /><Continuing study={fetch.variables} /><p className="muted">{telephone}</p></>}
       {!!shown.studies.length && <OfferedStudies studies={shown.studies} isBusy={fetch.isPending} onOpen={it => fetch.mutate(it.study)} />}

@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { matchesItem, useCatalogue, useNames } from '../../api/catalogue';
 import type { Schema } from '../../api/client';
+import { useDirectory } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
 import { useVersionName } from '../../components/policy_versions';
 import { DataTable, PAGINATION } from '../../components/table';
@@ -87,6 +88,7 @@ function Items({ version, items }: Content) {
 }
 
 function Accreditation({ accreditation_version: version, accreditation, items }: Content) {
+  const sites = useDirectory().data?.sites;
   const { t } = useText();
   const { nameOf } = useNames();
   const versionName = useVersionName();
@@ -103,7 +105,7 @@ function Accreditation({ accreditation_version: version, accreditation, items }:
         rows={accreditation}
         pagination={PAGINATION}
         columns={[
-          ['site', row => (row.site === '*' ? t('allMembers') : row.site)],
+          ['site', row => (row.site === '*' ? t('allMembers') : sites?.find(it => it.id === row.site)?.name ?? row.site)],
           ['items', row => scopeOf(row.items)],
           ['accreditedFrom', row => row.from ?? '—'],
           ['until', row => row.until ?? '—'],

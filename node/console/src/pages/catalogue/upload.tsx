@@ -1,4 +1,4 @@
-// Uploads a catalogue, an accreditation list or a roster. The file is checked, and its diff shown, before it can be proposed.
+// Uploads a catalogue, an accreditation list, a roster or the directory. The file is checked, and its diff shown, before it can be proposed.
 import { useMutation } from '@tanstack/react-query';
 import { Button, Input } from 'antd';
 import { useState } from 'react';
@@ -9,9 +9,10 @@ import { Field, FormDialog } from '../../components/form';
 import { Skipped } from '../../components/skipped';
 import { download } from '../../download';
 import { useText } from '../../i18n';
+import { saveDirectory, Sites } from '../directory/sites';
 import { Diff } from '../policies/diff';
 
-const TITLES = { catalogue: 'uploadCatalogue', accreditation: 'uploadAccreditation', 'expert-roster': 'uploadRoster' } as const;
+const TITLES = { catalogue: 'uploadCatalogue', accreditation: 'uploadAccreditation', 'expert-roster': 'uploadRoster', directory: 'directoryUpload' } as const;
 
 export type TableName = keyof typeof TITLES;
 type Outcome = Schema['PolicyOutcome'];
@@ -24,16 +25,20 @@ interface Values {
 
 export function UploadDialog({ name, onProposed, onClose }: { name: TableName; onProposed: (outcome: Outcome) => void; onClose: () => void }) {
   const { t } = useText();
-  const [checked, setChecked] = useState<Outcome>();
+  const [checked, setChecked] = useState<Outcome & { preview?: Schema['SiteDirectory'] }>();
   const isReady = !!checked?.diff.trim();
   const saveCurrent = useMutation({
-    mutationFn: () => call(api.POST('/policies/text', { body: { name } })),
-    onSuccess: ({ text }) => download(`${name}.csv`, new Blob(['\ufeff', text], { type: 'text/csv' })),
+    mutationFn: name === 'directory' ? saveDirectory : async () => {
+      const { text } = await call(api.POST('/policies/text', { body: { name } }));
+      download(`${name}.csv`, new Blob(['\ufeff', text], { type: 'text/csv' }));
+    },
   });
 
   async function submit({ file, sheet, note = '' }: Values) {
     const body = { file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
-    const outcome = await call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
+    const outcome = name === 'directory'
+      ? await call(api.POST('/directory/imports', { body })).then(it => ({ ...it.outcome, preview: it.preview }))
+      : await call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
     if (isReady) onProposed(outcome);
     else setChecked(outcome);
   }
@@ -58,6 +63,7 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
         <div className="stack form-note">
           {isReady && <Notice type="success" title={t('validNeedsApproval', { version: checked.version })} />}
           <Skipped parts={checked.skipped} />
+          {checked.preview && <Sites {...checked.preview} />}
           <Diff text={checked.diff} />
         </div>
       )}

@@ -1,6 +1,7 @@
 // Announces critical findings on every page, and counts what waits in the navigation.
 import { Badge, Button } from 'antd';
 import { caseRoute, isOpenAssignment, type Summary } from '../../api/consultation';
+import { Contact } from '../../components/contact';
 import { InAlertBar } from '../../components/alert_bar';
 import { Notice } from '../../components/feedback';
 import { Watermark } from '../../components/watermark';
@@ -34,6 +35,7 @@ export function CriticalBanner({ hasWatermark }: { hasWatermark?: boolean }) {
       {cases.slice(0, SHOWN_MAX).map(it => (
         <div key={it.id} className="row spread">
           <p className="grow"><strong>{demand(it)}</strong> {it.moved ? <strong>{moveOf(it)}</strong> : patientOf(it)} · {studyOf(it)}</p>
+          {!isRequester(it) && <Contact site={it.requester.site} />}
           {!it.moved && it.alerts.includes('study-changed') && <strong>{t('criticalStudyChanged')}</strong>}
           <Button size="small" href={`#/${caseRoute(it.id)}`} onClick={() => window.scrollTo(0, 0)}>{t('openCase')}</Button>
         </div>

@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
 import { type Case, useConsultationSettings, useStep } from '../../api/consultation';
+import { Contact } from '../../components/contact';
 import { Failure } from '../../components/feedback';
 import { Field, FormDialog, TextField } from '../../components/form';
 import { formatTime } from '../../format';
@@ -62,6 +63,7 @@ export function CriticalFindings({ of }: { of: Case }) {
       {it.told ? <p>{t(it.by_telephone ? 'toldByTelephone' : 'toldInConsole', { name: it.told, time: formatTime(it.told_at) })}</p>
         : <p>{t(it.escalated ? 'findingEscalated' : 'findingUnanswered')} <Countdown until={it.due} /></p>}
       {!it.told && !of.outgoing && of.phone && <p>{t('telephoneRequester', { phone: of.phone })}</p>}
+      {!it.told && !of.outgoing && <Contact site={of.summary.requester.site} />}
       <div className="row">
         {!it.told && of.actions.includes('acknowledge') && (
           <Button type="primary" danger onClick={() => setOpen({ finding: it, Step: AcknowledgeDialog })}>{t('acknowledge')}</Button>

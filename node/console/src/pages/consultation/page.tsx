@@ -4,6 +4,7 @@ import { Alert, Button, Card } from 'antd';
 import { useEffect, useMemo, useState } from 'react';
 import { api, BACKGROUND, call } from '../../api/client';
 import { type Case, caseKey, isOpenAssignment, useStep } from '../../api/consultation';
+import { useContacts } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { formatDate } from '../../format';
 import { useText } from '../../i18n';
@@ -56,6 +57,7 @@ function useFirstView({ studies, priors }: Case): View {
 }
 
 function CaseView({ of }: { of: Case }) {
+  const { withContacts } = useContacts();
   const { t } = useText();
   const isViewable = useIsViewable(of);
   const [ownMarks, meeting, next, hasSecondScreen] = [useMarks(of), useMeeting(of), useNextCase(of.summary.id), useHasSecondScreen()];
@@ -79,13 +81,13 @@ function CaseView({ of }: { of: Case }) {
       <div className="case-top stack tight">
         <Interruption />
         <Heading of={of} />
-        {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={t('criticalUndelivered')} />}
+        {of.summary.alerts.includes('critical-undelivered') && <Notice type="error" title={withContacts(t('criticalUndelivered'), [of.summary.requester.site])} />}
         <CriticalFindings of={of} />
         <Doubt of={of} />
         <News of={of} />
         <MinutesAfterSigning record={meeting.record} />
         <Vacancies of={of} />
-        {of.undelivered && <Notice type="warning" title={t('caseUndelivered')} />}
+        {of.undelivered && <Notice type="warning" title={withContacts(t('caseUndelivered'), of.outgoing ? of.assignments.map(it => it.expert.site) : [of.summary.requester.site])} />}
         <NewerStudy uid={of.studies[0]!.study_uid} history={history.studies} />
         <DifferingPriors of={of} among={of.studies} />
         <Question of={of} />

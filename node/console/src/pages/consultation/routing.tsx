@@ -1,6 +1,7 @@
 // Who was assigned and why, or why nobody is.
 import type { Schema } from '../../api/client';
 import { type Case, readingStateOf } from '../../api/consultation';
+import { Contact } from '../../components/contact';
 import { Notice } from '../../components/feedback';
 import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
@@ -53,6 +54,7 @@ function Assignment({ of }: { of: Schema['CaseAssignment'] }) {
         <span className="tag plain">{term('duty', duty)}</span>
         <span className={`tag ${state === 'done' ? 'good' : 'own'}`}>{term('readingState', readingStateOf(of))}</span>
       </div>
+      <Contact site={expert.site} />
       <p>{t('reviewDue', { time: formatMinute(due) })}</p>
       <p className="muted">{t('chosenBecause', { merits: merits.filter(Boolean).join(' · ') })}</p>
       {!!choice.excluded.length && (

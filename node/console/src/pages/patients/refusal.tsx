@@ -2,6 +2,7 @@
 import { Alert, Button, Checkbox, Input } from 'antd';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf } from '../../api/client';
+import { useContacts } from '../../api/sites';
 import { DEFAULT_TERMS, TermsFields } from '../../components/consent_fields';
 import { Explanation, Failure, Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
@@ -71,6 +72,7 @@ export function Refusal({ error, source, retry }: { error: unknown; source: Sour
 }
 
 export function LastResort({ site, siteName, retry }: Source & { retry: () => void }) {
+  const { contactOf } = useContacts();
   const { t } = useText();
   const { breakGlass } = useCare();
   const { may } = useAbilities();
@@ -78,7 +80,7 @@ export function LastResort({ site, siteName, retry }: Source & { retry: () => vo
     <div className="row">
       <Button onClick={retry}>{t('retry')}</Button>
       {may('break-glass') && <Button danger onClick={() => breakGlass(site)}>{t('breakGlass')}</Button>}
-      <p className="muted">{t('lastResort', { site: siteName })}</p>
+      <p className="muted">{t('lastResort', { site: contactOf(site, siteName) })}</p>
     </div>
   );
 }

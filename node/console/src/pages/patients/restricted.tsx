@@ -3,6 +3,7 @@ import { Spin } from 'antd';
 import { useState } from 'react';
 import { api, call } from '../../api/client';
 import { useSites } from '../../api/sites';
+import { useContacts } from '../../api/sites';
 import { Notice } from '../../components/feedback';
 import { ActionForm, Dialog } from '../../components/form';
 import { OtherSiteField } from '../../components/site_field';
@@ -32,6 +33,7 @@ export function RestrictedStudies({ holder: given, onClose }: { holder?: string;
 }
 
 function Answer({ site, siteName }: { site: string; siteName: string }) {
+  const { contactOf } = useContacts();
   const { t } = useText();
   const { patient, purpose, visit } = useCare();
   const [target, setTarget] = useState<Target>();
@@ -57,7 +59,7 @@ function Answer({ site, siteName }: { site: string; siteName: string }) {
             <LastResort site={site} siteName={siteName} retry={() => retry(purpose)} />
           </>
         )}
-      {!query.error && <PageControls pages={pages} whyTruncated={t('offersCut', { count: rows.length, site: siteName })} />}
+      {!query.error && <PageControls pages={pages} whyTruncated={t('offersCut', { count: rows.length, site: contactOf(site, siteName) })} />}
       {target && <Opening targets={[target]} onClose={() => setTarget(undefined)} />}
     </div>
   );

@@ -19,6 +19,8 @@ const CLINICAL = new Map<string, Format>([
   ['hosting', { label: 'tomlText', help: 'hostingHelp' }],
   ['lookup-allowances', { label: 'tomlText', help: 'allowancesHelp' }],
   ['signature-trust', { label: 'tomlText', help: 'signatureTrustHelp' }],
+  ['directory', { label: 'csvText', help: 'directoryTextHelp' }],
+  ['regulator-scopes', { label: 'csvText', help: 'scopesTextHelp' }],
 ]);
 
 export const isClinical = (name: string) => CLINICAL.has(name);

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Button, Card } from 'antd';
 import { useEffect, useRef, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { useContacts } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
 import { ReportText } from '../../components/report_text';
 import { formatDate, formatMinute } from '../../format';
@@ -28,12 +29,13 @@ export function ReferralPage() {
 }
 
 function ReferralView({ of }: { of: Referral }) {
+  const { withContacts } = useContacts();
   const { t, term } = useText();
   const { summary } = of;
   return (
     <>
       <PatientBanner patient={summary.patient} own={summary.person} statements={[]}><Tags of={summary} /></PatientBanner>
-      {summary.undelivered && <Notice type="error" title={t('referralUndeliveredHelp')} lines={[term('undeliveredCause', summary.undelivered)]} />}
+      {summary.undelivered && <Notice type="error" title={withContacts(t('referralUndeliveredHelp'), [summary.outgoing ? summary.to ?? '' : summary.by.site])} lines={[term('undeliveredCause', summary.undelivered)]} />}
       {summary.in_doubt && <Notice type="error" title={t('referralDoubtHelp')} />}
       {!!summary.withdrawn && <Notice type="warning" title={t('referralWithdrawn', { count: summary.withdrawn })} />}
       <Steps of={of} />

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import type { Case } from '../../api/consultation';
-import { useSites } from '../../api/sites';
+import { useContacts, useSites } from '../../api/sites';
 import { Loaded, Notice } from '../../components/feedback';
 import { ActionForm, Dialog, Field, TextField } from '../../components/form';
 import { type Search, SearchBox } from '../../components/search_box';
@@ -49,6 +49,7 @@ export function ReferFromCase({ of }: { of: Case }) {
 }
 
 function Letter({ subject, initial }: Props) {
+  const { contactOf } = useContacts();
   const { t, options } = useText();
   const [query, { nameOf }] = [useReferralForm(subject), useSites()];
 
@@ -71,7 +72,7 @@ function Letter({ subject, initial }: Props) {
           <PatientLabel of={form} />
           <ActionForm<Values> submit="referralSend" action={send} initial={defaults(form)}>
             <Field name="kind" label="referralKind"><Radio.Group options={options('referralKind')} /></Field>
-            <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: nameOf(value) }))} /></Field>
+            <Field name="to" label="referralTo" required><Select options={form.hospitals.map(value => ({ value, label: contactOf(value, nameOf(value)) }))} /></Field>
             <Field name="wanted" label="referralWanted" required><Input maxLength={LINE_CHARS_MAX} /></Field>
             <TextField name="reason" label="referralReason" charsMax={TEXT_CHARS_MAX} required />
             <Field name="date" label="referralDate" required><Input type="date" /></Field>

@@ -1,8 +1,9 @@
 // Founding a federation, joining one, and admitting other hospitals.
 import { useQueryClient } from '@tanstack/react-query';
-import { Checkbox, Input, Radio } from 'antd';
+import { Checkbox, Input, Radio, Select } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
+import { useDirectory } from '../../api/sites';
 import { Notice } from '../../components/feedback';
 import { NumberInput } from '../../components/number_input';
 import { useText } from '../../i18n';
@@ -101,7 +102,14 @@ function Admissions() {
   const { t } = useText();
   const client = useQueryClient();
   const [studies, setStudies] = useState<number | null>(null);
+  const [counties, setCounties] = useState<string[]>([]);
+  const [missing, setMissing] = useState(0);
+  const listed = new Set(useDirectory().data?.sites.filter(it => it.county).map(it => `${it.city}/${it.county}`));
+  const choices = [...listed].sort().map(value => ({ value, label: value.replace('/', ' ') })).concat({ value: '*', label: t('scopeEverySite') });
   async function admit([file = '']: string[]) {
+    const scope = counties.length ? await call(api.POST('/regulator-scopes', { body: { file, counties } })) : undefined;
+    setMissing(scope?.approvals_missing ?? 0);
+    if (scope && scope.state !== 'in-force') return;
     // First, because it can be repeated, and an admission cannot.
     if (studies) {
       const { nodes } = await call(api.POST('/setup/inspection', { body: { file } }));
@@ -109,6 +117,7 @@ function Admissions() {
     }
     await call(api.POST('/admissions', { body: { file } }));
     setStudies(null);
+    setCounties([]);
     await client.invalidateQueries({ queryKey: ['members'] });
   }
   return (
@@ -118,7 +127,14 @@ function Admissions() {
       <p>{t('setupAdmitHelp')}</p>
       <ReceiveFiles kind="ticket" isIncomplete={Number.isNaN(studies)} submit="setupAdmit" action={admit}>
         <label className="prose">{t('setupBacklog')}<NumberInput min={0} max={100_000_000} precision={0} value={studies} onChange={setStudies} /></label>
+        {!!listed.size && (
+          <label className="prose stack tight">
+            {t('scopeCounties')}
+            <Select mode="multiple" placeholder={t('scopeEverySite')} options={choices} value={counties} onChange={setCounties} />
+          </label>
+        )}
       </ReceiveFiles>
+      {!!missing && <Notice type="warning" title={t('scopePending', { count: missing })} />}
       <Members />
     </>
   );

@@ -1,6 +1,7 @@
 // What a restore leaves open: the operator's confirmation, and messages between hospitals.
 import { Card } from 'antd';
 import { api, BACKGROUND, call } from '../../api/client';
+import { Contact } from '../../components/contact';
 import { Failure, Notice } from '../../components/feedback';
 import { ActionForm, TextField } from '../../components/form';
 import { DataTable } from '../../components/table';
@@ -64,7 +65,7 @@ export function Undelivered() {
             rows={data.undelivered}
             columns={[
               ['time', row => formatTime(row.since)],
-              ['site', row => row.site_name],
+              ['site', row => <Contact site={row.site} fallback={row.site_name} />],
               ['detail', row => <>{term('messageTopic', row.topic)}<p className="muted">{row.about}</p></>],
               ['state', row => term('undeliveredCause', row.cause)],
             ]}

@@ -77,7 +77,7 @@ async fn first_page(Extension(service): Extension<Shared>) -> Result<Response, H
     let latest = latest(&service).await?;
     let site = service.archive.config().default_site();
     let status = status_of(&service).await;
-    Ok(page(page::first(&site.legal_name, &site.issuer, &status, &latest)))
+    Ok(page(page::first(&service.access.own_name(site), &site.issuer, &status, &latest)))
 }
 
 async fn status(Extension(service): Extension<Shared>) -> Result<Response, HttpError> {

@@ -103,7 +103,11 @@ impl RosterApi for Operations {
     async fn import_roster(&self, import: RosterImport) -> Result<PolicyOutcome> {
         let RosterImport { file, sheet, site, note, dry_run } = import;
         let id = self.managed_site(site.as_deref())?;
-        let names = [id.to_string(), self.site_name(&id)];
+        let names = [
+            id.to_string(),
+            self.site_name(&id),
+            self.site.base.config.site_or_default(id.as_str()).legal_name.clone(),
+        ];
         let convert = move || {
             let (rows, skipped) = read_rows(&file, sheet.as_deref(), TableKind::Roster)?;
             let roster = Roster::from_rows(&rows)?;

@@ -70,7 +70,8 @@ impl ReadingQualityApi for Operations {
             (self.answer(service.reports(&caller, quarter))?, self.answer(ledger.hospitals())?);
         let is_committee = ledger.is_observer() || reports.len() > 1;
         missing.retain(|site| is_committee && reports.iter().all(|it| it.site != site.id));
-        let seats = self.answer(service.seats())?.into_iter().filter(|it| *it != caller.site);
+        missing.retain(|site| ledger.may_report(&site.id, &caller.site).unwrap_or(true));
+        let seats = self.answer(service.seats_for(&caller.site))?.into_iter().filter(|it| *it != caller.site);
         Ok(QuarterlyReport {
             quarter: quarter.to_string(),
             hospitals: reports.into_iter().map(|it| self.hospital_report(it)).collect(),

@@ -57,6 +57,7 @@ impl Operations {
             patient: patient.numbers.first().unwrap_or(&patient.id).reveal_command_form(),
             person: details_shown(&patient.details),
             by: self.participant(&letter.by),
+            to: letter.to.to_string(),
             to_name: self.site_name(&letter.to),
             wanted: letter.wanted.clone(),
             sent: rfc3339(letter.at.0),

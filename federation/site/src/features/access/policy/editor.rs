@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::Catalogue;
 use tessera_clinical::settings::Settings;
-use tessera_clinical::{LineError, consultation, quality};
+use tessera_clinical::{LineError, consultation, directory, quality};
 use tessera_consensus::{Hash, SiteId};
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::Subject;
@@ -92,6 +92,8 @@ impl PolicyDocument {
             (Self::ExpertRoster, _) => return worded(consultation::roster::Roster::parse(text).map(drop)),
             (Self::ConsultationSettings, _) => return worded(consultation::settings::Settings::parse(text).map(drop)),
             (Self::SignatureTrust, _) => return worded(Trust::parse(text).map(drop)),
+            (Self::Directory, _) => return worded(directory::parse::<SiteId>(text).map(drop)),
+            (Self::RegulatorScopes, _) => return worded(directory::parse_scopes::<Hash>(text).map(drop)),
             (Self::Hosting, _) => return worded(consultation::hosting::Hosting::parse(text).map(drop)),
             _ => return worded(quality::Rules::parse(text).map(drop)),
         };
@@ -128,6 +130,9 @@ impl PolicyEditor {
     /// Also refuses a key that is newer than the active protocol, since an older node could not load the document.
     fn validate(&self, document: PolicyDocument, text: &str) -> Result<()> {
         document.validate(text).map_err(DocumentError::InvalidText)?;
+        if document == PolicyDocument::RegulatorScopes {
+            self.check_scopes(text)?;
+        }
         let has_new_key =
             document == PolicyDocument::AccessSettings && AccessSettings::assignment_priors(text).is_some();
         if has_new_key && !self.documents.ledger.has_protocol_4()? {

@@ -6,9 +6,11 @@
 
 mod backlog_allowance;
 mod complexity;
+mod directory;
 mod editor;
 mod in_force;
 mod lookup_gate;
+mod regulator_scopes;
 mod settings;
 pub(crate) mod trust;
 
@@ -24,6 +26,7 @@ pub use lookup_gate::LookupGate;
 pub use settings::AccessSettings;
 
 use self::trust::Trust;
+use crate::ledger::{Directory, Governed, Scopes};
 use crate::message;
 use crate::patient_keys::LookupAllowances;
 
@@ -62,6 +65,8 @@ pub enum PolicyDocument {
     Hosting = 14,
     LookupAllowances = LookupAllowances::DOCUMENT_TYPE,
     SignatureTrust = 16,
+    Directory = Directory::DOCUMENT_TYPE,
+    RegulatorScopes = Scopes::DOCUMENT_TYPE,
 }
 
 impl PolicyDocument {
@@ -127,6 +132,8 @@ impl PolicyDocument {
             Self::ExpertRoster => consultation::roster::EMPTY.to_owned(),
             Self::ConsultationSettings => consultation::settings::DEFAULT.to_owned(),
             Self::SignatureTrust => Trust::DEFAULT.to_owned(),
+            Self::Directory => Directory::default().to_text(),
+            Self::RegulatorScopes => tessera_clinical::directory::scopes_to_text(&Scopes::default().listed),
             Self::Hosting => consultation::hosting::DEFAULT.to_owned(),
             Self::LookupAllowances => LookupAllowances::default().to_text(),
         }

@@ -101,7 +101,7 @@ impl Links {
     }
 
     pub(super) fn hospital(&self, link: &Link) -> String {
-        self.config.site_or_default(link.site.as_str()).legal_name.clone()
+        self.registrations.ledger.name_or(&link.site, &self.config.site_or_default(link.site.as_str()).legal_name)
     }
 
     pub(super) fn get(&self, id: &str) -> Result<Link> {

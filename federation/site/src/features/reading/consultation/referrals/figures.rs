@@ -1,4 +1,4 @@
-//! Counts referrals. Each sender reports its totals to the regulators, after a change and once a day.
+//! Counts referrals. Each sender reports its totals to its regulators, after a change and once a day.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -121,6 +121,9 @@ impl Referrals {
                 let own = Vec::from_iter(figures.iter().filter(|it| it.0.from == site).map(|it| (it.0.clone(), *it.1)));
                 let version = (today, blake3::hash(&tessera_consensus::wire::encode(&own)));
                 for to in regulators.difference(&busy) {
+                    if !cases.ledger.may_report(&site, to)? {
+                        continue;
+                    }
                     let before = last.insert((site.clone(), to.clone()), version);
                     if before == Some(version) {
                         continue;

@@ -1,0 +1,85 @@
+//! Imports and exports the directory, and says where it does not fit the members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tessera_clinical::{LineError, Row, directory};
+use tessera_consensus::SiteId;
+
+use super::PolicyEditor;
+use crate::ledger::{Directory, DirectoryEntry, RegulatorScope};
+use crate::text::Message;
+use crate::{Result, message};
+
+const NAMED_MAX: usize = 10;
+
+fn folded(name: &str) -> String {
+    name.chars().map(tessera_policy::half_width).filter(|c| !c.is_whitespace()).collect::<String>().to_lowercase()
+}
+
+fn some_of(names: &[&str]) -> Option<String> {
+    let more = if names.len() > NAMED_MAX { ", …" } else { "" };
+    (!names.is_empty()).then(|| names[..names.len().min(NAMED_MAX)].join(", ") + more)
+}
+
+impl PolicyEditor {
+    /// Reads a spreadsheet. A row without a site ID is matched by its name and its code, which must not disagree.
+    pub fn read_directory(&self, rows: &[Row]) -> Result<Result<Directory, LineError>> {
+        let (members, present) = (self.documents.ledger.members()?, self.documents.ledger.directory()?);
+        let declared = members.names.iter().flat_map(|(site, name)| [(site, name.as_str()), (site, site.as_str())]);
+        let listed = present.sites().flat_map(|(site, it)| [(site, it.name.as_str()), (site, it.code.as_str())]);
+        let mut known = BTreeMap::<String, BTreeSet<&SiteId>>::new();
+        for (site, key) in declared.chain(listed).filter(|(_, key)| !key.is_empty()) {
+            known.entry(folded(key)).or_default().insert(site);
+        }
+        let identify = |entry: &DirectoryEntry| {
+            let matches = [&entry.name, &entry.code].into_iter().filter_map(|key| known.get(&folded(key)).cloned());
+            matches.reduce(|one, other| &one & &other).filter(|it| it.len() == 1)?.pop_first().cloned()
+        };
+        let mut read = Directory::default();
+        Ok(directory::import(rows, identify).map(|sites| {
+            read.sites = sites;
+            read
+        }))
+    }
+
+    /// The directory in force, with the declared name of each hospital that it omits.
+    pub fn completed_directory(&self) -> Result<BTreeMap<SiteId, DirectoryEntry>> {
+        let mut sites = self.documents.ledger.directory()?.sites.clone();
+        for site in self.documents.ledger.hospitals()? {
+            sites.entry(site.id).or_default().name = site.legal_name;
+        }
+        Ok(sites)
+    }
+
+    /// What the author of a directory should check.
+    pub fn directory_warnings(&self, directory: &Directory) -> Result<Vec<Message>> {
+        let members = self.documents.ledger.members()?;
+        let omitted = members.hospitals.iter().map(|it| &it.id).filter(|site| directory.get(site).is_none());
+        let unknown = directory.sites.keys().filter(|site| !members.names.contains_key(*site));
+        let omitted = some_of(&Vec::from_iter(omitted.map(SiteId::as_str)))
+            .map(|sites| message!("the directory omits these hospitals, so they belong to no area: {sites}"));
+        let unknown = some_of(&Vec::from_iter(unknown.map(SiteId::as_str)))
+            .map(|sites| message!("the directory lists site IDs that no active member has: {sites}"));
+        Ok(self.scope_warnings(directory)?.into_iter().chain(omitted).chain(unknown).collect())
+    }
+
+    /// Why regulators are sent no figures under this directory.
+    pub fn scope_warnings(&self, directory: &Directory) -> Result<Vec<Message>> {
+        let (members, scopes) = (self.documents.ledger.members()?, self.documents.ledger.scopes()?);
+        if scopes.is_unreadable {
+            return Ok(vec![message!("the regulators' scopes are unreadable, so none is sent figures; replace them")]);
+        }
+        if directory.is_unreadable() {
+            return Ok(vec![message!("the directory is unreadable, so no site belongs to an area; import it again")]);
+        }
+        let (listed, mut warnings) = (directory.counties(), Vec::new());
+        for (node, record) in &members.regulators {
+            let RegulatorScope::Counties(counties) = scopes.of(node) else { continue };
+            let name = &record.join.join.name;
+            for county in counties.iter().filter(|it| !listed.contains(*it)) {
+                warnings.push(message!("the directory has no county {county}, so {name} is sent no figures for it"));
+            }
+        }
+        Ok(warnings)
+    }
+}
