@@ -14,12 +14,12 @@ use tessera_site::store::{Cursor, Paging};
 
 use super::{Context, algorithms, merges};
 
-pub(super) pub(super) fn paging(window: &Window) -> Result<Paging> {
+pub(super) fn paging(window: &Window) -> Result<Paging> {
     let after = window.cursor.as_deref().map(str::parse).transpose();
     Ok(Paging::new(after.map_err(|_| Error::invalid("cursor", "invalid cursor"))?, window.limit))
 }
 
-pub(super) pub(super) fn page<T>(items: impl IntoIterator<Item = T>, next: Option<Cursor>) -> Page<T> {
+pub(super) fn page<T>(items: impl IntoIterator<Item = T>, next: Option<Cursor>) -> Page<T> {
     Page { items: Vec::from_iter(items), next: next.map(|it| it.to_string()), truncated: false }
 }
 
