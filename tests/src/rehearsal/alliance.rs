@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rocksdb::DB;
 use serde_json::json;
 
+use super::Attempt;
 use super::calendar::UTC_OFFSET_HOURS;
-use super::driver::{Account, Driver, Endpoint, Host, office, reader};
+use super::driver::{Account, CORE_DOCTOR, Driver, Endpoint, Host, PASSWORD, office, reader};
 use super::options::{Options, seconds};
+use super::oversight::directory;
 use super::truth::{Doctor, Site};
 use super::wire::dicom::modality_title;
 use super::wire::links::Links;
@@ -20,7 +23,8 @@ const SEATS: [Seat; 4] = [
     Seat::new("city", "CITY", Role::Member),
     Seat::new("regulator", "REGULATOR", Role::Observer),
 ];
-const PASSWORD: &str = "generated-for-a-rehearsal";
+/// What the keys of vault table 471 begin with (docs/formats.md). It has each site's examinations and savings.
+const SITE_EXAMINATIONS: [u8; 3] = [0xFF, 0x01, 0xD7];
 
 /// The node that is killed and the node that is cut off, in successive rounds.
 const OUTAGES: [(Host, Host); 4] = [
@@ -29,6 +33,10 @@ const OUTAGES: [(Host, Host); 4] = [
     (Host::City, Host::Core),
     (Host::Core, Host::City),
 ];
+
+pub fn outage_of(options: &Options, round: usize) -> (Host, Host) {
+    OUTAGES[(options.seed % OUTAGES.len() + round) % OUTAGES.len()]
+}
 
 pub struct Alliance {
     pub federation: Federation,
@@ -75,7 +83,8 @@ impl Alliance {
             let doctors = doctors.iter().filter(|doctor| doctor.site.to_string() == site);
             let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
             let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
-            for (name, role) in doctors.map(|doctor| (doctor.to_string(), "physician")).chain(readers) {
+            let doctors = doctors.map(Doctor::to_string).chain((host == Host::Core).then(|| CORE_DOCTOR.to_owned()));
+            for (name, role) in doctors.map(|name| (name, "physician")).chain(readers) {
                 let user = json!({"name": name, "password": PASSWORD, "roles": [role], "title": "associate-chief"});
                 client.post("/api/v1/users", &user).json();
                 accounts.insert(name, Account::new(host, PASSWORD));
@@ -114,6 +123,8 @@ impl Alliance {
         self.federation.settle();
         let proposal = &self.node(Host::Core).ask(&["policy", "list"])["proposals"][0]["id"];
         self.run(Host::Core, &format!("policy approve {}", proposal.as_str().expect("the roster's proposal")));
+        let sites = self.federation.scratch.file("sites.csv", directory::sheet(options)).display().to_string();
+        self.node(Host::Core).run(&["directory", "import", &sites]).success();
         self.federation.settle();
     }
 
@@ -123,28 +134,59 @@ impl Alliance {
 
     /// Kills one node and cuts another off, and returns when both are back.
     pub fn outage(&mut self, driver: &Driver, round: usize) {
-        let (killed, cut) = OUTAGES[(driver.options.seed % OUTAGES.len() + round) % OUTAGES.len()];
+        let (killed, cut) = outage_of(&driver.options, round);
         driver.journal.begin_outage(&format!("{killed} is killed and {cut} is cut off"));
         self.links.cut(Some(cut as usize));
-        self.kill_for(driver, killed, seconds(driver.options.outage_seconds));
+        self.while_killed(driver, killed, |_| let_pass(seconds(driver.options.outage_seconds)));
         self.links.cut(None);
         driver.journal.end_outage();
     }
 
-    /// A node sends regulators its counts of critical findings daily, and when it starts.
+    /// A node sends regulators its tallies daily, and when it starts.
     pub fn cause_tally(&mut self, driver: &Driver) {
-        driver.journal.begin_outage("county restarts, and sends its tally");
-        self.kill_for(driver, Host::County, Duration::ZERO);
+        self.restart(driver, Host::County, "sends its tally", |_| {});
+    }
+
+    pub fn tally_often(&mut self, driver: &Driver, host: Host) {
+        let change = |node: &Node| node.replace_section("consultation", "tally_interval_ms = 1000");
+        self.restart(driver, host, "sends a tally every second", change);
+    }
+
+    pub fn understate_at_city(&mut self, driver: &Driver) {
+        self.restart(driver, Host::City, "has deleted its counts of examinations", delete_counts);
+    }
+
+    pub fn verify_report(&self, number: u64) -> Attempt {
+        let done = self.node(Host::Regulator).run(&["oversight", "verify", &number.to_string()]);
+        if done.code == Some(0) { Ok(()) } else { Err(done.stdout + &done.stderr) }
+    }
+
+    fn restart(&mut self, driver: &Driver, host: Host, effect: &str, change: impl FnOnce(&Node)) {
+        driver.journal.begin_outage(&format!("{host} restarts, and {effect}"));
+        self.while_killed(driver, host, change);
         driver.journal.end_outage();
     }
 
-    fn kill_for(&mut self, driver: &Driver, host: Host, time: Duration) {
+    fn while_killed(&mut self, driver: &Driver, host: Host, work: impl FnOnce(&Node)) {
         driver.endpoint(host).set_process(None);
         self.federation.nodes[host as usize].kill();
-        let_pass(time);
+        work(self.node(host));
         self.federation.nodes[host as usize].start();
         self.publish_process(driver, host);
     }
+}
+
+/// As the operator of a stopped node can. The values are encrypted, so they can only be deleted.
+fn delete_counts(node: &Node) {
+    let (folder, mut options) = (node.directory.join("archive/db"), rocksdb::Options::default());
+    options.set_track_and_verify_wals_in_manifest(true);
+    options.set_compression_type(rocksdb::DBCompressionType::Lz4);
+    let tables = DB::list_cf(&options, &folder).expect("the tables").into_iter().map(|name| (name, options.clone()));
+    let database = DB::open_cf_with_opts(&options, &folder, tables).expect("the stopped node's database");
+    let vault = database.cf_handle("member").expect("the vault");
+    let keys = database.prefix_iterator_cf(vault, SITE_EXAMINATIONS).map(|row| row.expect("a row").0);
+    keys.take_while(|key| key.starts_with(&SITE_EXAMINATIONS))
+        .for_each(|key| database.delete_cf(vault, key).expect("deleted"));
 }
 
 fn configure(node: &Node, host: Host, links: &Links, options: &Options) -> Endpoint {
@@ -153,8 +195,8 @@ fn configure(node: &Node, host: Host, links: &Links, options: &Options) -> Endpo
     let (mut text, mut senders) = (std::fs::read_to_string(&file).expect("the configuration"), String::new());
     for site in Site::all(options.townships).into_iter().filter(|site| Host::of(*site) == host) {
         let issuer = site.issuer();
-        if let Site::Township(number) = site {
-            text += &format!("\n[[site]]\nid = '{site}'\nlegal_name = '测试第{number}卫生院'\n");
+        if !matches!(site, Site::County | Site::City) {
+            text += &format!("\n[[site]]\nid = '{site}'\nlegal_name = '测试{site}卫生院'\n");
             text += &format!("issuer = '{issuer}'\nae_title = '{issuer}'\n");
         }
         senders += "[[sender]]\napplication = 'HIS'\naddress = '127.0.0.1'\nnotice_given = true\n";

@@ -5,9 +5,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 const DAY_SECONDS: usize = 86_400;
 
-/// China's, except within two hours of its midnight: a rehearsal is one day.
+/// China's, except in the two hours before its midnight: a rehearsal is one day. Both zones then have the same date.
 pub static UTC_OFFSET_HOURS: LazyLock<usize> =
-    LazyLock::new(|| if (14..18).contains(&(utc_seconds() / 3600 % 24)) { 0 } else { 8 });
+    LazyLock::new(|| if (14..16).contains(&(utc_seconds() / 3600 % 24)) { 0 } else { 8 });
 static TODAY: LazyLock<usize> = LazyLock::new(|| local_seconds() / DAY_SECONDS);
 
 fn utc_seconds() -> usize {
@@ -35,6 +35,11 @@ pub fn days_ago(days: usize) -> String {
 pub fn month(age_days: usize) -> String {
     let date = days_ago(age_days);
     format!("{}-{}", &date[..4], &date[4..6])
+}
+
+/// This month as `YYYY-MM`, and then each earlier one.
+pub fn months() -> impl Iterator<Item = String> {
+    (0..).filter(|age_days| days_ago(*age_days).ends_with("01")).map(month)
 }
 
 /// `YYYYMMDDHHMMSS`.

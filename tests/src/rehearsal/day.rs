@@ -5,15 +5,17 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use serde_json::json;
+
 use super::alliance::Alliance;
-use super::driver::{Driver, Host};
+use super::driver::{Driver, Host, office};
 use super::events::Event;
 use super::journal::{Kind, Report};
 use super::options::{Options, seconds};
 use super::population::{Events, Plan};
 use super::questions::{self, Backlog};
 use super::truth::{Doctor, Site, Truth};
-use super::{Attempt, End, backlog, consoles, count, in_parallel, ledger, lock, planted, resources, text};
+use super::{Attempt, End, backlog, consoles, count, in_parallel, ledger, lock, oversight, planted, resources, text};
 use crate::let_pass;
 
 /// Runs a rehearsal and writes its page. A failed one keeps the nodes' directories and logs.
@@ -76,6 +78,7 @@ impl Day<'_> {
         let journal = &driver.journal;
         let processors = thread::available_parallelism().map_or(0, usize::from);
         journal.figure("Program", format!("{}, on {processors} processors", crate::tessera_program().display()));
+        self.begin_late_cases()?;
         journal.note(&format!("loading {} earlier studies", plan.past.len()));
         self.perform_all(&plan.past);
         self.alliance.pacs.analyse_index();
@@ -90,6 +93,23 @@ impl Day<'_> {
         self.stop();
         self.report_storage(&morning);
         ended
+    }
+
+    /// Deadlines are stored with their cases. The shortest is a minute, which then passes during the rounds.
+    fn begin_late_cases(&mut self) -> Attempt {
+        let (driver, late) = (self.driver, &self.plan.late);
+        driver.journal.note("two cases get a time limit of one minute");
+        (self.truth.late_report, self.truth.late_finding) = (late.report, late.finding);
+        let next_settings = ["critical_minutes = 1\nreport_minutes.hosted = 1\n", "critical_minutes = 1440\n"];
+        for (events, text) in late.steps.iter().zip(next_settings) {
+            self.perform_all(events);
+            self.compare_histories(events.iter());
+            questions::settle(driver, &[questions::pool(&self.truth)], Backlog::MayWait);
+            let draft = json!({"name": "consultation-settings", "text": text});
+            driver.user(office(Host::Core)).post("/policy-proposals", &draft)?;
+            await_ledger(driver)?;
+        }
+        Ok(())
     }
 
     fn end_day(&mut self, harvest_began: f64) -> Attempt {
@@ -112,7 +132,7 @@ impl Day<'_> {
             let (elapsed, cpu) = resources::cost_of(driver, || let_pass(seconds(options.idle_seconds)));
             journal.figure("Idle, % of a core", resources::by_node(|node| 100.0 * cpu[node] / elapsed));
         }
-        self.alliance.cause_tally(driver);
+        oversight::inspect(driver, self.alliance, &mut self.truth)?;
         questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
         planted::plant_faults(driver, &self.truth)
     }
@@ -156,7 +176,8 @@ impl Day<'_> {
             backlog::grant_allowances(driver)?;
         }
         let returning = plan.rounds.iter().flatten().filter(|event| self.truth.charts.contains_key(&event.person()));
-        self.compare_histories(returning);
+        // A namesake's study that is first registered during the merge gets a second record afterwards.
+        self.compare_histories(returning.chain(plan.past.iter().filter(|event| event.person().is_namesake)));
         await_ledger(driver)
     }
 
@@ -218,6 +239,7 @@ impl Day<'_> {
         let mut all = questions::lists(&self.truth, &sites, &self.plan.doctors);
         all.extend(questions::standing_offers(&self.truth));
         all.extend(questions::figures(&self.truth, &sites, backlog));
+        all.extend(sites.iter().map(|site| questions::repeats(&self.truth, *site)));
         questions::settle(self.driver, &all, backlog);
     }
 
@@ -248,7 +270,7 @@ fn perform(driver: &Driver, truth: &Truth, events: &Events, index: usize) {
     }
 }
 
-/// Waits until every node has what the county has written, such as opt-outs, which no history shows.
+/// Waits until every node has what the county and the core have written, such as opt-outs, which no history shows.
 fn await_ledger(driver: &Driver) -> Attempt {
     let await_status = |host: Host, field: &str, is_reached: &dyn Fn(u64) -> bool| {
         driver.retry(|| {
@@ -257,6 +279,7 @@ fn await_ledger(driver: &Driver) -> Attempt {
         })
     };
     await_status(Host::County, "outbox_pending", &|pending| pending == 0)?;
+    await_status(Host::Core, "outbox_pending", &|pending| pending == 0)?;
     let size = await_status(Host::Core, "ledger_size", &|_| true)?;
     Host::ALL.into_iter().try_for_each(|host| await_status(host, "certified_size", &|it| it >= size).map(drop))
 }

@@ -39,6 +39,11 @@ impl Display for Host {
     }
 }
 
+/// Of all clinicians.
+pub const PASSWORD: &str = "generated-for-a-rehearsal";
+/// The only doctor at the core's hospital, which performs no studies.
+pub const CORE_DOCTOR: &str = "core.doctor";
+
 /// The account of a site's administrator, who also serves its desk.
 pub fn office(site: impl Display) -> String {
     format!("{site}.office")
@@ -140,7 +145,8 @@ impl Driver {
     pub fn scan(&self, exam: &Exam) -> Attempt {
         if exam.site != Site::City {
             lock(&self.journal.turnaround).on_scan(exam);
-            return self.retry(|| self.timed("C-STORE", || dicom::store(self.endpoint(Host::County).dicom, exam)));
+            let (port, image) = (self.endpoint(Host::County).dicom, dicom::image(exam));
+            return self.retry(|| self.timed("C-STORE", || dicom::store(port, exam, &image)));
         }
         let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };
         self.retry(|| parse(&self.pacs.send(&request).map_err(|error| format!("Orthanc: {error}"))?).map(drop))
@@ -176,7 +182,7 @@ impl User<'_> {
             if page["next"].is_null() {
                 return Ok(items);
             }
-            let cursor = String::from_iter(text(&page["next"]).bytes().map(|byte| format!("%{byte:02X}")));
+            let cursor = escaped(&text(&page["next"]));
             page = self.get(&format!("{path}&cursor={cursor}"))?;
         }
     }
@@ -224,6 +230,11 @@ impl User<'_> {
         }
         reply.map_err(|error| format!("{name}: {error}"))
     }
+}
+
+/// A value for a query.
+pub fn escaped(value: &str) -> String {
+    value.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
 /// A path without its query and its IDs.

@@ -13,7 +13,7 @@ use super::turnaround::Turnaround;
 
 const PROGRESS_SECONDS: f64 = 20.0;
 
-/// The five kinds of answer, and requests that could not be carried out as the manual says.
+/// The six kinds of answer, and requests that could not be carried out as the manual says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     History,
@@ -21,6 +21,7 @@ pub enum Kind {
     Worklist,
     Alert,
     Figure,
+    Oversight,
     Request,
 }
 
@@ -133,7 +134,7 @@ impl Journal {
 
     pub fn differ(&self, kind: Kind, subject: &str, lines: Vec<String>) {
         self.report().differences.entry((kind, subject.to_owned())).or_insert_with(|| {
-            println!("{:>6.0} s  DIFFERENCE {kind:?}, {subject}: {:.600}", self.second(), lines.join("; "));
+            println!("{:>6.0} s  DIFFERENCE {kind:?}, {subject}: {:.3000}", self.second(), lines.join("; "));
             lines
         });
     }

@@ -13,6 +13,7 @@ mod events;
 mod journal;
 mod ledger;
 mod options;
+mod oversight;
 mod page;
 mod planted;
 mod population;

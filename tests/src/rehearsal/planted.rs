@@ -5,10 +5,10 @@ use serde_json::json;
 
 use super::driver::{Driver, office};
 use super::events::acknowledge;
-use super::questions::{self, Question};
+use super::questions::{self, Question, View};
 use super::truth::{Doctor, Exam, Finding, Outcome, Site, Truth};
 use super::wire::hl7;
-use super::{Attempt, text};
+use super::{Attempt, oversight, text};
 
 pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
     let open = truth.orders().find(|order| order.outcome == Outcome::Open).expect("a story leaves an order open");
@@ -16,6 +16,10 @@ pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
     let offer = questions::offer(truth, exam, doctor);
     let prompt = text(&offer.await_answer(driver)?["prompt"]["id"]);
 
+    let overview = questions::overview(truth, &driver.options, View::regulator("all"));
+    plant(driver, "The overview has one emergency access too many", &overview, || {
+        oversight::open_emergency(driver, exam.person).map(drop)
+    })?;
     let history =
         questions::history(truth, truth.charts.keys().next().copied().expect("a patient"), Doctor::first(Site::City));
     plant(driver, "A stranger's study is filed under a patient", &history, || {

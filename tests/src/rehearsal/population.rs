@@ -1,6 +1,6 @@
 //! Invents the patients and their stories from a seed. A person has at most one event in a round.
 
-use super::events::{EarlierStudy, Event, Intent, LateReport, OptOut, Reading, UndoMerge, Visit, WrongMerge};
+use super::events::{Event, Intent, LateReport, OptOut, Reading, Scan, UndoMerge, Visit, WrongMerge};
 use super::options::{Options, ROUNDS_MIN};
 use super::truth::{CHEST_CT, Doctor, Exam, Finding, HEAD_CT, ITEMS, Item, Person, Site, Truth};
 use crate::Chance;
@@ -9,7 +9,7 @@ use crate::Chance;
 type Story = fn(&mut Planner, Person, usize);
 
 /// Each story, and how often it occurs in a thousand visits. It occurs at least once.
-const STORIES: [(Story, usize); 8] = [
+const STORIES: [(Story, usize); 11] = [
     (returns, 100),
     (is_referred_before_the_reading, 10),
     (is_examined_again, 10),
@@ -18,6 +18,9 @@ const STORIES: [(Story, usize); 8] = [
     (gets_a_late_report, 15),
     (leaves_undecided, 10),
     (has_critical_findings, 5),
+    (is_examined_despite_an_acceptance, 4),
+    (is_never_checked, 2),
+    (repeats_a_namesakes_study, 2),
 ];
 
 /// Either side of each validity.
@@ -34,7 +37,17 @@ pub struct Plan {
     pub past: Events,
     /// The visit of a patient whose CT of three weeks ago is in the backlog.
     pub first: Events,
+    pub late: Late,
     pub rounds: Vec<Events>,
+}
+
+/// Two cases before the rounds: one is never read, and the other's critical finding is never acknowledged.
+#[derive(Default)]
+pub struct Late {
+    pub report: Option<Exam>,
+    pub finding: Option<Exam>,
+    /// The events under the day's time limits, and then those under limits of one minute.
+    pub steps: [Events; 2],
 }
 
 struct Planner {
@@ -54,7 +67,13 @@ impl Plan {
     pub fn new(options: &Options) -> Plan {
         let rounds = (0..options.rounds).map(|_| Events::new()).collect();
         let mut planner = Planner {
-            plan: Plan { doctors: doctors(options), past: Vec::new(), first: Vec::new(), rounds },
+            plan: Plan {
+                doctors: doctors(options),
+                past: Vec::new(),
+                first: Vec::new(),
+                late: Late::default(),
+                rounds,
+            },
             chance: Chance::seeded(options.seed as u64),
             truth: Truth::default(),
             townships: options.townships,
@@ -65,6 +84,7 @@ impl Plan {
             backlog: 0,
         };
         planner.add_first_visit();
+        planner.add_late_cases();
         for (story, frequency) in STORIES {
             for _ in 0..(options.visits * frequency).div_ceil(1000).max(1) {
                 let (person, round) = (planner.person(), planner.chance.below(options.rounds - ROUNDS_MIN + 1));
@@ -85,7 +105,10 @@ fn doctors(options: &Options) -> Vec<Doctor> {
     let sites = Vec::from_iter((0..options.townships).map(Site::Township).chain([Site::County]));
     let each = options.consoles.div_ceil(sites.len()).max(1 + options.visits / 100 / sites.len().min(4));
     let county = (0..each).flat_map(|number| sites.iter().map(move |&site| Doctor { site, number }));
-    county.chain((0..each).map(|number| Doctor { site: Site::City, number })).collect()
+    county
+        .chain((0..each).map(|number| Doctor { site: Site::City, number }))
+        .chain([Doctor::first(Site::Village)])
+        .collect()
 }
 
 impl Planner {
@@ -114,8 +137,8 @@ impl Planner {
 
     fn add_earlier(&mut self, exam: Exam) {
         self.backlog += usize::from(exam.site == Site::City);
-        EarlierStudy(exam).record(&mut self.truth);
-        self.plan.past.push(Box::new(EarlierStudy(exam)));
+        Scan(exam).record(&mut self.truth);
+        self.plan.past.push(Box::new(Scan(exam)));
     }
 
     fn earlier(&mut self, person: Person, site: Site, item: &'static Item, age_days: usize) {
@@ -134,6 +157,11 @@ impl Planner {
         let exam = self.exam(person, site, item);
         self.add_visit(round, exam, intent);
         exam
+    }
+
+    fn scan(&mut self, round: usize, person: Person, site: Site, item: &'static Item) {
+        let exam = self.exam(person, site, item);
+        self.add(round, Scan(exam));
     }
 
     /// Reports on the examination, if it took place and the day has that round.
@@ -155,6 +183,16 @@ impl Planner {
         self.earlier(person, Site::City, CHEST_CT, 3650);
         self.visit(0, person, Site::County, CHEST_CT, Intent::Accept);
         self.plan.first = std::mem::take(&mut self.plan.rounds[0]);
+    }
+
+    /// At the last township, because the first one's alerts outgrow their list.
+    fn add_late_cases(&mut self) {
+        let (first, second, site) = (self.person(), self.person(), Site::Township(self.townships - 1));
+        let finding = self.visit(0, first, site, HEAD_CT, Intent::Examine);
+        self.report(1, finding, Finding::Unacknowledged);
+        let report = self.visit(1, second, site, CHEST_CT, Intent::Examine);
+        let steps = [0, 1].map(|round| std::mem::take(&mut self.plan.rounds[round]));
+        self.plan.late = Late { report: Some(report), finding: Some(finding), steps };
     }
 
     /// New patients make up the day's numbers. The first comes too late to be read.
@@ -220,6 +258,22 @@ fn is_examined_again(planner: &mut Planner, person: Person, round: usize) {
     planner.visit(round + 3, person, Site::County, item, Intent::Examine);
 }
 
+/// And once more, for an exempt reason.
+fn is_examined_despite_an_acceptance(planner: &mut Planner, person: Person, round: usize) {
+    let (township, item) = (planner.township(), planner.pick(&ITEMS));
+    planner.earlier(person, Site::County, item, 14);
+    planner.visit(round, person, township, item, Intent::AcceptAndExamine);
+    planner.visit(round + 2, person, Site::City, item, Intent::Repeat("99"));
+}
+
+/// Three of the village's four examinations are repeats.
+fn is_never_checked(planner: &mut Planner, person: Person, round: usize) {
+    for (step, (item, age_days)) in ITEMS.into_iter().zip([29, 31, 9, 80]).enumerate() {
+        planner.earlier(person, Site::County, item, age_days);
+        planner.scan(round + step, person, Site::Village, item);
+    }
+}
+
 /// The opt-out is recorded at neither the holder nor the requester.
 fn opts_out(planner: &mut Planner, person: Person, round: usize) {
     let (site, item) = (planner.township(), planner.pick(&ITEMS));
@@ -229,15 +283,29 @@ fn opts_out(planner: &mut Planner, person: Person, round: usize) {
     planner.visit(round + 2, person, requester, item, Intent::Accept);
 }
 
-/// Another hospital accepts the namesake's study before the mistake is noticed.
-fn is_merged_with_a_namesake(planner: &mut Planner, person: Person, round: usize) {
-    let (namesake, township) = (Person { is_namesake: true, ..person }, planner.township());
-    let (first, second) = planner.pick(&[(township, Site::City), (Site::City, township)]);
+/// The namesake has a head CT.
+fn merge_with_a_namesake(planner: &mut Planner, person: Person, round: usize) -> UndoMerge {
+    let namesake = Person { is_namesake: true, ..person };
     planner.earlier(person, Site::County, CHEST_CT, 14);
     planner.earlier(namesake, Site::County, HEAD_CT, 9);
     planner.add(round, WrongMerge { survivor: person, retired: namesake });
+    UndoMerge { survivor: person, retired: namesake }
+}
+
+/// The examination counts as a repeat until the merge is undone.
+fn repeats_a_namesakes_study(planner: &mut Planner, person: Person, round: usize) {
+    let undo = merge_with_a_namesake(planner, person, round);
+    planner.scan(round + 1, person, Site::City, HEAD_CT);
+    planner.add(round + 2, undo);
+}
+
+/// Another hospital accepts the namesake's study before the mistake is noticed.
+fn is_merged_with_a_namesake(planner: &mut Planner, person: Person, round: usize) {
+    let township = planner.township();
+    let (first, second) = planner.pick(&[(township, Site::City), (Site::City, township)]);
+    let undo = merge_with_a_namesake(planner, person, round);
     planner.visit(round + 1, person, first, HEAD_CT, Intent::Accept);
-    planner.add(round + 2, UndoMerge { survivor: person, retired: namesake });
+    planner.add(round + 2, undo);
     planner.visit(round + 3, person, second, HEAD_CT, Intent::Accept);
 }
 
@@ -271,6 +339,22 @@ mod tests {
 
     use super::*;
 
+    fn truth_of(plan: &Plan) -> Truth {
+        let (mut truth, morning) = (Truth::default(), plan.late.steps.iter().chain([&plan.past, &plan.first]));
+        morning.chain(&plan.rounds).flatten().for_each(|it| it.record(&mut truth));
+        truth
+    }
+
+    #[test]
+    fn a_small_day_has_every_outcome() {
+        for seed in 1..20 {
+            let truth = truth_of(&Plan::new(&Options { seed, ..Options::small() }));
+            assert_eq!(BTreeSet::from_iter(truth.studies().map(|it| it.counts_as)).len(), 8, "seed {seed}");
+            let unchecked = truth.studies().filter(|it| it.counts_as == "never_checked");
+            assert_eq!(Vec::from_iter(unchecked.map(|it| it.exam.site)), [Site::Village; 3], "seed {seed}");
+        }
+    }
+
     #[test]
     fn a_seed_chooses_the_day() {
         let day = |seed| format!("{:?}", Plan::new(&Options { seed, ..Options::small() }).rounds);
@@ -280,8 +364,8 @@ mod tests {
 
     #[test]
     fn a_full_day_has_its_numbers_and_nobody_twice_in_a_round() {
-        let (plan, mut truth) = (Plan::new(&Options::parse(&[]).expect("valid")), Truth::default());
-        [&plan.past, &plan.first].into_iter().chain(&plan.rounds).flatten().for_each(|it| it.record(&mut truth));
+        let plan = Plan::new(&Options::parse(&[]).expect("valid"));
+        let truth = truth_of(&plan);
         assert_eq!(truth.orders().count(), 3000);
         assert_eq!(truth.studies().filter(|it| it.finding.is_some()).count(), 2000);
         assert_eq!(truth.studies().filter(|it| it.exam.site == Site::City && it.exam.age_days > 0).count(), 20_000);

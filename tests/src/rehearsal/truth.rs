@@ -7,17 +7,20 @@ use super::calendar;
 
 /// A harvest retrieves and checks the studies of this many days (docs/harvest.md).
 pub const RECENT_DAYS: usize = 90;
+pub const EXEMPT_REASONS: [&str; 2] = ["98", "99"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Site {
     County,
     City,
     Township(usize),
+    /// On the county's node. Its HIS sends no orders, and its doctor checks none.
+    Village,
 }
 
 impl Site {
     pub fn all(townships: usize) -> Vec<Site> {
-        [Site::County, Site::City].into_iter().chain((0..townships).map(Site::Township)).collect()
+        [Site::County, Site::City, Site::Village].into_iter().chain((0..townships).map(Site::Township)).collect()
     }
 
     /// Also its AE title and its HL7 facility.
@@ -32,6 +35,7 @@ impl fmt::Display for Site {
             Site::County => write!(f, "county"),
             Site::City => write!(f, "city"),
             Site::Township(number) => write!(f, "town{number}"),
+            Site::Village => write!(f, "village"),
         }
     }
 }
@@ -119,7 +123,8 @@ impl Person {
         let start = match site {
             Site::County => 0,
             Site::City => 1,
-            Site::Township(number) => 2 + number,
+            Site::Village => 2,
+            Site::Township(number) => 3 + number,
         };
         format!("{}{}", if self.is_namesake { 'N' } else { 'P' }, 7_000_000 + start + self.number)
     }
@@ -211,6 +216,10 @@ pub struct Study {
     pub finding: Option<Finding>,
     /// The sites that have decided on it, whether they accepted it, and for whom.
     pub decisions: Vec<(Site, bool, Person)>,
+    /// Its outcome (docs/repeats.md), as the overview names it.
+    pub counts_as: &'static str,
+    /// The study that could have stood for it.
+    pub recognisable: Option<Exam>,
 }
 
 /// What became of an order.
@@ -218,11 +227,19 @@ pub struct Study {
 pub enum Outcome {
     /// The doctor accepted this study, and cancelled the order.
     Accepted(Exam),
+    /// The doctor accepted this study, but the order was performed.
+    AcceptedAndPerformed(Exam),
     /// It was performed, after the doctor gave this reason.
     Repeated(&'static str),
     /// It was performed without a decision.
     Performed,
     Open,
+}
+
+impl Outcome {
+    pub fn is_decided(self) -> bool {
+        !matches!(self, Outcome::Performed | Outcome::Open)
+    }
 }
 
 #[derive(Debug)]
@@ -235,6 +252,14 @@ pub struct Order {
     pub alert: Option<&'static str>,
 }
 
+impl Order {
+    /// In fen, if it avoided an examination.
+    pub fn saving(&self) -> Option<u64> {
+        let stands = matches!(self.outcome, Outcome::Accepted(_)) && self.alert != Some("withdrawn");
+        stands.then_some(self.exam.item.price_yuan * 100)
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Chart {
     pub studies: Vec<Study>,
@@ -244,10 +269,6 @@ pub struct Chart {
 }
 
 impl Chart {
-    pub fn add_study(&mut self, exam: Exam) {
-        self.studies.push(Study { exam, report_objects: 0, finding: None, decisions: Vec::new() });
-    }
-
     pub fn study(&mut self, exam: Exam) -> &mut Study {
         self.studies.iter_mut().find(|study| study.exam == exam).expect("one of this person's studies")
     }
@@ -266,9 +287,35 @@ impl Chart {
 #[derive(Debug, Default)]
 pub struct Truth {
     pub charts: BTreeMap<Person, Chart>,
+    /// The study whose report, and the one whose critical finding, has a limit of one minute and misses it.
+    pub late_report: Option<Exam>,
+    pub late_finding: Option<Exam>,
+    /// Each site that has to review an emergency access, and whether it has.
+    pub emergencies: Vec<(Site, bool)>,
+    /// The strangers whom the core's doctor has looked up.
+    pub enumerated: u64,
+    /// The city has deleted its counts of examinations and savings.
+    pub has_city_understated: bool,
 }
 
 impl Truth {
+    /// `order` is `None` if nobody checked.
+    pub fn add_study(&mut self, exam: Exam, order: Option<Outcome>) {
+        let recognisable = self.offer(&exam).filter(|_| exam.age_days == 0);
+        let counts_as = match order {
+            _ if exam.age_days > 0 => "other_studies",
+            _ if self.has_opted_out(exam.person) => "undetermined",
+            _ if recognisable.is_none() => "none_existed",
+            Some(Outcome::AcceptedAndPerformed(_)) => "accepted_then_repeated",
+            Some(Outcome::Repeated(reason)) if EXEMPT_REASONS.contains(&reason) => "repeated_exempt",
+            Some(Outcome::Repeated(_)) => "repeated_with_reason",
+            Some(_) => "prompt_ignored",
+            None => "never_checked",
+        };
+        let study = Study { exam, report_objects: 0, finding: None, decisions: Vec::new(), counts_as, recognisable };
+        self.chart(exam.person).studies.push(study);
+    }
+
     pub fn chart(&mut self, person: Person) -> &mut Chart {
         self.charts.entry(person).or_default()
     }

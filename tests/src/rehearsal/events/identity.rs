@@ -69,6 +69,9 @@ impl Event for UndoMerge {
         truth.chart(self.retired).merged_with = None;
         let chart = truth.chart(self.survivor);
         chart.merged_with = None;
+        for study in chart.studies.iter_mut().filter(|it| it.recognisable.is_some_and(|it| it.person == self.retired)) {
+            (study.counts_as, study.recognisable) = ("none_existed", None);
+        }
         for order in &mut chart.orders {
             if matches!(order.outcome, Outcome::Accepted(study) if study.person == self.retired) {
                 order.alert = Some("withdrawn");

@@ -6,7 +6,7 @@ mod visit;
 
 pub use identity::{OptOut, UndoMerge, WrongMerge};
 pub use reading::{LateReport, Reading, acknowledge};
-pub use visit::{EarlierStudy, Intent, Visit};
+pub use visit::{Intent, Scan, Visit};
 
 use super::Attempt;
 use super::driver::Driver;

@@ -12,16 +12,17 @@ use crate::rehearsal::wire::hl7;
 /// The reason for a repeat: "The images are not available".
 const UNAVAILABLE: &str = "98";
 
+/// A study without an order or a check: an earlier one, or today's.
 #[derive(Debug)]
-pub struct EarlierStudy(pub Exam);
+pub struct Scan(pub Exam);
 
-impl Event for EarlierStudy {
+impl Event for Scan {
     fn person(&self) -> Person {
         self.0.person
     }
 
     fn record(&self, truth: &mut Truth) {
-        truth.chart(self.0.person).add_study(self.0);
+        truth.add_study(self.0, None);
     }
 
     fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
@@ -34,6 +35,8 @@ impl Event for EarlierStudy {
 #[derive(Clone, Copy, Debug)]
 pub enum Intent {
     Accept,
+    /// Accepts, but leaves the order to be performed.
+    AcceptAndExamine,
     Repeat(&'static str),
     /// Ignores the prompt.
     Examine,
@@ -54,6 +57,7 @@ impl Visit {
             (None, _) | (_, Intent::Examine) => Outcome::Performed,
             (_, Intent::Accept) if truth.has_opted_out(self.exam.person) => Outcome::Repeated(UNAVAILABLE),
             (Some(study), Intent::Accept) => Outcome::Accepted(study),
+            (Some(study), Intent::AcceptAndExamine) => Outcome::AcceptedAndPerformed(study),
             (_, Intent::Repeat(reason)) => Outcome::Repeated(reason),
             (_, Intent::Leave) => Outcome::Open,
         }
@@ -83,14 +87,14 @@ impl Event for Visit {
 
     fn record(&self, truth: &mut Truth) {
         let (outcome, is_prompted) = (self.outcome(truth), truth.offer(&self.exam).is_some());
-        if let (Some(study), Outcome::Accepted(_) | Outcome::Repeated(_)) = (truth.offer(&self.exam), outcome) {
-            let decision = (self.exam.site, outcome == Outcome::Accepted(study), self.exam.person);
+        if let Some(study) = truth.offer(&self.exam).filter(|_| outcome.is_decided()) {
+            let decision = (self.exam.site, !matches!(outcome, Outcome::Repeated(_)), self.exam.person);
             truth.chart(study.person).study(study).decisions.push(decision);
         }
         let chart = truth.chart(self.exam.person);
         chart.orders.push(Order { exam: self.exam, doctor: self.doctor, is_prompted, outcome, alert: None });
-        if matches!(outcome, Outcome::Performed | Outcome::Repeated(_)) {
-            chart.add_study(self.exam);
+        if !matches!(outcome, Outcome::Accepted(_) | Outcome::Open) {
+            truth.add_study(self.exam, Some(outcome));
         }
     }
 
@@ -109,13 +113,17 @@ impl Event for Visit {
         let prompt = check["prompt"]["id"].as_str().ok_or("there is no prompt to decide")?;
         let path = format!("/recognition/prompts/{prompt}/decision");
         let decide = |decision| driver.retry(|| driver.user(doctor).post(&path, &decision));
-        if matches!(self.intent, Intent::Accept) {
+        if matches!(self.intent, Intent::Accept | Intent::AcceptAndExamine) {
             self.open(driver, truth, study)?;
         }
         match self.outcome(truth) {
             Outcome::Accepted(study) => {
                 decide(json!({"accept": true, "study": study.uid()}))?;
                 send("ORM^O01", hl7::order("CA", &exam, doctor))
+            }
+            Outcome::AcceptedAndPerformed(study) => {
+                decide(json!({"accept": true, "study": study.uid()}))?;
+                driver.scan(&exam)
             }
             Outcome::Repeated(reason) => {
                 decide(json!({"accept": false, "reason": reason, "study": study.uid()}))?;

@@ -7,10 +7,9 @@ use serde_json::Value;
 use super::{Backlog, Question};
 use crate::rehearsal::driver::{Host, office};
 use crate::rehearsal::journal::Kind;
-use crate::rehearsal::truth::{Finding, Outcome, RECENT_DAYS, Site, Truth};
+use crate::rehearsal::truth::{EXEMPT_REASONS, Finding, Outcome, RECENT_DAYS, Site, Truth};
 use crate::rehearsal::{calendar, count, fields, list, lock, text};
 
-const EXEMPT_REASONS: [&str; 2] = ["98", "99"];
 /// The default for writing a hosted report. An associate chief's needs no audit.
 const FEE_FEN: u64 = 2000;
 const CRITICAL_COLUMNS: [&str; 3] = ["critical", "critical_told", "critical_in_time"];
@@ -61,7 +60,11 @@ fn question(
 pub fn figures(truth: &Truth, sites: &[Site], backlog: Backlog) -> Vec<Question> {
     let mut questions = vec![disclosures(truth)];
     for scope in sites.iter().copied().map(Some).chain([None]) {
-        questions.extend([recognition_figures(truth, scope), reading_figures(truth, scope), turnaround(sites, scope)]);
+        questions.extend([
+            recognition_figures(truth, scope),
+            reading_figures(truth, scope, false),
+            turnaround(sites, scope),
+        ]);
         if backlog == Backlog::Registered || scope.is_some_and(|site| site != Site::City) {
             questions.push(quality_figures(truth, scope));
         }
@@ -76,7 +79,10 @@ pub fn recognition_figures(truth: &Truth, scope: Scope) -> Question {
     for order in truth.orders().filter(|it| it.is_prompted && scope.is_none_or(|site| site == it.exam.site)) {
         let row = format!("{} {}", order.exam.site, order.exam.item.modality());
         let cells = match order.outcome {
-            Outcome::Accepted(_) => {
+            Outcome::AcceptedAndPerformed(_) if scope.is_some() => {
+                vec![("repeated", 1), ("viewed", 1), ("after-acceptance", 1)]
+            }
+            Outcome::Accepted(_) | Outcome::AcceptedAndPerformed(_) => {
                 vec![("accepted", 1), ("viewed", 1), ("cost_avoided_fen", order.exam.item.price_yuan * 100)]
             }
             Outcome::Repeated(reason) => {
@@ -116,7 +122,9 @@ fn quality_figures(truth: &Truth, scope: Scope) -> Question {
 }
 
 /// The provider counts its readings, but no requests. A regulator learns of critical findings only from a tally.
-fn reading_figures(truth: &Truth, scope: Scope) -> Question {
+///
+/// Until `is_evening`, the late report may or may not be overdue yet.
+pub fn reading_figures(truth: &Truth, scope: Scope, is_evening: bool) -> Question {
     let mut sums = Sums::default();
     for study in truth.studies().filter(|study| study.exam.is_hosted()) {
         let (row, is_read) = (study.exam.site.to_string(), study.finding.is_some());
@@ -124,14 +132,18 @@ fn reading_figures(truth: &Truth, scope: Scope) -> Question {
             sums.add(&row, "requested", scope != Some(Site::County));
             ["reported", "reported_in_time", "readings"].into_iter().for_each(|column| sums.add(&row, column, is_read));
             sums.add(&row, "fee_fen", FEE_FEN * u64::from(is_read));
+            sums.add(&row, "overdue", is_evening && truth.late_report == Some(study.exam));
             sums.add_finding(&row, scope.and(study.finding));
         }
     }
     let mut columns = vec!["requested", "reported", "reported_in_time", "readings", "fee_fen", "waived_fen"];
     columns.extend(["cancelled", "corrected", "declined", "overdue", "reassigned"]);
     columns.extend(scope.iter().flat_map(|_| CRITICAL_COLUMNS));
+    let undecided = truth.late_report.filter(|_| !is_evening).map(|exam| format!("{} overdue", exam.site));
     question("readings", scope, "/consultations/statistics", sums, move |body| {
-        Sums::read(list(&body["rows"]), &["requester"], &columns)
+        let mut sums = Sums::read(list(&body["rows"]), &["requester"], &columns);
+        sums.0.retain(|cell, sum| Some(cell) != undecided.as_ref() || *sum > 1);
+        sums
     })
 }
 
@@ -167,7 +179,9 @@ fn turnaround(sites: &[Site], scope: Scope) -> Question {
 fn opened_studies(truth: &Truth) -> BTreeMap<String, BTreeSet<usize>> {
     let mut flows = BTreeMap::<_, BTreeSet<_>>::new();
     let visits = truth.orders().map(|order| match order.outcome {
-        Outcome::Accepted(study) => (order.exam.person, order.exam.site, Some(study)),
+        Outcome::Accepted(study) | Outcome::AcceptedAndPerformed(study) => {
+            (order.exam.person, order.exam.site, Some(study))
+        }
         _ => (order.exam.person, order.exam.site, None),
     });
     let readings = truth.studies().filter(|it| it.finding.is_some());

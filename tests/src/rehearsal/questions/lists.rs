@@ -50,7 +50,7 @@ pub fn modality_worklist(truth: &Truth, site: Site) -> Question {
     })
 }
 
-fn pool(truth: &Truth) -> Question {
+pub fn pool(truth: &Truth) -> Question {
     let unread = truth.studies().filter(|study| study.exam.is_hosted() && study.finding.is_none());
     Question::new(Kind::Worklist, "readers' pool".into(), unread.map(|study| true_case(&study.exam)), |driver| {
         Ok(driver.user(reader(Site::Township(0))).pages("/consultations?list=pool")?.iter().map(listed_case).collect())
@@ -103,20 +103,23 @@ fn pending_prompts(orders: &[&Order], doctor: Doctor) -> Question {
     })
 }
 
-/// A report is an alert until it is marked as seen. Those beyond 50 are only counted.
+/// A report is an alert until it is marked as seen. Those beyond 50 are only counted. The late report is left out,
+/// because it may become overdue at any moment.
 pub fn case_alerts(truth: &Truth, site: Site) -> Question {
     let critical = cases_of(truth, site).filter(|study| study.finding == Some(Finding::Unacknowledged));
     let mut expected = Vec::from_iter(critical.map(|study| format!("critical: {}", true_case(&study.exam))));
     expected.push(format!("the alarm rings for {}", expected.len()));
     let unseen = cases_of(truth, site).filter(|study| study.finding.is_some_and(|it| !it.is_seen_at(site)));
     expected.push(format!("{} cases", unseen.count()));
+    let late = truth.late_report.as_ref().map(true_case);
     Question::new(Kind::Alert, format!("case alerts of {site}"), expected, move |driver| {
         let doctor = driver.user(Doctor::first(site));
         let (changes, ticket) = (doctor.get("/consultations/changes")?, doctor.get("/alarm/ticket")?);
         let critical = list(&changes["alerts"]).iter().filter(|case| is_critical(case));
         let mut facts = Vec::from_iter(critical.map(|case| format!("critical: {}", listed_case(case))));
         facts.push(format!("the alarm rings for {}", doctor.post("/alarm", &ticket)?["findings"]));
-        facts.push(format!("{} cases", list(&changes["alerts"]).len() as u64 + count(&changes["more_requested"])));
+        let listed = list(&changes["alerts"]).iter().filter(|case| Some(listed_case(case)) != late);
+        facts.push(format!("{} cases", listed.count() as u64 + count(&changes["more_requested"])));
         Ok(facts)
     })
 }

@@ -2,6 +2,7 @@
 
 mod figures;
 mod lists;
+mod overview;
 mod patients;
 
 use std::collections::BTreeMap;
@@ -10,8 +11,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-pub use figures::{critical_tally, figures, recognition_figures};
-pub use lists::{case_alerts, lists, modality_worklist};
+pub use figures::{critical_tally, figures, reading_figures, recognition_figures};
+pub use lists::{case_alerts, lists, modality_worklist, pool};
+pub use overview::{View, overview, repeats};
 pub use patients::{histories, history, offer, standing_offers};
 
 use super::driver::Driver;

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use super::{Connection, connect, read_bytes};
+use crate::rehearsal::calendar;
 use crate::rehearsal::truth::{Exam, Site};
 
 const IMPLICIT_VR: &str = "1.2.840.10008.1.2";
@@ -58,14 +59,19 @@ fn instance(exam: &Exam) -> String {
     format!("{}.1.1", exam.uid())
 }
 
-fn image(exam: &Exam) -> Vec<u8> {
+/// Today's has the present time, which decides what other studies existed.
+pub fn image(exam: &Exam) -> Vec<u8> {
+    let time = match exam.age_days {
+        0 => calendar::now().split_off(8),
+        _ => format!("00{:02}{:02}", exam.number / 60 % 60, exam.number % 60),
+    };
     encode(vec![
         text(0x0008_0005, "ISO_IR 192"),
         text(0x0008_0008, "ORIGINAL\\PRIMARY"),
         uid(0x0008_0016, class(exam)),
         uid(0x0008_0018, &instance(exam)),
         text(0x0008_0020, &exam.date()),
-        text(0x0008_0030, &format!("00{:02}{:02}", exam.number / 60 % 60, exam.number % 60)),
+        text(0x0008_0030, &time),
         text(ACCESSION, &exam.accession()),
         text(0x0008_0060, exam.item.modality()),
         text(0x0008_0080, &exam.site.issuer()),
@@ -103,9 +109,9 @@ pub fn modality_title(site: Site) -> String {
     format!("SCAN-{}", site.issuer())
 }
 
-pub fn store(port: u16, exam: &Exam) -> io::Result<()> {
+pub fn store(port: u16, exam: &Exam, image: &[u8]) -> io::Result<()> {
     let command = vec![short(0x0100, 0x0001), uid(0x1000, &instance(exam))];
-    Association::open(port, exam.site, class(exam))?.request(command, &image(exam)).map(drop)
+    Association::open(port, exam.site, class(exam))?.request(command, image).map(drop)
 }
 
 /// The accession number and the patient ID of each item.
