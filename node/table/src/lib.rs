@@ -20,6 +20,7 @@ mod text;
 mod upload_limits;
 mod workbook;
 mod workbook_limits;
+pub mod writer;
 
 use std::fs::File;
 use std::io::{Cursor, Read, Seek};

@@ -74,6 +74,8 @@ pub enum Block {
     },
     /// On one page with the line or the pictures before them, if they fit.
     Closing(Vec<Block>),
+    /// A grid in small type across the page, whose first row is the header, and whether each column is set flush right.
+    Table(Vec<Vec<String>>, Vec<bool>),
 }
 
 struct Objects(Vec<Vec<u8>>);

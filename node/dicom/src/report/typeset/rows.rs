@@ -147,6 +147,7 @@ impl Setter<'_> {
             Block::Figures(all) => all.chunks(FIGURES_ACROSS).flat_map(|it| self.figures(it)).collect(),
             Block::Film(tiles, across) => vec![self.film(tiles, *across)],
             Block::Code { modules, text } => self.code(modules, text),
+            Block::Table(table, flush_right) => self.wide_table(table, flush_right),
             Block::Closing(blocks) => together(self.all_rows(blocks)),
         }
     }

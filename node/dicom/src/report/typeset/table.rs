@@ -12,6 +12,11 @@ const PADDING: f32 = 5.0;
 const WRAPPED_WIDTH_MIN: f32 = 80.0;
 /// A taller first row is not repeated on further pages.
 const HEAD_LINES_MAX: usize = 6;
+/// About how many lines a wide table's heading may take.
+const HEADING_LINES: f32 = 2.5;
+
+/// Its width, and whether it is set flush right.
+type Column = (f32, bool);
 
 /// Narrows the widest columns until all fit the page.
 fn fitted(widths: &[f32]) -> Vec<f32> {
@@ -41,18 +46,41 @@ impl Setter<'_> {
         rows
     }
 
+    /// Of a column that shows the text on so many lines.
+    fn width(&mut self, style: Style, cell: &str, lines: f32) -> f32 {
+        let ems: f32 = self.fonts.shape(cell).iter().map(|it| it.width).sum();
+        (ems / lines + 0.5) * style.size() + 2.0 * PADDING
+    }
+
     fn table(&mut self, style: Style, table: &[Vec<String>]) -> Vec<Row> {
-        let Some((first, body)) = table.split_first() else { return Vec::new() };
-        let mut widths = vec![0.0_f32; first.len()];
+        let mut widths = vec![0.0_f32; table.first().map_or(0, Vec::len)];
         for (column, cell) in table.iter().flat_map(|row| row.iter().enumerate()) {
-            let ems: f32 = self.fonts.shape(cell).iter().map(|it| it.width).sum();
-            widths[column] = widths[column].max((ems + 0.5) * style.size() + 2.0 * PADDING);
+            widths[column] = widths[column].max(self.width(style, cell, 1.0));
         }
-        let (widths, mut rows) = (fitted(&widths), vec![space(3.0)]);
-        rows.extend(self.table_row(style, first, &widths));
+        self.grid(style, table, &Vec::from_iter(fitted(&widths).into_iter().map(|it| (it, false))))
+    }
+
+    /// Long headings wrap before other cells do.
+    pub(super) fn wide_table(&mut self, table: &[Vec<String>], flush_right: &[bool]) -> Vec<Row> {
+        let mut widths = vec![self.width(Style::Small, "报告", 1.0); flush_right.len()];
+        for (at, row) in table.iter().enumerate() {
+            for (width, cell) in widths.iter_mut().zip(row) {
+                *width = width.max(self.width(Style::Small, cell, if at == 0 { HEADING_LINES } else { 1.0 }));
+            }
+        }
+        let widths = fitted(&widths);
+        let spare = (WIDTH - widths.iter().sum::<f32>()).max(0.0) / widths.len().max(1) as f32;
+        let columns = Vec::from_iter(widths.iter().map(|it| it + spare).zip(flush_right.iter().copied()));
+        self.grid(Style::Small, table, &columns)
+    }
+
+    fn grid(&mut self, style: Style, table: &[Vec<String>], columns: &[Column]) -> Vec<Row> {
+        let Some((first, body)) = table.split_first() else { return Vec::new() };
+        let mut rows = vec![space(3.0)];
+        rows.extend(self.table_row(style, first, columns));
         let head = (rows.len() <= HEAD_LINES_MAX).then(|| Rc::new(joined(&rows)));
         for cells in body {
-            rows.extend(self.table_row(style, cells, &widths).into_iter().map(|it| Row { head: head.clone(), ..it }));
+            rows.extend(self.table_row(style, cells, columns).into_iter().map(|it| Row { head: head.clone(), ..it }));
             rows.push(Row::default());
         }
         // The gap after the table stays on its last row's page.
@@ -62,10 +90,12 @@ impl Setter<'_> {
     }
 
     /// Its lines are tied, so that only a row taller than a page is divided.
-    fn table_row(&mut self, style: Style, cells: &[String], widths: &[f32]) -> Vec<Row> {
+    fn table_row(&mut self, style: Style, cells: &[String], columns: &[Column]) -> Vec<Row> {
         let (mut lines, mut edges, mut right) = (Vec::<Row>::new(), vec![0.0], 0.0);
-        for (cell, width) in cells.iter().zip(widths) {
-            for (at, line) in self.lines(style, cell, right + PADDING, width - 2.0 * PADDING).into_iter().enumerate() {
+        for (cell, (width, is_flush_right)) in cells.iter().zip(columns) {
+            let indent = if *is_flush_right { (width - self.width(style, cell, 1.0)).max(0.0) } else { 0.0 };
+            let set = self.lines(style, cell, right + PADDING + indent, width - 2.0 * PADDING);
+            for (at, line) in set.into_iter().enumerate() {
                 match lines.get_mut(at) {
                     Some(row) => row.drawing.push_str(&line.drawing),
                     None => lines.push(line),

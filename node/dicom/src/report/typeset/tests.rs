@@ -111,3 +111,16 @@ fn every_page_of_a_table_has_its_headings_above_their_values() {
     let lefts = |word| Vec::from_iter(read.lines().filter(|it| it.contains(word)).map(|it| it.split('"').nth(1)));
     assert_eq!((lefts(">right<").len(), lefts(">29<")), (2, vec![lefts(">right<")[0]; 60]));
 }
+
+#[test]
+fn a_wide_table_wraps_long_names_and_repeats_its_header() {
+    let files = installed();
+    let fonts = Fonts::new(&files).expect("a font");
+    let mut setter = Setter { fonts, objects: Objects(Vec::new()), images: String::new() };
+    let mut table = vec![vec!["人民医院".repeat(20), "12".to_owned()]; 40];
+    table[0] = vec!["机构".into(), "例数".into()];
+    let rows = setter.wide_table(&table, &[false, true]);
+    let pages = paginate(&rows);
+    assert_eq!((rows.iter().filter(|it| !it.drawing.is_empty()).count(), pages.len()), (1 + 2 * 39, 2));
+    assert!(pages[1][0].drawing.contains(&rows[1].drawing));
+}
