@@ -2,6 +2,7 @@
 
 pub mod fhir;
 mod fonts;
+pub(crate) mod monthly;
 mod page;
 mod pdf;
 #[cfg(test)]

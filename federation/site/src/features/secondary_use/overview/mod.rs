@@ -14,6 +14,7 @@ mod rows;
 mod tests;
 mod words;
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -75,10 +76,13 @@ impl Overviews {
         let directory = ledger.directory_at(size)?;
         let scope = ledger.is_observer().then(|| ledger.regulator_scope_at(&ledger.node(), size)).transpose()?;
         let area = area.or_else(|| scope.as_ref().map(Area::around)).unwrap_or(Area::All);
-        let nodes = match scope {
+        let mut nodes = match scope {
             Some(_) => kernel::nodes(ledger.state())?,
             None => Vec::from_iter(kernel::node(ledger.state(), &ledger.node())?),
         };
+        // A site's name is that of its newest node in the snapshot, whatever node has taken it over since.
+        let joined = BTreeMap::from_iter(snapshot.nodes.values().flatten().map(|it| (it.id, it.joined)));
+        nodes.sort_by_cached_key(|it| joined.get(&it.join.node_id()).copied());
         let declared = nodes.into_iter().flat_map(NodeRecord::into_sites).map(|it| (it.id, it.legal_name)).collect();
         Ok(period::Inputs { snapshot, directory: &directory, declared, scope, caller }.overview(area, month)?)
     }

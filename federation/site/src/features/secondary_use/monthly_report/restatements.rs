@@ -1,0 +1,48 @@
+//! Finds the figures of reported months that have changed since.
+
+use tessera_consensus::SiteId;
+
+use super::wire::Counts;
+use crate::features::overview::{FIGURES, Figure, Missing, Unit};
+use crate::features::register::Snapshot;
+
+/// Further ones are only counted.
+const LISTED_MAX: usize = 50_000;
+
+pub(super) struct Restatement {
+    pub month: u32,
+    pub site: SiteId,
+    pub figure: &'static Figure,
+    pub was: Result<u64, Missing>,
+    pub now: Result<u64, Missing>,
+}
+
+#[derive(Default)]
+pub(super) struct Restatements {
+    pub listed: Vec<Restatement>,
+    pub count: u64,
+}
+
+pub(super) fn counts_of<'a>(snapshot: &Snapshot, month: u32, sites: impl Iterator<Item = &'a SiteId>) -> Counts {
+    let cell = |site: &SiteId| snapshot.cells.get(&(month, site.clone())).map(|it| it.measures.clone());
+    sites.map(|site| (site.clone(), cell(site).unwrap_or_default())).collect()
+}
+
+impl Restatements {
+    /// Both have the same sites. The counts of a month that was still running grow anyway, so only a fall is listed.
+    pub fn add(&mut self, month: u32, was_running: bool, reported: &Counts, present: &Counts) {
+        for ((site, old), new) in reported.iter().zip(present.values()).filter(|((_, old), new)| old != new) {
+            for figure in FIGURES {
+                let [was, now] =
+                    [old, new].map(|it| figure.at_site(it).map_or(Err(Missing::NotReported), |it| it.value));
+                let has_fallen = now.ok() < was.ok() && matches!(figure.unit, Unit::Count | Unit::Fen);
+                if has_fallen || (!was_running && now.ok() != was.ok()) {
+                    self.count += 1;
+                    if self.listed.len() < LISTED_MAX {
+                        self.listed.push(Restatement { month, site: site.clone(), figure, was, now });
+                    }
+                }
+            }
+        }
+    }
+}
