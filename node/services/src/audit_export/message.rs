@@ -32,9 +32,9 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
     match action {
         SignIn | SignInFailed => (AUTHENTICATION, "E", Some(("110122", "Login"))),
         SignOut => (AUTHENTICATION, "E", Some(("110123", "Logout"))),
-        HistoryLookup | ConsentLookup | RevocationLookup | FetchLookup | LookupDenied | Search | DirectLookup
-        | DirectLookupReceived | AccessExplained | BreakGlassQueue | QualityList | AlertList | ConsultationList
-        | TransferList | Listed => (QUERY, "E", None),
+        HistoryLookup | ConsentLookup | RevocationLookup | FetchLookup | RepeatLookup | LookupDenied | Search
+        | DirectLookup | DirectLookupReceived | AccessExplained | BreakGlassQueue | QualityList | AlertList
+        | ConsultationList | TransferList | Listed => (QUERY, "E", None),
         View | ReportRead | AccessRefused => (ACCESSED, "R", None),
         ReportAttached => (ACCESSED, "C", None),
         AlgorithmDecided | CaptureWithdrawn | StudyGraded | PeerReview | QuarantineDecided | ReportWithdrawn
