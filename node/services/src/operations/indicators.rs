@@ -143,7 +143,9 @@ impl IndicatorApi for Operations {
             }
         });
         let (base, caller) = (&self.site.base, self.caller());
-        let hospitals = base.ledger.hospitals()?;
+        let (hospitals, directory) = (base.ledger.hospitals()?, base.ledger.directory()?);
+        // A hospital that has left still has figures.
+        let listed = directory.sites().map(|(id, it)| (id.to_string(), it.name.clone()));
         let covered = hospitals.iter().map(|it| &it.id).filter(|id| {
             base.ledger.oversees(id).unwrap_or_default() || (base.config.is_own(id) && caller.may_see(id.as_str()))
         });
@@ -153,7 +155,7 @@ impl IndicatorApi for Operations {
             quality: quality.collect(),
             reasons: reasons_shown(&self.answer(self.site.quality.standards.settings())?.value),
             sites: covered.map(|id| id.to_string()).collect(),
-            site_names: hospitals.iter().map(|it| (it.id.to_string(), it.legal_name.clone())).collect(),
+            site_names: listed.chain(hospitals.iter().map(|it| (it.id.to_string(), it.legal_name.clone()))).collect(),
             clinicians: self.answer(self.clinician_counts())?,
         })
     }

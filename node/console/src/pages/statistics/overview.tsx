@@ -45,7 +45,7 @@ export function Statistics() {
 
 function Charts({ sites, volumes, disclosures, break_glass }: Schema['Statistics']) {
   const { t } = useText();
-  const siteName = (id: string) => sites.find(site => site.id === id)?.name ?? id;
+  const siteName = (id: string) => sites.find(site => site.id === id)?.name ?? volumes.find(row => row.site === id)?.site_name ?? id;
   const nothing = <Notice type="info" title={t(useSession().is_observer ? 'empty' : 'noActivity')} />;
   const tabs = [
     {
