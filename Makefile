@@ -44,7 +44,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting rehearsal
+	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -199,9 +199,10 @@ bench-crosswalk: ## Time and memory of loading a crosswalk of a million rows
 bench-backup: ## Full and incremental backups, compared with cp
 bench-recognition: ## Order check among a million records, quality check of a 500-slice CT, statistics of a million decisions
 bench-consultation: ## Request to worklist, routing among 5,000 experts, worklist pages and memory with 100,000 cases
+bench-oversight: ## The regulator's overview and monthly report with 1,000 sites and ten years
 bench-corrections: ## Cost of a working copy's check, and time until a correction closes it
 bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk \
-	bench-recognition bench-consultation bench-backup bench-corrections: release
+	bench-recognition bench-consultation bench-backup bench-corrections bench-oversight: release
 	@tests/bootstrap.sh $(if $(filter bench-ledger bench-followers,$@),$@,bench)
 	$(RELEASE) bench $(@:bench-%=%) $(ARGS)
 
@@ -257,7 +258,7 @@ bench-film: $(if $(filter dev,$(PROFILE)),build,release) ## A patient's waits fo
 	$(CARGO_FRESH) build --locked --workspace --example bench_film
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_film
 
-bench: bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup ## All benchmarks
+bench: bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

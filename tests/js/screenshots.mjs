@@ -1,7 +1,7 @@
 // Runs the demo and takes the manual's pictures: `TESSERA_SHOTS=DIR node screenshots.mjs PROGRAM`.
 
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { screenshot } from './chromium.mjs';
 import { button, choose, field, go, row, search, see, startDriver } from './console_driver.mjs';
 
@@ -80,5 +80,22 @@ async function desk() {
   await picture(page, 'desk-zh');
 }
 
-await driver.run([doctor, requestReading, reader, desk]);
+/** The report's PDF stays beside the picture of its first page. */
+async function regulator() {
+  const page = await signIn('regulator', 'regulator');
+  await page.setViewportSize({ width: 1280, height: 1400 });
+  const previous = page.getByRole('link', { name: '查看上月' });
+  await previous.click();
+  await previous.waitFor({ state: 'detached' });
+  await page.locator('.ant-spin-spinning').waitFor({ state: 'detached' });
+  await page.locator('#question-repeats .chart svg').first().waitFor();
+  await picture(page, 'oversight-zh');
+  await go(page, '监管月报');
+  const [file] = await Promise.all([page.waitForEvent('download'), button(row(page, '账本检查点'), 'PDF').click()]);
+  const report = `${shots}/monthly-report-zh`;
+  await file.saveAs(`${report}.pdf`);
+  execFileSync('pdftoppm', ['-png', '-singlefile', '-scale-to', '1200', `${report}.pdf`, report]);
+}
+
+await driver.run([regulator, doctor, requestReading, reader, desk]);
 demo.kill();

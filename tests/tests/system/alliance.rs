@@ -7,6 +7,26 @@ use std::process::Command;
 
 use tessera_tests::{Scratch, cache_folder, files_with, run, stored_below, stored_with, tessera_program};
 
+/// Each generated flaw is found, and only the hospital that under-reports contradicts the ledger.
+fn assert_generated_year(story: &str) {
+    for expected in [
+        "17 sites in 3 cities, with 12 months of figures",
+        "sample-02 (late_reports)",
+        "sample-02 (late_critical)",
+        "sample-03 (never_checks)",
+        "sample-05 (falling_quality)",
+        "sample-07 (behind)",
+        "sample-07 (few_studies)",
+        "sample-08 (unreviewed_emergencies)",
+        "sample-09 (contradiction)",
+        "sample-11 (many_key_requests)",
+        "report 1 agrees with the ledger",
+    ] {
+        assert!(story.contains(expected), "the story lacks {expected:?}:\n{story}");
+    }
+    assert_eq!(["(contradiction)", "(silent)"].map(|kind| story.matches(kind).count()), [1, 0], "{story}");
+}
+
 #[test]
 fn the_demo_tells_its_whole_story_and_leaks_nothing_to_other_disks() {
     let scratch = Scratch::new();
@@ -24,6 +44,7 @@ fn the_demo_tells_its_whole_story_and_leaks_nothing_to_other_disks() {
     {
         assert!(outcome.stdout.contains(step), "the story lacks {step:?}:\n{}", outcome.stdout);
     }
+    assert_generated_year(&outcome.stdout);
     // Hospital A's patients: their numbers stand in A's crosswalk file, and in A's images.
     let crosswalk = std::fs::read_to_string(kept.join("phantom/crosswalk.csv")).expect("the crosswalk");
     let rows: Vec<Vec<&str>> = crosswalk.lines().map(|line| line.split(',').collect()).collect();

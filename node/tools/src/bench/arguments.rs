@@ -155,4 +155,13 @@ pub enum Bench {
         #[arg(long, default_value_t = 3)]
         rounds: u32,
     },
+    /// Measure the regulator's overview and monthly report
+    Oversight {
+        /// Generated sites, each with its own node
+        #[arg(long, default_value_t = 1_000)]
+        sites: usize,
+        /// Months of figures and of earlier reports
+        #[arg(long, default_value_t = 120)]
+        months: u16,
+    },
 }

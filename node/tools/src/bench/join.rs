@@ -18,7 +18,7 @@ use tessera_member::founding;
 use tessera_storage::engine::wait_durable;
 
 use super::{machine, query, scratch};
-use crate::demo::federation::{Federation, Planned};
+use crate::demo::federation::{Federation, Planned, copy_files};
 
 const PLAN: [Planned; 6] = [
     ("core-1", "Core 1", "CORE1", "core"),
@@ -158,7 +158,7 @@ fn fill(homes: &[PathBuf], records: u64) -> anyhow::Result<()> {
     let first = ledger(&Home::new(&homes[0]))?;
     apply(&first, &homes[0], records)?;
     for home in &homes[1..CORE] {
-        copy(&first, &ledger(&Home::new(home))?)?;
+        copy_files(&first, &ledger(&Home::new(home))?)?;
     }
     Ok(())
 }
@@ -173,16 +173,5 @@ fn apply(ledger: &Path, home: &Path, records: u64) -> anyhow::Result<()> {
         wait_durable(&**fresh.engine(), applied.ticket)?;
     }
     println!("applied     {:.0} entries/s sequentially", until.0 as f64 / begun.elapsed().as_secs_f64());
-    Ok(())
-}
-
-fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
-    std::fs::create_dir_all(to)?;
-    for entry in std::fs::read_dir(from)? {
-        let entry = entry?;
-        if entry.file_type()?.is_file() {
-            std::fs::copy(entry.path(), to.join(entry.file_name()))?;
-        }
-    }
     Ok(())
 }

@@ -23,6 +23,7 @@ mod join;
 mod ledger;
 mod machine;
 mod off_site;
+mod oversight;
 mod parts;
 mod query;
 mod recognition;
@@ -74,6 +75,7 @@ async fn measure(bench: Bench) -> anyhow::Result<()> {
             recognition::run(records, decisions, slices, patients).await
         }
         Bench::Consultation { cases, requests, experts } => consultation::run(cases, requests, experts).await,
+        Bench::Oversight { sites, months } => oversight::run(sites, months).await,
         Bench::Join { records } => join::run(records).await,
         Bench::Parts { records } => parts::run(records).await,
         Bench::Failover { kills } => failover::run(kills).await,

@@ -1,13 +1,15 @@
-//! Puts contracts and rosters in force, which takes steps at several nodes.
+//! Puts contracts, rosters and the directory in force, which takes steps at several nodes.
 
 use anyhow::ensure;
 use data_encoding::BASE64;
 use tessera_api as api;
 use tessera_api::consultation::RosterImport;
 use tessera_api::contracts::{ContractCall, ContractShown, ProposeCall};
+use tessera_api::directory::DirectoryImport;
 use tessera_api::policy::{PolicyOutcome, ProposalState};
 
 use super::federation::Federation;
+use super::story::B;
 
 pub const ROSTER_HEAD: &str =
     "user,name,title,level,hospital_grade,licence,ct_certificate,mr_certificate,specialties,duty_hours,capacity\n";
@@ -44,8 +46,19 @@ pub async fn contract_among(
 pub async fn roster(federation: &Federation, hospital: usize, rows: &str) -> anyhow::Result<()> {
     let file = BASE64.encode(format!("{ROSTER_HEAD}{rows}").as_bytes());
     let import = RosterImport { file, sheet: None, site: None, note: "Sample roster".into(), dry_run: false };
-    let mut outcome: PolicyOutcome =
-        federation.call(hospital, api::consultation::import_roster(import).by("demo")).await?;
+    let outcome = federation.call(hospital, api::consultation::import_roster(import).by("demo")).await?;
+    approve(federation, hospital, outcome).await
+}
+
+/// The same for the directory. `rows` have the site, name, code, grade, telephone, city, county and alliances.
+pub async fn directory(federation: &Federation, rows: &str) -> anyhow::Result<()> {
+    let file = BASE64.encode(format!("site,name,code,grade,telephone,city,county,alliances\n{rows}").as_bytes());
+    let import = DirectoryImport::new(file, None, "示例名录".into(), false);
+    let imported = federation.call(B, api::directory::import_directory(import).by("demo")).await?;
+    approve(federation, B, imported.outcome).await
+}
+
+async fn approve(federation: &Federation, hospital: usize, mut outcome: PolicyOutcome) -> anyhow::Result<()> {
     let (id, nodes, mut last) = (outcome.id.clone(), 0..federation.members.len(), hospital);
     for core in nodes.clone().filter(|node| federation.members[*node].role == "core") {
         if outcome.state != ProposalState::InForce {
@@ -58,7 +71,7 @@ pub async fn roster(federation: &Federation, hospital: usize, rows: &str) -> any
     }
     ensure!(
         outcome.state == ProposalState::InForce,
-        "the roster of {} was not approved",
+        "the proposal of {} was not approved",
         federation.members[hospital].name
     );
     for node in nodes {

@@ -38,7 +38,7 @@ const FINDINGS: &str = "右肺上叶见一实性结节，直径约 6 mm，边缘
 const IMPRESSION: &str = "右肺上叶实性小结节。（示例报告）";
 const ADVICE: &str = "建议 6 至 12 个月后复查胸部CT。";
 
-/// Lets the visitor see a critical finding at the regulator without waiting a day. Call it before the nodes start.
+/// Lets the regulator see the visitor's savings and critical findings within a minute. Call it before the nodes start.
 pub fn shorten_tally_interval(federation: &Federation) -> anyhow::Result<()> {
     for node in [A, B, C] {
         let mut config =
@@ -192,8 +192,9 @@ async fn await_closed(expert: &Session, id: &str) -> anyhow::Result<()> {
 
 async fn show_figures(federation: &Federation) -> anyhow::Result<()> {
     let rows = until("the regulator counts the report", async || {
-        let figures: ConsultationStatistics =
+        let mut figures: ConsultationStatistics =
             federation.call(REGULATOR, api::consultation::consultation_statistics().by("demo")).await?;
+        figures.rows.retain(|it| !super::oversight::is_generated(&it.requester));
         Ok(Some(figures.rows).filter(|rows| rows.iter().any(|it| it.reported > 0)))
     })
     .await?;

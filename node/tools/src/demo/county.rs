@@ -22,9 +22,9 @@ use super::story::{A, B};
 const SCAN_DELAY: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-struct Township {
-    site: &'static str,
-    name: &'static str,
+pub struct Township {
+    pub site: &'static str,
+    pub name: &'static str,
     /// Also its AE title.
     issuer: &'static str,
     doctor: &'static str,
@@ -32,7 +32,7 @@ struct Township {
     phone: &'static str,
 }
 
-const TOWNSHIPS: [Township; 2] = [
+pub const TOWNSHIPS: [Township; 2] = [
     Township {
         site: "east-town",
         name: "测试东乡卫生院",

@@ -129,6 +129,11 @@ impl Federation {
 
     /// Founds the federation of the initialised nodes, and makes each of them join it.
     pub async fn exchange_tickets(&self, root: &Path, guests: &[PathBuf]) -> anyhow::Result<()> {
+        self.join(&self.write_genesis(root, guests).await?).await
+    }
+
+    /// Returns the file.
+    pub async fn write_genesis(&self, root: &Path, guests: &[PathBuf]) -> anyhow::Result<PathBuf> {
         let genesis = root.join("genesis");
         let mut found = vec!["found".into(), "--name".into(), "Demo alliance".into(), "--out".into(), path(&genesis)];
         for member in &self.members {
@@ -148,8 +153,12 @@ impl Federation {
         }
         found.extend(guests.iter().map(|ticket| path(ticket)));
         self.run(&found).await?;
+        Ok(genesis)
+    }
+
+    pub async fn join(&self, genesis: &Path) -> anyhow::Result<()> {
         for member in &self.members {
-            self.run(&["join".into(), "--dir".into(), path(&member.dir), path(&genesis)]).await?;
+            self.run(&["join".into(), "--dir".into(), path(&member.dir), path(genesis)]).await?;
         }
         Ok(())
     }
@@ -324,4 +333,15 @@ pub async fn until_within<T>(
 
 pub fn path(path: &Path) -> String {
     path.display().to_string()
+}
+
+pub fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            std::fs::copy(entry.path(), to.join(entry.file_name()))?;
+        }
+    }
+    Ok(())
 }

@@ -2,7 +2,8 @@
 //!
 //! Everything is done as a user would do it: this program's own commands on real processes, DICOM by DCMTK's
 //! `storescu` where it is installed. Each step says what it did with the figures of this very run, and fails the
-//! demo when what should happen does not. The patients are generated and obviously so.
+//! demo when what should happen does not. The patients are generated and obviously so. Only the regulator's
+//! past year is written into the ledger directly, before the nodes start.
 //!
 //! However the demo ends, its nodes end with it. Their directories go unless somebody wants to see them: `--keep`, or a
 //! step that failed. Only `kill -9` of the demo leaves its temporary directory behind.
@@ -17,12 +18,14 @@ mod film;
 mod his;
 mod histories;
 mod meeting;
+pub(crate) mod oversight;
+pub(crate) mod past;
 mod recognition;
 mod referral;
 mod research;
 pub(crate) mod scans;
 mod sign_ins;
-mod story;
+pub(crate) mod story;
 mod teaching;
 
 use std::path::{Path, PathBuf};
@@ -103,13 +106,13 @@ async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, onc
     let story = async {
         federation.initialise().await?;
         county::add_sites(federation)?;
-        federation.exchange_tickets(root, &[]).await?;
+        let last_month = oversight::past().found(federation, root).await?;
         if !once {
             film::enable_portal(federation)?;
             consultation::shorten_tally_interval(federation)?;
         }
         federation.start_all().await?;
-        let experts = story::tell(federation, root, data).await?;
+        let experts = story::tell(federation, root, data, last_month).await?;
         if once { Ok(()) } else { sign_ins::prepare(federation, root, experts).await }
     };
     let told = tokio::select! {

@@ -141,7 +141,7 @@ async fn accept(federation: &Federation, patient: &Patient, prompt: &Prompt) -> 
     Ok(())
 }
 
-/// The regulator's figures, over all sites, months and modalities.
+/// The regulator's figures, over the running sites, months and modalities.
 struct Totals {
     prompted: u64,
     viewed: u64,
@@ -150,8 +150,9 @@ struct Totals {
 }
 
 async fn totals(federation: &Federation) -> anyhow::Result<Totals> {
-    let figures: RecognitionStatistics =
+    let mut figures: RecognitionStatistics =
         federation.call(REGULATOR, api::recognition::recognition_statistics().by("demo")).await?;
+    figures.recognition.retain(|it| !super::oversight::is_generated(&it.site));
     let sum = |count: fn(&RecognitionCounts) -> u64| figures.recognition.iter().map(count).sum();
     Ok(Totals {
         prompted: sum(|it| it.prompted),

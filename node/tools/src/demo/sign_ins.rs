@@ -69,7 +69,8 @@ pub async fn prepare(federation: &mut Federation, root: &Path, mut accounts: Vec
     println!("     images, and accept the study or repeat it. The patient has consented.");
     let his = super::his::start(federation, &undecided).await?;
     println!("     Or order it without signing in, in the sample HIS: http://{his}/");
-    println!("  8. As regulator, see the decision in the recognition figures.");
+    println!("  8. As regulator, refresh the overview: the saving is there within a minute. Then choose last month,");
+    println!("     and download its report. The hospitals named 模拟 and their figures are generated.");
     println!(
         "  9. As technologist at hospital-a, see why one CT failed its quality check; as reviewer there, grade it."
     );

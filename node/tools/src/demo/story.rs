@@ -16,7 +16,8 @@ use tessera_api::transfers::{FetchCall, FetchDone};
 use tokio::process::Command;
 
 use super::account::Account;
-use super::federation::{Federation, path};
+use super::federation::{Federation, path, until};
+use super::oversight;
 
 pub const A: usize = 0;
 pub const B: usize = 1;
@@ -39,7 +40,12 @@ pub fn say(text: impl AsRef<str>) {
 
 /// Tells the whole story; the first thing that is not as it should be ends it with an error. Returns the
 /// accounts that it has created.
-pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>) -> anyhow::Result<Vec<Account>> {
+pub async fn tell(
+    federation: &mut Federation,
+    root: &Path,
+    data: Option<&Path>,
+    last_month: u32,
+) -> anyhow::Result<Vec<Account>> {
     let mut steps = Steps(0);
     steps.title("Three hospitals agree on a ledger; a regulator follows it");
     introduce(federation).await?;
@@ -71,6 +77,7 @@ pub async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>)
     super::algorithm::tell(federation, root, &mut steps).await?;
     let mut accounts = super::consultation::tell(federation, root, &mut steps).await?;
     accounts.extend(super::research::tell(federation, root, &mut steps).await?);
+    oversight::tell(federation, last_month, &mut steps).await?;
     Ok(accounts)
 }
 
@@ -426,7 +433,8 @@ async fn late_series(
     }
     settle(federation).await?;
     let after = federation.status(A).await?;
-    let counted = |status: &StatusDone| (status.objects, status.bytes, status.quarantined, status.certified_size);
+    // Tallies arrive at any time. They add to the ledger's size, but not to its counts by kind.
+    let counted = |status: &StatusDone| (status.objects, status.bytes, status.quarantined, status.entries.clone());
     ensure!(counted(&before) == counted(&after), "the resend changed something: {before:?}, then {after:?}");
     say("the modality resends the same series: it is acknowledged, and nothing changes");
     Ok(())
@@ -463,7 +471,13 @@ async fn outage(
 }
 
 async fn regulator(federation: &Federation, patient: &str) -> anyhow::Result<()> {
-    let status = federation.status(REGULATOR).await?;
+    let (status, own) = until("the regulator has Hospital A's entries, and counts the volumes", async || {
+        let (mut status, own) = (federation.status(REGULATOR).await?, federation.status(A).await?);
+        status.volumes.retain(|it| !oversight::is_generated(&it.site));
+        let is_level = [own.ledger_size, status.ledger_size, status.certified_size] == [own.certified_size; 3];
+        Ok((is_level && !status.volumes.is_empty()).then_some((status, own)))
+    })
+    .await?;
     say(format!(
         "{} entries, certified at {}, state {}",
         status.certified_size,
@@ -498,8 +512,6 @@ async fn regulator(federation: &Federation, patient: &str) -> anyhow::Result<()>
         "the regulator's patient lookup was not refused as expected"
     );
     say("the regulator's node refuses patient lookups: it has no access to the keys");
-    let own = federation.status(A).await?;
-    ensure!(own.certified_size == status.certified_size, "the regulator is behind");
     ensure!(
         status.entries.iter().any(|(kind, count)| kind == "disclosure" && *count > 0),
         "the regulator sees no disclosure"
