@@ -336,3 +336,38 @@ fn a_restore_blames_no_doctor_for_a_lost_check_and_leaves_the_total_unknown() {
     assert_eq!(counted(&world, B), UNDETERMINED);
     assert_eq!(world[B].examinations.stated().unwrap()[&(MAY, world[B].site_id())].get(Measure::OtherStudies), None);
 }
+
+#[test]
+fn a_study_that_is_accepted_twice_for_one_item_saves_once() {
+    let world = World::with_assessed_study();
+    let (decisions, doctor, first) = (&world[B].recognition.decisions, world[B].caller(), accept(&world));
+    wait(&world, 2);
+    let second = prompt(&world, B);
+    assert!(first.id != second.id);
+    let choice = Choice { is_acceptance: true, is_reported: true, ..Choice::default() };
+    ok(decisions.decide(&doctor, &second.id.to_string(), choice));
+    for corrected in [first, second] {
+        assert_eq!(counted(&world, B), SAVED);
+        let choice = Choice { reason: Some("01".into()), note: "新发咯血".into(), ..Choice::default() };
+        ok(decisions.correct(&doctor, &corrected.id.to_string(), choice));
+    }
+    assert_eq!(counted(&world, B), "");
+}
+
+#[test]
+fn a_scanner_that_is_a_day_ahead_hides_no_repeat_at_either_hospital() {
+    let ahead = |world: &World, uid: &str| Description {
+        study_date: world[B].quality.standards.today().unwrap().plus(1).compact(),
+        ..chest(world, uid)
+    };
+    let world = World::with_study();
+    perform(&world, A, ahead(&world, EXAMINED));
+    scan(&world);
+    assert_eq!(counted(&world, B), NEVER_CHECKED);
+
+    // On the earlier study's last valid day.
+    let world = World::with_assessed_study();
+    wait(&world, 22);
+    perform(&world, B, ahead(&world, SCAN));
+    assert_eq!(counted(&world, B), NEVER_CHECKED);
+}

@@ -1,6 +1,6 @@
 //! The running counts by month, site and doctor, and the savings among them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
@@ -167,8 +167,25 @@ impl Examinations {
         Ok(batch)
     }
 
-    pub(super) fn update_saving(&self, prompt: &Prompt) -> Result<()> {
-        let (old, new) = (SAVINGS.get(&self.store, &prompt.id)?, self.saving_of(prompt)?);
+    /// A site saves an item once with each study, so only the first of those acceptances that stands is counted.
+    pub(super) fn update_savings(&self, changed: &Prompt) -> Result<()> {
+        let book = &self.checks.book;
+        let studies = BTreeSet::from_iter(book.all_decisions(&changed.id)?.into_iter().map(|it| it.study.uid));
+        let mut prompts = book.of_patient(&changed.identifiers)?;
+        prompts.retain(|it| it.id != changed.id && it.site == changed.site && it.item.code == changed.item.code);
+        prompts.push(changed.clone());
+        prompts.sort_by_key(|it| (it.decision.as_ref().map(|it| it.at), it.id));
+        let mut counted = BTreeSet::new();
+        for prompt in &prompts {
+            if let Some(study) = prompt.decision.as_ref().and_then(|it| studies.get(&it.study.uid)) {
+                self.set_saving(prompt, self.saving_of(prompt)?.filter(|_| counted.insert(study)))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn set_saving(&self, prompt: &Prompt, new: Option<Saving>) -> Result<()> {
+        let old = SAVINGS.get(&self.store, &prompt.id)?;
         if old == new {
             return Ok(());
         }

@@ -91,12 +91,12 @@ impl Examinations {
             && ((-1..=ARRIVAL_DAYS_MAX).contains(&delay) || !prompts.is_empty());
         if is_new && !catalogue::is_uploaded(&study) {
             (new.origin, new.lookup) = known.map_or((None, None), |it| (it.origin, it.lookup));
-            self.determine(&mut new, (&study, day), &prompts)?;
+            self.determine(&mut new, &study, &prompts)?;
         }
         Ok(Some(new))
     }
 
-    fn determine(&self, new: &mut Examination, (study, day): (&StudyRecord, Day), prompts: &[Prompt]) -> Result<()> {
+    fn determine(&self, new: &mut Examination, study: &StudyRecord, prompts: &[Prompt]) -> Result<()> {
         let (assessment, earlier) = (self.assessor.get(&new.study)?, new.lookup.take());
         // A filed document is no examination.
         if !study.is_declared() && assessment.as_ref().is_some_and(|it| it.inspection.examination.series.is_empty()) {
@@ -110,7 +110,7 @@ impl Examinations {
         let mapped = assessment.iter().flat_map(|it| it.summary().items);
         let items = Vec::from_iter(BTreeSet::from_iter(mapped.chain(prompts.iter().map(|it| it.item.code.clone()))));
         let origin = self.origin(&new.group.site, (study, &patient), &items, new.origin.take())?;
-        if let Some(question) = self.question((study, &patient), (day, new.at), items, prompts)? {
+        if let Some(question) = self.question((study, &patient), new.at, items, prompts)? {
             new.lookup = Some(self.lookup_for(&new.study, question, earlier)?);
         }
         let mut prompt = prompts.first();
@@ -164,7 +164,7 @@ impl Examinations {
     fn question(
         &self,
         (study, patient): (&StudyRecord, &Resolution),
-        (day, at): (Day, UnixMillis),
+        at: UnixMillis,
         items: Vec<String>,
         prompts: &[Prompt],
     ) -> Result<Option<Question>> {
@@ -179,6 +179,7 @@ impl Examinations {
         }
         // A scanner's clock may be slow, but the examination did not precede its prompt.
         let before = prompts.iter().map(|it| it.at).filter(|it| it.0 <= study.first_received_ms).fold(at, Ord::max);
+        let day = self.standards.settings()?.value.day_at(before.0);
         let rows = self.assessor.identities.rows_joining(patient)?;
         Ok(Some(Question { patient: patient.clone(), rows, items, day, before }))
     }

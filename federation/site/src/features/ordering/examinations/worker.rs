@@ -71,7 +71,7 @@ impl Examinations {
     fn on_change(&self, change: &Change) -> Result<()> {
         match change {
             Change::Study(uid) | Change::Assessed(uid) | Change::Tied(uid) => self.update_study(uid),
-            Change::Prompt(id) => self.checks.book.get(id)?.map_or(Ok(()), |prompt| self.update_saving(&prompt)),
+            Change::Prompt(id) => self.checks.book.get(id)?.map_or(Ok(()), |prompt| self.update_savings(&prompt)),
             Change::Patient(_) => {
                 let identities = &self.assessor.identities;
                 for patient in identities.affected_by(change)? {

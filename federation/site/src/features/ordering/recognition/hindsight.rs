@@ -156,7 +156,7 @@ impl OrderChecks {
         };
         let item = Vec::from_iter(self.standards.catalogue()?.value.item(code).cloned());
         let mut candidates = self.judge((&order.site, order.day), &item, person, &[], describe)?;
-        candidates.retain(|it| it.study.date <= Some(order.day) && it.obstacles.iter().all(|it| it.is_uncertainty()));
+        candidates.retain(|it| it.obstacles.iter().all(|it| it.is_uncertainty()));
         Ok(candidates)
     }
 }
