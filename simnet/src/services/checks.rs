@@ -196,7 +196,8 @@ impl Services {
         self.check_referrals()?;
         self.check_harvest()?;
         self.check_script()?;
-        self.check_copies()
+        self.check_copies()?;
+        self.check_oversight()
     }
 
     pub(super) fn is_restored(&self) -> bool {

@@ -14,7 +14,7 @@
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `index_keys`: a dealer that cheats, and that resharing keeps the key
 //! - `restores`: what must outlast a restore from backup
-//! - `regulator`: an observer that counts what hospitals seal to it
+//! - `regulator`, `oversight_checks`: an observer that counts what hospitals seal to it, and accuses no honest one
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
 //! - `checks`: what must hold of a site while it runs and at the end
 //!
@@ -40,6 +40,7 @@ mod merges;
 mod operator;
 mod order_checks;
 mod orders;
+mod oversight_checks;
 mod pacs;
 mod peers;
 mod pool;
