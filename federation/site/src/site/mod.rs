@@ -138,6 +138,34 @@ pub struct Site {
     pub supervisor: Arc<Supervisor>,
 }
 
+fn history(
+    base: &Base,
+    identity: &IdentityServices,
+    lookups: &LookupServices,
+    registrations: Arc<Registrations>,
+    disclosure: &DisclosureServices,
+    recognition: &RecognitionServices,
+) -> Arc<History> {
+    let Base { config, catalogue, ledger, clock, ports, .. } = base;
+    Arc::new(History {
+        completeness: base.completeness.clone(),
+        classifier: base.classifier.clone(),
+        encounters: base.encounters.clone(),
+        policy: base.policy.clone(),
+        config: config.clone(),
+        persons: lookups.persons.clone(),
+        input: identity.input.clone(),
+        identities: identity.identities.clone(),
+        registrations,
+        copies: disclosure.copies.clone(),
+        prompts: recognition.book.clone(),
+        catalogue: catalogue.clone(),
+        ledger: ledger.clone(),
+        clock: clock.clone(),
+        runtime: ports.runtime.clone(),
+    })
+}
+
 fn contracts(Base { config, commands, ledger, clock, ports, .. }: &Base, audit: Arc<Audit>) -> Arc<Contracts> {
     Arc::new(Contracts {
         audit,
@@ -165,7 +193,7 @@ impl Site {
         setup.store.build_indexes()?;
         reopen_if_federation_changed(&setup.catalogue, &setup.store, setup.replica.federation())?;
         let base = Base::open(&setup)?;
-        let Base { config, catalogue, store, ledger, clock, commands, ports, .. } = &base;
+        let Base { catalogue, store, ledger, commands, ports, .. } = &base;
         let registrations =
             Arc::new(Registrations { store: store.clone(), catalogue: catalogue.clone(), ledger: ledger.clone() });
         let identity = IdentityServices::open(&base, &registrations)?;
@@ -180,23 +208,7 @@ impl Site {
         let recognition = RecognitionServices::new(&base, (&identity, &lookups), &disclosure, &users, &quality);
         let activity =
             Arc::new(Activity::open(store.clone(), ledger.clone(), setup.sealing.clone(), ports.runtime.clone())?);
-        let history = Arc::new(History {
-            completeness: base.completeness.clone(),
-            classifier: base.classifier.clone(),
-            encounters: base.encounters.clone(),
-            policy: base.policy.clone(),
-            config: config.clone(),
-            persons: lookups.persons.clone(),
-            input: identity.input.clone(),
-            identities: identity.identities.clone(),
-            registrations,
-            copies: disclosure.copies.clone(),
-            prompts: recognition.book.clone(),
-            catalogue: catalogue.clone(),
-            ledger: ledger.clone(),
-            clock: clock.clone(),
-            runtime: ports.runtime.clone(),
-        });
+        let history = history(&base, &identity, &lookups, registrations, &disclosure, &recognition);
         let feeds = FeedServices::open(&base, &identity, &access, &recognition, &history, &consent.consents)?;
         let examinations =
             Examinations::open(&recognition.checks, &feeds.follow_up.orders, &quality.assessor, &users.accounts)?;

@@ -10,6 +10,7 @@ use crate::DAY_MS;
 use crate::catalogue::Description;
 use crate::features::activity::CaseCounts;
 use crate::features::break_glass::{Answer, Case, OpenCase};
+use crate::features::measures::Measure;
 use crate::features::policy::PolicyDocument::AccessSettings;
 use crate::features::sensitivity::Class;
 
@@ -156,4 +157,20 @@ fn a_case_and_its_review_wake_the_officers() {
     let case = world[A].wakes(&holder, "reviews", || world[B].wakes(&requester, "reviews", || open(&world, B, 1)));
     let id = case.id().to_string();
     world[A].wakes(&holder, "reviews", || ok(world[A].access.break_glass.review(&holder, &id, true, "")));
+}
+
+#[test]
+fn the_requesters_review_of_a_refused_case_relieves_the_holder() {
+    let world = World::with_study();
+    (3..=4).for_each(|version| world.activate_protocol(version));
+    world.enact(AccessSettings, "break_glass_budget = 1");
+    let officer = world[B].signed_in("officer", Role::Administrator);
+    for case in [open(&world, B, 1), open(&world, B, 1)] {
+        ok(world[B].access.break_glass.review(&officer, &case.id().to_string(), true, ""));
+    }
+    world.commit_times(2);
+    let cells = world[REGULATOR].overviews.snapshot([202_605]).unwrap().cells;
+    let unreviewed =
+        [A, B].map(|at| cells[&(202_605, world[at].site_id())].measures.get(Measure::EmergenciesUnreviewed));
+    assert_eq!(unreviewed, [Some(1), Some(0)]);
 }

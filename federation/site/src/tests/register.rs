@@ -1,12 +1,14 @@
 //! The regulator's counts by month and site, their recomputation, and a hospital's view of its own.
 
 use tessera_clinical::Grade;
-use tessera_consensus::kernel::KIND_MEMBERSHIP;
 use tessera_consensus::kernel::membership::{Change, Proposed};
+use tessera_consensus::kernel::{KIND_MEMBERSHIP, KIND_NOTHING};
+use tessera_consensus::replica::SEALED;
 use tessera_consensus::replica::keeping::ReplicaRole;
 use tessera_consensus::{Hash, LedgerSize};
+use tessera_federation::blind::{Binding, Chain, Part};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, BreakGlassPublic};
+use tessera_federation::wire::v1::{self, AmendmentPublic, BreakGlassPublic};
 use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseStepPublic};
 use tessera_federation::{BreakGlassId, ConsultationId};
 use tessera_storage::engine::Batch;
@@ -14,9 +16,11 @@ use tessera_storage::engine::Batch;
 use super::harness::{A, B, C, CLINIC, EXAMINED, REGULATOR, World, examined, ok, patient, site_id};
 use super::statistics::register;
 use crate::DAY_MS;
+use crate::features::break_glass::UNSERVED;
 use crate::features::measures::Measure::{self, *};
 use crate::features::measures::{Measures, Source};
 use crate::features::policy::PolicyDocument;
+use crate::features::recognition::Choice;
 use crate::features::register::{Cell, Checkpoint, Counted, NodeState, Snapshot, add_months};
 use crate::features::registration::EraseStudy;
 use crate::features::tallies::Tally;
@@ -291,4 +295,124 @@ fn generated_cells_are_read_back_after_a_restart() {
     world.commit();
     let cell = &snapshot(&world, REGULATOR).cells[&(202_602, site)];
     assert_eq!([Registered, Avoided, Prompts].map(|it| cell.measures.get(it)), [7, 2, 0].map(Some));
+}
+
+#[test]
+fn no_failure_among_a_backlogs_checked_studies_is_a_known_zero() {
+    let world = World::new();
+    let cells =
+        [(A, QualityChecked), (B, Registered)].map(|(at, it)| (world[at].site_id(), Measures::from_iter([(it, 7)])));
+    world[REGULATOR].register.fill(202_602, Vec::new(), cells).unwrap();
+    let cells = snapshot(&world, REGULATOR).cells;
+    let failed = [A, B].map(|at| cells[&(202_602, world[at].site_id())].measures.get(QualityFailed));
+    assert_eq!(failed, [Some(0), None]);
+}
+
+#[test]
+fn a_month_runs_again_when_the_zone_moves_back_into_it() {
+    let (world, settings) = (World::with_study(), PolicyDocument::RecognitionSettings);
+    let midnight_in_china = 1_780_243_200_000;
+    world.executor.advance(midnight_in_china - world.now().0);
+    world.commit_times(2);
+    world.enact(settings, &settings.default_text().replace("utc_offset_hours = 8", "utc_offset_hours = 0"));
+    world[CLINIC].enqueue_filler(1);
+    world.commit();
+    let taken = snapshot(&world, REGULATOR);
+    let last_entry = taken.nodes[&MAY].iter().filter_map(|it| it.last_entry).max();
+    assert_eq!((taken.month(), last_entry), (MAY, Some(world.now())));
+    recompute(&world, &taken);
+}
+
+#[test]
+fn a_prompt_counts_one_decision_however_often_it_is_corrected() {
+    let world = World::with_assessed_study();
+    let (recognition, doctor) = (&world[B].recognition, world[B].caller());
+    let prompt = ok(recognition.checks.check(&doctor, &patient(1).reveal_command_form(), "CT-CHEST")).prompt.unwrap();
+    for reason in ["01", "02"] {
+        let choice = Choice { reason: Some(reason.into()), ..Choice::default() };
+        ok(recognition.decisions.decide(&doctor, &prompt.id.to_string(), choice));
+        world.commit_times(2);
+        assert_eq!(counts(&world, B, [Prompts, Decisions]), [1, 1]);
+    }
+}
+
+#[test]
+fn a_withdrawn_study_leaves_its_month_and_its_next_record_is_new() {
+    let world = World::new();
+    let counted = || [Registered, RecordsWritten].map(|it| cell(&world, MAY, A).measures.get(it).unwrap());
+    register(&world, A, 0, None, MAY, 1);
+    let (key, site) = (ok(world[A].base.keys.for_writing(&patient(1))), world[A].site_id());
+    let [tag, of] = [v1::AMENDMENT, v1::STUDY].map(|kind| key.tag(Chain::Site { site: &site, kind }, 0));
+    let public = AmendmentPublic { version: v1::VERSION, tag, of, kind: v1::WITHDRAW, presence: None };
+    let sealed =
+        key.seal(Binding::tag(v1::AMENDMENT, Part::Details, &tag), b"details", &mut world[A].host.runtime.rng());
+    world[A].enqueue(v1::AMENDMENT, public.to_bytes(), Some(sealed.to_bytes()));
+    world.commit();
+    assert_eq!(counted(), [0, 1]);
+    register(&world, A, 1, None, MAY, 1);
+    assert_eq!(counted(), [1, 2]);
+}
+
+/// Hospital B opens a case at hospital A.
+fn open_emergency(world: &World, id: u8) -> BreakGlassPublic {
+    let (break_glass, site, holder) = (BreakGlassId::from_bytes([id; 16]), world[B].site_id(), world[A].site_id());
+    let notice = BreakGlassPublic { version: v1::VERSION, break_glass, site, holder, at: world.now() };
+    world[B].enqueue(v1::BREAK_GLASS, notice.to_bytes(), None);
+    world.commit();
+    notice
+}
+
+#[test]
+fn a_holder_need_not_review_an_emergency_that_it_never_served() {
+    let world = World::with_study();
+    let [notice, _] = [1, 2].map(|id| open_emergency(&world, id));
+    let counted = || [A, B].map(|of| counts(&world, of, [Emergencies, EmergenciesUnreviewed]));
+    for (author, at_holder) in [(A, [2, 2]), (B, [1, 1]), (B, [1, 1])] {
+        world[author].enqueue(KIND_NOTHING, [UNSERVED, notice.to_bytes().as_slice()].concat(), None);
+        world.commit();
+        assert_eq!(counted(), [at_holder, [2, 2]]);
+    }
+    let BreakGlassPublic { break_glass, site: requester, holder, at: opened, .. } = notice;
+    let (version, is_by_holder, is_justified) = (v2::VERSION, true, true);
+    let review = BreakGlassReviewPublic { version, break_glass, requester, holder, opened, is_by_holder, is_justified };
+    world[A].enqueue(v2::BREAK_GLASS_REVIEW, review.to_bytes(), None);
+    world.commit();
+    assert_eq!(counted(), [[2, 1], [2, 2]], "only its answer was lost");
+}
+
+#[test]
+fn an_emergency_from_before_reviews_reached_the_ledger_accuses_nobody() {
+    let world = World::new();
+    open_emergency(&world, 1);
+    world.activate_protocol(2);
+    assert_eq!([Emergencies, EmergenciesUnreviewed].map(|it| cell(&world, MAY, B).measures.get(it)), [Some(1), None]);
+}
+
+#[test]
+fn a_missing_body_holds_the_figures_at_the_entry_before_it_for_a_day() {
+    let world = World::new();
+    register(&world, A, 0, None, MAY, 1);
+    let (replica, mut batch) = (world[REGULATOR].replica(), Batch::new());
+    let size = replica.size();
+    register(&world, A, 1, None, MAY, 1);
+    batch.delete(SEALED, size.0.to_be_bytes());
+    replica.engine().submit(batch).unwrap();
+    assert_eq!(cell(&world, MAY, A).measures.get(Registered), Some(1));
+    world.commit_filler(crate::features::register::OUTSTANDING_MAX + 1);
+    assert!(!world[REGULATOR].register.count_page().unwrap());
+    assert_eq!(snapshot(&world, REGULATOR).checkpoint.size, size);
+    world.executor.advance(DAY_MS);
+    world.commit();
+    while world[REGULATOR].register.count_page().unwrap() {}
+    assert!(cell(&world, MAY, A).partial.contains(&Registered));
+}
+
+#[test]
+fn a_regulator_knows_only_public_counts_from_before_its_admission() {
+    let mut world = World::with_study();
+    world.executor.advance(5 * DAY_MS);
+    world.commit();
+    world.admit_regulator();
+    let known = [MAY, JUNE].map(|month| [Registered, RecordsWritten].map(|it| cell(&world, month, A).measures.get(it)));
+    assert_eq!(known, [[None, Some(1)], [Some(0), Some(0)]]);
 }

@@ -81,8 +81,10 @@ impl Figure {
     /// The numerator and the denominator, or why they are missing.
     fn terms(&self, row: &Row) -> Result<[u64; 2], &'static str> {
         let terms = [self.numerator, self.denominator].map(|names| row.cell.sum(names));
+        let found =
+            if matches!(self.numerator, ["quality_failed"]) { row.cell.sum(&["quality_checked"]) } else { terms[0] };
         match self.numerator {
-            _ if !row.is_member && terms[0] == 0 => Err("not_member"),
+            _ if !row.is_member && found == 0 => Err("not_member"),
             ["key_requests" | "records_written"] if !row.site.is_first_site() => Err("at_first_site"),
             ["key_requests"] if !row.is_at_regulator => Err("regulator_only"),
             _ => Ok(terms),
@@ -133,8 +135,7 @@ pub fn findings<'a>(cell: &Cell, is_member: bool, earlier: impl Iterator<Item = 
     let late_reports = |least, percent| reaches(of("reports_late"), least, percent, of("reports_due"));
     let unstated = of("registered") - cell.sum(EXAMINATIONS) - of("other_studies");
     let quality = |cell: &Cell| ["quality_failed", "quality_checked"].map(|name| cell.sum(&[name]));
-    // Before the site's membership, a count of zero is unknown.
-    let before = add_up(earlier.map(quality).filter(|[failed, _]| *failed > 0));
+    let before = add_up(earlier.map(quality).filter(|[_, checked]| *checked > 0));
     let rules = [
         ("repeats", reaches(cell.sum(REPEATS), 3, 5, cell.sum(DETERMINED))),
         ("never_checks", reaches(of("never_checked"), 3, 50, cell.sum(AVOIDED_OR_REPEATED) + of("repeated_exempt"))),

@@ -26,7 +26,8 @@ const SIGN_AFTER_MS: u64 = 2 * 3_600_000;
 const SIGN_OF_LIFE: &[u8] = b"tessera/alive/1\0";
 const ROUND_EVERY_MS: u64 = 300_000;
 /// A longer time between two rounds may be an outage of the core. The nodes then get as long to write again.
-const GRACE_MS: u64 = 900_000;
+pub(crate) const GRACE_MS: u64 = 900_000;
+pub(crate) const SIGN_MISSED_AFTER_MS: u64 = SIGN_AFTER_MS + GRACE_MS;
 
 tables! {
     /// Node: when it last wrote to the ledger, and whether it is silent.

@@ -38,6 +38,20 @@ fn an_overdue_emergency_counts_against_the_site_that_had_it_and_not_against_the_
 }
 
 #[test]
+fn a_case_that_awaits_material_is_late_at_its_requester() {
+    let alliance = Alliance::new();
+    let id = alliance.request(NewCase { specialty: "abdomen".into(), ..new_case(CHEST, Service::Emergency) }).unwrap();
+    alliance.pass(5);
+    alliance.act("resident", &id, Step::Accept).unwrap();
+    alliance.act("resident", &id, Step::RequestMaterial { text: "既往片".into() }).unwrap();
+    alliance.pass(26);
+    alliance.commit_times(2);
+    let cells = alliance[REGULATOR].overviews.snapshot([202_605]).unwrap().cells;
+    let late = [CLINIC, B].map(|at| cells[&(202_605, alliance[at].site_id())].measures.get(Measure::ReportsLate));
+    assert_eq!(late, [Some(1), Some(0)]);
+}
+
+#[test]
 fn a_finding_counts_once_it_is_told_or_past_its_limit() {
     for (minutes, untold, told) in [(1, [0, 0], [1, 0]), (11, [1, 1], [1, 1])] {
         let alliance = Alliance::new();

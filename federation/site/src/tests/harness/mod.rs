@@ -24,7 +24,11 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures::FutureExt;
+use rand::SeedableRng;
+use rand_chacha::ChaCha20Rng;
 use tessera_consensus::checkpoint::{Certificate, SignedCheckpoint, cosign};
+use tessera_consensus::kernel::KIND_MEMBERSHIP;
+use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::wire::v1::{self, Role};
 use tessera_consensus::{Lane, UnixMillis};
 use tessera_policy::{ConsentId, Identifier};
@@ -153,6 +157,20 @@ impl World {
         let mut host = self[index].host.crashed();
         change(&mut host);
         self.nodes[index] = Node::open(host);
+    }
+
+    /// Admits another observer, which copies the ledger and becomes `REGULATOR`.
+    pub fn admit_regulator(&mut self) {
+        let new =
+            Credentials::generate("province", Role::Observer, &["province"], &mut ChaCha20Rng::from_seed([7; 32]));
+        let admission = Proposed::new([7; 16], Change::Admit(Box::new(new.join.clone()))).to_bytes();
+        [A, B].iter().for_each(|node| self[*node].enqueue(KIND_MEMBERSHIP, admission.clone(), None));
+        self.commit();
+        let genesis = self[A].replica().genesis().clone();
+        let mut host = Host::new(new, genesis, self.executor.runtime(), self.network.clone());
+        host.ledger_disk = self[REGULATOR].host.crashed().ledger_disk;
+        self.nodes[REGULATOR] = Node::open(host);
+        self.commit();
     }
 
     /// Lets a second pass, so that the certificate is newer than the last one, and commits.

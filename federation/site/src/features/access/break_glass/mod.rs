@@ -11,6 +11,7 @@
 
 mod service;
 
+pub(crate) use service::UNSERVED;
 pub use service::{BreakGlass, OpenCase};
 
 pub use crate::features::emergencies::{Answer, BreakGlassError, Case, Cases, Review};

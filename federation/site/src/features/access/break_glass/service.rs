@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use tessera_consensus::kernel::KIND_NOTHING;
 use tessera_consensus::{Lane, SiteId};
 use tessera_federation::BreakGlassId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
@@ -23,6 +24,9 @@ use crate::ports::{OnProgress, Runtime};
 use crate::store::{Page, Paging};
 use crate::submission::{CommandContext, Commands};
 use crate::{Caller, InputError, Result, SiteError, message};
+
+/// Precedes a case's notice in a no-op, by which the requester says that the holder refused or never answered.
+pub(crate) const UNSERVED: &[u8] = b"tessera/unserved/1\0";
 
 /// Two Chinese characters, such as 昏迷, are a reason. The released wire format needs four, so they are quoted.
 fn parse_reason(text: &str) -> Result<BreakGlassReason, BreakGlassError> {
@@ -86,12 +90,10 @@ impl BreakGlass {
             answer: Answer::None,
             review: None,
         };
-        let (site, holder) = (case.requester.clone(), case.holder.clone());
-        let notice = BreakGlassPublic { version: v1::VERSION, break_glass: id, site, holder, at: case.opened };
         let detail = message!("case {id} at {}: {}", case.holder, case.emergency.reason.reveal());
         let mut batch = self.audit.batch_about(caller, Action::BreakGlass, &about(&case), &detail)?;
         self.cases.put(&mut batch, &case);
-        let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice.to_bytes(), None);
+        let draft = CommandContext::None.draft(Lane::Urgent, v1::BREAK_GLASS, notice(&case), None);
         let ticket = self.commands.enqueue(vec![draft], batch)?;
         self.cases.announce(&case);
         self.audit.durable(ticket).await?;
@@ -217,7 +219,12 @@ impl BreakGlass {
                 is_justified,
             };
             let draft = CommandContext::None.draft(Lane::Bulk, v2::BREAK_GLASS_REVIEW, public.to_bytes(), None);
-            let drafts = Vec::from_iter(self.ledger.has_protocol_2()?.then_some(draft));
+            let mut drafts = Vec::from_iter(self.ledger.has_protocol_2()?.then_some(draft));
+            if !case.is_incoming && !matches!(case.answer, Answer::Offered { .. }) && self.ledger.has_protocol_4()? {
+                // In the notice's lane, so that it follows the notice.
+                let public = [UNSERVED, notice(&case).as_slice()].concat();
+                drafts.push(CommandContext::None.draft(Lane::Urgent, KIND_NOTHING, public, None));
+            }
             (case, self.commands.enqueue(drafts, batch)?)
         };
         self.changes.local_change();
@@ -236,6 +243,11 @@ impl BreakGlass {
             None => Ok(case),
         }
     }
+}
+
+fn notice(case: &Case) -> Vec<u8> {
+    let (site, holder) = (case.requester.clone(), case.holder.clone());
+    BreakGlassPublic { version: v1::VERSION, break_glass: case.id(), site, holder, at: case.opened }.to_bytes()
 }
 
 #[cfg(test)]

@@ -273,8 +273,8 @@ pub static FIGURES: &[Figure] = &[
         Count(&[RecordsWritten]),
         words("Records written", "新增登记数"),
         words(
-            "Studies that the node first registered in the month, whatever their date.",
-            "节点当月首次登记的检查，含补登的历史检查。",
+            "New study records that the node wrote in the month, including the backlog and re-registrations.",
+            "节点当月新写入的检查记录，含补登的历史检查和更正后的重新登记。",
         ),
     ),
     Figure::new(

@@ -167,9 +167,16 @@ impl<'a> Subject<'a> {
     }
 
     fn baseless_savings(&self) -> Option<Evidence> {
-        let saved = self.site.get(SavedFen)?;
-        let text = || message!("It states savings of {} yuan, but no avoided examination", Unit::Fen.format(saved));
-        (saved > 0 && self.site.get(Avoided)? == 0).then(|| (saved, 0, text()))
+        let (saved, avoided) = (self.site.get(SavedFen)?, self.site.get(Avoided)?);
+        let limit = avoided.saturating_mul(self.inputs.snapshot.highest_price_fen);
+        (saved > limit).then(|| {
+            let [stated, most] = [saved, limit].map(|it| Unit::Fen.format(it));
+            let text = match avoided {
+                0 => message!("It states savings of {stated} yuan, but no avoided examination"),
+                _ => message!("It states savings of {stated} yuan, but the catalogue allows at most {most}"),
+            };
+            (saved, limit, text)
+        })
     }
 
     fn excess(&self, measure: Measure, of: Measure) -> Option<Evidence> {

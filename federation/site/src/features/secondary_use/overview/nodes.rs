@@ -5,6 +5,7 @@ use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use super::findings::Evidence;
 use super::period::{Inputs, Period};
 use super::{Condition, DAY_MS, Finding, FindingKind, HOUR_MS, STALE_MS};
+use crate::features::liveness::{GRACE_MS, SILENT_AFTER_MS};
 use crate::features::register::NodeState;
 use crate::message;
 
@@ -56,6 +57,12 @@ fn condition(node: &NodeState, now: UnixMillis) -> (Condition, Option<Evidence>)
         let days = now.since(heard) / DAY_MS;
         let text = message!("Its node has not reported for {days} days");
         return (Condition::Silent, Some((days, limit / DAY_MS, text)));
+    }
+    let quiet_ms = now.since(node.last_entry.unwrap_or(node.joined));
+    if quiet_ms >= SILENT_AFTER_MS && node.missed_sign.is_some_and(|at| now.since(at) >= GRACE_MS) {
+        let hours = quiet_ms / HOUR_MS;
+        let text = message!("Its node has given no sign of life for {hours} hours");
+        return (Condition::Silent, Some((hours, SILENT_AFTER_MS / HOUR_MS, text)));
     }
     match node.last_tally.map(|it| it.lag_ms.max(it.at.since(it.made))) {
         Some(lag) if lag > HOUR_MS => {

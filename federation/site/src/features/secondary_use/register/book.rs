@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_consensus::{Hash, LedgerIndex, LedgerSize, NodeId, SiteId, UnixMillis};
+use tessera_federation::BreakGlassId;
 use tessera_storage::engine::Batch;
 
 use super::{NodeState, Statement, add_months};
@@ -58,6 +59,8 @@ pub(super) struct StoredCell {
     pub unaddressed: Measures,
     pub stated: tallies::Statement,
     pub statement: Option<Statement>,
+    /// The emergency accesses that this holder need not review.
+    pub unserved: BTreeSet<BreakGlassId>,
     /// The newest changes of the compared measures.
     trail: VecDeque<(LedgerIndex, u8, i64)>,
 }
@@ -91,7 +94,10 @@ pub(super) struct Head {
     pub added: BTreeMap<(NodeId, SiteId), LedgerIndex>,
     /// The federation's offset from UTC in hours, from each of these entries on.
     pub zones: BTreeMap<LedgerIndex, i8>,
-    /// The newest proposals that would change the zone or the scope.
+    pub highest_price_fen: u64,
+    /// When the nodes were last checked for missed signs of life.
+    pub checked: UnixMillis,
+    /// The newest proposals that would change the zone, the prices or the scope.
     pub proposals: VecDeque<Hash>,
     pub changed: BTreeMap<u32, LedgerSize>,
 }
@@ -222,6 +228,22 @@ impl Book {
             }
             self.head.month = add_months(self.head.month, 1);
         }
+    }
+
+    /// Makes an earlier month the running one, when the time zone has moved back into it.
+    pub fn return_to(&mut self, month: u32) -> Result<()> {
+        if month >= self.head.month {
+            return Ok(());
+        }
+        let closed = self.period(month)?.unwrap_or_default().into_owned();
+        self.periods.remove(&month);
+        self.head.month = month;
+        let period = &mut self.head.period;
+        period.core.extend(closed.core);
+        period.outside.extend(closed.outside);
+        period.has_gap |= closed.has_gap;
+        period.admitted = period.admitted.map(|it| it.min(month));
+        Ok(())
     }
 
     pub fn is_save_due(&self) -> bool {

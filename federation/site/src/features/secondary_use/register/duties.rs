@@ -12,6 +12,7 @@ use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, CaseStep, CaseS
 use super::fold::Fold;
 use super::months;
 use crate::Result;
+use crate::features::break_glass::UNSERVED;
 use crate::features::measures::Measure;
 
 /// The earlier steps of a case that are read. No real case has as many.
@@ -64,16 +65,11 @@ impl Fold<'_> {
             if !self.knows(site) {
                 continue;
             }
-            let review = BreakGlassReviewPublic {
-                version: v2::VERSION,
-                break_glass: notice.break_glass,
-                requester: notice.site.clone(),
-                holder: notice.holder.clone(),
-                opened: notice.at,
-                is_by_holder: *site == notice.holder,
-                is_justified: true,
-            };
-            let is_unreviewed = self.applied_before(index, v2::BREAK_GLASS_REVIEW, &review)?.is_none();
+            // Before protocol 2, no review reaches the ledger.
+            if self.book.head.period.protocol < v2::PROTOCOL {
+                self.change(leaf, (month, site), |cell| cell.unreadable.add(Measure::EmergenciesUnreviewed, 1))?;
+            }
+            let is_unreviewed = !self.has_reviewed(index, &notice, site)?;
             self.count(leaf, (month, site), Measure::Emergencies, 1)?;
             self.count(leaf, (month, site), Measure::EmergenciesUnreviewed, is_unreviewed.into())?;
         }
@@ -92,9 +88,46 @@ impl Fold<'_> {
         };
         let (month, site) = (self.book.head.month_of(noticed, notice.at.min(entered)), review.reviewer());
         if [&notice.site, &notice.holder].contains(&site) && months::is_open(month, entered) {
-            self.count(leaf, (month, site), Measure::EmergenciesUnreviewed, -1)?;
+            self.change(leaf, (month, site), |cell| match cell.unserved.remove(&break_glass) {
+                true => cell.count(index, Measure::Emergencies, 1),
+                false => cell.count(index, Measure::EmergenciesUnreviewed, -1),
+            })?;
         }
         Ok(())
+    }
+
+    /// The notice's author says that the holder refused or never answered, and so may have no case to review.
+    pub fn unserved_emergency(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {
+        let body = &leaf.command.body;
+        let Ok(claimed) = BreakGlassPublic::from_bytes(&body.public[UNSERVED.len()..]) else { return Ok(()) };
+        let Some(noticed) = self.applied_before(index, v1::BREAK_GLASS, &claimed)? else { return Ok(()) };
+        let Some(entry) = self.leaf(noticed)?.filter(|it| it.command.body.stream.node == body.stream.node) else {
+            return Ok(());
+        };
+        let notice = BreakGlassPublic::from_bytes(&entry.command.body.public)?;
+        let (month, holder) = (self.book.head.month_of(noticed, notice.at.min(entry.time)), &notice.holder);
+        if *holder == notice.site || !self.knows(holder) || self.has_reviewed(index, &notice, holder)? {
+            return Ok(());
+        }
+        self.change(leaf, (month, holder), |cell| {
+            if cell.unserved.insert(notice.break_glass) {
+                cell.count(index, Measure::Emergencies, -1);
+                cell.count(index, Measure::EmergenciesUnreviewed, -1);
+            }
+        })
+    }
+
+    fn has_reviewed(&self, index: LedgerIndex, notice: &BreakGlassPublic, site: &SiteId) -> Result<bool> {
+        let review = BreakGlassReviewPublic {
+            version: v2::VERSION,
+            break_glass: notice.break_glass,
+            requester: notice.site.clone(),
+            holder: notice.holder.clone(),
+            opened: notice.at,
+            is_by_holder: *site == notice.holder,
+            is_justified: true,
+        };
+        Ok(self.applied_before(index, v2::BREAK_GLASS_REVIEW, &review)?.is_some())
     }
 
     /// The earlier entry that took the same ID as this command would.

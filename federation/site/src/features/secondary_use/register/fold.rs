@@ -3,15 +3,16 @@
 //! The replicated state is ahead of the entry, by years in a recomputation. The fold therefore reads from it only what
 //! never changes, and compares every index that it finds there with the entry's.
 
-use tessera_consensus::kernel::{self, KIND_MEMBERSHIP, KIND_NOTHING, KIND_RECOVERY, Outcome};
+use tessera_consensus::kernel::{self, KIND_KNOWS, KIND_MEMBERSHIP, KIND_NOTHING, KIND_RECOVERY, Outcome};
 use tessera_consensus::wire::v1::{Kind, Leaf};
 use tessera_consensus::{LedgerIndex, LedgerSize, SiteId};
 use tessera_federation::blind::SealingKey;
 use tessera_federation::wire::{v1, v2};
 
 use super::book::{Book, StoredCell};
-use super::members::Zone;
+use super::members::{HighestPrice, Zone};
 use super::{Checkpoint, LastTally, months};
+use crate::features::break_glass::UNSERVED;
 use crate::features::measures::Measure;
 use crate::features::tallies::Tally;
 use crate::ledger::{Ledger, Versions};
@@ -28,6 +29,7 @@ pub(super) struct Fold<'a> {
     pub ledger: &'a Ledger,
     pub sealing: &'a SealingKey,
     pub zones: &'a Versions<Zone>,
+    pub prices: &'a Versions<HighestPrice>,
     pub book: &'a mut Book,
     pub marks_used: u64,
 }
@@ -59,21 +61,38 @@ impl Fold<'_> {
         Ok(self.book.head.size > from)
     }
 
+    /// The checkpoint at which the book stands: the newest, or its prefix before an entry whose body is awaited.
+    pub fn reached(&self, newest: Checkpoint) -> Result<Option<Checkpoint>> {
+        let size = self.book.head.size;
+        if size >= newest.size {
+            return Ok((size == newest.size).then_some(newest));
+        }
+        let index = LedgerIndex(size.0);
+        match self.leaf(index)? {
+            Some(next) if self.ledger.is_observer() && self.awaits_body(index, &next, newest.time)? => {
+                let root = self.ledger.replica().frontier_at(size)?.root();
+                Ok(Some(Checkpoint::new(size, root, next.time.min(newest.time))))
+            }
+            _ => Ok(None),
+        }
+    }
+
     pub fn apply(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {
         let body = &leaf.command.body;
         self.book.advance_to(self.book.head.month_of(index, leaf.time), false);
         self.book.head.size = LedgerSize(index.0 + 1);
-        let author = self.book.head.period.nodes.get_mut(&body.stream.node);
-        let is_relevant = author.is_some() || SHARED.contains(&body.kind);
+        self.note_entry(leaf);
+        let is_unserved = body.kind == KIND_NOTHING && body.public.starts_with(UNSERVED);
+        let is_relevant =
+            self.book.head.period.nodes.contains_key(&body.stream.node) || SHARED.contains(&body.kind) || is_unserved;
         if !is_relevant || kernel::outcome(self.ledger.state(), index)? != Outcome::Applied {
             return Ok(());
-        }
-        if let Some(author) = author {
-            author.last_entry = Some(leaf.time);
         }
         match body.kind {
             KIND_MEMBERSHIP => self.membership(index, leaf),
             KIND_RECOVERY => self.follow_core(),
+            KIND_KNOWS => self.known_protocol(leaf),
+            KIND_NOTHING if is_unserved => self.unserved_emergency(index, leaf),
             KIND_NOTHING if self.ledger.is_observer() => self.tally(index, leaf),
             v2::DOCUMENT | v2::DOCUMENT_VOTE => self.document(leaf),
             _ if self.is_too_early(leaf) => Ok(()),

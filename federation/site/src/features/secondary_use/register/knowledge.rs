@@ -1,4 +1,4 @@
-//! Builds a snapshot, and decides which counts are complete. An incomplete count is partial, or unknown if it is zero.
+//! Builds a snapshot, and decides which counts are complete. An incomplete count is partial or unknown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +28,17 @@ fn has(counts: &Measures, measure: Measure) -> bool {
     counts.get(measure).is_some_and(|it| it > 0)
 }
 
+/// Whether an incomplete count says anything. A rate's numerator is known with its denominator.
+fn is_partly_known(counts: &Measures, measure: Measure) -> bool {
+    match measure {
+        Measure::QualityFailed => has(counts, Measure::QualityChecked),
+        Measure::ReportsLate => has(counts, Measure::ReportsDue),
+        // It is no lower bound, since reviews may be what is missing.
+        Measure::EmergenciesUnreviewed => false,
+        _ => has(counts, measure),
+    }
+}
+
 impl Month<'_> {
     /// `nodes` are those that represented the site in this month.
     fn cell(&self, site: &SiteId, nodes: &[&NodeState]) -> Cell {
@@ -41,7 +52,7 @@ impl Month<'_> {
                 && !has(&stored.unreadable, measure)
                 && self.is_recorded(measure)
                 && (!SEALED.contains(&measure) || self.is_readable(site, &firsts, measure));
-            if is_complete || has(&stored.counts, measure) {
+            if is_complete || is_partly_known(&stored.counts, measure) {
                 cell.measures.set(measure, stored.counts.get(measure).unwrap_or(0));
                 cell.partial.extend((!is_complete).then_some(measure));
             }
@@ -82,8 +93,8 @@ impl Book {
     /// The book must stand at the checkpoint.
     pub fn snapshot(&self, checkpoint: Checkpoint, months: &BTreeSet<u32>) -> Result<Snapshot> {
         let (utc_offset_hours, changed) = (self.head.zone(LedgerIndex(checkpoint.size.0)), self.head.changed.clone());
-        let mut snapshot =
-            Snapshot { checkpoint, utc_offset_hours, cells: BTreeMap::new(), nodes: BTreeMap::new(), changed };
+        let (cells, nodes, highest_price_fen) = (BTreeMap::new(), BTreeMap::new(), self.head.highest_price_fen);
+        let mut snapshot = Snapshot { checkpoint, utc_offset_hours, highest_price_fen, cells, nodes, changed };
         for month in months.range(..=snapshot.month()) {
             self.add_month(&mut snapshot, *month)?;
         }

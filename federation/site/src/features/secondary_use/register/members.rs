@@ -1,22 +1,30 @@
-//! Follows the membership, the core, the regulator's scope and the time zone, as they were at each entry.
+//! Follows the membership, the core, the regulator's scope, the time zone and the prices, as they were at each entry.
 
+use tessera_clinical::catalogue::Catalogue;
 use tessera_clinical::settings::Settings;
 use tessera_consensus::checkpoint::threshold;
 use tessera_consensus::kernel::membership::{self, Change, Proposed};
 use tessera_consensus::kernel::{self, NodeRecord, epochs, gates};
 use tessera_consensus::wire::v1::{Leaf, Role};
 use tessera_consensus::{Epoch, LedgerIndex, NodeId, SiteId, UnixMillis};
-use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{self, DocumentPart, DocumentVote};
+use tessera_federation::wire::{Format, v4};
 
 use super::NodeState;
 use super::fold::Fold;
 use crate::Result;
+use crate::features::liveness::SIGN_MISSED_AFTER_MS;
 use crate::features::policy::PolicyDocument;
 use crate::ledger::{Governed, RegulatorScope};
 
-const FOLLOWED: [u8; 3] = [Zone::DOCUMENT_TYPE, PolicyDocument::Directory as u8, PolicyDocument::RegulatorScopes as u8];
+const FOLLOWED: [u8; 4] = [
+    Zone::DOCUMENT_TYPE,
+    HighestPrice::DOCUMENT_TYPE,
+    PolicyDocument::Directory as u8,
+    PolicyDocument::RegulatorScopes as u8,
+];
 const PROPOSALS_MAX: usize = 256;
+const SIGN_CHECK_MS: u64 = 300_000;
 
 /// The federation's offset from UTC in hours; `None` if its settings cannot be read.
 pub(super) struct Zone(Option<i8>);
@@ -35,6 +43,24 @@ impl Default for Zone {
     }
 }
 
+/// A catalogue's highest price in fen; 0 if it cannot be read.
+pub(super) struct HighestPrice(u64);
+
+impl Governed for HighestPrice {
+    const DOCUMENT_TYPE: u8 = PolicyDocument::Catalogue as u8;
+
+    fn read(_: u32, text: Option<&str>) -> Self {
+        let catalogue = text.and_then(|it| Catalogue::parse(it).ok());
+        Self(catalogue.iter().flat_map(Catalogue::items).map(|it| it.price_fen).max().unwrap_or(0))
+    }
+}
+
+impl Default for HighestPrice {
+    fn default() -> Self {
+        Self::read(0, Some(&PolicyDocument::Catalogue.default_text()))
+    }
+}
+
 impl Fold<'_> {
     /// Starts a new book from the genesis.
     pub fn found(&mut self) -> Result<()> {
@@ -42,7 +68,7 @@ impl Fold<'_> {
         for join in &genesis.joins {
             self.admit(&NodeRecord::new(join.clone()), genesis.created);
         }
-        self.follow_zone()?;
+        self.follow_standards()?;
         self.book.head.month = self.book.head.month_of(LedgerIndex(0), genesis.created);
         self.book.head.period.protocol = gates::PROTOCOL_VERSION_AT_FOUNDING;
         self.follow_core()
@@ -51,7 +77,7 @@ impl Fold<'_> {
     /// Passes over a hospital's pruned entries, and takes from the state what they may have said about it.
     pub fn skip_to(&mut self, index: LedgerIndex, time: UnixMillis) -> Result<()> {
         self.book.head.size.0 = index.0;
-        self.follow_zone()?;
+        self.follow_standards()?;
         self.book.advance_to(self.book.head.month_of(index, time), true);
         self.book.head.period.protocol = gates::protocol(self.ledger.state())?;
         if let Some(own) = kernel::node(self.ledger.state(), &self.ledger.node())? {
@@ -72,6 +98,30 @@ impl Fold<'_> {
             && head.added.get(&(*node, site.clone())).is_none_or(|added| *added < index)
     }
 
+    /// Any entry shows that its author is alive, and that the core would have taken the others' signs of life.
+    pub fn note_entry(&mut self, leaf: &Leaf) {
+        let head = &mut self.book.head;
+        if let Some(author) = head.period.nodes.get_mut(&leaf.command.body.stream.node) {
+            (author.last_entry, author.missed_sign) = (Some(leaf.time), None);
+        }
+        if leaf.time.since(head.checked) < SIGN_CHECK_MS {
+            return;
+        }
+        head.checked = leaf.time;
+        for node in head.period.nodes.values_mut().filter(|it| it.writes_signs) {
+            if node.last_entry.is_some_and(|last| leaf.time.since(last) >= SIGN_MISSED_AFTER_MS) {
+                node.missed_sign.get_or_insert(leaf.time);
+            }
+        }
+    }
+
+    pub fn known_protocol(&mut self, leaf: &Leaf) -> Result<()> {
+        let body = &leaf.command.body;
+        let writes_signs = gates::Knows::from_bytes(&body.public)?.protocol >= v4::PROTOCOL;
+        self.book.head.period.nodes.entry(body.stream.node).and_modify(|it| it.writes_signs = writes_signs);
+        Ok(())
+    }
+
     pub fn membership(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {
         let proposed = Proposed::from_bytes(&leaf.command.body.public)?;
         if matches!(proposed.change, Change::Core(_)) {
@@ -86,7 +136,9 @@ impl Fold<'_> {
             Change::Suspend(node) | Change::Remove(node) => {
                 head.period.nodes.entry(node).and_modify(|it| it.left = it.left.or(Some(leaf.time)));
             }
-            Change::Resume(node) => _ = head.period.nodes.entry(node).and_modify(|it| it.left = None),
+            Change::Resume(node) => {
+                _ = head.period.nodes.entry(node).and_modify(|it| (it.left, it.missed_sign) = (None, None))
+            }
             Change::AddSites { node, sites } => {
                 let Some(known) = head.period.nodes.get_mut(&node) else { return Ok(()) };
                 let new = Vec::from_iter(sites.into_iter().map(|it| it.id).filter(|it| !known.sites.contains(it)));
@@ -156,7 +208,8 @@ impl Fold<'_> {
         } else if !proposals.contains(&DocumentVote::from_bytes(&body.public)?.proposal) {
             return Ok(());
         }
-        self.follow_zone()?;
+        self.follow_standards()?;
+        self.book.return_to(self.book.head.month_of(LedgerIndex(self.book.head.size.0), leaf.time))?;
         self.follow_scope()
     }
 
@@ -176,11 +229,12 @@ impl Fold<'_> {
     }
 
     /// Settings that cannot be read leave the zone as it was.
-    fn follow_zone(&mut self) -> Result<()> {
+    fn follow_standards(&mut self) -> Result<()> {
         let head = &mut self.book.head;
         // A hospital may have pruned the entries of old versions.
         let has_all = self.ledger.is_observer() || !self.ledger.is_pruned();
         let size = if has_all { head.size } else { self.ledger.replica().certified_size() };
+        head.highest_price_fen = head.highest_price_fen.max(self.prices.at(self.ledger, size)?.0);
         let next = LedgerIndex(head.size.0);
         if let Some(hours) = self.zones.at(self.ledger, size)?.0.filter(|it| *it != head.zone(next)) {
             head.zones.insert(next, hours);

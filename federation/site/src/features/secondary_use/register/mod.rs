@@ -16,7 +16,7 @@ mod sealed;
 mod snapshot;
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tessera_consensus::merkle::{Frontier, leaf_hash};
@@ -47,10 +47,13 @@ pub struct Register {
     tallies: Arc<Tallies>,
     runtime: Arc<dyn Runtime>,
     zones: Versions<members::Zone>,
+    prices: Versions<members::HighestPrice>,
     /// `None` until it is loaded, and after an error.
     book: Mutex<Option<Book>>,
     /// The book's size, for those who must not wait for its lock.
     counted: AtomicU64,
+    /// The worker's last round counted nothing, so it does not hold the lock for long.
+    is_waiting: AtomicBool,
 }
 
 impl Register {
@@ -64,21 +67,24 @@ impl Register {
             tallies: tallies.clone(),
             runtime: base.ports.runtime.clone(),
             zones: Versions::default(),
+            prices: Versions::default(),
+            is_waiting: AtomicBool::new(false),
             counted: AtomicU64::new(book.as_ref().map_or(0, |it| it.head.size.0)),
             book: Mutex::new(book),
         }))
     }
 
-    /// The cells and nodes of these months (YYYYMM) at the newest checkpoint. It may block.
+    /// The cells and nodes of these months (YYYYMM) at the newest checkpoint, or before an awaited body. It may block.
     pub fn snapshot(&self, months: impl IntoIterator<Item = u32>) -> Result<Counted> {
         let months = BTreeSet::from_iter(months.into_iter().filter(|it| months::is_month(*it)));
+        let is_near = self.outstanding() <= OUTSTANDING_MAX;
         let take = |fold: &mut Fold<'_>| {
             // Read under the lock, so that the worker cannot pass it.
             let Some(checkpoint) = self.checkpoint() else { return Ok(None) };
-            while fold.count_page(checkpoint)? {}
-            (fold.book.head.size == checkpoint.size).then(|| fold.book.snapshot(checkpoint, &months)).transpose()
+            while is_near && fold.count_page(checkpoint)? {}
+            fold.reached(checkpoint)?.map(|it| fold.book.snapshot(it, &months)).transpose()
         };
-        let taken = if self.outstanding() > OUTSTANDING_MAX { None } else { self.with_book(take)? };
+        let taken = if is_near || self.is_waiting.load(Ordering::Relaxed) { self.with_book(take)? } else { None };
         let Some(mut snapshot) = taken else {
             let counted = LedgerSize(self.counted.load(Ordering::Relaxed));
             return Ok(Counted::CatchingUp { counted, certified: self.ledger.replica().certified_size() });
@@ -156,7 +162,9 @@ impl Register {
 
     /// Returns whether it counted anything.
     pub(crate) fn count_page(&self) -> Result<bool> {
-        self.with_book(|fold| self.checkpoint().map_or(Ok(false), |it| fold.count_page(it)))
+        let has_counted = self.with_book(|fold| self.checkpoint().map_or(Ok(false), |it| fold.count_page(it)))?;
+        self.is_waiting.store(!has_counted, Ordering::Relaxed);
+        Ok(has_counted)
     }
 
     fn checkpoint(&self) -> Option<Checkpoint> {
@@ -168,8 +176,8 @@ impl Register {
     }
 
     fn fold<'a>(&'a self, book: &'a mut Book) -> Fold<'a> {
-        let Self { config, store, ledger, sealing, zones, .. } = self;
-        Fold { config, store, ledger, sealing, zones, book, marks_used: 0 }
+        let Self { config, store, ledger, sealing, zones, prices, .. } = self;
+        Fold { config, store, ledger, sealing, zones, prices, book, marks_used: 0 }
     }
 
     /// An error or a panic discards what is unsaved, so that no entry is counted in part or twice.

@@ -29,7 +29,7 @@ pub struct Recomputed {
 pub struct Checkpoint {
     pub size: LedgerSize,
     pub root: Hash,
-    /// When the core certified it.
+    /// When the core certified it; for a prefix of the certified ledger, the time of the next entry.
     pub time: UnixMillis,
 }
 
@@ -38,6 +38,8 @@ pub struct Checkpoint {
 pub struct Snapshot {
     pub checkpoint: Checkpoint,
     pub utc_offset_hours: i8,
+    /// The highest price in any version of the catalogue so far.
+    pub highest_price_fen: u64,
     /// By month: every member site, and any other that has a count.
     pub cells: BTreeMap<(u32, SiteId), Cell>,
     /// Each month's member nodes, as of [`Self::as_of`]. Observers are left out.
@@ -78,6 +80,10 @@ pub struct NodeState {
     /// When it was removed or suspended.
     pub left: Option<UnixMillis>,
     pub last_entry: Option<UnixMillis>,
+    /// Its release writes signs of life.
+    pub writes_signs: bool,
+    /// When the core first took another entry while this node's sign of life was overdue.
+    pub missed_sign: Option<UnixMillis>,
     /// A hospital cannot open tallies, so it knows of none.
     pub last_tally: Option<LastTally>,
 }
@@ -108,7 +114,17 @@ impl Checkpoint {
 
 impl NodeState {
     pub const fn new(id: NodeId, name: String, sites: Vec<SiteId>, joined: UnixMillis) -> Self {
-        Self { id, name, sites, joined, left: None, last_entry: None, last_tally: None }
+        Self {
+            id,
+            name,
+            sites,
+            joined,
+            left: None,
+            last_entry: None,
+            writes_signs: false,
+            missed_sign: None,
+            last_tally: None,
+        }
     }
 }
 
@@ -116,6 +132,7 @@ impl PartialEq for Snapshot {
     fn eq(&self, other: &Self) -> bool {
         (self.checkpoint, self.utc_offset_hours, &self.cells, &self.nodes)
             == (other.checkpoint, other.utc_offset_hours, &other.cells, &other.nodes)
+            && self.highest_price_fen == other.highest_price_fen
     }
 }
 

@@ -19,7 +19,6 @@ pub(super) type Sent = BTreeMap<u32, (Row, u64)>;
 #[derive(Default)]
 pub(super) struct Parts {
     parts: Vec<(usize, Vec<Row>)>,
-    has_more: bool,
 }
 
 pub(super) fn room_for(site: &SiteId, is_own: bool) -> usize {
@@ -41,7 +40,6 @@ impl Parts {
         });
         let fitting = Vec::from_iter(fitting.cloned());
         sent.extend(fitting.iter().map(|row| (row.month, (row.clone(), round))));
-        self.has_more |= rows.iter().any(|row| !is_sent(sent, row));
         match self.parts.last_mut().filter(|it| it.0 + room <= PADDED_BYTES_MAX) {
             Some(part) => {
                 part.0 += room;
@@ -52,8 +50,7 @@ impl Parts {
     }
 
     pub fn padded(self, header: &Tally) -> Vec<Vec<u8>> {
-        let has_more = self.has_more;
-        self.parts.into_iter().map(|(bytes, rows)| pad(&Tally { has_more, rows, ..*header }, bytes)).collect()
+        self.parts.into_iter().map(|(bytes, rows)| pad(&Tally { rows, ..*header }, bytes)).collect()
     }
 }
 
@@ -81,7 +78,6 @@ mod tests {
             parts.add(rows.iter().collect(), 3 * encode(&rows[0]).len(), 202_701, &mut sent);
             let tally: Tally = unpad(&parts.padded(&Tally::of(UnixMillis(0), []))[0]).unwrap();
             assert_eq!(Vec::from_iter(tally.rows.iter().map(|it| it.month)), [202_701, 202_612, third]);
-            assert_eq!(tally.has_more, day < 2);
         }
     }
 

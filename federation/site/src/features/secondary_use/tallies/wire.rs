@@ -41,8 +41,6 @@ pub struct Tally {
     pub certified_at: UnixMillis,
     /// The node's studies that wait for registration, including the backlog.
     pub unregistered: u64,
-    /// Changed rows of older months did not fit.
-    pub has_more: bool,
     pub rows: Vec<Row>,
 }
 
@@ -115,7 +113,7 @@ impl Tally {
             let keys = measures.get(Measure::KeyRequests).map(|whole| KeyCount { whole, parts: 0 });
             Row { month, site, examinations: measures, findings: findings.into_iter().collect(), keys }.bounded()
         });
-        Self { made, certified_size: 0, certified_at: made, unregistered: 0, has_more: false, rows: rows.collect() }
+        Self { made, certified_size: 0, certified_at: made, unregistered: 0, rows: rows.collect() }
     }
 
     /// As many commands as the rows need. They are not padded, so use them only for generated counts.
@@ -170,9 +168,9 @@ mod tests {
             ..Row::new(202_605, "county".parse().unwrap())
         };
         let (made, certified_at) = (UnixMillis(4), UnixMillis(2));
-        let tally = Tally { made, certified_size: 3, certified_at, unregistered: 1, has_more: false, rows: vec![row] };
+        let tally = Tally { made, certified_size: 3, certified_at, unregistered: 1, rows: vec![row] };
         let golden =
-            b"\0\x1d\x04\x03\x02\x01\0\x01\xed\xae\x0c\x06county\x02\x01\x05\x0a\xac\x02\x01\x06\x08\x07\x01\x09\x0b\0";
+            b"\0\x1c\x04\x03\x02\x01\x01\xed\xae\x0c\x06county\x02\x01\x05\x0a\xac\x02\x01\x06\x08\x07\x01\x09\x0b\0\0";
         assert_eq!(pad(&tally, 32), golden);
         assert_eq!(unpad(golden), Some(tally));
     }

@@ -361,7 +361,9 @@ impl CaseState {
             }
             Event::Overdue if self.is_open => {
                 self.is_overdue = true;
-                (self.round == 0).then(|| (CaseStep::Overdue, self.lead()))
+                // The requester answers for a case that waits for its material.
+                let lead = self.lead().filter(|_| self.phase() != Phase::AwaitingMaterial);
+                (self.round == 0).then_some((CaseStep::Overdue, lead))
             }
             Event::Reported(report) => self.apply_report(entry, report),
             Event::Meeting(event) => {

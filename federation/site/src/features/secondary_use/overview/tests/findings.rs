@@ -41,6 +41,8 @@ fn one_months_counts_meet_or_miss_each_threshold() {
         (&[(NoneExisted, 18), (Registered, 20)], &[]),
         (&[(NoneExisted, 981), (Registered, 1_000)], &[]),
         (&[(Avoided, 5), (Decisions, 2)], &[(Kind::Contradiction, 5, 2)]),
+        (&[(SavedFen, 100_000), (Avoided, 2)], &[]),
+        (&[(SavedFen, 100_001), (Avoided, 2)], &[(Kind::Contradiction, 100_001, 100_000)]),
         (&[(SavedFen, 60_000)], &[(Kind::Contradiction, 60_000, 0)]),
         (&[(RepeatedExempt, 1), (CriticalLate, 2)], &[(Kind::Contradiction, 1, 0), (Kind::Contradiction, 2, 0)]),
     ];

@@ -46,7 +46,7 @@ impl Rig {
         let checkpoint = Checkpoint::new(LedgerSize(9), Hash::sha256(&[]), noon(month, day));
         let (cells, nodes, changed) = Default::default();
         Self {
-            snapshot: Snapshot { checkpoint, utc_offset_hours: 8, cells, nodes, changed },
+            snapshot: Snapshot { checkpoint, utc_offset_hours: 8, highest_price_fen: 50_000, cells, nodes, changed },
             directory: Directory::parse(&format!("{HEADER}{LISTED}")).unwrap(),
             scope: Some(RegulatorScope::All),
             caller: Caller { is_confined: true, ..Caller::operator(id("bb"), "li", Role::Administrator) },
