@@ -330,7 +330,7 @@ fn a_prompt_counts_one_decision_however_often_it_is_corrected() {
     let prompt = ok(recognition.checks.check(&doctor, &patient(1).reveal_command_form(), "CT-CHEST")).prompt.unwrap();
     for reason in ["01", "02"] {
         let choice = Choice { reason: Some(reason.into()), ..Choice::default() };
-        ok(recognition.decisions.decide(&doctor, &prompt.id.to_string(), choice));
+        ok(recognition.decisions.correct(&doctor, &prompt.id.to_string(), choice));
         world.commit_times(2);
         assert_eq!(counts(&world, B, [Prompts, Decisions]), [1, 1]);
     }
