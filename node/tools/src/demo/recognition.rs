@@ -146,7 +146,6 @@ struct Totals {
     prompted: u64,
     viewed: u64,
     accepted: u64,
-    cost_avoided_fen: u64,
 }
 
 async fn totals(federation: &Federation) -> anyhow::Result<Totals> {
@@ -154,16 +153,10 @@ async fn totals(federation: &Federation) -> anyhow::Result<Totals> {
         federation.call(REGULATOR, api::recognition::recognition_statistics().by("demo")).await?;
     figures.recognition.retain(|it| !super::oversight::is_generated(&it.site));
     let sum = |count: fn(&RecognitionCounts) -> u64| figures.recognition.iter().map(count).sum();
-    Ok(Totals {
-        prompted: sum(|it| it.prompted),
-        viewed: sum(|it| it.viewed),
-        accepted: sum(|it| it.accepted),
-        cost_avoided_fen: sum(|it| it.cost_avoided_fen),
-    })
+    Ok(Totals { prompted: sum(|it| it.prompted), viewed: sum(|it| it.viewed), accepted: sum(|it| it.accepted) })
 }
 
 fn describe(totals: &Totals) -> String {
-    let Totals { prompted, viewed, accepted, cost_avoided_fen } = totals;
-    let yuan = *cost_avoided_fen as f64 / 100.0;
-    format!("{prompted} prompted, {viewed} viewed, {accepted} accepted; {yuan:.2} yuan avoided at the sample prices")
+    let Totals { prompted, viewed, accepted } = totals;
+    format!("{prompted} prompted, {viewed} viewed, {accepted} accepted")
 }

@@ -208,6 +208,7 @@ impl Book {
         })
     }
 
+    #[cfg(test)]
     pub fn period_mut(&mut self, month: u32) -> Result<&mut Period> {
         self.advance_to(month, false);
         if month == self.head.month {

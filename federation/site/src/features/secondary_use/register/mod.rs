@@ -19,17 +19,15 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use tessera_consensus::LedgerSize;
 use tessera_consensus::merkle::{Frontier, leaf_hash};
-use tessera_consensus::{LedgerSize, SiteId};
 use tessera_federation::blind::SealingKey;
-use tessera_federation::wire::v2;
 
 pub use months::add_months;
 pub use snapshot::{Cell, Checkpoint, Counted, LastTally, NodeState, Recomputed, Snapshot, Statement};
 
 use self::book::Book;
 use self::fold::Fold;
-use crate::features::measures::Measures;
 use crate::features::tallies::Tallies;
 use crate::ledger::{Ledger, Versions};
 use crate::ports::Runtime;
@@ -127,17 +125,18 @@ impl Register {
         Ok((tree.root() == checkpoint.root).then_some(recomputed))
     }
 
-    /// Stores one month's generated nodes and cells, for benchmarks. [`Self::recompute`] does not reproduce them.
-    pub fn fill(
+    /// Stores one month's generated nodes and cells. [`Self::recompute`] does not reproduce them.
+    #[cfg(test)]
+    pub(crate) fn fill(
         &self,
         month: u32,
         nodes: Vec<NodeState>,
-        cells: impl IntoIterator<Item = (SiteId, Measures)>,
+        cells: impl IntoIterator<Item = (tessera_consensus::SiteId, crate::features::measures::Measures)>,
     ) -> Result<()> {
         self.with_book(|fold| {
             let period = fold.book.period_mut(month)?;
             period.nodes.extend(nodes.into_iter().map(|it| (it.id, it)));
-            (period.protocol, period.admitted) = (period.protocol.max(v2::PROTOCOL), Some(0));
+            (period.protocol, period.admitted) = (period.protocol.max(tessera_federation::wire::v2::PROTOCOL), Some(0));
             period.core.clear();
             for (site, counts) in cells {
                 fold.book.change(month, &site, |it| it.counts = counts)?;
