@@ -24,7 +24,7 @@ export function Cases({ month, doctors }: { month?: string; doctors: Schema['Ord
   const openPatient = useOpenPatient();
   const [chosen, setChosen] = useState<Schema['ExaminationSearch']>({});
   const body = { ...chosen, month };
-  const pages = usePages<Schema['ExaminationCase']>(['examinations', 'cases', body], params => call(api.POST('/examinations/search', { params, body })));
+  const pages = usePages<Schema['Page_ExaminationCase']['items'][number]>(['examinations', 'cases', body], params => call(api.POST('/examinations/search', { params, body })));
   const known = [...doctors, ...pages.rows.map(row => row.ordered_by)];
   const filter = (field: keyof typeof chosen, label: TextKey, names: [value: string, name: string][], placeholder = label) => (
     <Select
