@@ -76,6 +76,8 @@ pub struct DirectoryImport {
     pub sheet: Option<String>,
     #[serde(default)]
     pub note: String,
+    /// The version that the preview was made against. If another is in force by now, the import is refused.
+    pub replaces: Option<u32>,
     /// Only validate the file and return the preview.
     #[serde(default)]
     pub dry_run: bool,
@@ -83,7 +85,7 @@ pub struct DirectoryImport {
 
 impl DirectoryImport {
     pub fn new(file: String, sheet: Option<String>, note: String, dry_run: bool) -> Self {
-        Self { file, sheet, note, dry_run }
+        Self { file, sheet, note, replaces: None, dry_run }
     }
 }
 
@@ -91,7 +93,7 @@ impl DirectoryImport {
 #[non_exhaustive]
 pub struct DirectoryOutcome {
     pub outcome: PolicyOutcome,
-    /// The file as it was read.
+    /// The file as it was read, with the members' rows that it omits.
     pub preview: SiteDirectory,
 }
 

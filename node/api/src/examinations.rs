@@ -93,6 +93,8 @@ pub struct ExaminationCase {
     pub outcome: &'static str,
     /// The reason for repeating is exempt.
     pub is_exempt: bool,
+    /// The code of the doctor's reason for repeating.
+    pub reason: Option<String>,
     pub ordered_by: OrderedBy,
 }
 
@@ -130,7 +132,7 @@ impl From<MonthFigures> for ExaminationStatistics {
 }
 
 impl From<Case> for ExaminationCase {
-    fn from(Case { study, patient, outcome, is_exempt, clinician, .. }: Case) -> Self {
+    fn from(Case { study, patient, outcome, is_exempt, reason, clinician, .. }: Case) -> Self {
         let it = study.description;
         Self {
             study_uid: it.study,
@@ -141,6 +143,7 @@ impl From<Case> for ExaminationCase {
             patient_name: it.patient_name,
             outcome: outcome.code(),
             is_exempt,
+            reason,
             ordered_by: clinician.into(),
         }
     }

@@ -32,7 +32,7 @@ operations! {
 
         /// The report of a month (YYYY-MM) as it would be issued now. A hospital gets its own rows.
         #[socket("/oversight/preview")]
-        #[http(Get "/oversight/report-preview?area&month&format", Statistics)]
+        #[http(Get "/oversight/report-preview?area&month&format", Indicators)]
         async fn preview_monthly_report(area: Option<String>, month: String, format: Option<String>) -> MonthlyReportFile;
 
         /// Recompute a stored report from the ledger. There is no time limit.

@@ -23,7 +23,7 @@ operations! {
         /// The area is `all`, `city:NAME`, `county:CITY/NAME`, `alliance:NAME`, `site:ID` or `unlisted`; by default the
         /// regulator's scope. The month is YYYY-MM; by default that of the newest checkpoint.
         #[socket("/oversight/show")]
-        #[http(Get "/oversight?area&month", Statistics)]
+        #[http(Get "/oversight?area&month", Indicators)]
         blocking fn oversight(area: Option<String>, month: Option<String>) -> Oversight;
     }
 }

@@ -159,7 +159,9 @@ impl Permission {
                 | Self::ResearchApproval
                 | Self::Readings
         ) && principal.is_program;
-        principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded)
+        // At a regulator's node, these roles see more than a quality reviewer does.
+        let wider = if matches!(self, Self::Indicators) { Self::Statistics.role_of(principal) } else { None };
+        wider.or_else(|| principal.roles.iter().copied().find(|role| self.is_held_by(*role) && !is_excluded))
     }
 
     /// Like [`Self::role_of`], but with what the node's security profile takes from a system administrator.

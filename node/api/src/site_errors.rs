@@ -113,6 +113,7 @@ fn kind_of(error: &SiteError) -> Kind {
         | E::BreakGlass(BreakGlassError::NotAClinician | BreakGlassError::OwnCase | BreakGlassError::Ended)
         | E::Identity(IdentityError::OtherSite)
         | E::Keys(KeyError::Observer)
+        | E::Overview(OverviewError::NotAllowed)
         | E::Export(ExportError::NotForCare)
         | E::Film(FilmError::Forbidden) => Kind::Forbidden,
         E::Assessment(AssessmentError::StudyNotFound)

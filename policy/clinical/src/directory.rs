@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use std::str::FromStr;
 
 use crate::catalogue::table::{Column, Record, Table, csv_rows, header_key, is_blank, quoted, write_line};
-use crate::cause::cause;
+use crate::cause::{cause, parts_of_cause};
 use crate::{LineError, Row};
 
 const ROWS_MAX: usize = 5_000;
@@ -13,6 +13,8 @@ const ROWS_MAX: usize = 5_000;
 const CELL_BYTES_MAX: usize = 128;
 const NONE: &str = "/";
 const NONE_WORDS: [&str; 9] = ["无", "暂无", "none", "市直", "市属", "市本级", "省直", "省属", "省本级"];
+const DITTO_WORDS: [&str; 7] = ["同上", "同前", "同左", "如上", "同", "ditto", "same as above"];
+const DITTO_MARKS: &str = "〃々″\"'“”‘’↑";
 const ALLIANCE_ENDINGS: [&str; 7] = ["alliances", "alliance", "联盟", "医共体", "医联体", "联合体", "医疗集团"];
 /// In place of a regulator's county.
 pub const EVERY_SITE: &str = "*";
@@ -32,7 +34,7 @@ pub(crate) const COLUMNS: [Column; 8] = [
         "county",
         "区县|所属区县|所在区县|县区|所属县区|所在县区|县市区|所属县市区|所属县|所在县|旗县|县|区|district",
     ),
-    Column::optional("alliances", "所属联盟"),
+    Column::optional("alliances", "所属医联体|所属联盟"),
 ];
 const SCOPE_COLUMNS: [Column; 4] = [
     Column::required("node", "节点"),
@@ -97,7 +99,29 @@ pub fn import<Id: FromStr + Ord>(
     rows: &[Row],
     identify: impl Fn(&DirectoryEntry) -> Option<Id>,
 ) -> Result<BTreeMap<Id, DirectoryEntry>, LineError> {
-    let (table, mut sites) = (Table::find(rows, &COLUMNS)?, BTreeMap::new());
+    let table = Table::find(rows, &COLUMNS)?;
+    import_table(rows, &table, identify).map_err(|error| with_sheets_header(&table, error))
+}
+
+/// Names an error's column as the sheet does.
+fn with_sheets_header(table: &Table<'_>, error: LineError) -> LineError {
+    let Some(("column {}: {}", parts)) = parts_of_cause(&error.cause) else { return error };
+    let (header, column) = (table.header(), parts[0].as_str());
+    let usual = COLUMNS.iter().find(|it| it.name == column).and_then(|it| it.synonyms.split('|').next());
+    let name = match usual {
+        _ if header.has(column) => header.text(column),
+        Some(chinese) if !header.text("name").is_ascii() => chinese.to_owned(),
+        _ => return error,
+    };
+    LineError::new(error.line, cause!("column {}: {}", name, parts[1]))
+}
+
+fn import_table<Id: FromStr + Ord>(
+    rows: &[Row],
+    table: &Table<'_>,
+    identify: impl Fn(&DirectoryEntry) -> Option<Id>,
+) -> Result<BTreeMap<Id, DirectoryEntry>, LineError> {
+    let mut sites = BTreeMap::new();
     let headers = rows.iter().filter(|row| row.line == table.header().line()).flat_map(|row| &row.cells);
     let alliances = Vec::from_iter(headers.enumerate().filter(|(_, it)| names_alliances(it)).map(|(at, _)| at));
     let mut records = table.records(ROWS_MAX)?;
@@ -105,6 +129,7 @@ pub fn import<Id: FromStr + Ord>(
     check_areas_are_filled(&records)?;
     for record in records {
         let mut entry = entry(&record, &alliances)?;
+        refuse_dittos(&record, &entry)?;
         restore_trunk_prefix(&mut entry.telephone);
         let unknown = || cause!("{} does not name exactly one member; add its site ID (站点ID)", quoted(&entry.name));
         let site = match is_blank(&record.text("site")) {
@@ -234,6 +259,21 @@ fn check_areas_are_filled(records: &[Record]) -> Result<(), LineError> {
         }
     }
     Ok(())
+}
+
+/// The row that a ditto meant may have been sorted away.
+fn refuse_dittos(record: &Record, entry: &DirectoryEntry) -> Result<(), LineError> {
+    let is_ditto = |text: &str| {
+        let text = text.trim_matches(['(', ')', '（', '）', '.', '。']).to_lowercase();
+        DITTO_WORDS.contains(&text.as_str()) || (!text.is_empty() && text.chars().all(|c| DITTO_MARKS.contains(c)))
+    };
+    let DirectoryEntry { name, code, grade, telephone, city, county, alliances } = entry;
+    let single = ["name", "code", "grade", "telephone", "city", "county"];
+    let cells = single.into_iter().zip([name, code, grade, telephone, city, county]);
+    match cells.chain(alliances.iter().map(|it| ("alliances", it))).find(|(_, text)| is_ditto(text.as_str())) {
+        Some((column, _)) => Err(record.error(column, "write the value in full instead of a ditto")),
+        None => Ok(()),
+    }
 }
 
 /// A sheet can have several such columns, as in `所属医共体` and `专科联盟1`.

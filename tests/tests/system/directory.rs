@@ -1,7 +1,9 @@
 //! A directory is imported from a spreadsheet, and a regulator is admitted for one of its counties.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, ALLIANCE, B, C, Federation, Node, REGULATOR, warns};
+use tessera_tests::{A, ALLIANCE, B, C, Client, Federation, Node, REGULATOR, warns};
+
+use crate::recognition::studies::base64;
 
 const SHEET: &str = "成员单位名录\n序号,站点ID,机构名称,联系电话,地市,县（市、区）,所属联盟\n\
                      1,hospital-a,甲医院,57188881234,甲市,城关区,甲医共体、影像联盟\n\
@@ -26,6 +28,11 @@ fn a_countys_regulator_is_sent_only_that_countys_figures() {
     c.run(&["members"]).success().says("乙医院");
     c.run(&["directory", "export", &exported]).success();
     c.run(&["directory", "import", &exported, "--dry-run"]).success().says("the same as the directory in force");
+    std::fs::write(&sheet, "站点ID,机构名称,区县\nhospital-a,新医院,城关区\n").expect("written");
+    assert!(c.run(&["directory", "import", &sheet, "--dry-run"]).stderr.contains("their rows are kept"));
+    let administrator = Client::new_user(c, "admin", &["--role", "administrator"]);
+    let outdated = json!({"file": base64(&sheet), "replaces": 0});
+    assert_eq!(administrator.post("/api/v1/directory/imports", &outdated).code(), "document.outdated");
 
     a.run(&["invite", "--out", &invitation]).success();
     let mut regulator = Node::init(&federation.scratch, ALLIANCE[REGULATOR]);

@@ -111,8 +111,9 @@ const API: &[(&str, &str)] = &[
     ),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),
-    ("regulator administrator", "GET /oversight/reports/{number}/file, GET /oversight/report-preview"),
-    ("regulator administrator", "GET /oversight, GET /statistics"),
+    ("regulator administrator", "GET /oversight/reports/{number}/file"),
+    ("regulator administrator quality-reviewer", "GET /oversight, GET /oversight/report-preview"),
+    ("regulator administrator", "GET /statistics"),
     ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
     ("physician radiologist privacy-officer", "GET /deidentified/devices, DELETE /deidentified/devices/{id}"),
     (

@@ -1,7 +1,8 @@
 //! The directory of sites, and regulators that are confined to a county.
 
 use tessera_clinical::Row;
-use tessera_consensus::kernel;
+use tessera_consensus::kernel::membership::{Change, Proposed};
+use tessera_consensus::kernel::{self, KIND_MEMBERSHIP};
 
 use super::harness::{A, B, C, CLINIC, REGULATOR, World, image, site_id};
 use crate::Result;
@@ -131,8 +132,12 @@ fn a_spreadsheet_is_read_as_people_write_it_or_refused() {
         ("甲医院||4001234567", ",4001234567,"),
         ("甲医院|B1", "does not name exactly one member"),
         ("丙医院", "does not name exactly one member"),
-        ("甲医院|A1\nHOSPITAL-A|A1", "line 3: column site: an earlier row"),
-        ("甲医院|||甲市|甲县\n乙医院|||甲市|", "line 3: column county: the cell is empty"),
+        ("甲医院|A1\nHOSPITAL-A|A1", "line 3: column 站点ID: an earlier row"),
+        ("甲医院|||甲市|甲县\n乙医院|||甲市|", "line 3: column 县（市、区）: the cell is empty"),
+        ("甲医院|||甲市|同 上", "column 县（市、区）: write the value in full"),
+        ("甲医院|||〃|甲县", "column 市（州）: write the value in full"),
+        ("甲医院|||甲市|甲县|同上", "write the value in full"),
+        ("甲医院|||大同市|同心县", ",大同市,同心县,"),
         ("", "the table is empty"),
     ] {
         let text = format!("机构名称|机构代码|联系电话|市（州）|县（市、区）|所属医共体|专科联盟1\n{body}");
@@ -141,4 +146,25 @@ fn a_spreadsheet_is_read_as_people_write_it_or_refused() {
         let shown = read.expect("read").map_or_else(|error| error.to_string(), |it| it.to_text());
         assert!(shown.contains(expected), "{body}: {shown}");
     }
+}
+
+#[test]
+fn an_import_keeps_present_and_former_members_and_warns_of_namesakes() {
+    let world = World::with_study();
+    world.enact(Directory, &format!("{HEADER}{SITES}clinic,卫生院,,,,甲市,城关区,\nmistyped,丁医院,,,,甲市,城关区,\n"));
+    let suspension = Proposed::new([7; 16], Change::Suspend(world[CLINIC].id())).to_bytes();
+    for at in [B, C] {
+        world[at].enqueue(KIND_MEMBERSHIP, suspension.clone(), None);
+    }
+    world.commit_times(2);
+    assert!(!world[A].base.ledger.knows_site(&site_id("clinic")).expect("read"));
+
+    let (editor, text) = (&world[A].access.policies, format!("{HEADER}hospital-a,卫生院,,,,甲市,城关区,\n"));
+    let mut imported = crate::ledger::Directory::parse(&text).expect("valid");
+    let kept = editor.keep_members(&mut imported).expect("read").expect("a notice");
+    assert!(kept.as_str().ends_with("卫生院, 乙医院"));
+    assert_eq!(Vec::from_iter(imported.sites().map(|it| it.0.as_str())), ["clinic", "hospital-a", "hospital-b"]);
+    let warnings = editor.directory_warnings(&imported).expect("read");
+    let says = |part: &str| warnings.iter().any(|it| it.as_str().contains(part));
+    assert!(says("the same name: 卫生院") && !says("clinic"));
 }

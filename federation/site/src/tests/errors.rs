@@ -240,6 +240,7 @@ const CODES: &[&str] = &[
     "order.too_many",
     "oversight.catching_up",
     "oversight.invalid_month",
+    "oversight.not_allowed",
     "oversight.unknown_area",
     "peer_review.closed",
     "peer_review.invalid_action",

@@ -41,3 +41,12 @@ fn a_node_is_silent_after_three_hours_unless_the_core_was_down() {
         assert_eq!(String::from_iter(silent), expected, "{why}");
     }
 }
+
+#[test]
+fn a_quality_reviewer_sees_only_the_own_hospital() {
+    let world = World::with_assessed_study();
+    let reviewer = |at: usize| world[at].signed_in("reviewer", tessera_policy::Role::QualityReviewer);
+    let show = |at: usize| world[at].overviews.show(&reviewer(at), None, None);
+    assert_eq!(show(A).unwrap().total.sites, 1);
+    assert_eq!(show(REGULATOR).unwrap_err().code(), "oversight.not_allowed");
+}

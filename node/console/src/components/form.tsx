@@ -95,7 +95,7 @@ interface FieldProps extends Omit<FormItemProps, 'label'> {
   caption?: string;
 }
 
-export function Field({ label, caption, required, ...item }: FieldProps) {
+export function Field({ label, caption, required, starred, ...item }: FieldProps & { starred?: boolean }) {
   const { t } = useText();
   const failed = useContext(FieldError);
   const status: FormItemProps =
@@ -104,7 +104,7 @@ export function Field({ label, caption, required, ...item }: FieldProps) {
   const range = isValidElement<NumberRange>(item.children) && item.children.type === NumberInput ? item.children.props : undefined;
   const validator = (_: unknown, value: unknown) => (Number.isNaN(value) ? Promise.reject(new Error(rangeHelp(range ?? {}))) : Promise.resolve());
   const rules = [...(required ? [{ required }] : []), ...(range ? [{ validator }] : []), ...(item.rules ?? [])];
-  return <Form.Item validateFirst={!!range} {...item} {...status} label={label ? t(label) : caption} rules={rules} />;
+  return <Form.Item validateFirst={!!range} {...item} {...status} label={label ? t(label) : caption} required={starred} rules={rules} />;
 }
 
 /** Several lines of text. Pasted text that is too long is refused rather than cut. */

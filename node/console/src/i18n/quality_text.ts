@@ -111,7 +111,12 @@ export const QUALITY_TEXT = {
   denominatorOf: ['{rate}: denominator', '{rate}（分母）'],
   prompted: ['Prompted', '提醒次数'],
   viewed: ['Viewed', '调阅率'],
-  acceptanceRate: ['Acceptance rate', '互认率'],
+  acceptanceRate: ['Acceptance rate', '提醒采纳率'],
+  countsPrompts: [
+    "The acceptance rate counts only prompts. The regulator's recognition rate also counts repeats that nobody checked.",
+    '提醒采纳率只统计有提醒的开单；监管方看到的互认率还计入未经查询的重复检查。',
+  ],
+  showRecognitionRate: ["See this hospital's recognition rate", '在监管总览中查看本院互认率'],
   undecided: ['Unanswered', '未处理'],
   exempt: ['Exempt', '其中豁免'],
   examinationsAvoided: ['Examinations avoided', '减少重复检查'],
@@ -128,7 +133,7 @@ export const QUALITY_TEXT = {
   ],
   recognitionFormula: [
     'Acceptance rate = accepted / (accepted + repeated − exempt repeats). Viewed and unanswered are shares of all prompts. Cost uses catalogue prices.',
-    '互认率 = 已互认 ÷（已互认 + 重新检查 − 豁免）。调阅率和未处理比例以提醒次数为分母，节约费用按目录价格计算。',
+    '提醒采纳率 = 已互认 ÷（已互认 + 重新检查 − 豁免）。调阅率和未处理比例以提醒次数为分母，节约费用按目录价格计算。',
   ],
   orderingDoctor: ['Doctor', '开单医师'],
   promptsWithoutDoctor: ['Prompts from before the upgrade, which are not counted by doctor: {count}', '另有 {count} 次升级前的提醒未按科室和医师统计。'],

@@ -114,7 +114,8 @@ impl Service {
 /// The whole web side of a node. `viewer` is the directory of the prebuilt OHIF viewer.
 pub fn router(gate: &Gate, api: Router, viewer: Option<PathBuf>) -> Router {
     let config = gate.service().archive.config();
-    let viewer = Viewer::open(viewer.as_deref(), &config.default_site().legal_name);
+    let named = gate.clone();
+    let viewer = Viewer::titled_by(viewer.as_deref(), move || named.site_name());
     let own = console::routes(gate).nest("/dicom-web", dicomweb::routes(gate)).merge(api).merge(app::routes());
     let all = own
         .merge(viewer.routes())

@@ -79,12 +79,14 @@ const ROOTED: [(&str, &str); 5] = [
 ];
 const MISSING: &str = include_str!("viewer_missing.html");
 
+type Configuration = Box<dyn Fn() -> String + Send + Sync>;
+
 /// The files by the path under which they are asked for.
 pub struct Viewer {
     files: BTreeMap<String, PathBuf>,
     /// Filled when a file is first requested.
     compressed: BTreeMap<String, OnceCell<Bytes>>,
-    configuration: String,
+    configuration: Configuration,
     /// The path under which it is served, without the last slash.
     base: String,
 }
@@ -92,15 +94,21 @@ pub struct Viewer {
 impl Viewer {
     /// Lists the viewer's files; a folder that is not there or has no `index.html` is a viewer that is not installed.
     pub fn open(folder: Option<&Path>, title: &str) -> Arc<Self> {
-        Self::with(folder, configuration(title), String::new())
+        let title = title.to_owned();
+        Self::titled_by(folder, move || title.clone())
+    }
+
+    /// The same with a title that can change while the node runs.
+    pub(super) fn titled_by(folder: Option<&Path>, title: impl Fn() -> String + Send + Sync + 'static) -> Arc<Self> {
+        Self::with(folder, Box::new(move || configuration(&title())), String::new())
     }
 
     /// For invited experts, under the portal's path.
     pub fn for_portal(folder: Option<&Path>, path: &str) -> Arc<Self> {
-        Self::with(folder, PORTAL_SCRIPTS.to_owned(), format!("{path}viewer"))
+        Self::with(folder, Box::new(|| PORTAL_SCRIPTS.to_owned()), format!("{path}viewer"))
     }
 
-    fn with(folder: Option<&Path>, configuration: String, base: String) -> Arc<Self> {
+    fn with(folder: Option<&Path>, configuration: Configuration, base: String) -> Arc<Self> {
         let mut files = BTreeMap::new();
         if let Some(folder) = folder {
             list(folder, "", 0, &mut files);
@@ -130,7 +138,7 @@ impl Viewer {
 
     async fn answer(&self, path: &str, accepts_gzip: bool) -> Response {
         match path {
-            "/app-config.js" => return script(self.configuration.clone()),
+            "/app-config.js" => return script((self.configuration)()),
             "/sw.js" | "/init-service-worker.js" => {
                 return script("// Emptied: the viewer is served by this node alone.\n".into());
             }

@@ -29,16 +29,19 @@ impl DirectoryApi for Operations {
     }
 
     async fn import_directory(&self, import: DirectoryImport) -> Result<DirectoryOutcome> {
-        let (DirectoryImport { file, sheet, note, dry_run, .. }, site) = (import, self.site.clone());
+        let (DirectoryImport { file, sheet, note, replaces, dry_run, .. }, site) = (import, self.site.clone());
         let convert = move || -> Result<_> {
             let (rows, skipped) = read_rows(&file, sheet.as_deref(), TableKind::Directory).map_err(invalid_file)?;
-            Ok((site.access.policies.read_directory(&rows)?.map_err(|error| invalid_file(error.into()))?, skipped))
+            let policies = &site.access.policies;
+            let mut directory = policies.read_directory(&rows)?.map_err(|error| invalid_file(error.into()))?;
+            let kept = policies.keep_members(&mut directory)?;
+            Ok((directory, skipped, kept))
         };
-        let (directory, skipped) = tokio::task::spawn_blocking(convert).await??;
-        let preview = self.directory_shown(&directory, directory.sites())?;
+        let (directory, skipped, kept) = tokio::task::spawn_blocking(convert).await??;
+        let mut preview = self.directory_shown(&directory, directory.sites())?;
+        preview.warnings.extend(kept);
         let (name, text) = (PolicyDocument::Directory.name().into(), directory.to_text());
-        let proposed =
-            self.propose_policy(PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await?;
+        let proposed = self.propose_policy(PolicyDraft { name, site: None, text, note, replaces, dry_run }).await?;
         Ok(DirectoryOutcome::new(PolicyOutcome { skipped: Some(skipped), ..proposed }, preview))
     }
 

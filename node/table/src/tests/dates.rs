@@ -48,6 +48,7 @@ fn the_column_decides_the_order_only_if_it_is_consistent() {
         assert_eq!(column.order(), order, "{dates:?}");
     }
     let read = |text, order| Date::read(text, order).map(|date| date.to_string());
+    assert_eq!(read("31/12/2030", None).unwrap(), "20301231");
     assert_eq!(read("03/02/1988", Some(DateOrder::MonthFirst)).unwrap(), "19880302");
     assert_eq!(read("13/02/1988", Some(DateOrder::MonthFirst)), Err(DateError::NoSuchDay));
     assert_eq!(read("2/2/1988", None).unwrap(), "19880202");

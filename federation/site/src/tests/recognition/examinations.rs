@@ -205,6 +205,8 @@ fn a_correction_revises_the_outcome_and_the_saving() {
         ok(world[B].recognition.decisions.correct(&world[B].caller(), &accepted.id.to_string(), choice));
         let exempt = if reason.exempt { ", repeated_exempt 1" } else { "" };
         assert_eq!(counted(&world, B), format!("repeated_with_reason 1{exempt}"));
+        let cases = paged(|paging| ok(world[B].examinations.cases(&world[B].caller(), CaseFilter::default(), paging)));
+        assert_eq!(cases[0].reason.as_ref(), Some(&reason.code));
     }
     for (days, expected) in [(1, ""), (366, SAVED)] {
         let world = World::with_assessed_study();
@@ -369,5 +371,21 @@ fn a_scanner_that_is_a_day_ahead_hides_no_repeat_at_either_hospital() {
     let world = World::with_assessed_study();
     wait(&world, 22);
     perform(&world, B, ahead(&world, SCAN));
+    assert_eq!(counted(&world, B), NEVER_CHECKED);
+}
+
+#[test]
+fn a_row_that_changes_no_identifier_leaves_an_old_examination_alone() {
+    let world = World::with_assessed_study();
+    let row = |id: u32, document: &str| format!("TRIAL,{id},{document}");
+    let (resident, card) = ("resident,110101199003070003", "passport,CHN/E10000001");
+    world[B].load_rows(&[row(1, resident).as_str(), row(2, resident).as_str(), row(2, card).as_str()]);
+    scan(&world);
+    assert_eq!(counted(&world, B), NEVER_CHECKED);
+    wait(&world, 366);
+    // A new lookup would now find nothing.
+    erase(&world);
+    world[B].load_rows(&[row(1, card).as_str()]);
+    world.publish(B);
     assert_eq!(counted(&world, B), NEVER_CHECKED);
 }

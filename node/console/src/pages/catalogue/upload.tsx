@@ -9,6 +9,7 @@ import { Field, FormDialog } from '../../components/form';
 import { Skipped } from '../../components/skipped';
 import { download } from '../../download';
 import { useText } from '../../i18n';
+import { Changes } from '../directory/changes';
 import { saveDirectory, Sites } from '../directory/sites';
 import { Diff } from '../policies/diff';
 
@@ -34,10 +35,22 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
     },
   });
 
+  async function importDirectory(file: Schema['DirectoryImport']) {
+    const body = { ...file, replaces: checked && isReady ? checked.version - 1 : undefined };
+    try {
+      const { outcome, preview } = await call(api.POST('/directory/imports', { body }));
+      return { ...outcome, preview };
+    } catch (error) {
+      // The preview may be outdated, so the next attempt makes a new one.
+      setChecked(undefined);
+      throw error;
+    }
+  }
+
   async function submit({ file, sheet, note = '' }: Values) {
     const body = { file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
     const outcome = name === 'directory'
-      ? await call(api.POST('/directory/imports', { body })).then(it => ({ ...it.outcome, preview: it.preview }))
+      ? await importDirectory(body)
       : await call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
     if (isReady) onProposed(outcome);
     else setChecked(outcome);
@@ -64,10 +77,10 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
           {isReady && <Notice type="success" title={t('validNeedsApproval', { version: checked.version })} />}
           <Skipped parts={checked.skipped} />
           {checked.preview && <Sites {...checked.preview} />}
-          <Diff text={checked.diff} />
+          {checked.preview && isReady ? <Changes sites={checked.preview.sites} version={checked.version} /> : <Diff text={checked.diff} />}
         </div>
       )}
-      <Field name="note" label="changeNote" extra={t('changeNoteHelp')} required={isReady}><Input /></Field>
+      <Field name="note" label="changeNote" extra={t('changeNoteHelp')} starred required={isReady}><Input /></Field>
     </FormDialog>
   );
 }

@@ -20,7 +20,7 @@ const late = sum<Counts>(row => row.late ?? row.overdue);
 const REQUESTED: Measure<Counts> = ['casesRequested', total('requested')];
 const IN_TIME: Measure<Counts> = ['reportedInTime', rows => [inTime(rows), inTime(rows) + late(rows)]];
 const TURNAROUND: Measure<Counts> = ['meanTurnaround', rows => Math.round((100 * total('turnaround_seconds')(rows)) / 60 / reported(rows)) / 100];
-const OVERDUE: Measure<Counts> = ['overdueCases', total('overdue')];
+const OVERDUE: Measure<Counts> = ['overdueCases', late];
 const CRITICAL: Measure<Counts> = ['criticalInTime', rows => [total('critical_in_time')(rows), total('critical')(rows)]];
 const UNTOLD: Measure<Counts> = ['criticalUntold', rows => total('critical')(rows) - total('critical_told')(rows)];
 const READINGS: Measure<Counts> = ['readingCount', readings];

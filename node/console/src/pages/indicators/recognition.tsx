@@ -66,6 +66,7 @@ export function RecognitionFigures({ scope, recognition, reasons, site_names, si
       <div className="row">{filters.controls}<ExportAll table="recognition" /></div>
       <Totals rows={shown} measures={totals} />
       {scope === 'hospital' && <p className="muted">{t('recognitionFormula')} {t('countsPerformed')}</p>}
+      {scope === 'hospital' && <p className="muted">{t('countsPrompts')} <a href="#/oversight">{t('showRecognitionRate')}</a></p>}
       {!shown.length && <Notice type="info" title={t('noPrompts')} />}
       {(!!shown.length || scope === 'federation') && (
         <Breakdown file="recognition" rows={shown} listed={listed} dimensions={scope === 'federation' ? [site, month, modality] : [month, modality, site]} {...view} />

@@ -132,7 +132,7 @@ function Draft(props: DraftProps) {
           <Diff text={checked.diff} />
         </div>
       )}
-      <Field name="note" label="changeNote" extra={t('changeNoteHelp')} required={isReady}><Input /></Field>
+      <Field name="note" label="changeNote" extra={t('changeNoteHelp')} starred required={isReady}><Input /></Field>
     </ActionForm>
   );
 }

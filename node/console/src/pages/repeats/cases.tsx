@@ -2,6 +2,7 @@
 import { Button, Card, Select } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
+import { useCatalogue, useNames } from '../../api/catalogue';
 import { api, call, type Schema } from '../../api/client';
 import { PagedTable, usePages } from '../../components/table';
 import { formatDate, formatName } from '../../format';
@@ -22,6 +23,8 @@ export function Cases({ month, doctors }: { month?: string; doctors: Schema['Ord
   const { t } = useText();
   const { may } = useAbilities();
   const openPatient = useOpenPatient();
+  const { nameOf } = useNames();
+  const reasons = new Map(useCatalogue().data?.reasons.map(it => [it.code, `${it.code} ${nameOf(it)}`] as const));
   const [chosen, setChosen] = useState<Schema['ExaminationSearch']>({});
   const body = { ...chosen, month };
   const pages = usePages<Schema['Page_ExaminationCase']['items'][number]>(['examinations', 'cases', body], params => call(api.POST('/examinations/search', { params, body })));
@@ -55,6 +58,7 @@ export function Cases({ month, doctors }: { month?: string; doctors: Schema['Ord
             ['examsStudy', row => <>{row.description}<p className="muted">{row.accession}</p></>],
             ['orderingDoctor', ({ ordered_by: it }) => <>{formatName(it.name) || t('notStated')}<p className="muted">{it.department}</p></>],
             ['examsOutcome', row => <>{t(OUTCOMES[row.outcome])}{row.is_exempt && <p className="muted">{t('exemptReason')}</p>}</>],
+            ['reason', ({ reason }) => <p className="narrow">{reason ? reasons.get(reason) ?? reason : '—'}</p>],
             ['actions', ({ patient, study_uid }) => (
               <div className="row">
                 {patient && may('patients') && <Button size="small" onClick={() => openPatient(patient)}>{t('examsOpenPatient')}</Button>}

@@ -52,6 +52,17 @@ impl Gate {
         &self.service
     }
 
+    /// The default site's present name.
+    pub(super) fn site_name(&self) -> String {
+        match self.authenticator.as_deref().map(|it| &it.site.base) {
+            Some(base) => {
+                let own = base.config.default_site();
+                base.ledger.name_or(&own.id, &own.legal_name)
+            }
+            None => self.service.archive.config().default_site().legal_name.clone(),
+        }
+    }
+
     /// The authenticator, if this node asks for credentials.
     pub(super) fn enforcing(&self) -> Option<&Authenticator> {
         self.authenticator.as_deref().filter(|authenticator| authenticator.requires_credentials())

@@ -40,8 +40,8 @@ pub struct Counts {
     pub lag_ms: u64,
     unchecked: u64,
     unstated: u64,
-    critical: u64,
-    late_critical: u64,
+    pub critical: u64,
+    pub late_critical: u64,
 }
 
 impl Hospital {

@@ -2,6 +2,7 @@
 
 use std::iter::repeat_n;
 
+use anyhow::Context;
 use tessera_clinical::Outcome;
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{Hash, Lane, UnixMillis};
@@ -18,6 +19,7 @@ use tessera_federation::wire::v2::{
 use tessera_federation::{BreakGlassId, ConsultationId, RecognitionId};
 use tessera_policy::Modality;
 use tessera_site::clock::year_of;
+use tessera_site::features::consultation::generated_findings_tally;
 use zeroize::Zeroizing;
 
 use super::counts::{Counts, PRICE_FEN};
@@ -124,6 +126,23 @@ impl Writer {
             }
         }
         Ok(())
+    }
+
+    /// The Indicators page reads these from a tally of their own.
+    pub(super) fn critical_findings(
+        &mut self,
+        [requester, reader]: [&Author; 2],
+        month: Month,
+        counts: &Counts,
+    ) -> anyhow::Result<()> {
+        if counts.critical == 0 {
+            return Ok(());
+        }
+        let (group, findings) =
+            ((month.number, requester.site(), reader.site()), (counts.critical, counts.late_critical));
+        let tally = generated_findings_tally((&requester.node, &self.regulator), group, findings, &mut rand::rng());
+        let tally = tally.context("the regulator's key is invalid")?;
+        self.write(requester, tally.lane, tally.kind, tally.public, tally.sealed)
     }
 
     pub(super) fn emergencies(

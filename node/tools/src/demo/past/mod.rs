@@ -132,6 +132,7 @@ impl Past {
                 writer.studies(author, month, &counts)?;
                 writer.prompts(author, month, &counts)?;
                 writer.reports([requester, author], month, &counts)?;
+                writer.critical_findings([author, holder], month, &counts)?;
                 writer.emergencies([author, holder], month, &counts)?;
             }
             let cell = ((month.number, author.site()), counts.statement());
@@ -149,6 +150,8 @@ impl Past {
         keys: &[(SiteId, u64)],
     ) -> anyhow::Result<()> {
         let (idle, previous) = (counts::Counts::default().statement(), add_months(month.number, -1));
+        // They will register a backlog with dates in these months.
+        let idle = Measures::from_iter(idle.iter().filter(|(measure, _)| *measure != Measure::OtherStudies));
         for author in core {
             let keys = keys.iter().cloned().chain(core.iter().map(|it| (it.site(), 0)));
             let share = |count: u64| Measures::from_iter([(Measure::KeyRequests, count / core.len() as u64)]);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_clinical::{LineError, Row, directory};
 use tessera_consensus::SiteId;
+use tessera_consensus::kernel::{self, NodeRecord};
 
 use super::PolicyEditor;
 use crate::ledger::{Directory, DirectoryEntry, RegulatorScope};
@@ -19,6 +20,13 @@ fn folded(name: &str) -> String {
 fn some_of(names: &[&str]) -> Option<String> {
     let more = if names.len() > NAMED_MAX { ", …" } else { "" };
     (!names.is_empty()).then(|| names[..names.len().min(NAMED_MAX)].join(", ") + more)
+}
+
+fn namesakes(directory: &Directory) -> Option<Message> {
+    let mut seen = BTreeSet::new();
+    let repeated = directory.sites.values().filter(|&it| !seen.insert((&it.city, &it.county, folded(&it.name))));
+    let names = some_of(&Vec::from_iter(BTreeSet::from_iter(repeated.map(|it| it.name.as_str()))))?;
+    Some(message!("several sites of one area have the same name: {names}"))
 }
 
 impl PolicyEditor {
@@ -42,6 +50,28 @@ impl PolicyEditor {
         }))
     }
 
+    /// Adds the rows of present and former members that an import omits, and says so. Without its row, a site's past
+    /// figures would leave its county.
+    pub fn keep_members(&self, imported: &mut Directory) -> Result<Option<Message>> {
+        let (admitted, present, mut kept) = (self.ever_admitted()?, self.documents.ledger.directory()?, Vec::new());
+        for (site, entry) in present.sites() {
+            if admitted.contains(site) && imported.get(site).is_none() {
+                imported.sites.insert(site.clone(), entry.clone());
+                kept.push(entry.name.as_str());
+            }
+        }
+        let Some(names) = some_of(&kept) else { return Ok(None) };
+        Ok(Some(message!(
+            "the file omits these present or former members; their rows are kept, so that their figures stay in their \
+             areas: {names}"
+        )))
+    }
+
+    fn ever_admitted(&self) -> Result<BTreeSet<SiteId>> {
+        let nodes = kernel::nodes(self.documents.ledger.state())?;
+        Ok(nodes.into_iter().flat_map(NodeRecord::into_sites).map(|it| it.id).collect())
+    }
+
     /// The directory in force, with the declared name of each hospital that it omits.
     pub fn completed_directory(&self) -> Result<BTreeMap<SiteId, DirectoryEntry>> {
         let mut sites = self.documents.ledger.directory()?.sites.clone();
@@ -53,14 +83,20 @@ impl PolicyEditor {
 
     /// What the author of a directory should check.
     pub fn directory_warnings(&self, directory: &Directory) -> Result<Vec<Message>> {
-        let members = self.documents.ledger.members()?;
+        let (members, admitted) = (self.documents.ledger.members()?, self.ever_admitted()?);
         let omitted = members.hospitals.iter().map(|it| &it.id).filter(|site| directory.get(site).is_none());
-        let unknown = directory.sites.keys().filter(|site| !members.names.contains_key(*site));
+        let unknown = directory.sites.keys().filter(|site| !admitted.contains(*site));
         let omitted = some_of(&Vec::from_iter(omitted.map(SiteId::as_str)))
             .map(|sites| message!("the directory omits these hospitals, so they belong to no area: {sites}"));
         let unknown = some_of(&Vec::from_iter(unknown.map(SiteId::as_str)))
-            .map(|sites| message!("the directory lists site IDs that no active member has: {sites}"));
-        Ok(self.scope_warnings(directory)?.into_iter().chain(omitted).chain(unknown).collect())
+            .map(|sites| message!("the directory lists site IDs that no member has ever had: {sites}"));
+        Ok(self
+            .scope_warnings(directory)?
+            .into_iter()
+            .chain(omitted)
+            .chain(unknown)
+            .chain(namesakes(directory))
+            .collect())
     }
 
     /// Why regulators are sent no figures under this directory.

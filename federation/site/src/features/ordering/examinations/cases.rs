@@ -10,6 +10,8 @@ use super::{Clinician, Examinations};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::features::measures::Measure;
+use crate::features::orders::repeated_prompts;
+use crate::features::recognition::Existed;
 use crate::store::{Page, Paging};
 use crate::{Caller, Result};
 
@@ -31,6 +33,8 @@ pub struct Case {
     pub patient: Option<String>,
     pub outcome: Measure,
     pub is_exempt: bool,
+    /// The code of the doctor's reason for repeating.
+    pub reason: Option<String>,
     pub clinician: Clinician,
 }
 
@@ -66,6 +70,19 @@ impl Examinations {
             && class.visibility == VisibilityClass::Open
             && class.marks.is_empty();
         let (outcome, is_exempt) = (examination.outcome.measure(), examination.outcome == Outcome::Exempt);
-        Ok(is_shown.then_some(Case { study, patient, outcome, is_exempt, clinician }))
+        let reason = self.reason_for(examination, &study)?;
+        Ok(is_shown.then_some(Case { study, patient, outcome, is_exempt, reason, clinician }))
+    }
+
+    /// Without the doctor's note, which may describe the earlier study.
+    fn reason_for(&self, examination: &Examination, study: &StudyRecord) -> Result<Option<String>> {
+        let Some(Existed::For(items)) = examination.lookup.as_ref().and_then(|it| it.answer.as_ref()) else {
+            return Ok(None);
+        };
+        let prompts = repeated_prompts(&self.checks.book, &examination.study)?;
+        let Some((Outcome::Exempt | Outcome::WithReason, prompt)) = self.gravest(study, &prompts, items)? else {
+            return Ok(None);
+        };
+        Ok(self.checks.book.all_decisions(&prompt.id)?.pop().and_then(|it| it.reason))
     }
 }

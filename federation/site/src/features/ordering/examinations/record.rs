@@ -1,5 +1,7 @@
 //! What is stored about one examination. The order of fields and variants is part of the disk format.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
 use tessera_clinical::Day;
@@ -77,6 +79,14 @@ pub(super) struct Question {
     pub items: Vec<String>,
     pub day: Day,
     pub before: UnixMillis,
+}
+
+impl Question {
+    /// Which rows lead to an identifier does not matter. A needless lookup would apply today's catalogue to the past.
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        let [ours, theirs] = [self, other].map(|it| BTreeSet::from_iter(it.rows.iter().map(|row| &row.1)));
+        ours == theirs && Self { rows: other.rows.clone(), ..self.clone() } == *other
+    }
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]

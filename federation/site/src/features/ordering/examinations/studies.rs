@@ -186,7 +186,9 @@ impl Examinations {
 
     /// The first attempt follows the registration, which stores the patient's keys.
     fn lookup_for(&self, uid: &str, question: Question, earlier: Option<Lookup>) -> Result<Lookup> {
-        if let Some(same) = earlier.filter(|it| it.question == question && (it.answer.is_some() || it.due.is_some())) {
+        if let Some(same) =
+            earlier.filter(|it| it.question.is_same_as(&question) && (it.answer.is_some() || it.due.is_some()))
+        {
             return Ok(same);
         }
         let due = (!self.assessor.registrations.is_awaited(uid)?).then_some(question.before);
@@ -194,7 +196,7 @@ impl Examinations {
     }
 
     /// Among the prompts for these items. One that came after the images counts only if it was answered.
-    fn gravest<'a>(
+    pub(super) fn gravest<'a>(
         &self,
         study: &StudyRecord,
         prompts: &'a [Prompt],

@@ -63,7 +63,7 @@ pub enum RecognitionError {
     AlreadyDecided(String),
     #[error("{}", message!("a repeat needs one of the reason codes {_0}, and an acceptance takes none"))]
     InvalidReason(String),
-    #[error("the note has at most {} characters, and this reason may require one", decisions::NOTE_CHARS_MAX)]
+    #[error("a note is required for this reason, or the one given has over {} characters", decisions::NOTE_CHARS_MAX)]
     InvalidNote,
     #[error("this decision has no evidence copy")]
     EvidenceNotFound,

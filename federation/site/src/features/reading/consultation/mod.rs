@@ -47,6 +47,7 @@ pub use facade::Consultations;
 pub(crate) use figures::CaseFigures;
 pub(crate) use figures::count_step;
 pub use figures::outcomes::{Charge, OutcomeGroup, OutcomeTable, Outcomes};
+pub use figures::tally::generated_findings_tally;
 pub(crate) use figures::tally::{DueFindings, Findings, Series, Tally, open_tally};
 pub use figures::{Counts, Figures, Group, late_cases};
 pub(crate) use images::CaseImages;

@@ -23,10 +23,12 @@ pub use figures::FIGURES;
 pub use findings::Finding;
 pub use formula::{Direction, Figure, Unit, Value};
 pub use nodes::NodeRow;
+pub(crate) use nodes::silent_cells;
 pub use rows::{Overview, Place, Ranking, Row, SiteRow, TrendPoint};
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::UnixMillis;
 use tessera_consensus::kernel::{self, NodeRecord};
+use tessera_policy::Role;
 pub use words::{Condition, FindingKind, Missing, Question, Words, source_name};
 
 use crate::features::register::{Register, Snapshot, add_months};
@@ -48,6 +50,8 @@ pub enum OverviewError {
     UnknownArea,
     #[error("the node is still counting the ledger's entries; retry later")]
     CatchingUp,
+    #[error("at a regulator's node, only regulators and administrators see the overview")]
+    NotAllowed,
 }
 
 pub struct Overviews {
@@ -72,6 +76,9 @@ impl Overviews {
 
     /// The overview of a snapshot that holds the [`months_needed`].
     pub fn of(&self, caller: &Caller, snapshot: &Snapshot, area: Option<Area>, month: u32) -> Result<Overview> {
+        if self.ledger.is_observer() && caller.role == Role::QualityReviewer {
+            return Err(OverviewError::NotAllowed.into());
+        }
         let (ledger, size) = (&self.ledger, snapshot.checkpoint.size);
         let directory = ledger.directory_at(size)?;
         let scope = ledger.is_observer().then(|| ledger.regulator_scope_at(&ledger.node(), size)).transpose()?;

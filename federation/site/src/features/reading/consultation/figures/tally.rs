@@ -7,10 +7,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use rand::CryptoRng;
 use serde::{Deserialize, Serialize};
+use tessera_clinical::consultation::Service;
+use tessera_consensus::keys::PublicKey;
 use tessera_consensus::wire::encode;
 use tessera_consensus::wire::v1::CommandBody;
-use tessera_consensus::{SiteId, UnixMillis};
+use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_federation::blind::SealingKey;
 use tessera_federation::outbox::Draft;
 use tessera_federation::wire::v2::CaseStep;
@@ -94,6 +97,18 @@ fn select(mut rows: Tally, sent: &Sent) -> Tally {
 /// The tally that a command seals to this key, if it is one.
 pub(crate) fn open_tally(sealing: &SealingKey, body: &CommandBody) -> Option<Tally> {
     LABEL.open(sealing, body)
+}
+
+/// For generated histories: the tally of a month's findings in hosted readings. All were told, `late` of them too late.
+pub fn generated_findings_tally(
+    (author, regulator): (&NodeId, &PublicKey),
+    (month, requester, provider): (u32, SiteId, SiteId),
+    (raised, late): (u64, u64),
+    rng: &mut impl CryptoRng,
+) -> Option<Draft> {
+    let group = Group { month, requester, provider: Some(provider), service: Service::Hosted, expert: None };
+    let rows: Tally = vec![((group, 0), Findings { raised, told: raised, in_time: raised.saturating_sub(late) })];
+    LABEL.seal(author, regulator, &pad(&rows, TALLY_BYTES), rng)
 }
 
 /// When the finding that an entry raises or tells was raised.
@@ -196,8 +211,6 @@ impl CaseFigures {
 
 #[cfg(test)]
 mod tests {
-    use tessera_clinical::consultation::Service;
-
     use super::*;
     use crate::features::sealed_tally::unpad;
 
