@@ -1,4 +1,4 @@
-//! The language of `tessera status` and `tessera doctor`.
+//! The language of `tessera status`, `tessera doctor` and `tessera oversight verify`.
 
 use tessera_base::say;
 use tessera_site::text::Message;

@@ -86,7 +86,10 @@ function enlarged(overview) {
     children: ['甲市', '乙市'].map(city => ({ area: `city:${city}`, kind: 'city', name: words(city), sites: 500, values: values({ value: 500 }) })),
     alliances: [{ area: 'alliance:甲&乙', kind: 'alliance', name: words('甲&乙') }],
     trend: overview.trend.map((point, at) => ({ ...point, values: values(at === 5 ? missing : { value: at * 100 }) })),
-    findings: [{ kind: 'contradiction', question: 'repeats', site: 's998', site_name: '第998医院', text: words('上报 1 项，账本有 90 项') }],
+    findings: [
+      { kind: 'contradiction', question: 'repeats', site: 's998', site_name: '第998医院', text: words('上报 1 项，账本有 90 项') },
+      ...sites.slice(10, 20).map(({ site, name }) => ({ kind: 'silent', question: 'activity', site, site_name: name, text: words('已 3 天未上报') })),
+    ],
   };
 }
 
@@ -96,6 +99,7 @@ async function province() {
   await page.route(/\/api\/v1\/oversight(\?|$)/, route => route.fulfill({ json: enlarged(overview) }));
   await button(page, '刷新').click();
   await see(row(page, '账本有 90 项'), '0000-998');
+  assert.equal(await page.locator('.finding').count(), 10);
   await see(card, '有 1 家医院的上报数据与账本不符');
   for (const total of [tile, ranking.locator('tfoot')]) await see(total, '仅含 999/1000 家');
   const notReported = overview.reasons.find(it => it.code === 'not_reported').name.zh;

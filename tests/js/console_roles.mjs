@@ -115,10 +115,12 @@ async function administrator() {
 async function regulator() {
   const { page } = await signIn('', 'regulator', 'zh-CN');
   await page.getByRole('region', { name: '重点关注' }).waitFor();
-  const avoided = site => page.evaluate(async area => {
+  const trendOf = (figure, site) => page.evaluate(async ([wanted, area]) => {
     const { figures, trend } = await (await fetch(`/api/v1/oversight?area=${area}`)).json();
-    return trend.map(it => it.values[figures.findIndex(({ code }) => code === 'avoided')]);
-  }, `site:${site}`);
+    return trend.map(it => it.values[figures.findIndex(({ code }) => code === wanted)]);
+  }, [figure, `site:${site}`]);
+  const avoided = site => trendOf('avoided', site);
+  assert((await trendOf('registered', 'sample-04')).slice(0, -1).every(it => it.value !== 0), 'a silent month is no zero');
   assert((await avoided('hospital-b')).some(it => it.value > 0), "the story's acceptance has reached the overview");
   assert.equal((await avoided('sample-04')).slice(0, -1).filter(it => it.missing === 'not_reported').length, 2, 'the generated outage');
   await go(page, '统计分析');

@@ -11,10 +11,12 @@ use tessera_api::monthly_reports::{
 use tessera_api::paging::Window;
 use tessera_base::say::say;
 use tessera_site::features::monthly_report::RELEASE;
+use tessera_site::message;
 
 use super::access::print_all;
 use super::recognition::{call_as, print_one, read_base64, show_as};
 use crate::cli::{Acting, MonthlyReports};
+use crate::locale::localised;
 
 const PAGE_ITEMS: usize = 500;
 
@@ -62,15 +64,12 @@ async fn verify(acting: &Acting, report: &str) -> anyhow::Result<()> {
         Err(_) => api::verify_monthly_workbook(read_base64(Path::new(report), WORKBOOK_BYTES_MAX)?),
     };
     if !acting.listing.json {
-        say!("recomputing; this reads the whole ledger");
+        say!("{}", localised(&message!("recomputing; this reads the whole ledger")));
     }
     let check = call_as(acting, call).await?;
     print_one(&acting.listing, &check, print_check)?;
-    ensure!(
-        check.differences.is_empty(),
-        "the report does not match the ledger; differences: {}",
-        check.differences.len()
-    );
+    let count = check.differences.len();
+    ensure!(count == 0, "{}", localised(&message!("the report does not match the ledger; differences: {count}")));
     Ok(())
 }
 
@@ -84,21 +83,36 @@ fn print_report(it: &MonthlyReport) {
 fn print_check(check: &MonthlyReportCheck) {
     print_report(&check.report);
     for it in &check.differences {
-        let line = it.line.map(|line| format!(", row {line}")).unwrap_or_default();
+        let line = it.line.map(|line| format!(", {}", localised(&message!("row {line}")))).unwrap_or_default();
         let cell = if it.column.is_empty() { String::new() } else { format!(" ({}), {}", it.row, it.column) };
-        let [reported, recomputed] =
-            [&it.reported, &it.recomputed].map(|it| it.as_ref().map_or("nothing".to_owned(), |it| format!("{it:?}")));
-        say!("{}{line}{cell}: the report has {reported}, the ledger gives {recomputed}", it.sheet);
+        let [reported, recomputed] = [&it.reported, &it.recomputed]
+            .map(|it| it.as_ref().map_or_else(|| localised(&message!("no value")), |it| format!("{it:?}")));
+        let values = localised(&message!("the report has {reported}, the ledger gives {recomputed}"));
+        say!("{}{line}{cell}: {values}", it.sheet);
     }
     if !check.stored {
-        say!("note: this node has no record of it; its number, issuer, times and restated months are the file's claim");
+        say!(
+            "{}",
+            localised(&message!(
+                "note: this node has no record of it; its number, issuer, times and restated months are the file's claim"
+            ))
+        );
     }
     if check.marks_used > 0 {
-        say!("note: {} records are no longer readable, and were counted from this node's marks", check.marks_used);
+        say!(
+            "{}",
+            localised(&message!(
+                "note: {} records are no longer readable, and were counted from this node's marks",
+                check.marks_used
+            ))
+        );
     }
     if check.differences.is_empty() {
-        say!("the report matches the ledger");
+        say!("{}", localised(&message!("the report matches the ledger")));
     } else if check.report.release != RELEASE {
-        say!("note: release {} issued it, whose rules or wording may differ", check.report.release);
+        say!(
+            "{}",
+            localised(&message!("note: release {} issued it, whose rules or wording may differ", check.report.release))
+        );
     }
 }

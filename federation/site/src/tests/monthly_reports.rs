@@ -77,8 +77,10 @@ fn a_correction_is_restated_once_and_every_report_still_reproduces() {
     assert!(!first.0.is_provisional);
     assert_eq!(
         rows_of(&first.1, REPEATS, "hospital-a"),
-        ["甲医院,hospital-a,机构,,甲市甲县,8,1,0.125,3,0.75,600,样本少"]
+        ["甲医院,hospital-a,机构,,甲市甲县,8,1,0.125,3,0.75,600,上报数据不符；例数少：重复检查率、互认率"]
     );
+    assert!(first.1["总体情况"].iter().any(|it| it.1[0].starts_with("有 1 家机构的上报数据与账本不符")));
+    assert!(!rows_of(&first.1, "检查登记", "hospital-a")[0].contains("不符"));
     assert!(rows_of(&first.1, REPEATS, "hospital-b")[0].ends_with(&"未上报,".repeat(6)));
 
     state_saving(&world, 40_050);
@@ -118,6 +120,8 @@ fn a_node_without_the_report_names_each_alteration_of_its_workbook() {
     issue(&world, MAY);
     let (_, mut sheets) = issue(&world, JUNE);
     world.restore_from(REGULATOR, &backup);
+    // The report's time must not be later than the node's newest certificate.
+    world.commit();
     sheets.get_mut(REPEATS).unwrap().reverse();
     let verified = verify(&world, &sheets).unwrap();
     assert_eq!((verified.differences, verified.is_stored), (Vec::new(), false));

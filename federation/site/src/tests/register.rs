@@ -5,7 +5,7 @@ use tessera_consensus::kernel::membership::{Change, Proposed};
 use tessera_consensus::kernel::{KIND_MEMBERSHIP, KIND_NOTHING};
 use tessera_consensus::replica::SEALED;
 use tessera_consensus::replica::keeping::ReplicaRole;
-use tessera_consensus::{Hash, LedgerSize};
+use tessera_consensus::{Hash, LedgerIndex, LedgerSize};
 use tessera_federation::blind::{Binding, Chain, Part};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, AmendmentPublic, BreakGlassPublic};
@@ -415,4 +415,35 @@ fn a_regulator_knows_only_public_counts_from_before_its_admission() {
     world.admit_regulator();
     let known = [MAY, JUNE].map(|month| [Registered, RecordsWritten].map(|it| cell(&world, month, A).measures.get(it)));
     assert_eq!(known, [[None, Some(1)], [Some(0), Some(0)]]);
+}
+
+#[test]
+fn a_regulator_that_catches_up_awaits_the_bodies_of_old_entries_for_one_hour_in_all() {
+    let world = World::new();
+    register(&world, A, 0, None, MAY, 1);
+    let (replica, mut batch) = (world[REGULATOR].replica(), Batch::new());
+    let indexes = [1, 2, 3].map(|slot| {
+        let index = LedgerIndex(replica.size().0);
+        register(&world, A, slot, None, MAY, 1);
+        batch.delete(SEALED, index.0.to_be_bytes());
+        index
+    });
+    let late = replica.bodies(&indexes[..1], usize::MAX).unwrap().remove(0);
+    replica.engine().submit(batch).unwrap();
+    let counted = || {
+        let cell = cell(&world, MAY, A);
+        (cell.measures.get(Registered), cell.partial.contains(&Registered))
+    };
+    world.executor.advance(2 * DAY_MS);
+    assert_eq!(counted(), (Some(1), false), "still behind");
+    world.commit();
+    assert_eq!(counted(), (Some(1), false), "just caught up");
+    let mut batch = Batch::new();
+    batch.put(SEALED, late.index.0.to_be_bytes(), late.sealed);
+    replica.engine().submit(batch).unwrap();
+    assert_eq!(counted(), (Some(2), false));
+    world.executor.advance(DAY_MS / 24);
+    world.commit();
+    assert_eq!(counted(), (Some(2), true));
+    assert_eq!(snapshot(&world, REGULATOR).checkpoint.size, replica.certified_size());
 }

@@ -32,7 +32,8 @@ export const OVERSIGHT_TEXT = {
   oversightNotListed: ['Not in the directory', '名录未登记'],
   oversightCode: ['Institution code', '医疗机构代码'],
   oversightGrade: ['Grade', '医院等级'],
-  oversightStated: ['Last statement', '最近上报时间'],
+  oversightStated: ['Statement for this month', '该月数据上报时间'],
+  oversightNotStated: ['Not reported', '该月未上报'],
   oversightNever: ['None received', '尚未收到'],
   oversightDeparted: ['Has left', '已退出'],
   oversightContradicted: [

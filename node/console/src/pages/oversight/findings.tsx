@@ -10,6 +10,7 @@ import { useOverview } from './selection';
 
 type Finding = Schema['OversightFinding'];
 
+const FINDING_PAGES = { ...PAGINATION, pageSize: 10 };
 const SHORT_PAGES = { ...PAGINATION, pageSize: 5 };
 const CONDITION_TAGS: Record<string, string> = { silent: 'alarm', behind: 'caution', current: 'good' };
 
@@ -54,7 +55,7 @@ export function Findings() {
             key={kind}
             rows={rows}
             keyOf={row => row.site}
-            pagination={SHORT_PAGES}
+            pagination={FINDING_PAGES}
             columns={[
               ['site', row => <p className="narrow">{link(row.site)}</p>],
               ['oversightFinding', row => row.found.map((it, at) => <p key={at} className="finding"><FindingTag kind={it.kind} /> {it.text[language]}</p>)],

@@ -54,7 +54,7 @@ function SiteFacts({ name, code, grade, telephone, stated, departed }: Schema['O
     { label: t('oversightCode'), children: code ?? t('oversightNotListed') },
     { label: t('oversightGrade'), children: grade ?? t('oversightNotListed') },
     { label: t('oversightTelephone'), children: telephone ?? t('oversightNotListed') },
-    ...(regulator ? [{ label: t('oversightStated'), children: stated ? formatMinute(stated) : t('oversightNever') }] : []),
+    ...(regulator ? [{ label: t('oversightStated'), children: stated ? formatMinute(stated) : t('oversightNotStated') }] : []),
   ];
   return <Descriptions size="small" items={items} />;
 }

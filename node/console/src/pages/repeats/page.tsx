@@ -25,7 +25,7 @@ const withReason = (rows: Row[]) => count('repeated_with_reason')(rows) - exempt
 const TOTALS: Measure<Row>[] = [
   ['examsPerformed', performed],
   ['examsRepeatRate', rows => [count(...REPEATS)(rows) - exempt(rows), count('none_existed', ...REPEATS)(rows)]],
-  ['examinationsAvoided', count('avoided')],
+  ['examsAvoided', count('avoided')],
   ['costAvoided', rows => count('saved_fen')(rows) / 100],
 ];
 const BY_OUTCOME: Measure<Row>[] = [

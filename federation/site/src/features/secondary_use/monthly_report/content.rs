@@ -79,8 +79,13 @@ impl Content<'_> {
         let examinations = self.examinations().unwrap_or_else(|| "本期没有重复检查与互认的上报数据。".into());
         let restated =
             if *restatements > 0 { format!("，更正往期数据 {restatements} 项") } else { String::new() };
-        let matters = format!("需关注事项 {findings} 项{restated}。");
-        figure_tables::totals(self.overview).note(scope).note(examinations).note(matters)
+        let matters = format!("重点关注事项 {findings} 项{restated}。");
+        let mut section = figure_tables::totals(self.overview).note(scope).note(examinations);
+        let count = figure_tables::contradicted(self.overview).len();
+        let warning =
+            format!("有 {count} 家机构的上报数据与账本不符或自相矛盾，本报告的数字包含其上报数据，请核实后使用。");
+        section.notes.extend((count > 0).then_some(warning));
+        section.note(matters)
     }
 
     fn examinations(&self) -> Option<String> {
@@ -104,7 +109,7 @@ impl Content<'_> {
                 .map(Entry::text)
                 .to_vec()
         });
-        let section = Section::new("需关注事项", 4, rows).printed(["类别", "机构"]).unprinted(SITE_ID);
+        let section = Section::new("重点关注", 4, rows).printed(["类别", "机构"]).unprinted(SITE_ID);
         section.printed(["具体情况", "联系电话"]).note(if self.overview.findings.is_empty() {
             "现有数据中未发现需关注的事项；缺数据的部分无法判断。"
         } else {

@@ -1,8 +1,13 @@
 //! The report's tables of figures: totals, sites, rankings, trends and definitions.
 
+use std::collections::BTreeSet;
+
+use tessera_consensus::SiteId;
+
 use super::document::{Entry, Section};
+use crate::features::measures::Source;
 use crate::features::overview::{
-    Area, FIGURES, Figure, Missing, Overview, Question, Row, SiteRow, Unit, Value, source_name,
+    Area, FIGURES, Figure, FindingKind, Missing, Overview, Question, Row, SiteRow, Unit, Value, source_name,
 };
 
 /// The column that tells sites of one name apart.
@@ -28,23 +33,53 @@ pub(super) fn entry(figure: &Figure, value: Result<u64, Missing>) -> Entry {
     value.map_or_else(|missing| Entry::text(missing.name().zh), |it| Entry::amount(figure.unit, it))
 }
 
-/// What a reader must know about these values of a row with so many sites.
-fn remarks(values: &[Value], sites: u32) -> Entry {
-    let known = || values.iter().filter(|it| it.value.is_ok());
-    let lacking = known().map(|it| sites.saturating_sub(it.sites)).max().filter(|it| *it > 0);
-    let remarks = [
-        lacking.map(|it| format!("{it} 家缺数据")),
-        known().any(|it| it.stale || it.partial).then(|| "数据不全".to_owned()),
-        known().any(|it| it.few).then(|| "样本少".to_owned()),
-    ];
-    Entry::Text(Vec::from_iter(remarks.into_iter().flatten()).join("；"))
+/// The sites whose statements contradict the ledger or themselves.
+pub(super) fn contradicted(overview: &Overview) -> BTreeSet<&SiteId> {
+    overview.findings.iter().filter(|it| it.kind == FindingKind::Contradiction).map(|it| &it.site).collect()
+}
+
+/// A mark with the figures that have it, or with those that do not if that is shorter.
+fn remark(mark: &str, figures: &[Selected], values: &[Value], applies: impl Fn(Value) -> bool) -> Option<String> {
+    let names = |is_marked: bool| {
+        let known = figures.iter().filter(|it| values[it.0].sites > 0);
+        Vec::from_iter(known.filter(|it| applies(values[it.0]) == is_marked).map(|it| it.1.name.zh))
+    };
+    let (marked, others) = (names(true), names(false));
+    Some(match marked.len() {
+        0 => return None,
+        _ if figures.len() == 1 => mark.to_owned(),
+        count if count <= others.len() + 1 => format!("{mark}：{}", marked.join("、")),
+        _ if others.is_empty() => format!("{mark}：各项"),
+        _ => format!("{mark}：除{}外各项", others.join("、")),
+    })
+}
+
+/// What a reader must know about these figures of a row with so many sites.
+fn remarks(figures: &[Selected], values: &[Value], sites: u32) -> Vec<String> {
+    let covered = BTreeSet::from_iter(figures.iter().map(|it| values[it.0].sites).filter(|it| *it < sites));
+    let lacking =
+        |count: u32| remark(&format!("{} 家缺数据", sites - count), figures, values, |it| it.sites == count);
+    let mut remarks = Vec::from_iter(covered.into_iter().filter_map(lacking));
+    remarks.extend(remark("数据不全", figures, values, |it| it.stale || it.partial));
+    remarks.extend(remark("例数少", figures, values, |it| it.few));
+    remarks
+}
+
+fn cells(labels: &[&str], figures: &[Selected], values: &[Value], remarks: &[String]) -> Vec<Entry> {
+    let amounts = figures.iter().map(|(at, figure)| entry(figure, values[*at].value));
+    labels.iter().map(Entry::text).chain(amounts).chain([Entry::Text(remarks.join("；"))]).collect()
 }
 
 fn row(labels: &[&str], figures: &[Selected], values: &[Value], sites: u32) -> Vec<Entry> {
-    let mut row = Vec::from_iter(labels.iter().map(Entry::text));
-    row.extend(figures.iter().map(|(at, figure)| entry(figure, values[*at].value)));
-    row.push(remarks(&Vec::from_iter(figures.iter().map(|(at, _)| values[*at])), sites));
-    row
+    cells(labels, figures, values, &remarks(figures, values, sites))
+}
+
+fn site_row(labels: &[&str], figures: &[Selected], site: &SiteRow, contradicted: &BTreeSet<&SiteId>) -> Vec<Entry> {
+    let mut remarks = remarks(figures, &site.values, 1);
+    if contradicted.contains(&site.site) && figures.iter().any(|it| it.1.source() == Source::Hospital) {
+        remarks.insert(0, FindingKind::Contradiction.name().zh.to_owned());
+    }
+    cells(labels, figures, &site.values, &remarks)
 }
 
 fn location(site: &SiteRow) -> String {
@@ -84,12 +119,12 @@ fn by_site(overview: &Overview, name: &str, figures: &[Selected], is_main: bool)
     let mut rows = vec![sum("合计", "合计", &overview.total)];
     let parts = overview.children.iter().filter(|it| !matches!(it.place.area, Area::Site(_)));
     rows.extend(parts.map(|it| sum(&format!("{}小计", it.place.name.chinese()), "小计", it)));
-    let mut sites = Vec::from_iter(&overview.sites);
+    let (mut sites, contradicted) = (Vec::from_iter(&overview.sites), contradicted(overview));
     sites.sort_by_key(|it| (&it.city, &it.county, &it.site));
     let has_several_places = sites.windows(2).any(|it| location(it[0]) != location(it[1]));
     rows.extend(sites.into_iter().map(|it| {
         let code = it.code.as_deref().unwrap_or_default();
-        row(&[&it.name, it.site.as_str(), "机构", code, &location(it)], figures, &it.values, 1)
+        site_row(&[&it.name, it.site.as_str(), "机构", code, &location(it)], figures, it, &contradicted)
     }));
     let section =
         Section::new(name, 2, rows).printed(["单位"]).unprinted(SITE_ID).unprinted("层级").unprinted("机构代码");
@@ -98,16 +133,17 @@ fn by_site(overview: &Overview, name: &str, figures: &[Selected], is_main: bool)
 }
 
 pub(super) fn rankings(overview: &Overview) -> Option<Section> {
-    let mut rows = Vec::new();
+    let (mut rows, contradicted) = (Vec::new(), contradicted(overview));
     for ranking in &overview.rankings {
         let figure = select(|it| it.code == ranking.figure);
         for site in ranking.sites.iter().take(RANKS_MAX).map(|at| &overview.sites[*at]) {
             let labels = [heading(figure.first()?.1), site.name.clone(), site.site.to_string(), location(site)];
-            rows.push(row(&labels.each_ref().map(String::as_str), &figure, &site.values, 1));
+            rows.push(site_row(&labels.each_ref().map(String::as_str), &figure, site, &contradicted));
         }
     }
     let section = Section::new("排名靠后的机构", 3, rows).printed(["指标", "机构"]).unprinted(SITE_ID);
-    let note = format!("每项指标从最差的机构起，至多列出 {RANKS_MAX} 家。样本少或缺数据的机构不参加排名。");
+    let note =
+        format!("每项指标从最差的机构起，至多列出 {RANKS_MAX} 家。某项指标例数少或缺数据的机构，仅不参加该项排名。");
     (overview.sites.len() > 1 && !section.rows.is_empty()).then(|| section.printed(["地区", "数值", "备注"]).note(note))
 }
 
@@ -125,6 +161,25 @@ pub(super) fn definitions() -> Section {
     Section::new("指标说明", 1, FIGURES.iter().map(row))
         .printed(["指标", "数据来源", "统计口径"])
         .note("“账本核算”的指标根据核心节点确认的记录算出。其他指标由上报的医院或核心节点负责，账本只能证明其上报后未被改动。")
-        .note("“未上报”等文字表示没有数据，不等于零。合计与小计只含有数据的机构，备注列出缺数据的机构数（按缺得最多的指标计）。")
-        .note("“数据不全”表示数据未覆盖整个统计期间或尚未报齐；“样本少”表示分母过小，比率仅供参考。")
+        .note("“未上报”等文字表示没有数据，不等于零。合计与小计只含有数据的机构，备注列出缺数据的机构数和涉及的指标。")
+        .note("“数据不全”表示数据未覆盖整个统计期间或尚未报齐；“例数少”表示分母过小，比率仅供参考。")
+.note("“上报数据不符”表示该机构的上报数据与账本不符或自相矛盾，详见“重点关注”。")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::features::measures::{Measure, Measures};
+
+    #[test]
+    fn a_remark_names_its_figures_in_the_shortest_way() {
+        let figures = select(|it| it.question == Question::Timeliness);
+        let known = figures[0].1.at_site(&Measures::from_iter([(Measure::ReportsDue, 1)])).unwrap();
+        for (count, names) in [(2, "应出报告数、超时报告数"), (5, "除危急值超时率外各项"), (6, "各项")]
+        {
+            let mut values = vec![Value { sites: 3, ..known }; FIGURES.len()];
+            figures[..count].iter().for_each(|it| values[it.0] = Value { partial: true, ..known });
+            assert_eq!(remarks(&figures, &values, 3), [format!("2 家缺数据：{names}"), format!("数据不全：{names}")]);
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use tessera_consensus::SiteId;
 
 use super::wire::Counts;
-use crate::features::overview::{FIGURES, Figure, Missing, Unit};
+use crate::features::overview::{FIGURES, Figure, Missing, Unit, silent_cells};
 use crate::features::register::Snapshot;
 
 /// Further ones are only counted.
@@ -24,7 +24,10 @@ pub(super) struct Restatements {
 }
 
 pub(super) fn counts_of<'a>(snapshot: &Snapshot, month: u32, sites: impl Iterator<Item = &'a SiteId>) -> Counts {
-    let cell = |site: &SiteId| snapshot.cells.get(&(month, site.clone())).map(|it| it.measures.clone());
+    let silent = silent_cells(snapshot, month);
+    let cell = |site: &SiteId| {
+        silent.get(site).or_else(|| snapshot.cells.get(&(month, site.clone()))).map(|it| it.measures.clone())
+    };
     sites.map(|site| (site.clone(), cell(site).unwrap_or_default())).collect()
 }
 
@@ -35,7 +38,7 @@ impl Restatements {
             for figure in FIGURES {
                 let [was, now] =
                     [old, new].map(|it| figure.at_site(it).map_or(Err(Missing::NotReported), |it| it.value));
-                let has_fallen = now.ok() < was.ok() && matches!(figure.unit, Unit::Count | Unit::Fen);
+                let has_fallen = now.unwrap_or(0) < was.unwrap_or(0) && matches!(figure.unit, Unit::Count | Unit::Fen);
                 if has_fallen || (!was_running && now.ok() != was.ok()) {
                     self.count += 1;
                     if self.listed.len() < LISTED_MAX {

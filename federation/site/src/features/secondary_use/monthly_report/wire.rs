@@ -110,3 +110,46 @@ impl Report {
         Previous { number, checkpoint, months, running: self.is_provisional.then_some(month) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tessera_consensus::Hash;
+
+    use super::super::{Document, Entry, Section};
+    use super::*;
+
+    #[test]
+    fn the_code_and_the_stored_report_keep_their_bytes() {
+        const CHECKPOINT: &str = "0901e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855e807";
+        let checkpoint = Checkpoint::new(LedgerSize(9), Hash::sha256(&[]), UnixMillis(1_000));
+        let months = BTreeMap::from([(202_605, LedgerSize(8))]);
+        let basis = Basis {
+            number: 2,
+            area: "all".into(),
+            month: 202_606,
+            checkpoint,
+            issued: UnixMillis(2_000),
+            issued_by: "li".into(),
+            release: "1.0".into(),
+            previous: Some(Previous { number: 1, checkpoint, months, running: Some(202_605) }),
+        };
+        let golden = format!("0203616c6ceeae0c{CHECKPOINT}d00f026c6903312e300101{CHECKPOINT}01edae0c0801edae0c");
+        assert_eq!(basis.code(), format!("tessera-report-1:{golden}"));
+        assert_eq!(Basis::from_code(&basis.code()).as_ref(), Some(&basis));
+        let report =
+            Report { basis, area_name: "a".into(), is_provisional: true, sites: 3, findings: 4, restatements: 5 };
+        assert_eq!(hex::encode(encode(&report)), format!("{golden}016101030405"));
+    }
+
+    #[test]
+    fn stored_tables_keep_their_bytes() {
+        let row = vec![Entry::text("x"), Entry::Count(5), Entry::Decimal(6), Entry::Percent(7), Entry::text("x")];
+        let sections = vec![Section::new("e", 2, [row]).note("f").printed(["g"])];
+        let [title, subtitle, warning, footer] = ["a", "b", "c", "d"].map(String::from);
+        let packed = Packed::new(Document { title, subtitle, warning: Some(warning), footer, sections });
+        assert_eq!(
+            hex::encode(encode(&packed)),
+            "0101780161016201016301640101650101660101670102010500000105020603070000"
+        );
+    }
+}

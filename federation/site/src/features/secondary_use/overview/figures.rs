@@ -100,8 +100,9 @@ pub static FIGURES: &[Figure] = &[
         Count(&[RepeatedExempt]),
         words("Exempt", "豁免复查"),
         words(
-            "Examinations done again for an exempt reason. They do not count as repeats.",
-            "理由属于豁免情形的复查，不计入重复检查数。",
+            "Examinations done again for an exempt reason. They do not count as repeats. \
+             The recognition settings say which reasons are exempt.",
+            "理由属于豁免情形的复查，不计入重复检查数。豁免理由在“访问策略”页的“互认设置”中统一设定。",
         ),
     )
     .detail(),
@@ -109,8 +110,8 @@ pub static FIGURES: &[Figure] = &[
         "prompt_ignored",
         Repeats,
         Count(&[PromptIgnored]),
-        words("Prompt ignored", "未处理提示"),
-        words("Repeats after a prompt on which nobody decided.", "系统已提示可互认，医生未作处理的重复检查。"),
+        words("Prompt ignored", "未处理提醒"),
+        words("Repeats after a prompt on which nobody decided.", "系统已提醒可互认，医生未作处理的重复检查。"),
     )
     .detail()
     .bad_if(Direction::High),
@@ -118,7 +119,7 @@ pub static FIGURES: &[Figure] = &[
         "never_checked",
         Repeats,
         Count(&[NeverChecked]),
-        words("Never checked", "未查重"),
+        words("Never checked", "开单时未查询"),
         words("Repeats whose order was not checked.", "开单时未查询既往结果的重复检查。"),
     )
     .detail()
@@ -159,18 +160,18 @@ pub static FIGURES: &[Figure] = &[
         "prompts",
         Repeats,
         Count(&[Prompts]),
-        words("Prompts", "互认提示数"),
-        words("Order checks that offered a recognisable study.", "开单时提示存在可互认检查的次数。"),
+        words("Prompts", "互认提醒数"),
+        words("Order checks that offered a recognisable study.", "开单时提醒存在可互认检查的次数。"),
     )
     .detail(),
     Figure::new(
         "decisions",
         Repeats,
         Count(&[Decisions]),
-        words("Decisions", "提示处理数"),
+        words("Decisions", "提醒处理数"),
         words(
             "Prompts on which a doctor decided, whatever was then performed.",
-            "医生已作出决定的提示数，不论此后是否实施检查。",
+            "医生已作出决定的提醒数，不论此后是否实施检查。",
         ),
     )
     .detail(),
@@ -281,10 +282,10 @@ pub static FIGURES: &[Figure] = &[
         "key_requests",
         Access,
         Count(&[KeyRequests]),
-        words("Key requests", "索引密钥申请数"),
+        words("Key requests", "患者查询量"),
         words(
             "Keys that the core gave the node, which needs them to look up or register a patient.",
-            "核心节点向该节点发放的索引密钥数。查询或登记患者均需申请密钥。",
+            "按核心节点向该节点发放的索引密钥计数。查询或登记患者均需申请密钥，因此不等于患者人数。",
         ),
     ),
     Figure::new(
@@ -292,7 +293,7 @@ pub static FIGURES: &[Figure] = &[
         Access,
         Ratio(&[KeyRequests], &[RecordsWritten]),
         words("Keys per record", "查询登记比"),
-        words("Key requests, divided by records written.", "索引密钥申请数 ÷ 新增登记数。"),
+        words("Key requests, divided by records written.", "患者查询量 ÷ 新增登记数。"),
     )
     .bad_if(Direction::High),
     Figure::new(

@@ -1,12 +1,14 @@
 //! Tells which nodes are silent or behind. Ages end at the checkpoint, so a stale replica blames nobody.
 
+use std::collections::BTreeMap;
+
 use tessera_consensus::{NodeId, SiteId, UnixMillis};
 
 use super::findings::Evidence;
 use super::period::{Inputs, Period};
 use super::{Condition, DAY_MS, Finding, FindingKind, HOUR_MS, STALE_MS};
 use crate::features::liveness::{GRACE_MS, SILENT_AFTER_MS};
-use crate::features::register::NodeState;
+use crate::features::register::{Cell, NodeState, Snapshot};
 use crate::message;
 
 /// An older release sends no tally, and may write nothing over a long holiday.
@@ -43,6 +45,22 @@ pub(super) fn judge(inputs: &Inputs, period: &Period) -> (Vec<NodeRow>, Vec<Find
     }
     rows.sort_by(|one, other| (one.condition, &one.name).cmp(&(other.condition, &other.name)));
     (rows, findings)
+}
+
+/// The cells to show for the sites whose node fell silent, and has not stated the month since.
+pub(crate) fn silent_cells(snapshot: &Snapshot, month: u32) -> BTreeMap<&SiteId, Cell> {
+    let end = snapshot.as_of(month);
+    let silent = snapshot.nodes.get(&month).into_iter().flatten().filter(|node| {
+        let until = node.left.unwrap_or(end);
+        // A node that only sends no tallies still writes its entries.
+        until.since(node.last_entry.unwrap_or(node.joined)) >= SILENT_AFTER_MS
+            && condition(node, until).0 == Condition::Silent
+    });
+    let cells = silent.flat_map(|it| &it.sites).filter_map(|site| {
+        let cell = snapshot.cells.get(&(month, site.clone()))?;
+        cell.statement.as_ref().is_none_or(|it| it.at < end).then(|| (site, cell.incomplete()))
+    });
+    cells.collect()
 }
 
 fn condition(node: &NodeState, now: UnixMillis) -> (Condition, Option<Evidence>) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tessera_consensus::{SiteId, UnixMillis};
 
-use super::{Area, DAY_MS, FIGURES, Figure, Missing, STALE_MS, Value};
+use super::{Area, DAY_MS, FIGURES, Figure, Missing, STALE_MS, Value, silent_cells};
 use crate::Caller;
 use crate::features::measures::Source;
 use crate::features::register::{Cell, NodeState, Snapshot, add_months};
@@ -67,19 +67,25 @@ impl<'a> Inputs<'a> {
         let mut node_of = BTreeMap::new();
         nodes.into_iter().for_each(|node| node_of.extend(node.sites.iter().map(|site| (site, node))));
 
+        let silent = silent_cells(snapshot, month);
         let cells = snapshot.cells.iter().filter(|(key, _)| key.0 == month).map(|((_, id), cell)| (id, cell));
         let sites = cells.filter(|(id, _)| self.may_see(id) && area.contains(self.directory, id)).map(|(id, cell)| {
             let node: Option<&NodeState> = node_of.get(id).copied();
             let host = node.and_then(|it| it.sites.first()).filter(|first| *first != id);
             let site = SiteMonth { id, cell, node, host, values: Vec::new() };
             let is_stale = cell.statement.as_ref().is_some_and(|it| it.at.0 < fresh_from);
-            (id, SiteMonth { values: FIGURES.iter().map(|it| self.value(&site, it, is_stale)).collect(), ..site })
+            // Findings use the whole cell, so that a node cannot escape them by falling silent.
+            let shown = silent.get(id).unwrap_or(cell);
+            (
+                id,
+                SiteMonth { values: FIGURES.iter().map(|it| self.value(&site, shown, it, is_stale)).collect(), ..site },
+            )
         });
         Period { month, start, end, sites: sites.collect() }
     }
 
-    fn value(&self, site: &SiteMonth, figure: &Figure, is_stale: bool) -> Value {
-        let Cell { measures, partial, .. } = site.cell;
+    fn value(&self, site: &SiteMonth, shown: &Cell, figure: &Figure, is_stale: bool) -> Value {
+        let Cell { measures, partial, .. } = shown;
         if site.host.is_some() && figure.is_per_node() && figure.measures().all(|it| measures.get(it) <= Some(0)) {
             return Value::missing(Missing::AtFirstSite);
         }

@@ -40,7 +40,7 @@ terms! {
     Question.title {
         Repeats = words("Repeated examinations and savings", "重复检查与节约费用"),
         Timeliness = words("Late reports and critical findings", "报告与危急值时效"),
-        Quality = words("Image quality", "图像质量"),
+        Quality = words("Image quality", "影像质量"),
         Activity = words("Nodes and registration", "节点运行与检查登记"),
         Access = words("Lookups and emergency access", "患者查询与紧急调阅"),
     }
@@ -50,9 +50,9 @@ terms! {
         NotReported = words("Not reported", "未上报"),
         OutOfScope = words("Outside this regulator's scope", "非本辖区"),
         RegulatorOnly = words("Known only to the regulator", "仅监管方可见"),
-        AtFirstSite = words("Counted at its node's first site", "计入节点主机构"),
+        AtFirstSite = words("Counted at its node's first site", "由牵头机构合并统计"),
         NotMember = words("Not a member", "未接入"),
-        NoCases = words("No cases", "无此类业务"),
+        NoCases = words("No cases", "当月无病例"),
     }
 
     /// A node's condition, worst first.
@@ -70,13 +70,13 @@ terms! {
     FindingKind.name {
         Contradiction = words("Contradictory statement", "上报数据不符"),
         ManyKeyRequests = words("Unusually many lookups", "患者查询量异常"),
-        NeverChecks = words("Orders are not checked", "开单前未查重"),
+        NeverChecks = words("Orders are not checked", "开单时未查询"),
         Repeats = words("Many repeats", "重复检查偏多"),
         Unclassified = words("Many studies without an outcome", "未判定检查偏多"),
         LateCritical = words("Late critical findings", "危急值超时"),
         LateReports = words("Late reports", "报告超时"),
         UnreviewedEmergencies = words("Unreviewed emergency accesses", "紧急调阅未复核"),
-        FallingQuality = words("Falling image quality", "图像质量下降"),
+        FallingQuality = words("Falling image quality", "影像质量下降"),
         Silent = words("Silent node", "节点失联"),
         Behind = words("Node is behind", "节点同步滞后"),
         FewStudies = words("Far fewer studies than usual", "登记量骤降"),

@@ -13,7 +13,7 @@ use tessera_consensus::{Hash, LedgerIndex, LedgerSize, NodeId, SiteId, UnixMilli
 use tessera_federation::BreakGlassId;
 use tessera_storage::engine::Batch;
 
-use super::{NodeState, Statement, add_months};
+use super::{Checkpoint, NodeState, Statement, add_months};
 use crate::Result;
 use crate::features::measures::{Measure, Measures};
 use crate::features::tallies;
@@ -107,6 +107,8 @@ pub(super) struct Book {
     /// The months of a recomputation, which neither reads nor writes the tables.
     pub only: Option<BTreeSet<u32>>,
     pub head: Head,
+    /// The checkpoint since which the missing bodies of its entries have been sought. A restart begins anew.
+    pub search: Option<Checkpoint>,
     shards: BTreeMap<(u32, u8), Shard>,
     periods: BTreeMap<u32, Period>,
     saved: LedgerSize,
@@ -152,7 +154,7 @@ impl Head {
 impl Book {
     pub fn new(store: &Arc<Store>, only: Option<BTreeSet<u32>>) -> Self {
         let (head, shards, periods, saved) = Default::default();
-        Self { store: store.clone(), only, head, shards, periods, saved }
+        Self { store: store.clone(), only, head, search: None, shards, periods, saved }
     }
 
     pub fn load(store: &Arc<Store>) -> Result<Option<Self>> {

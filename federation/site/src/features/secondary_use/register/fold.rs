@@ -5,7 +5,7 @@
 
 use tessera_consensus::kernel::{self, KIND_KNOWS, KIND_MEMBERSHIP, KIND_NOTHING, KIND_RECOVERY, Outcome};
 use tessera_consensus::wire::v1::{Kind, Leaf};
-use tessera_consensus::{LedgerIndex, LedgerSize, SiteId};
+use tessera_consensus::{LedgerIndex, LedgerSize, SiteId, UnixMillis};
 use tessera_federation::blind::SealingKey;
 use tessera_federation::wire::{v1, v2};
 
@@ -31,6 +31,8 @@ pub(super) struct Fold<'a> {
     pub zones: &'a Versions<Zone>,
     pub prices: &'a Versions<HighestPrice>,
     pub book: &'a mut Book,
+    /// Decides only how long a body is awaited.
+    pub now: UnixMillis,
     pub marks_used: u64,
 }
 
@@ -47,7 +49,7 @@ impl Fold<'_> {
         }
         for (index, leaf) in leaves {
             let follows_gap = index.0 != self.book.head.size.0;
-            if is_observer && (follows_gap || self.awaits_body(index, &leaf, until.time)?) {
+            if is_observer && (follows_gap || self.awaits_body(index, &leaf, until)?) {
                 break;
             }
             if follows_gap {
@@ -62,14 +64,14 @@ impl Fold<'_> {
     }
 
     /// The checkpoint at which the book stands: the newest, or its prefix before an entry whose body is awaited.
-    pub fn reached(&self, newest: Checkpoint) -> Result<Option<Checkpoint>> {
+    pub fn reached(&mut self, newest: Checkpoint) -> Result<Option<Checkpoint>> {
         let size = self.book.head.size;
         if size >= newest.size {
             return Ok((size == newest.size).then_some(newest));
         }
         let index = LedgerIndex(size.0);
         match self.leaf(index)? {
-            Some(next) if self.ledger.is_observer() && self.awaits_body(index, &next, newest.time)? => {
+            Some(next) if self.ledger.is_observer() && self.awaits_body(index, &next, newest)? => {
                 let root = self.ledger.replica().frontier_at(size)?.root();
                 Ok(Some(Checkpoint::new(size, root, next.time.min(newest.time))))
             }

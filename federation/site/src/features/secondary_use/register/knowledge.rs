@@ -39,6 +39,17 @@ fn is_partly_known(counts: &Measures, measure: Measure) -> bool {
     }
 }
 
+impl Cell {
+    /// What is known while entries of the site's node may be outstanding.
+    pub(crate) fn incomplete(&self) -> Self {
+        let is_written = |it: &Measure| it.source() == Source::Ledger;
+        let known = self.measures.iter().filter(|it| !is_written(&it.0) || is_partly_known(&self.measures, it.0));
+        let measures = Measures::from_iter(known);
+        let partial = measures.iter().map(|it| it.0).filter(|it| is_written(it) || self.partial.contains(it)).collect();
+        Self { measures, partial, statement: self.statement.clone() }
+    }
+}
+
 impl Month<'_> {
     /// `nodes` are those that represented the site in this month.
     fn cell(&self, site: &SiteId, nodes: &[&NodeState]) -> Cell {

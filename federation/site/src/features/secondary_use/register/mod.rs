@@ -176,7 +176,7 @@ impl Register {
 
     fn fold<'a>(&'a self, book: &'a mut Book) -> Fold<'a> {
         let Self { config, store, ledger, sealing, zones, prices, .. } = self;
-        Fold { config, store, ledger, sealing, zones, prices, book, marks_used: 0 }
+        Fold { config, store, ledger, sealing, zones, prices, book, now: self.runtime.clocks().wall, marks_used: 0 }
     }
 
     /// An error or a panic discards what is unsaved, so that no entry is counted in part or twice.

@@ -1,14 +1,14 @@
 //! Counts studies, assessments and recognition steps from their sealed statistics.
 
 use tessera_consensus::wire::v1::{CommandBody, Leaf, sealed_name};
-use tessera_consensus::{LedgerIndex, SiteId, UnixMillis};
+use tessera_consensus::{LedgerIndex, SiteId};
 use tessera_federation::machine::{self, recognition};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, AmendmentPublic, ErasurePublic, StudyPublic, StudySealed, Tag};
 use tessera_federation::wire::v2::{self, AssessmentPublic, PromptStep, StepPublic, TwoPartBody};
 
 use super::fold::Fold;
-use super::months;
+use super::{Checkpoint, months};
 use crate::features::indicators::{open_statistics, open_study_statistics};
 use crate::features::marks::{Mark, STATISTICS_MARKS};
 use crate::features::measures::Measure;
@@ -16,6 +16,8 @@ use crate::{DAY_MS, Result};
 
 /// A missing sealed body is awaited until its entry is this old.
 const BODY_WAIT_MS: u64 = DAY_MS;
+/// However old the entry is, the follower gets this long to find the body. It searches only once it has caught up.
+const SEARCH_MS: u64 = 3_600_000;
 
 /// The measures that depend on a command's statistics.
 fn measures_of(body: &CommandBody) -> &'static [Measure] {
@@ -32,11 +34,17 @@ fn measures_of(body: &CommandBody) -> &'static [Measure] {
 }
 
 impl Fold<'_> {
-    pub fn awaits_body(&self, index: LedgerIndex, leaf: &Leaf, now: UnixMillis) -> Result<bool> {
-        Ok(now.since(leaf.time) < BODY_WAIT_MS
-            && !measures_of(&leaf.command.body).is_empty()
-            && self.body(index)?.is_none()
-            && !self.ledger.replica().moment().is_erased(index, leaf)?)
+    pub fn awaits_body(&mut self, index: LedgerIndex, leaf: &Leaf, newest: Checkpoint) -> Result<bool> {
+        if measures_of(&leaf.command.body).is_empty()
+            || self.body(index)?.is_some()
+            || self.ledger.replica().moment().is_erased(index, leaf)?
+        {
+            return Ok(false);
+        }
+        let current = (self.now.since(newest.time) < SEARCH_MS).then_some(newest);
+        self.book.search = self.book.search.filter(|it| it.size.contains(index)).or(current);
+        Ok(newest.time.since(leaf.time) < BODY_WAIT_MS
+            || self.book.search.is_none_or(|it| newest.time.since(it.time) < SEARCH_MS))
     }
 
     pub fn record(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {

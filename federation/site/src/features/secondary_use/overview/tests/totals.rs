@@ -175,3 +175,23 @@ fn totals_equal_their_parts_and_never_overflow() {
         check_parts(&rig, &Area::Alliance("西".into()), seed);
     }
 }
+
+#[test]
+fn a_silent_nodes_counts_are_incomplete_until_it_states_the_month() {
+    let unknown = (Err(Missing::NotReported), false);
+    for (studies, stated, expected) in [
+        (0, None, [unknown; 3]),
+        (4, Some(noon(MAY, 2)), [(Ok(4), true), (Ok(0), true), (Ok(0), true)]),
+        (0, Some(noon(JUNE, 2)), [(Ok(0), false), (Ok(0), false), (Err(Missing::NoCases), false)]),
+    ] {
+        let mut rig = Rig::at(JUNE, 20);
+        let cell = rig.add(MAY, "aa", &[(Registered, studies), (QualityChecked, studies), (QualityFailed, 0)]);
+        cell.measures.extend([(KeyRequests, 900), (RecordsWritten, 0)]);
+        cell.statement = stated.map(|at| Statement { at, ..Statement::default() });
+        rig.last_node(MAY).last_entry = Some(noon(MAY, 2));
+        let may = rig.ask("all", MAY).unwrap();
+        let values = ["registered", "quality_failed", "quality_failure_rate"].map(|it| value(&may.total.values, it));
+        assert_eq!(values.map(|it| (it.value, it.partial)), expected);
+        assert!(may.findings.iter().any(|it| it.kind == FindingKind::ManyKeyRequests));
+    }
+}
