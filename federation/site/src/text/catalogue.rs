@@ -24,6 +24,15 @@ static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
     entries.collect()
 });
 
+/// By code. Of two files with one code, the later counts.
+static CHINESE: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
+    [ERRORS, COMMANDS, INDIRECT, MESSAGES]
+        .into_iter()
+        .flat_map(rows)
+        .map(|[code, _, chinese]| (code, chinese))
+        .collect()
+});
+
 pub(super) fn template(code: &str) -> Option<&'static str> {
     ENTRIES.iter().find(|it| it.1.code == code).map(|it| it.0.as_str())
 }
@@ -35,7 +44,7 @@ pub(super) fn find(template: &str) -> Option<&'static Entry> {
 
 /// `None` if the code is unknown or a parameter is missing.
 pub(super) fn chinese(code: &str, parameters: &[String]) -> Option<String> {
-    let [.., chinese] = [MESSAGES, INDIRECT, COMMANDS, ERRORS].into_iter().flat_map(rows).find(|row| row[0] == code)?;
+    let chinese = CHINESE.get(code)?;
     let parameter = |position: &str| Some(parameters.get(position.parse::<usize>().ok()?.checked_sub(1)?)?.as_str());
     let pieces = pieces(chinese.trim_end_matches('。')).enumerate();
     pieces.map(|(at, piece)| if at % 2 == 0 { Some(piece) } else { parameter(piece) }).collect()

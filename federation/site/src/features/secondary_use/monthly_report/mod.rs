@@ -23,15 +23,15 @@ pub use document::{Column, Document, Entry, Section};
 pub use wire::{Basis, Report};
 
 use self::document::Packed;
-use self::restatements::{Restatements, counts_of};
+use self::restatements::{Restatements, counts_of, reported_months};
 use self::wire::{Counts, MONTHLY_REPORT_TABLES, MONTHLY_REPORTS, NEWEST_FIRST, Previous, REPORTED_COUNTS};
 use crate::features::audit::{Action, Audit};
-use crate::features::overview::{Area, Overviews, month_text, months_needed};
+use crate::features::overview::{Area, OverviewError, Overviews, month_text, months_needed};
 use crate::features::register::{Checkpoint, Recomputed, Register, Snapshot};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Page, Paging, Store};
-use crate::{Base, Caller, Result, SiteError, message};
+use crate::{Base, Caller, Result, message};
 
 /// Rules and wording may differ between releases.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
@@ -79,10 +79,6 @@ pub struct MonthlyReports {
     overviews: Arc<Overviews>,
     /// Held while a draft is made and stored, since each builds on the last.
     drafting: Mutex<()>,
-}
-
-fn months_of(month: u32, previous: Option<&Previous>) -> BTreeSet<u32> {
-    months_needed(month).chain(previous.iter().flat_map(|it| it.months.keys().copied())).collect()
 }
 
 impl MonthlyReports {
@@ -148,8 +144,13 @@ impl MonthlyReports {
         let (is_stored, basis) = (stored.is_some(), stored.unwrap_or(claimed));
         let area: Area = basis.area.parse().map_err(|_| MonthlyReportError::NotAReport)?;
         let mut reported = basis.previous.as_ref().map(|it| self.recount(&area, it)).transpose()?.unwrap_or_default();
-        let counted = self.recompute(basis.checkpoint, months_of(basis.month, basis.previous.as_ref()))?;
-        let draft = self.compose(caller, basis, &area, &counted.snapshot, |month| Ok(reported.remove(&month)))?;
+        let (previous, mut restatements) = (basis.previous.as_ref(), Restatements::default());
+        let months = months_needed(basis.month).chain(reported_months(previous));
+        let counted = self.recompute(basis.checkpoint, months.collect())?;
+        for month in reported_months(previous) {
+            restatements.compare(previous, month, reported.remove(&month), &counted.snapshot)?;
+        }
+        let draft = self.compose(caller, basis, &area, &counted.snapshot, restatements)?;
         let differences = comparison::compare(&draft.document, sheets, as_read);
         Ok(Verification { report: draft.report, is_stored, marks_used: counted.marks_used, differences })
     }
@@ -169,7 +170,14 @@ impl MonthlyReports {
             None => self.overviews.show(caller, None, Some(month))?.total.place.area,
         };
         let previous = self.newest(&area.to_string())?.map(Report::into_previous);
-        let snapshot = self.overviews.snapshot(months_of(month, previous.as_ref()))?;
+        let mut restatements = Restatements::default();
+        let compare = |month, snapshot: &Snapshot| {
+            let reported = REPORTED_COUNTS.get(&self.store, &(area.to_string(), month))?;
+            restatements.compare(previous.as_ref(), month, reported, snapshot)
+        };
+        let earlier = reported_months(previous.as_ref());
+        let counted = self.register.snapshot_and_visit(months_needed(month), earlier, compare)?;
+        let snapshot = counted.ready().ok_or(OverviewError::CatchingUp)?;
         let basis = Basis {
             number,
             area: area.to_string(),
@@ -180,28 +188,19 @@ impl MonthlyReports {
             release: RELEASE.into(),
             previous,
         };
-        self.compose(caller, basis, &area, &snapshot, |it| REPORTED_COUNTS.get(&self.store, &(area.to_string(), it)))
+        self.compose(caller, basis, &area, &snapshot, restatements)
     }
 
-    /// `reported` gives a month's counts as of the previous report.
     fn compose(
         &self,
         caller: &Caller,
         basis: Basis,
         area: &Area,
         snapshot: &Snapshot,
-        mut reported: impl FnMut(u32) -> Result<Option<Counts>>,
+        mut restatements: Restatements,
     ) -> Result<Draft> {
         let overview = self.overviews.of(caller, snapshot, Some(area.clone()), basis.month)?;
-        let (mut restatements, mut counts) = (Restatements::default(), BTreeMap::new());
-        if let Some(previous) = &basis.previous {
-            for &month in previous.months.keys().rev() {
-                let was = reported(month)?.ok_or_else(|| SiteError::inconsistent("a reported month has no counts"))?;
-                let now = counts_of(snapshot, month, was.keys());
-                restatements.add(month, previous.running == Some(month), &was, &now);
-                counts.extend((now != was).then_some((month, now)));
-            }
-        }
+        let mut counts = std::mem::take(&mut restatements.changed);
         counts.insert(basis.month, self.area_counts(snapshot, area, basis.month, basis.checkpoint.size)?);
         let directory = self.ledger.directory_at(basis.checkpoint.size)?;
         let report = Report {

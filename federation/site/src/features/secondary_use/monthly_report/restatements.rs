@@ -1,10 +1,13 @@
 //! Finds the figures of reported months that have changed since.
 
+use std::collections::BTreeMap;
+
 use tessera_consensus::SiteId;
 
-use super::wire::Counts;
+use super::wire::{Counts, Previous};
 use crate::features::overview::{FIGURES, Figure, Missing, Unit, silent_cells};
 use crate::features::register::Snapshot;
+use crate::{Result, SiteError};
 
 /// Further ones are only counted.
 const LISTED_MAX: usize = 50_000;
@@ -21,6 +24,8 @@ pub(super) struct Restatement {
 pub(super) struct Restatements {
     pub listed: Vec<Restatement>,
     pub count: u64,
+    /// The present counts of the months that changed.
+    pub changed: BTreeMap<u32, Counts>,
 }
 
 pub(super) fn counts_of<'a>(snapshot: &Snapshot, month: u32, sites: impl Iterator<Item = &'a SiteId>) -> Counts {
@@ -31,9 +36,29 @@ pub(super) fn counts_of<'a>(snapshot: &Snapshot, month: u32, sites: impl Iterato
     sites.map(|site| (site.clone(), cell(site).unwrap_or_default())).collect()
 }
 
+/// The months that earlier reports covered, newest first.
+pub(super) fn reported_months(previous: Option<&Previous>) -> impl Iterator<Item = u32> {
+    previous.into_iter().flat_map(|it| it.months.keys().rev().copied())
+}
+
 impl Restatements {
+    /// `reported` are the month's counts as of the previous report.
+    pub fn compare(
+        &mut self,
+        previous: Option<&Previous>,
+        month: u32,
+        reported: Option<Counts>,
+        snapshot: &Snapshot,
+    ) -> Result<()> {
+        let was = reported.ok_or_else(|| SiteError::inconsistent("a reported month has no counts"))?;
+        let now = counts_of(snapshot, month, was.keys());
+        self.add(month, previous.is_some_and(|it| it.running == Some(month)), &was, &now);
+        self.changed.extend((now != was).then_some((month, now)));
+        Ok(())
+    }
+
     /// Both have the same sites. The counts of a month that was still running grow anyway, so only a fall is listed.
-    pub fn add(&mut self, month: u32, was_running: bool, reported: &Counts, present: &Counts) {
+    fn add(&mut self, month: u32, was_running: bool, reported: &Counts, present: &Counts) {
         for ((site, old), new) in reported.iter().zip(present.values()).filter(|((_, old), new)| old != new) {
             for figure in FIGURES {
                 let [was, now] =

@@ -74,13 +74,27 @@ impl Register {
 
     /// The cells and nodes of these months (YYYYMM) at the newest checkpoint, or before an awaited body. It may block.
     pub fn snapshot(&self, months: impl IntoIterator<Item = u32>) -> Result<Counted> {
+        self.snapshot_and_visit(months, [], |_, _| Ok(()))
+    }
+
+    /// Also visits `others` at the same checkpoint, one month at a time, so that years need not fit in memory.
+    pub(crate) fn snapshot_and_visit(
+        &self,
+        months: impl IntoIterator<Item = u32>,
+        others: impl IntoIterator<Item = u32>,
+        mut visit: impl FnMut(u32, &Snapshot) -> Result<()>,
+    ) -> Result<Counted> {
         let months = BTreeSet::from_iter(months.into_iter().filter(|it| months::is_month(*it)));
         let is_near = self.outstanding() <= OUTSTANDING_MAX;
         let take = |fold: &mut Fold<'_>| {
             // Read under the lock, so that the worker cannot pass it.
             let Some(checkpoint) = self.checkpoint() else { return Ok(None) };
             while is_near && fold.count_page(checkpoint)? {}
-            fold.reached(checkpoint)?.map(|it| fold.book.snapshot(it, &months)).transpose()
+            let Some(reached) = fold.reached(checkpoint)? else { return Ok(None) };
+            for month in others {
+                visit(month, &fold.book.snapshot(reached, &BTreeSet::from([month]))?)?;
+            }
+            fold.book.snapshot(reached, &months).map(Some)
         };
         let taken = if is_near || self.is_waiting.load(Ordering::Relaxed) { self.with_book(take)? } else { None };
         let Some(mut snapshot) = taken else {
