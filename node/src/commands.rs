@@ -74,9 +74,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
             membership::change(&dir, MembershipCall::Quota { node, times }).await
         }
         Command::Allowance(options) => allowance::run(options).await,
-        Command::Protocol(cli::Protocol { dir, version }) => {
-            membership::change(&dir, MembershipCall::Protocol { version }).await
-        }
+        Command::Protocol(it) => membership::change(&it.dir, MembershipCall::Protocol { version: it.version }).await,
         Command::ProtectIndex(dir) => membership::protect_index(&dir).await,
         Command::RotateKeys(dir) => membership::rotate_keys(&dir).await,
         Command::Promote(Promote { dir, node, instead_of }) => {

@@ -103,13 +103,9 @@ impl Base {
         let classifier =
             Classifier { catalogue: catalogue.clone(), store: store.clone(), cached_rules: Default::default() };
         let deliveries = Deliveries::new(&clock);
+        let completeness = Completeness::new(commands.clone(), ledger.clone(), store.clone(), ports.runtime.clone());
         Ok(Self {
-            completeness: Arc::new(Completeness::new(
-                commands.clone(),
-                ledger.clone(),
-                store.clone(),
-                ports.runtime.clone(),
-            )),
+            completeness: Arc::new(completeness),
             shares: keys.shares.clone(),
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),

@@ -166,7 +166,7 @@ fn totals_equal_their_parts_and_never_overflow() {
             }
             for month in [MAY, JUNE] {
                 let all = <Measure as strum::VariantArray>::VARIANTS.iter();
-                let counts = all.filter_map(|it| rng.random_bool(0.9).then(|| (*it, rng.random_range(0..=largest))));
+                let counts = all.filter_map(|it| rng.random_bool(0.9).then_some((*it, rng.random_range(0..=largest))));
                 rig.add(month, &format!("s{number}"), &[]).measures = counts.collect();
             }
         }
