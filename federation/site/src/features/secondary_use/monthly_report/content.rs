@@ -135,7 +135,7 @@ impl Content<'_> {
         labels.map(Entry::Text).into_iter().chain([it.was, it.now].map(|value| entry(it.figure, value))).collect()
     }
 
-    fn restatements(&self, Restatements { listed, count }: &Restatements) -> Section {
+    fn restatements(&self, Restatements { listed, count, .. }: &Restatements) -> Section {
         let section = Section::new("往期数据更正", 4, listed.iter().map(|it| self.restatement(it)));
         let section = section.printed(["月份", "机构"]).unprinted(SITE_ID).printed(["指标", "原报数", "更正数"]);
         let Some(previous) = &self.report.basis.previous else {
