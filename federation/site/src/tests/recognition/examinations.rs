@@ -160,7 +160,7 @@ fn a_later_event_has_the_same_effect_whenever_the_worker_runs() {
         ("the prior is moved", |it| move_away(it, A, EXAMINED), NONE_EXISTED),
         ("the prior is erased", erase, NONE_EXISTED),
         ("the study is moved", |it| move_away(it, B, SCAN), NONE_EXISTED),
-        ("the study is mapped anew", map_to_head, NONE_EXISTED),
+        ("the study is remapped", map_to_head, NONE_EXISTED),
         ("the study is erased", erase_scan, ""),
     ];
     for ((name, step, expected), is_early) in cases.into_iter().flat_map(|it| [(it, true), (it, false)]) {

@@ -107,7 +107,7 @@ pub(super) struct Book {
     /// The months of a recomputation, which neither reads nor writes the tables.
     pub only: Option<BTreeSet<u32>>,
     pub head: Head,
-    /// The checkpoint since which the missing bodies of its entries have been sought. A restart begins anew.
+    /// The checkpoint since which the missing bodies of its entries have been sought. A restart resets it.
     pub search: Option<Checkpoint>,
     shards: BTreeMap<(u32, u8), Shard>,
     periods: BTreeMap<u32, Period>,
