@@ -179,6 +179,13 @@ impl Feed {
         self.grew.notify(usize::MAX);
     }
 
+    /// How many entries the follower has yet to handle.
+    pub(crate) fn backlog(&self, follower: Follower) -> Result<u64> {
+        let State { stored, cursors, .. } = &*self.state()?;
+        let unread = |it: &Cursor| stored.end.saturating_sub(it.next.max(stored.start));
+        Ok(cursors.get(&follower).map_or(0, |it| unread(it) + it.open.len() as u64))
+    }
+
     /// Whether the follower has yet to read a reminder.
     pub fn has_reminders(&self, follower: Follower) -> bool {
         lock(&self.state).cursors.get(&follower).is_some_and(|it| !it.extra.is_empty())

@@ -160,6 +160,7 @@ fn an_import_keeps_present_and_former_members_and_warns_of_namesakes() {
     assert!(!world[A].base.ledger.knows_site(&site_id("clinic")).expect("read"));
 
     let (editor, text) = (&world[A].access.policies, format!("{HEADER}hospital-a,卫生院,,,,甲市,城关区,\n"));
+    assert!(world.propose(B, Directory, &text).expect_err("refused").to_string().contains("卫生院, 乙医院"));
     let mut imported = crate::ledger::Directory::parse(&text).expect("valid");
     let kept = editor.keep_members(&mut imported).expect("read").expect("a notice");
     assert!(kept.as_str().ends_with("卫生院, 乙医院"));

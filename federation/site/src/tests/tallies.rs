@@ -42,8 +42,26 @@ pub(super) fn findings(world: &World, site: &str) -> [u64; 2] {
 }
 
 fn start(world: &World, node: usize) {
+    world[node].count_examinations();
     let worker = world[node].tallies.clone().run();
     world[node].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
+}
+
+#[test]
+fn a_tally_waits_until_the_studies_are_counted() {
+    let world = World::with_study();
+    start(&world, A);
+    (2..6).for_each(|it| _ = world[A].store_quiet(super::harness::image(&format!("1.7.{it}"), it)));
+    let entries_written = || {
+        let before = world[A].replica().size().0;
+        world.commit_times(3);
+        world[A].replica().size().0 - before
+    };
+    entries_written();
+    world.executor.advance(crate::DAY_MS);
+    assert_eq!(entries_written(), 0);
+    world[A].count_examinations();
+    assert!(entries_written() > 0);
 }
 
 #[test]

@@ -34,6 +34,7 @@ export const POLICY_TEXT = {
   checkDraft: ['Check', '检查并预览'],
   propose: ['Propose', '提交审批'],
   publish: ['Publish', '立即发布'],
+  previewRenewed: ['The list changed after your preview, so nothing was proposed. Check the new differences.', '预览之后该列表已被他人修改，本次未提交。请核对新的差异后再提交。'],
   validNeedsApproval: ['Valid. It becomes version {version} once the core approves it.', '检查通过。经核心节点批准后将成为第 {version} 版。'],
   validAtOnce: ['Valid. It takes effect at once as version {version}, without approval.', '检查通过。发布后立即作为第 {version} 版生效，无需审批。'],
   superseded: [

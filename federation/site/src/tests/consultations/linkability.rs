@@ -84,6 +84,7 @@ fn a_critical_finding_causes_no_entry_and_only_a_regulator_can_count_it() {
         let alliance = Alliance::new();
         let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
         alliance.read("chest", &id);
+        alliance[CLINIC].count_examinations();
         let worker = alliance[CLINIC].tallies.clone().run();
         alliance[CLINIC].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
         alliance.commit_times(3);
@@ -165,6 +166,7 @@ fn a_short_interval_brings_a_finding_to_the_regulator_on_the_same_day() {
     let alliance = Alliance::new();
     let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
     alliance.at(CLINIC).tally_interval_ms.set(MINUTE_MS).unwrap();
+    alliance[CLINIC].count_examinations();
     let worker = alliance[CLINIC].tallies.clone().run();
     alliance[CLINIC].base.ports.runtime.spawn(Box::pin(async move { worker.await.unwrap() }));
     assert_eq!(counted(&alliance), (0, 0));

@@ -237,6 +237,19 @@ fn a_link_and_its_removal_at_either_hospital_revise_the_outcome() {
 }
 
 #[test]
+fn a_link_under_the_next_years_key_revises_the_outcome() {
+    let world = World::with_assessed_study();
+    world[B].load_rows(&["TRIAL,2,resident,110101199003070003"]);
+    perform(&world, B, Description { patient_id: "2".into(), ..chest(&world, SCAN) });
+    assert_eq!(counted(&world, B), NONE_EXISTED);
+    wait(&world, 230);
+    world[A].load_rows(&["TRIAL,1,resident,110101199003070003"]);
+    world.publish(A);
+    wait(&world, 230);
+    assert_eq!(counted(&world, B), NEVER_CHECKED);
+}
+
+#[test]
 fn a_lookup_waits_for_its_keys_takes_only_backfill_and_is_logged_once() {
     let world = World::with_assessed_study();
     let node = &world[CLINIC];

@@ -90,6 +90,25 @@ fn only_the_ordered_examination_ends_a_saving() {
 }
 
 #[test]
+fn a_slow_scanner_ends_a_saving_and_a_backlog_does_not() {
+    for (hours_between_arrivals, expected) in [(2, UNDONE), (0, SAVED)] {
+        let (world, _) = accepted();
+        let (node, yesterday) = (&world[B], world[B].quality.standards.today().unwrap().plus(-1).compact());
+        let image = |uid, time: &str| Description {
+            study_date: yesterday.clone(),
+            study_time: time.into(),
+            ..examined(uid, 1, CHEST)
+        };
+        let other = Description { patient_id: "7".into(), ..image("1.2.91", "2000") };
+        node.store_at(node.site_id().as_str(), other, world.now().0);
+        world.executor.advance(hours_between_arrivals * 3_600_000);
+        node.store_at(node.site_id().as_str(), image(SCAN, "2200"), world.now().0);
+        settle(&world);
+        assert_eq!(figures(&world), expected);
+    }
+}
+
+#[test]
 fn the_saving_returns_when_every_study_is_withdrawn_or_moved() {
     let (mut world, raised) = accepted();
     // As release 0.3 left it.

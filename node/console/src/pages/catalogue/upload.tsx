@@ -26,7 +26,7 @@ interface Values {
 
 export function UploadDialog({ name, onProposed, onClose }: { name: TableName; onProposed: (outcome: Outcome) => void; onClose: () => void }) {
   const { t } = useText();
-  const [checked, setChecked] = useState<Outcome & { preview?: Schema['SiteDirectory'] }>();
+  const [checked, setChecked] = useState<Outcome & { preview?: Schema['SiteDirectory']; isRenewed?: boolean }>();
   const isReady = !!checked?.diff.trim();
   const saveCurrent = useMutation({
     mutationFn: name === 'directory' ? saveDirectory : async () => {
@@ -47,13 +47,17 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
     }
   }
 
+  function send(body: Omit<Schema['TableImport'], 'name'>): Promise<Outcome> {
+    if (name === 'directory') return importDirectory(body);
+    return call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
+  }
+
+  // The file is compared again before it is proposed: somebody may have changed the list since the preview.
   async function submit({ file, sheet, note = '' }: Values) {
-    const body = { file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim(), dry_run: !isReady };
-    const outcome = name === 'directory'
-      ? await importDirectory(body)
-      : await call(name === 'expert-roster' ? api.POST('/consultations/roster', { body }) : api.POST('/recognition/imports', { body: { name, ...body } }));
-    if (isReady) onProposed(outcome);
-    else setChecked(outcome);
+    const body = { file: file.base64, sheet: sheet?.trim() || undefined, note: note.trim() };
+    const preview = await send({ ...body, dry_run: true });
+    if (isReady && preview.version === checked?.version) onProposed(await send({ ...body, dry_run: false }));
+    else setChecked({ ...preview, isRenewed: isReady });
   }
 
   return (
@@ -74,6 +78,7 @@ export function UploadDialog({ name, onProposed, onClose }: { name: TableName; o
       <Field name="sheet" label="sheet"><Input className="narrow" placeholder={t('detectedSheet')} /></Field>
       {checked && (
         <div className="stack form-note">
+          {checked.isRenewed && <Notice type="warning" title={t('previewRenewed')} />}
           {isReady && <Notice type="success" title={t('validNeedsApproval', { version: checked.version })} />}
           <Skipped parts={checked.skipped} />
           {checked.preview && <Sites {...checked.preview} />}

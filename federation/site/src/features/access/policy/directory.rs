@@ -7,6 +7,7 @@ use tessera_consensus::SiteId;
 use tessera_consensus::kernel::{self, NodeRecord};
 
 use super::PolicyEditor;
+use crate::features::governance::DocumentError;
 use crate::ledger::{Directory, DirectoryEntry, RegulatorScope};
 use crate::text::Message;
 use crate::{Result, message};
@@ -65,6 +66,17 @@ impl PolicyEditor {
             "the file omits these present or former members; their rows are kept, so that their figures stay in their \
              areas: {names}"
         )))
+    }
+
+    /// Refuses a text that drops the row of a present or former member.
+    pub(super) fn check_directory(&self, text: &str) -> Result<()> {
+        let (admitted, present) = (self.ever_admitted()?, self.documents.ledger.directory()?);
+        let edited = Directory::parse(text).map_err(DocumentError::InvalidText)?;
+        let dropped = present.sites().filter(|(site, _)| admitted.contains(*site) && edited.get(site).is_none());
+        let Some(names) = some_of(&Vec::from_iter(dropped.map(|it| it.1.name.as_str()))) else { return Ok(()) };
+        let why =
+            message!("keep the rows of these present or former members, or their figures leave their areas: {names}");
+        Err(DocumentError::InvalidText(why.carried()).into())
     }
 
     fn ever_admitted(&self) -> Result<BTreeSet<SiteId>> {

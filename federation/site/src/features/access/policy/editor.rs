@@ -16,6 +16,7 @@ use super::in_force::parse_rules;
 use super::trust::Trust;
 use super::{AccessSettings, PolicyDocument};
 use crate::features::audit::{Action, Audit};
+use crate::features::former::carried_rules;
 use crate::features::governance::{DocumentError, Documents, Standing, short_id};
 use crate::patient_keys::LookupAllowances;
 use crate::text::Coded;
@@ -119,8 +120,14 @@ impl PolicyEditor {
         Ok(document.subject(&self.config.site_managed_by(caller, site)?))
     }
 
-    /// The text of a version; 0 is the built-in default.
+    /// The text of a version; 0 is the built-in default, or the site's rules from a former federation.
     pub fn text(&self, document: PolicyDocument, subject: &Subject, version: u32) -> Result<String> {
+        if let (PolicyDocument::SiteRules, tessera_federation::wire::v2::Scope::Site(site), 0) =
+            (document, &subject.scope, version)
+            && let Some(text) = carried_rules(&self.documents.commands.store, site)?
+        {
+            return Ok(text);
+        }
         match version {
             0 => Ok(document.default_text()),
             _ => self.documents.text(&self.documents.version(subject, version)?),
@@ -130,6 +137,9 @@ impl PolicyEditor {
     /// Also refuses a key that is newer than the active protocol, since an older node could not load the document.
     fn validate(&self, document: PolicyDocument, text: &str) -> Result<()> {
         document.validate(text).map_err(DocumentError::InvalidText)?;
+        if document == PolicyDocument::Directory {
+            self.check_directory(text)?;
+        }
         if document == PolicyDocument::RegulatorScopes {
             self.check_scopes(text)?;
         }

@@ -2,26 +2,36 @@
 //!
 //! Times are compared with the newest certificate, so a node that is cut off makes no attempt and needs no timer.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tessera_clinical::Day;
 use tessera_consensus::UnixMillis;
 
 use super::Examinations;
 use super::record::{DUE, EXAMINATIONS, Examination, Lookup, Question};
+use crate::clock::year_of;
 use crate::features::audit::{Action, Event};
 use crate::features::persons::Awaited;
 use crate::features::recognition::{Existed, PastOrder};
 use crate::retry::{Round, retry_on_error};
 use crate::store::Cursor;
 use crate::text::Message;
-use crate::{Caller, Result};
+use crate::{Caller, DAY_MS, Result};
 
 /// Lookups before the change feed has its turn again.
 const PAGE: usize = 64;
 const RETRY_MS_MIN: u64 = 2_000;
 /// The longest pause is a little over an hour.
 const DOUBLINGS_MAX: u32 = 11;
+
+/// As long after New Year as the examination was before it, so that renewals take keys no faster than examinations did.
+fn renewal_of(examined: UnixMillis, now: UnixMillis) -> Option<UnixMillis> {
+    let days = Day::new(i32::from(year_of(examined)) + 1, 1, 1)?.since(Day::at(0, 0));
+    let new_year = UnixMillis(u64::try_from(days).ok()? * DAY_MS);
+    (now < new_year).then(|| new_year.plus_ms(DAY_MS + new_year.since(examined)))
+}
 
 impl Examinations {
     /// The certified time, if a lookup may be due by then.
@@ -52,8 +62,12 @@ impl Examinations {
         let Some(last) = stored.lookup.clone() else { return Ok(()) };
         let answered = self.answer(&stored, &last).await.or_else(|it| retry_on_error(Err(it), "a check").map(|_| None));
         let retry = now.plus_ms(RETRY_MS_MIN << last.failures.min(DOUBLINGS_MAX));
+        let renewal = renewal_of(stored.at, now);
         let next = match answered? {
-            Some((answer, watched)) => Lookup { answer: Some(answer), watched, due: None, failures: 0, ..last },
+            Some((answer, watched)) => {
+                Lookup { answer: Some(answer), watched, due: None, failures: 0, renewal, ..last }
+            }
+            None if last.due.is_none() => Lookup { renewal: Some(now.plus_ms(DAY_MS)), ..last },
             None => Lookup { due: Some(retry), failures: last.failures.saturating_add(1), ..last },
         };
         let known = Examination { lookup: Some(next), ..stored.clone() };
@@ -70,6 +84,14 @@ impl Examinations {
             return Ok(Some((Existed::Unknown, watched)));
         }
         let person = persons.look_up_in_background(&node, &patient).await?;
+        // A renewal keeps the answer unless something was written, so that today's catalogue does not judge the past.
+        if let Some(answer) = last.answer.clone().filter(|_| last.due.is_none() && person.gaps.is_empty()) {
+            let mut extended = last.watched.clone();
+            extended.add_corrections(&self.ledger, &person, &BTreeSet::new())?;
+            if !extended.has_changed(&self.ledger)? {
+                return Ok(Some((answer, extended)));
+            }
+        }
         let (identifiers, order) = (person.identifiers.clone(), PastOrder { site, study, items, day, before });
         let answered = self.checks.check_in_hindsight(order, person, watched).await?;
         // The record precedes the answer's write, so no answer outlasts a crash without it.

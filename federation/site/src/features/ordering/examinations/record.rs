@@ -98,6 +98,8 @@ pub(super) struct Lookup {
     /// The next attempt is made once the replica is certified beyond this time.
     pub due: Option<UnixMillis>,
     pub failures: u32,
+    /// When `watched` is extended by the tags of the next year's keys.
+    pub renewal: Option<UnixMillis>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -112,7 +114,7 @@ pub(super) struct Examination {
 
 impl Examination {
     pub fn due(&self) -> Option<UnixMillis> {
-        self.lookup.as_ref()?.due
+        self.lookup.as_ref().and_then(|it| it.due.or(it.renewal))
     }
 }
 

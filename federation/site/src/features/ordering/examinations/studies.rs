@@ -11,7 +11,7 @@ use super::Examinations;
 use super::record::{EXAMINATIONS, Examination, Group, Lookup, Orderer, Origin, Outcome, Question};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::deletions::{self, Item};
-use crate::features::orders::{DELETION_DAYS_MAX, repeated_prompts};
+use crate::features::orders::{DELETION_DAYS_MAX, performed_at, repeated_prompts};
 use crate::features::recognition::{Existed, Prompt, REASON_NOT_STATED};
 use crate::{DAY_MS, Result, SiteError};
 
@@ -21,23 +21,6 @@ const ARRIVAL_DAYS_MAX: i32 = 7;
 const CHECK_AGE_MS_MAX: u64 = 30 * DAY_MS;
 /// For this long after a restore, an examination's check may be among what was lost.
 const LOST_CHECKS_MS: u64 = 7 * DAY_MS;
-
-/// Milliseconds since midnight, from DICOM's `HHMM[SS[.F]]`. The last one of that minute or second is taken.
-fn time_of_day(text: &str) -> Option<i64> {
-    let digits = text.trim().replace(':', "");
-    let part = |at: usize, end: i64| digits.get(at..at + 2)?.parse().ok().filter(|it| (0..end).contains(it));
-    Some(((part(0, 24)? * 60 + part(2, 60)?) * 60 + part(4, 60).unwrap_or(59)) * 1000 + 999)
-}
-
-/// The time in the images, but not after their arrival.
-fn performed_at(study: &StudyRecord, day: Day, offset_hours: i8) -> UnixMillis {
-    let arrived = study.first_received_ms;
-    let midnight = i64::from(day.since(Day::at(0, 0))) * DAY_MS as i64 - i64::from(offset_hours) * 3_600_000;
-    UnixMillis(match time_of_day(&study.description.study_time) {
-        None if Day::at(arrived, offset_hours) == day => arrived,
-        time => u64::try_from(midnight + time.unwrap_or(0)).unwrap_or(0).min(arrived),
-    })
-}
 
 impl Examinations {
     pub(super) fn update_study(&self, uid: &str) -> Result<()> {
@@ -192,7 +175,7 @@ impl Examinations {
             return Ok(same);
         }
         let due = (!self.assessor.registrations.is_awaited(uid)?).then_some(question.before);
-        Ok(Lookup { question, answer: None, watched: Default::default(), due, failures: 0 })
+        Ok(Lookup { question, answer: None, watched: Default::default(), due, failures: 0, renewal: None })
     }
 
     /// Among the prompts for these items. One that came after the images counts only if it was answered.

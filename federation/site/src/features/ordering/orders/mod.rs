@@ -20,6 +20,7 @@ mod plan;
 mod reception;
 mod rechecks;
 mod repeats;
+mod scan_time;
 mod service;
 mod studies;
 mod unchecked;
@@ -41,6 +42,7 @@ pub use order::{Order, OrderDetails, OrderState, Step};
 pub use patients::TodaysPatient;
 pub use reception::{Booking, NewBooking, Prompted, Reception, StatedPatient};
 pub(crate) use repeats::{DELETION_DAYS_MAX, Repeats, repeated_prompts};
+pub(crate) use scan_time::performed_at;
 pub use service::{OrderChange, OrderRequest, Orders, Treating, Unapplied};
 pub use studies::ReportSubject;
 

@@ -14,6 +14,7 @@ use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
 use super::Orders;
+use super::scan_time::has_slow_clock;
 use super::studies::day_of;
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
@@ -87,12 +88,15 @@ impl Repeats {
     /// Returns the prompts that the study was or is tied to.
     fn update_ties(&self, uid: &str) -> Result<Vec<RecognitionId>> {
         let Some(study) = catalogue::study(self.orders.catalogue.view(), uid)? else { return Ok(Vec::new()) };
-        let arrived = Day::at(study.first_received_ms, self.orders.utc_offset_hours()?);
-        let (day, registrations) = (day_of(&study).map_or(arrived, |it| it.min(arrived)), &self.assessor.registrations);
+        let registrations = &self.assessor.registrations;
         let mut stored: Ties = STUDY_PROMPTS.get(&self.book.store, uid)?.unwrap_or_default();
+        let is_retracted = registrations.is_retracted(uid)?;
+        let is_acquired = self.assessor.get(uid)?.is_some_and(|it| !it.inspection.examination.series.is_empty());
+        let prompts = if is_acquired && !is_retracted { self.prompts_for(&study, &stored)? } else { Vec::new() };
+        let day = self.day_performed(&study, &prompts)?;
         let is_recent = self.orders.standards.today()?.since(day) <= DELETION_DAYS_MAX;
-        let found = match registrations.is_retracted(uid)? {
-            false => self.performed_by(&study, day, &stored)?,
+        let found = match is_retracted {
+            false => self.performed_by(&study, day, prompts)?,
             true if is_recent || registrations.has_erasure_decision(uid)? => Ties::new(),
             true => return Ok(Vec::new()),
         };
@@ -103,6 +107,16 @@ impl Repeats {
             self.set(uid, &mut stored, *id, found.get(id).map(|tie| (*tie, performed)))?;
         }
         Ok(all)
+    }
+
+    /// The scanner's clock is examined only if a recent prompt lies between the study's date and its arrival.
+    fn day_performed(&self, study: &StudyRecord, prompts: &[(Prompt, Tie)]) -> Result<Day> {
+        let offset = self.orders.utc_offset_hours()?;
+        let arrived = Day::at(study.first_received_ms, offset);
+        let dated = day_of(study).map_or(arrived, |it| it.min(arrived));
+        let between = dated.plus(1).max(arrived.plus(-UNNUMBERED_DAYS_MAX))..=arrived;
+        let matters = prompts.iter().any(|(it, _)| between.contains(&Day::at(it.at.0, offset)));
+        Ok(if matters && has_slow_clock(&self.orders.catalogue, study, offset)? { arrived } else { dated })
     }
 
     /// For each item, the one prompt whose repeat the study is. Prompts without another study come first, and among
@@ -187,11 +201,10 @@ impl Repeats {
         Ok(found)
     }
 
-    fn performed_by(&self, study: &StudyRecord, day: Day, stored: &Ties) -> Result<Ties> {
+    fn performed_by(&self, study: &StudyRecord, day: Day, prompts: Vec<(Prompt, Tie)>) -> Result<Ties> {
         let (uid, mut found, mut explained) = (&study.description.study, Ties::new(), Vec::new());
-        let assessment = self.assessor.get(uid)?.filter(|it| !it.inspection.examination.series.is_empty());
-        let Some(items) = assessment.map(|it| it.summary().items) else { return Ok(found) };
-        for (prompt, tie) in self.prompts_for(study, stored)? {
+        let Some(items) = self.assessor.get(uid)?.map(|it| it.summary().items) else { return Ok(found) };
+        for (prompt, tie) in prompts {
             let days = day.since(Day::at(prompt.at.0, self.orders.utc_offset_hours()?));
             let is_soon = (0..=UNNUMBERED_DAYS_MAX).contains(&days) && study.first_received_ms >= prompt.at.0;
             let is_tied = tie != Tie::Date || (is_soon && !explained.contains(&prompt.item.code));

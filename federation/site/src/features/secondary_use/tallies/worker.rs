@@ -6,6 +6,7 @@ use std::time::Duration;
 use tessera_consensus::{Lane, UnixMillis};
 
 use super::{Audience, Tallies};
+use crate::catalogue::feed::Follower;
 use crate::retry::{Round, retry_on_error};
 use crate::{DAY_MS, Result};
 
@@ -13,6 +14,8 @@ const INTERVAL_MS_MIN: u64 = 1_000;
 const RETRY_PAUSE: Duration = Duration::from_secs(600);
 /// A node whose certificate is older than this lags. It gets as long again to catch up before its tally says so.
 const LAG_MS: u64 = 600_000;
+/// It also lags with more uncounted changes than this, which a regulator would take for understated studies.
+const UNCOUNTED_MAX: u64 = 2;
 /// How often the regulators and their scopes are compared.
 const AUDIENCE_CHECK_MS: u64 = 5_000;
 
@@ -45,7 +48,8 @@ impl Tallies {
 
     async fn send_if_due(self: &Arc<Self>, last: &mut Schedule) -> Result<()> {
         let (now, tick, outbox) = (self.clock.now(), self.runtime.monotonic(), self.commands.outbox());
-        let is_lagging = now.since(self.ledger.certified_at().unwrap_or_default()) > LAG_MS;
+        let is_lagging = now.since(self.ledger.certified_at().unwrap_or_default()) > LAG_MS
+            || self.catalogue.feed.backlog(Follower::Examinations)? > UNCOUNTED_MAX;
         last.lagging_since = is_lagging.then_some(last.lagging_since.unwrap_or(tick));
         let period = Some(now.0 / (self.figures.tally_interval_ms)().unwrap_or(DAY_MS).max(INTERVAL_MS_MIN));
         let is_due = last.period != period || (last.was_lagging && !is_lagging);
