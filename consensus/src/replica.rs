@@ -264,6 +264,29 @@ impl Replica {
     /// Opens the ledger in `engine`, founding it from `genesis` when it is empty.
     pub fn open(engine: Arc<dyn Engine>, genesis: Genesis, domain: Arc<dyn Domain>) -> Result<Self, ReplicaError> {
         let federation = genesis.federation_id();
+        Self::open_as(engine, federation, genesis, domain)
+    }
+
+    /// Opens the ledger of a federation that the node has left, for reading. A join replaces the genesis, so `present`
+    /// stands in for it, and [`Self::genesis`] says nothing about this ledger. `None` if `engine` holds no ledger.
+    pub fn open_former(
+        engine: Arc<dyn Engine>,
+        present: Genesis,
+        domain: Arc<dyn Domain>,
+    ) -> Result<Option<Self>, ReplicaError> {
+        let (Some(id), Some(_)) = (engine.get(META, META_GENESIS)?, engine.get(META, META_POSITION)?) else {
+            return Ok(None);
+        };
+        let replica = Self::open_as(engine, decode("federation", &id, 64)?, present, domain)?;
+        Ok(Some(Self { term: None, ..replica }))
+    }
+
+    fn open_as(
+        engine: Arc<dyn Engine>,
+        federation: FederationId,
+        genesis: Genesis,
+        domain: Arc<dyn Domain>,
+    ) -> Result<Self, ReplicaError> {
         let twins = Arc::new(TwinEngine::open(engine, TWINS, (META, EXCHANGED))?);
         let engine: Arc<dyn Engine> = twins.clone();
         if let Some(found) = engine.get(META, META_GENESIS)? {
@@ -539,6 +562,15 @@ impl Replica {
             drop(inner);
             self.diverge()?;
             return Err(ReplicaError::Diverged { size: theirs.size.0 });
+        }
+        if inner
+            .certificate
+            .as_ref()
+            .is_some_and(|old| old.checkpoint().epoch < theirs.epoch && old.time() > certificate.time())
+        {
+            // Both wait for a time of the epoch that was rewound.
+            inner.pending.term_ends = UnixMillis(0);
+            inner.snapshots.clear();
         }
         let is_younger = |(written, time): (Checkpoint, UnixMillis)| {
             written == theirs && certificate.time().since(time) < CERTIFICATE_YOUNGER_MS

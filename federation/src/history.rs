@@ -10,9 +10,13 @@
 //! count what a site's own nodes put into its own chain: what others put there is passed over, so that nobody closes
 //! somebody else's chain, as long as they have not filled [`PLACES_MAX`] places of it; whoever took most is named then.
 //!
+//! A site's former node counts for what it wrote before the site moved. Of its later records only denials count: it may
+//! have been cut off, and the patient must not pay for that.
+//!
 //! Chains may have holes for a short while, because a writer that lost a race takes the number again: up to
 //! [`HOLES_MAX`] free numbers are passed over before a chain is taken to end.
 
+mod false_grants;
 mod places;
 mod problem;
 mod reserved;
@@ -27,7 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tessera_consensus::replica::{Moment, Replica, ReplicaError};
 use tessera_consensus::wire::v1::{CommandBody, Kind, Leaf};
 use tessera_consensus::{LedgerIndex, NodeId, SiteId, kernel};
-use tessera_policy::{Identifier, ReleaseEvent, ReleaseState};
+use tessera_policy::{ConsentDecision, Identifier, ReleaseEvent, ReleaseState};
 
 use crate::blind::{Binding, Chain, IdentifierKey, OpenError, Part};
 use crate::ids::RecordId;
@@ -230,9 +234,21 @@ impl History {
 pub fn look_up(replica: &Replica, keys: &[IdentifierKey]) -> Result<History, ReplicaError> {
     let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
     for key in keys {
-        history.take(Walk { moment, key, authors: &authors }.all()?);
+        history.take(Walk { moment, key, authors: &authors, reads_late: false }.all()?);
     }
     history.match_amendments(moment)?;
+    Ok(history)
+}
+
+/// [`look_up`] for the consents alone.
+pub fn consents(replica: &Replica, keys: &[IdentifierKey]) -> Result<History, ReplicaError> {
+    let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
+    for key in keys {
+        let walk = Walk { moment, key, authors: &authors, reads_late: false };
+        for (site, _) in walk.presences(&|_| false, &mut history.problems)?.sites {
+            walk.chain(&site, v1::CONSENT, &mut history)?;
+        }
+    }
     Ok(history)
 }
 
@@ -244,13 +260,22 @@ pub fn registered(
     site: &SiteId,
     study_uid: &str,
 ) -> Result<Option<FoundStudy>, ReplicaError> {
-    let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
-    for key in keys {
-        Walk { moment, key, authors: &authors }.chain(site, v1::STUDY, &mut history)?;
-    }
     let is_it =
         |study: &FoundStudy| study.details.shown.as_ref().is_some_and(|shown| shown.study_uid.as_str() == study_uid);
-    Ok(history.studies.into_iter().filter(is_it).max_by_key(|study| study.details.revision))
+    Ok(studies_of_site(replica, keys, site)?.into_iter().filter(is_it).max_by_key(|study| study.details.revision))
+}
+
+/// A site's study records as its own node needs them: with those that its former node wrote after a move.
+pub fn studies_of_site(
+    replica: &Replica,
+    keys: &[IdentifierKey],
+    site: &SiteId,
+) -> Result<Vec<FoundStudy>, ReplicaError> {
+    let (moment, mut history, authors) = (&replica.moment(), History::default(), Authors::default());
+    for key in keys {
+        Walk { moment, key, authors: &authors, reads_late: true }.chain(site, v1::STUDY, &mut history)?;
+    }
+    Ok(history.studies)
 }
 
 /// Who took the places of one chain.
@@ -290,13 +315,15 @@ impl Takers {
     }
 }
 
-/// The sites for which the nodes met so far speak: few nodes sign all of a patient's records.
-type Authors = RefCell<BTreeMap<NodeId, Vec<SiteId>>>;
+/// The nodes met so far: few nodes sign all of a patient's records.
+type Authors = RefCell<BTreeMap<NodeId, Option<kernel::NodeRecord>>>;
 
 struct Walk<'a> {
     moment: &'a Moment,
     key: &'a IdentifierKey,
     authors: &'a Authors,
+    /// Also the studies that a site's former node registered after the move, which its new node must supersede.
+    reads_late: bool,
 }
 
 /// Why one record could not be shown.
@@ -408,15 +435,19 @@ impl Walk<'_> {
         }
     }
 
+    /// Whether it does now, or once did.
     fn speaks_for(&self, author: &NodeId, site: &SiteId) -> Result<bool, ReplicaError> {
-        if let Some(sites) = self.authors.borrow().get(author) {
-            return Ok(sites.contains(site));
+        self.author_is(author, |node| node.has_represented(site))
+    }
+
+    fn author_is(&self, author: &NodeId, test: impl FnOnce(&kernel::NodeRecord) -> bool) -> Result<bool, ReplicaError> {
+        if let Some(node) = self.authors.borrow().get(author) {
+            return Ok(node.as_ref().is_some_and(test));
         }
-        let declared = kernel::node(self.moment.view(), author)?.map(|node| node.into_sites()).unwrap_or_default();
-        let sites: Vec<SiteId> = declared.into_iter().map(|declared| declared.id).collect();
-        let speaks = sites.contains(site);
-        self.authors.borrow_mut().insert(*author, sites);
-        Ok(speaks)
+        let node = kernel::node(self.moment.view(), author)?;
+        let passes = node.as_ref().is_some_and(test);
+        self.authors.borrow_mut().insert(*author, node);
+        Ok(passes)
     }
 
     fn chain(&self, site: &SiteId, kind: Kind, history: &mut History) -> Result<(), ReplicaError> {
@@ -479,6 +510,15 @@ impl Walk<'_> {
         if is_erased {
             return Err(Unreadable::Erased);
         }
+        let is_late = !self.author_is(&body.stream.node, |node| node.represented_at(site, place.index))?;
+        match kind {
+            v1::LINK | v1::AMENDMENT if is_late => return Ok(()),
+            // Readers are told of it until it has ended. Then it shows nothing, and an erasure must still find it.
+            v1::STUDY if is_late && !self.reads_late && known.ended.or(known.withdrawn).is_none() => {
+                return Err(Unreadable::Written(AuthorFault::ForeignSite(site.clone())));
+            }
+            _ => {}
+        }
         // The machine takes no record without a body.
         let sealed = sealed.ok_or(Unreadable::Here(Unread::BodyMissing))?;
         let binding = Binding::tag(kind, Part::Details, &place.tag);
@@ -513,8 +553,12 @@ impl Walk<'_> {
                 agrees("author", details.author == *site)?;
                 // A revocation names the public id; under another one the consent could not be revoked.
                 agrees("id", details.consent == id)?;
+                if is_late && details.terms.decision() != ConsentDecision::Deny {
+                    return Ok(());
+                }
                 let known = machine::consent(self.moment.view(), &id).map_err(ReplicaError::from)?;
-                let revoked = known.and_then(|known| known.revoked);
+                let rewound = false_grants::ended_by(self.moment.view(), (place.index, leaf.time), &details);
+                let revoked = known.and_then(|known| known.revoked).or(rewound.map_err(ReplicaError::from)?);
                 history.consents.push(FoundConsent { place, details, revoked });
             }
         }

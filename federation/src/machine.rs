@@ -16,7 +16,7 @@
 //! | link | yes | both tags, both presences free |
 //! | unlink | no | both tags are the halves of one link of its own, not unlinked |
 //! | consent | yes | id, tag, presence free |
-//! | revocation | no | the consent is its own, and not revoked |
+//! | revocation | no | the consent is its own or in its custody ([`succession`]), and not revoked |
 //! | disclosure | may | id free; this node speaks for the holder |
 //! | receipt | no | the disclosure exists; this node speaks for the side; one for each side |
 //! | break-glass, recognition | may | id free; this node speaks for the site |
@@ -38,6 +38,7 @@ mod protocol2;
 pub mod recognition;
 mod registrations;
 pub mod rejections;
+pub mod succession;
 
 pub use protocol2::case_steps;
 pub use registrations::Registrations;
@@ -58,7 +59,7 @@ use tessera_storage::engine::EngineError;
 
 use crate::ids::DisclosureId;
 use crate::wire::v1::{self, Presence, ReceiptSide, Tag};
-use crate::wire::{DecodeError, Format, v3};
+use crate::wire::{DecodeError, Format, v3, v4};
 
 /// Kinds whose sealed bodies can be erased, and are when their term is over.
 const ERASABLE: [Kind; 2] = [v1::STUDY, v1::AMENDMENT];
@@ -68,6 +69,7 @@ const ERASABLE: [Kind; 2] = [v1::STUDY, v1::AMENDMENT];
 pub struct TagRecord {
     pub index: LedgerIndex,
     pub kind: Kind,
+    /// Its author, or the node to which it was assigned.
     pub node: NodeId,
     /// Superseded by a newer version, or undone.
     pub ended: Option<LedgerIndex>,
@@ -119,6 +121,12 @@ pub fn presence(state: &(impl StateRead + ?Sized), tag: &Tag) -> Result<Option<L
 
 pub fn consent(state: &(impl StateRead + ?Sized), id: &ConsentId) -> Result<Option<ConsentRecord>, EngineError> {
     read(state, key(b'c', id.as_bytes()))
+}
+
+/// The consents whose IDs start with this byte: a 256th of all.
+pub fn consent_ids(state: &(impl StateRead + ?Sized), first: u8) -> Result<Vec<ConsentId>, EngineError> {
+    let records = state.read_prefix(&key(b'c', &[first]), usize::MAX)?;
+    Ok(records.iter().filter_map(|(key, _)| key.last_chunk().copied().map(ConsentId::from_bytes)).collect())
 }
 
 pub fn disclosure(
@@ -327,6 +335,9 @@ impl Step<'_, '_, '_> {
         if kind == v3::JOURNAL_ENTRY {
             return self.journal_entry();
         }
+        if kind == v4::ASSIGNMENT {
+            return self.assignment();
+        }
         if v3::INDEX_KEY_KINDS.contains(&kind) {
             return self.index_key_entry(kind);
         }
@@ -510,7 +521,7 @@ impl Step<'_, '_, '_> {
         let Some(mut record) = consent(self.state, &public.consent)? else {
             return Ok(Err(rejections::NO_SUCH_RECORD));
         };
-        if !may_change(self.state, self.entry.origin, &record.node)? {
+        if !succession::may_revoke(self.state, self.entry.origin, &record.node)? {
             return Ok(Err(rejections::NOT_YOURS));
         }
         if record.revoked.is_some() {
@@ -523,12 +534,15 @@ impl Step<'_, '_, '_> {
 
     fn disclosure(&mut self, public: v1::DisclosurePublic) -> Done {
         let own_id = public.disclosure == DisclosureId::of(&self.entry.node, &public.nonce);
-        if !own_id || !speaks_for(self.entry.origin, &public.holder) {
+        if !own_id || !self.entry.origin.has_represented(&public.holder) {
             return Ok(Err(rejections::NOT_YOURS));
         }
         let place = key(b'u', public.disclosure.as_bytes());
         if self.state.contains(&place)? {
             return Ok(Err(rejections::ID_TAKEN));
+        }
+        if !speaks_for(self.entry.origin, &public.holder) {
+            self.state.put(succession::late_key(&public.disclosure), encode(&self.entry.node));
         }
         let v1::DisclosurePublic { holder, requester, .. } = public;
         let index = self.entry.index;
@@ -539,7 +553,9 @@ impl Step<'_, '_, '_> {
 
     /// What a site does on its own, under an id that is free once.
     fn own_act(&mut self, site: &SiteId, id: &[u8]) -> Done {
-        if !speaks_for(self.entry.origin, site) {
+        let Entry { origin, body, .. } = self.entry;
+        let may_be_late = matches!(body.kind, v1::BREAK_GLASS | v1::AUDIT_ANCHOR | v3::AUDIT_DIGEST);
+        if !(speaks_for(origin, site) || may_be_late && origin.has_represented(site)) {
             return Ok(Err(rejections::NOT_YOURS));
         }
         let place = id_key(self.entry.body.kind, id);
@@ -565,7 +581,7 @@ impl Step<'_, '_, '_> {
             ReceiptSide::Holder => (&record.holder, &mut record.holder_receipt),
             ReceiptSide::Requester => (&record.requester, &mut record.requester_receipt),
         };
-        if !speaks_for(self.entry.origin, site) {
+        if !self.is_party(site, &public.disclosure, record.index)? {
             return Ok(Err(rejections::NOT_YOURS));
         }
         if slot.is_some() {
@@ -585,8 +601,11 @@ fn not_active() -> Done {
 /// which of them something was written the ledger does not tell.
 pub fn may_change(state: &(impl StateRead + ?Sized), node: &NodeRecord, author: &NodeId) -> Result<bool, EngineError> {
     let Some(author) = tessera_consensus::kernel::node(state, author)? else { return Ok(false) };
-    let is_itself = author.join == node.join;
-    Ok(is_itself || author.sites().next().is_some() && author.sites().all(|site| speaks_for(node, &site.id)))
+    // A node whose sites have all moved is judged by those that it had.
+    let has_none = author.sites().next().is_none();
+    let mut sites = author.all_sites().filter(|site| has_none || author.represents(&site.id)).peekable();
+    let has_all = sites.peek().is_some() && sites.all(|site| speaks_for(node, &site.id));
+    Ok(author.join == node.join || has_all)
 }
 
 fn speaks_for(node: &NodeRecord, site: &SiteId) -> bool {

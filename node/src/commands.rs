@@ -5,12 +5,14 @@
 mod access;
 mod allowance;
 mod backup;
+mod clock;
 mod consent;
 mod consult;
 mod crosswalk;
 mod devices;
 mod directory;
 mod film;
+mod guide;
 mod harvest;
 mod hl7;
 mod identity;
@@ -28,12 +30,15 @@ mod policy;
 mod quality;
 mod quarantine;
 mod recognition;
+mod recovery;
 mod repair;
 mod restrictions;
 mod results;
 mod retention;
+mod site;
 mod status;
 mod transfers;
+mod upgrade;
 mod users;
 
 use std::path::PathBuf;
@@ -52,7 +57,7 @@ use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
 use tessera_base::say::say;
-use tessera_member::{founding, recovery};
+use tessera_member::founding;
 use tessera_tools::demo;
 
 use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
@@ -63,8 +68,9 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Init(options) => founding::init(options),
         Command::Ticket(options) => founding::ticket(options),
         Command::Found(options) => founding::found(options),
-        Command::Join(options) => founding::join(options),
+        Command::Join(options) => founding::join_localised(options, crate::locale::localised),
         Command::Invite(options) => founding::invite(options),
+        Command::Site(command) => site::run(command).await,
         Command::Members(options) => membership::members(options).await,
         Command::Approve(options) => membership::approve(options).await,
         Command::Suspend(NodeNamed { dir, node }) => membership::change(&dir, MembershipCall::Suspend { node }).await,
@@ -76,7 +82,8 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Allowance(options) => allowance::run(options).await,
         Command::Protocol(it) => membership::change(&it.dir, MembershipCall::Protocol { version: it.version }).await,
         Command::ProtectIndex(dir) => membership::protect_index(&dir).await,
-        Command::RotateKeys(dir) => membership::rotate_keys(&dir).await,
+        Command::RotateKeys(options) => membership::rotate_keys(options).await,
+        Command::Guide(options) => guide::run(options).await,
         Command::Promote(Promote { dir, node, instead_of }) => {
             membership::change(&dir, MembershipCall::Promote { node, instead_of }).await
         }
@@ -99,6 +106,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Repair(options) => repair::repair(options).await,
         Command::Backup(options) => backup::backup(options).await,
         Command::Restore(options) => backup::restore(options).await,
+        Command::Clock(options) => clock::run(options).await,
         Command::Restrictions(command) => restrictions::run(command).await,
         Command::OffSite(command) => off_site::run(command).await,
         Command::Move(command) => tessera_member::moving::run(command),
@@ -257,6 +265,10 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         if study.identity_in_doubt {
             say!("           its holder is reviewing whose study this is: it may be another person's");
         }
+        if study.unavailable {
+            let why = tessera_site::message!("unavailable: its hospital has left the federation");
+            say!("           {}", crate::locale::localised(&why));
+        }
         if study.collides {
             say!("           {}", tessera_archive::messages::COLLIDES);
         }
@@ -341,6 +353,7 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
     for c in shown {
         say!("{}  {}: {}", c.contract, c.between.join(", "), c.state);
         say!("    for {}, {} hours without contact with the core, until {}", c.purposes.join(", "), c.hours, c.until);
+        membership::print_briefing(&c.briefing);
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! The restrictions that survive a restore, and the operator's confirmation that none is missing.
 
 use serde::{Deserialize, Serialize};
+use tessera_site::text::Message;
 use utoipa::ToSchema;
 
 use crate::operation::operations;
@@ -55,4 +56,24 @@ pub struct RestrictionStatus {
     pub lost_disputes: Vec<String>,
     /// The time, doctor and sites of each lost referral within this node, for 14 days after a restore.
     pub lost_referrals: Vec<String>,
+}
+
+operations! {
+    /// The restrictions from the federations that the node has left.
+    pub trait CarriedApi {
+        /// Show what was carried over, and what was not.
+        #[socket("/restrictions/carried")]
+        blocking fn carried_restrictions() -> CarriedRestrictions;
+
+        /// Share what is held back because of the present warnings.
+        #[socket("/restrictions/carried/accept")]
+        async fn accept_carried(reason: String) -> CarriedRestrictions;
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CarriedRestrictions {
+    pub carried: Vec<Message>,
+    pub warnings: Vec<Message>,
 }

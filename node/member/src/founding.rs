@@ -3,7 +3,7 @@
 //! A ticket is the node's signed join command; the founder puts the tickets into a genesis; every node takes the
 //! genesis by hand and compares its hash. `init` founds a federation of one, so that a single hospital has a working
 //! archive with a ledger at once. When it joins another federation later, the archive stays and everything is
-//! registered anew from the catalogue; the ledger of one stays on the disk, untouched.
+//! registered anew from the catalogue; the next start carries the restrictions over from the ledger of one.
 
 pub mod sites;
 mod tickets;
@@ -31,6 +31,8 @@ use tessera_federation::wire::v1::{
     DomainGenesis, FRESHNESS_LIMIT_MS, OprfBudget, OprfParameters, RECORDS_KEPT_MS, YEAR_MS,
 };
 use tessera_site::clock::year_of;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use crate::arguments::{self, IndexKeys};
 
@@ -145,11 +147,14 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         signature: None,
         results: Vec::new(),
         connections: None,
+        alerts: None,
+        trust: None,
         transfers: None,
         portal: None,
         backup: None,
         tiers: Default::default(),
         watched_folder: Vec::new(),
+        former_issuer: Vec::new(),
         monitoring: None,
         audit_export: None,
         off_site: Vec::new(),
@@ -323,6 +328,12 @@ fn print_members(genesis: &Genesis) {
 }
 
 pub fn join(options: arguments::Join) -> anyhow::Result<()> {
+    join_localised(options, Message::to_string)
+}
+
+/// [`join`] in the operator's language.
+pub fn join_localised(options: arguments::Join, localised: fn(&Message) -> String) -> anyhow::Result<()> {
+    let tell = |message: Message| say!("{}", localised(&message));
     let home = Home::new(&options.dir.dir);
     let secrets = home.load_secrets()?;
     let bytes = std::fs::read(&options.genesis).with_context(|| options.genesis.display().to_string())?;
@@ -331,26 +342,32 @@ pub fn join(options: arguments::Join) -> anyhow::Result<()> {
     let role = if options.observer { Role::Observer } else { Role::Member };
     let left = installed(&home).ok().filter(|(_, old)| *old != genesis && home.ledger(old.federation_id()).exists());
     let (own, invited) = enter(&home, &secrets, &genesis, role, options.anew)?;
-    say!("Joined {} as {:?}", genesis.name, own.join.role);
-    say!("Federation {}", genesis.federation_id());
+    let joined_as = format!("{:?}", own.join.role);
+    tell(message!("Joined {} as {joined_as}", genesis.name));
+    tell(message!("Federation {}", genesis.federation_id()));
     print_members(&genesis);
-    say!("Before you start the node, compare this federation ID with the founder's and check the names above.");
+    tell("Before you start the node, compare this federation ID with the founder's and check the names above.".into());
     if let Some((_, old)) = left {
-        say!(
-            "Warning: consents, rosters, hosting, contracts and rules stay in the ledger of {}. Enter them again.",
+        tell(message!(
+            "The next start carries over opt-outs, denials, withdrawals, erasures and this hospital's access rules, \
+             before anything is shared. `tessera status` shows the result."
+        ));
+        tell(message!(
+            "Warning: grants, consent codes, rosters, hosting, contracts and other rules stay in the ledger of {}. \
+             Enter them again.",
             old.name
-        );
+        ));
     }
     if invited {
-        say!("This node's ID is {}: the operators compare it when they approve.", own.node_id().short());
+        tell(message!("This node's ID is {}: the operators compare it when they approve.", own.node_id().short()));
         let ticket = options.ticket.unwrap_or_else(|| format!("{}.ticket", own.join.name).into());
         hand_out(&ticket, &own.to_bytes(), true)?;
         print_addresses(&own.join, &home);
-        say!(
+        tell(message!(
             "Send {} to the hospital that invited you: the core's operators approve it with `tessera approve`.",
             ticket.display()
-        );
-        say!("You can start the node now: it works standalone until it is admitted.");
+        ));
+        tell("You can start the node now: it works standalone until it is admitted.".into());
     }
     Ok(())
 }

@@ -18,6 +18,17 @@ pub enum Restrictions {
         #[arg(long, value_name = "DIR")]
         from: PathBuf,
     },
+    /// Show what a join has carried over from a former federation, and what it could not
+    #[command(
+        after_help = "Example:\n  tessera restrictions carried --accept 'entered the opt-outs of the old alliance'"
+    )]
+    Carried {
+        #[command(flatten)]
+        listing: Listing,
+        /// Share what the warnings hold back. Say what was checked, for the audit trail
+        #[arg(long, value_name = "REASON")]
+        accept: Option<String>,
+    },
     /// Confirm that no restriction is missing, so that disclosures, films and registration resume
     #[command(after_help = "Example:\n  tessera restrictions confirm --reason 'checked with the registration desk'")]
     Confirm {

@@ -7,11 +7,13 @@ use tessera_base::say::say;
 use tessera_member::restrictions::{FOLDER, import};
 
 use super::{call, json};
-use crate::cli::Restrictions;
+use crate::cli::{Listing, Restrictions};
+use crate::locale::{localised, localised_error};
 
 pub async fn run(command: Restrictions) -> anyhow::Result<()> {
     let (listing, request) = match command {
         Restrictions::Status(listing) => (listing, api::restriction_status()),
+        Restrictions::Carried { listing, accept } => return carried(listing, accept).await.map_err(localised_error),
         Restrictions::Import { listing, from } => {
             ensure!(
                 from.join(FOLDER).is_dir(),
@@ -32,6 +34,18 @@ pub async fn run(command: Restrictions) -> anyhow::Result<()> {
         status if listing.json => json(&status)?,
         status => print(&status),
     }
+    Ok(())
+}
+
+async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()> {
+    let answer = call(&listing.dir, accept.map_or_else(api::carried_restrictions, api::accept_carried)).await?;
+    if listing.json {
+        return json(&answer);
+    }
+    if answer.carried.is_empty() {
+        say!("{}", localised(&"this node has not worked in another federation".into()));
+    }
+    answer.carried.iter().chain(&answer.warnings).for_each(|line| say!("{}", localised(line)));
     Ok(())
 }
 

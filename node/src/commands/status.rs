@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use tessera_api::checks::HealthSeverity;
 use tessera_api::status::{RelayState, VolumeShown};
 use tessera_base::say::say;
 use tessera_site::message;
@@ -87,6 +88,9 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
     status.backlog.iter().flat_map(|it| &it.lines).for_each(|line| row("backlog", line.clone()));
     status.lookup_budget.iter().for_each(|budget| row("budget", allowance::budget_text(budget)));
     status.index_keys.iter().for_each(|keys| row("index keys", keys.coded_summary()));
+    // A node of an earlier release does not know this call.
+    let former = within(ANSWER_TIMEOUT, call(&options.dir, tessera_api::restrictions::carried_restrictions())).await;
+    former.unwrap_or_default().carried.into_iter().for_each(|line| row("carried over", line));
     for peer in &status.peers {
         let state = if peer.connected { "connected" } else { "not connected" };
         let sites: Vec<String> =
@@ -106,8 +110,9 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         row("relaying", message!("{} connections for {} members", carried.circuits, carried.members));
     }
     volume_summary(&status.volumes).into_iter().for_each(|summary| row("volume", summary));
-    for warning in status.warning_messages() {
-        row("attention", warning);
+    for (at, warning) in status.warning_messages().into_iter().enumerate() {
+        let is_error = status.findings.get(at).is_some_and(|it| it.severity == HealthSeverity::Error);
+        row(if is_error { "FAIL" } else { "attention" }, warning);
     }
     Ok(())
 }

@@ -86,3 +86,34 @@ fn what_was_begun_and_not_finished_is_said_and_can_be_done_again() {
     begun.run(&init).success();
     begun.run(&init).exits_with(1).says("already contains a node");
 }
+
+#[test]
+fn an_opt_out_on_a_lone_node_holds_in_the_federation_until_it_is_lifted() {
+    let scratch = Scratch::new();
+    let mut alone = Node::init(&scratch, ALONE);
+    alone.start();
+    let phantom =
+        tessera_tests::Phantom::generate(scratch.path(), &["SITEA", "SITED"], &["--patients", "8", "--slices", "4"]);
+    let patient = phantom.shared_patient();
+    alone.run(&["crosswalk", &phantom.crosswalk().display().to_string()]).success();
+    alone.send(&[phantom.of("SITED")]);
+    alone.await_status("its registrations", |it| it["receiving"] == 0 && it["outbox_pending"] == 0);
+    let study = alone.history(&patient)[0]["study_uid"].as_str().expect("a UID").to_owned();
+    alone.run(&["consent", "opt-out", "--id", &patient]).success().says("certified");
+    let listed = alone.ask(&["consent", "list", "--id", &patient]);
+    let denial = listed[0]["consent"].as_str().expect("the denial's ID");
+    alone.kill();
+
+    let nodes = vec![Node::init(&scratch, ALLIANCE[A]), alone];
+    let federation = Federation::of(scratch, nodes, &[]);
+    federation.settle();
+    let (requester, holder) = (&federation.nodes[0], &federation.nodes[1]);
+    holder.run(&["status"]).success().says("1 opt-outs and denials of this node");
+    federation.allow(1, 0, &patient);
+    federation.settle();
+    let fetch = ["fetch", &study, "--id", &patient];
+    requester.run(&fetch).exits_with(1).says("must ask the hospital that recorded the denial");
+    holder.run(&["consent", "revoke", denial]).success();
+    federation.settle();
+    requester.run(&fetch).success();
+}

@@ -45,6 +45,7 @@ use crate::clock::{Clock, year_of};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::ports::{Peers, Runtime};
 use crate::shares::Shares;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Result, SiteError, lock, message};
@@ -54,10 +55,16 @@ const LIVE_DAYS: i32 = 7;
 
 tables! {
     /// Identifier and year: the key under which the ledger has that identifier's records.
-    PATIENT_KEYS: Table<(Identifier, u16), Vec<u8>> {
+    pub(crate) PATIENT_KEYS: Table<(Identifier, u16), Vec<u8>> {
         number: Prefix::PatientKeys, scope: Federation, key: By(cache_name), format: Frozen, indexes: [],
         owner: Patient, restore: Recovered("The core computes a missing key again"), correction: Kept,
         deletion: Never("revocations must work without the core"),
+    }
+}
+
+moves! {
+    find [PATIENT_KEYS] |packer, key: &(Identifier, u16)| {
+        packer.take(&PATIENT_KEYS, key)?;
     }
 }
 
@@ -160,9 +167,9 @@ pub(crate) fn stored_key(year: u16, secret: Vec<u8>) -> Result<IdentifierKey> {
 }
 
 impl PatientKeys {
-    /// The years from the founding to now.
+    /// The years from the founding to now, or to a false year that may have records.
     pub fn years(&self) -> RangeInclusive<u16> {
-        self.ledger.domain().founding_year..=self.this_year()
+        self.ledger.domain().founding_year..=self.this_year().max(false_year(&self.ledger).unwrap_or(0))
     }
 
     pub fn this_year(&self) -> u16 {
@@ -419,6 +426,20 @@ impl PatientKeys {
 
 /// See [`PatientKeys::last_year_in_ledger`].
 pub(crate) fn last_year_in(ledger: &Ledger) -> Result<u16> {
+    Ok(present_year_in(ledger)?.max(false_year(ledger)?))
+}
+
+/// The last year whose key a false time may have used; long past if there was none.
+fn false_year(ledger: &Ledger) -> Result<u16> {
+    let year = year_of(kernel::rewinds::highest(ledger.state())?.plus_ms(CLOCK_SKEW_MS_MAX));
+    match index_keys::protected_from(ledger.state())? {
+        Some(first) if first <= year => newest_year_with_key(ledger, year),
+        _ => Ok(year.min(ledger.domain().founding_year + tessera_federation::wire::v1::INDEX_YEARS as u16 - 1)),
+    }
+}
+
+/// The newest year whose key is in use by the ledger's present time.
+pub(crate) fn present_year_in(ledger: &Ledger) -> Result<u16> {
     let newest = kernel::time(ledger.state())?.plus_ms(CLOCK_SKEW_MS_MAX);
     newest_year_with_key(ledger, year_of(newest).max(ledger.domain().founding_year))
 }

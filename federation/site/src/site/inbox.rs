@@ -3,14 +3,15 @@
 use std::sync::{Arc, Mutex};
 
 use serde_bytes::ByteBuf;
-use tessera_consensus::NodeId;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
+use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, SiteReply, Topic};
 use tessera_storage::engine::Batch;
 
+use crate::features::former::is_namesake;
 use crate::features::messages::{MessageHandler, RECEIVED_MESSAGES};
 use crate::features::reconciliation::Reconciliation;
 use crate::ledger::Ledger;
@@ -50,8 +51,12 @@ impl Inbox {
         let sender = kernel::node(self.ledger.state(), &from).ok().flatten();
         let is_member =
             sender.is_some_and(|it| it.is_active() && it.role != Role::Observer && it.represents(&question.from));
-        if !is_member || !self.config.is_own(&question.to) || question.from == question.to {
+        let is_namesake = is_namesake(&self.store, &self.ledger, &question.from).unwrap_or(true);
+        if !is_member || is_namesake || !self.is_here(&question.to).unwrap_or(false) || question.from == question.to {
             return SiteReply::Refused { code: RefusalCode::WRONG_PARTY, reasons: Vec::new() };
+        }
+        if self.store.is_moving(&self.ledger, &question.to).unwrap_or(true) {
+            return SiteReply::Refused { code: RefusalCode::BEHIND, reasons: Vec::new() };
         }
         match answer.await {
             Ok(answer) => SiteReply::Answered(ByteBuf::from(answer.to_bytes())),
@@ -62,11 +67,22 @@ impl Inbox {
         }
     }
 
+    /// A sender that is refused tries again, and reaches a moved site once it knows of the move.
+    fn is_here(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.config.is_own(site) && self.ledger.moved_away(site)?.is_none())
+    }
+
     fn apply(&self, from: NodeId, message: &Message) -> Result<Option<RefusalCode>> {
         let sender = kernel::node(self.ledger.state(), &from)?.filter(|it| it.is_active() && it.role != Role::Observer);
         let Some(sender) = sender else { return Ok(Some(RefusalCode::NOT_A_MEMBER)) };
-        if !sender.represents(&message.from) || !self.config.is_own(&message.to) {
+        if !sender.represents(&message.from) || !self.is_here(&message.to)? {
             return Ok(Some(RefusalCode::WRONG_PARTY));
+        }
+        if is_namesake(&self.store, &self.ledger, &message.from)? {
+            return Ok(Some(RefusalCode::WRONG_PARTY));
+        }
+        if self.store.is_moving(&self.ledger, &message.to)? {
+            return Ok(Some(RefusalCode::BEHIND));
         }
         let Some((_, handler)) = self.handlers.iter().find(|(topic, _)| *topic == message.topic) else {
             return Ok(Some(RefusalCode::MALFORMED));

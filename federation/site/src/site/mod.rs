@@ -3,12 +3,16 @@
 mod access_wiring;
 mod clinical_wiring;
 mod consultation_wiring;
+mod duties;
+mod false_time_wiring;
 mod feed_wiring;
 mod film_wiring;
+mod handover_wiring;
 pub(crate) mod inbox;
 mod media_wiring;
 mod restriction_wiring;
 mod tally_wiring;
+mod time_confirmation;
 mod wiring;
 
 use std::sync::Arc;
@@ -191,6 +195,11 @@ impl Site {
     /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
     pub fn open(setup: SiteSetup) -> Result<Self> {
         setup.store.build_indexes()?;
+        Self::open_with_moves(setup)
+    }
+
+    fn open_services(setup: SiteSetup) -> Result<Self> {
+        crate::features::joining::leave_former(&setup.store, setup.replica.federation())?;
         reopen_if_federation_changed(&setup.catalogue, &setup.store, setup.replica.federation())?;
         let base = Base::open(&setup)?;
         let Base { catalogue, store, ledger, commands, ports, .. } = &base;
@@ -291,6 +300,7 @@ impl Site {
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
         supervisor.spawn("restriction journal", &self.restrictions(), crate::features::restrictions::Restrictions::run);
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
+        supervisor.spawn("false time", &self.false_time(), |it| it.run());
         supervisor.spawn("liveness", &self.base.completeness.liveness, |it| it.run());
         supervisor.spawn("transfer queue", &self.transfer_queue, Queue::run);
         supervisor.spawn("oversight register", &self.register, Register::run);
@@ -387,7 +397,7 @@ impl Site {
     /// The process calls this whenever the replica has applied entries or stored a certificate.
     pub fn ledger_advanced(&self) {
         let Base { ledger, clock, changes, .. } = &self.base;
-        let has_fresh_certificate = ledger.replica().certificate().is_some_and(|certificate| {
+        let has_fresh_certificate = clock.follow_rewinds(ledger.replica()).is_some_and(|certificate| {
             self.consent.deadlines.observe_certificate(&certificate);
             clock.observe_certificate(certificate.time())
         });

@@ -1,11 +1,26 @@
-//! Gives its handles to the service that replays restrictions.
+//! Gives their handles to the services that keep restrictions across a restore and a join.
 
 use std::sync::Arc;
 
 use super::Site;
+use crate::features::joining::Joining;
 use crate::features::restrictions::Restrictions;
 
 impl Site {
+    pub fn joining(&self) -> Joining {
+        Joining {
+            config: self.base.config.clone(),
+            recorder: self.consent.recorder.clone(),
+            identities: self.identity.identities.clone(),
+            registrations: self.registration.registrations.clone(),
+            policy: self.base.policy.clone(),
+            audit: self.users.audit.clone(),
+            store: self.base.store.clone(),
+            ledger: self.base.ledger.clone(),
+            changes: self.base.changes.clone(),
+        }
+    }
+
     pub fn restrictions(&self) -> Arc<Restrictions> {
         Arc::new(Restrictions {
             accounts: self.users.accounts.clone(),

@@ -3,14 +3,17 @@
 //!
 //! Features read and write through a [`Table`]. The functions that take a [`Prefix`] remain for released programs.
 
+mod former;
 mod index;
 pub(crate) mod journal;
+pub(crate) mod moving;
 pub mod node_tables;
 mod ordered;
 mod page;
 mod prefix;
 mod records;
 pub(crate) mod schema;
+mod survey;
 mod sweep;
 mod table;
 #[cfg(test)]
@@ -33,6 +36,7 @@ pub(crate) use ordered::Ordered;
 pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;
 pub(crate) use schema::{OwnStudy, WithdrawnStudy, tables};
+pub use survey::TableCount;
 pub(crate) use sweep::Sweep;
 pub use table::{NodeValue, Table};
 
@@ -43,13 +47,21 @@ use crate::Result;
 pub struct Store {
     pub(crate) journal: journal::Journal,
     pub(crate) wakeups: wakeups::Wakeups,
+    /// The sites that have left this node, each with the name of its new one.
+    pub(crate) moved_sites: std::sync::OnceLock<Vec<(tessera_consensus::SiteId, String)>>,
     engine: Arc<dyn Engine>,
     vault: Vault,
 }
 
 impl Store {
     pub fn new(engine: Arc<dyn Engine>, vault: Vault) -> Arc<Self> {
-        Arc::new(Self { journal: Default::default(), wakeups: Default::default(), engine, vault })
+        Arc::new(Self {
+            journal: Default::default(),
+            wakeups: Default::default(),
+            moved_sites: Default::default(),
+            engine,
+            vault,
+        })
     }
 
     pub fn engine(&self) -> &Arc<dyn Engine> {

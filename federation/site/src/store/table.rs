@@ -65,6 +65,21 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> Table<K, V> {
         store.submit(batch)
     }
 
+    /// Stores the records for which `change` returns `true`. It bypasses the journal.
+    pub(crate) fn rewrite(&self, store: &Store, mut change: impl FnMut(&mut V) -> bool) -> Result<()> {
+        for found in store.records(&self.schema, &[], None) {
+            let (key, stored) = found?;
+            let (mut value, mut batch) = (self.decode(&stored)?, Batch::new());
+            if change(&mut value) {
+                let content = self.encode(&value);
+                store.reindex(&mut batch, self, &key, Some(&content));
+                store.set_raw(&mut batch, &key, Some(&content));
+                store.submit(batch)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Every record, in no meaningful order. It reads a page at a time, so the caller may write meanwhile.
     pub fn scan<'a>(&'a self, store: &'a Store) -> impl Iterator<Item = Result<V>> + 'a {
         store.records(&self.schema, &[], None).map(|found| self.decode(&found?.1))
@@ -106,14 +121,14 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> Table<K, V> {
         store.journal_record(batch, &self.vault_key(store, key), &self.name(key), Some(self.encode(value).to_vec()));
     }
 
-    fn name(&self, key: &K) -> Vec<u8> {
+    pub(super) fn name(&self, key: &K) -> Vec<u8> {
         match self.key {
             Key::By(name) => name(key),
             Key::Fixed(name) => name.to_vec(),
         }
     }
 
-    fn encode(&self, value: &V) -> Zeroizing<Vec<u8>> {
+    pub(super) fn encode(&self, value: &V) -> Zeroizing<Vec<u8>> {
         let bytes = Zeroizing::new(encode(value));
         match self.format {
             Format::Versioned(version, _) => Zeroizing::new([VERSIONED, &[version], &bytes].concat()),
@@ -169,12 +184,26 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> AnyTable for Table<K, V> {
         self.indexes.iter().map(|it| it.name).collect()
     }
 
+    fn can_read(&self, stored: &[u8]) -> bool {
+        matches!(self.format, Format::Entries)
+            || std::any::type_name::<V>() == std::any::type_name::<NodeValue>()
+            || self.decode(stored).is_ok()
+    }
+
     fn places(&self, stored: &[u8]) -> Result<Vec<Place>> {
         let (value, mut places) = (self.decode(stored)?, Vec::new());
         for index in self.indexes {
             Place::add(&mut places, index.name, (index.terms)(&value), (index.position)(&value));
         }
         Ok(places)
+    }
+
+    fn owned_names(&self, store: &Store, owner: &dyn Any) -> Result<Vec<Vec<u8>>> {
+        let mut names = Vec::new();
+        if let OnDeletion::With(keys) = self.deletion {
+            keys(store, owner, &mut |key| names.push(self.name(key)))?;
+        }
+        Ok(names)
     }
 
     fn delete_owned(&self, store: &Store, batch: &mut Batch, owner: &dyn Any) -> Result<()> {

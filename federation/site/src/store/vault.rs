@@ -60,6 +60,11 @@ impl Vault {
         }
     }
 
+    pub(super) fn in_federation(&self, federation: FederationId) -> Self {
+        let nonces = Mutex::new(rand::SeedableRng::from_seed(lock(&self.nonces).random()));
+        Self { name_key: self.name_key.clone(), value_key: self.value_key.clone(), federation, nonces }
+    }
+
     /// The record's key in the table [`VAULT`].
     pub fn key(&self, prefix: Prefix, name: &[u8]) -> Vec<u8> {
         self.key_in(prefix.table(name).schema(), name)

@@ -18,7 +18,7 @@ use crate::{Result, lock};
 
 pub struct Commands {
     outbox: Arc<Outbox>,
-    store: Arc<Store>,
+    pub(crate) store: Arc<Store>,
     ledger: Arc<Ledger>,
     /// The slots that pending commands occupy.
     pub(crate) reserved: Mutex<Reserved>,

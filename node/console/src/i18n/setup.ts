@@ -54,8 +54,8 @@ export const SETUP_TEXT = {
   setupSaveInvitation: ['Download the invitation', '下载邀请文件'],
   setupStartOver: ['Chose the wrong file? Start again', '选错了文件？重新创建或加入'],
   setupJoinEffect: [
-    'Images and accounts stay, and studies are registered in the federation. Earlier consents, opt-outs and policies must be recorded again.',
-    '本院影像和账号保持不变，已有检查将登记到联盟。此前记录的患者授权、拒绝共享声明和策略需重新录入。',
+    'Images, accounts, opt-outs and site access rules stay, and studies are registered in the federation. Grants and other policies must be recorded again.',
+    '本院影像和账号保持不变，已有检查将登记到联盟。禁止调阅和本院调阅规则自动转入；患者授权和其他策略需重新录入。',
   ],
   setupFederationName: ['Name of the federation', '联盟名称'],
   setupFoundHelp: [

@@ -12,11 +12,14 @@ pub mod adapters;
 pub mod addresses;
 pub mod audit;
 mod batch_ends;
+mod briefing;
 pub mod convictions;
+mod copied;
 pub mod core;
 pub mod epochs;
 mod follow_requests;
 pub mod following;
+mod former;
 pub mod hosting;
 #[cfg(test)]
 mod liars_tests;
@@ -27,12 +30,15 @@ pub mod purging;
 pub mod relays;
 pub mod retention;
 pub mod rotation;
+pub(crate) mod rotation_file;
 #[cfg(test)]
 mod safety_tests;
 pub mod seat;
 mod site_setup;
 pub mod sites;
 pub mod status;
+mod succession;
+pub mod time_evidence;
 pub mod voters;
 pub mod witnesses;
 #[cfg(test)]
@@ -164,9 +170,11 @@ impl Member {
             changes: watch::Sender::default(),
         });
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
+        let restrictions = crate::restrictions::open(&home, &site)?;
+        former::carry_over(&home, &site)?;
         Ok(Arc::new(Self {
             voters: voters::Voters::default(),
-            restrictions: crate::restrictions::open(&home, &site)?,
+            restrictions,
             hosting: hosting::Hosting::default(),
             ledger_waits: Recurring::default(),
             certificates_fail: AtomicBool::new(false),

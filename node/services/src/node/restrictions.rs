@@ -1,7 +1,9 @@
 //! The state of the restriction journal, and the confirmation after a restore.
 
 use tessera_api::Result;
-use tessera_api::restrictions::{RestoreConfirmation, RestrictionApi, RestrictionStatus};
+use tessera_api::restrictions::{
+    CarriedApi, CarriedRestrictions, RestoreConfirmation, RestrictionApi, RestrictionStatus,
+};
 use tessera_base::time::rfc3339;
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -88,5 +90,18 @@ impl RestrictionApi for Context {
             false => restrictions.confirm_with_ledger(&self.caller, &body.reason).await?,
         }
         self.restriction_status().await
+    }
+}
+
+impl CarriedApi for Context {
+    fn carried_restrictions(&self) -> Result<CarriedRestrictions> {
+        let (joining, mut answer) = (self.site().joining(), CarriedRestrictions::default());
+        (answer.carried, answer.warnings) = (joining.report()?, joining.warnings()?);
+        Ok(answer)
+    }
+
+    async fn accept_carried(&self, reason: String) -> Result<CarriedRestrictions> {
+        self.site().joining().accept(&self.caller, &reason).await?;
+        self.carried_restrictions()
     }
 }

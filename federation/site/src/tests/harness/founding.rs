@@ -32,6 +32,14 @@ pub struct Credentials {
 }
 
 impl Credentials {
+    /// Gives the first site another legal name, in a new ticket.
+    pub(super) fn rename(&mut self, legal_name: &str, rng: &mut ChaCha20Rng) {
+        let (mut join, transport) = (self.join.join.clone(), SigningKey::from_seed(rng.random()));
+        (join.sites[0].legal_name, join.keys.transport) = (legal_name.into(), transport.public());
+        self.join = join.sign(&self.command, &self.checkpoint, &transport);
+        self.node = self.join.node_id();
+    }
+
     pub(super) fn generate(name: &str, role: Role, sites: &[&str], rng: &mut ChaCha20Rng) -> Self {
         let [command, checkpoint, transport] = [(); 3].map(|()| SigningKey::from_seed(rng.random()));
         let sealing = Arc::new(SealingKey::from_seed(&rng.random()));

@@ -10,9 +10,11 @@ mod assessed;
 mod backups;
 mod copies;
 mod executor;
+mod false_time;
 mod filing;
 mod fixtures;
 mod founding;
+mod joining;
 mod node;
 mod ports;
 mod reconciling;
@@ -198,6 +200,10 @@ impl World {
 
     /// Applies one batch everywhere. Without workers it has up to 128 commands of each node and lane.
     pub fn apply_uncertified(&self) {
+        self.apply_dated(self.now());
+    }
+
+    fn apply_dated(&self, time: UnixMillis) {
         self.executor.run_until_stalled();
         for node in self.nodes.iter().filter(|_| !self.has_workers) {
             for lane in Lane::ALL {
@@ -207,7 +213,7 @@ impl World {
         let batch = v1::Batch {
             version: v1::VERSION,
             previous: *self[A].replica().federation().hash(),
-            time: self.now(),
+            time,
             proposer: self[A].id(),
             submissions: take(&mut lock(&self.network.submitted)),
         };

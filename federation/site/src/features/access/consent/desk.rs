@@ -1,6 +1,7 @@
 //! Records what a patient declares at the desk without a code: a signed form, or an opt-out.
 
 use tessera_consensus::{Hash, SiteId};
+use tessera_federation::history::FoundConsent;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_federation::{history, policy_site};
 use tessera_policy::{
@@ -13,6 +14,7 @@ use super::terms::validity_start;
 use super::{ConsentError, Consents, GrantScope, Submitted};
 use crate::features::audit::Action;
 use crate::patient_keys::{Caching, Priority};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result, SiteError, message};
 
@@ -26,6 +28,12 @@ tables! {
     }
 }
 
+moves! {
+    find [REPEATED_DENIALS] |packer, found: &FoundConsent| {
+        packer.copy(&REPEATED_DENIALS, &found.details.consent)?;
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct OptedOut {
     pub denial: Submitted,
@@ -33,6 +41,12 @@ pub struct OptedOut {
     pub others: Vec<ConsentId>,
     /// This site knows only a hospital's patient ID, under which other holders do not look.
     pub is_local: bool,
+}
+
+pub(super) fn form_number(typed: &str) -> Result<&str> {
+    let form = typed.trim();
+    let is_valid = (1..=FORM_CHARS_MAX).contains(&form.chars().count()) && !form.chars().any(char::is_control);
+    if is_valid { Ok(form) } else { Err(ConsentError::InvalidForm.into()) }
 }
 
 impl Consents {
@@ -45,10 +59,7 @@ impl Consents {
         form: &str,
     ) -> Result<Submitted> {
         let (site, identifier) = (self.config.site_of(caller)?, self.input.for_consent(caller, patient).await?);
-        let form = form.trim();
-        if !(1..=FORM_CHARS_MAX).contains(&form.chars().count()) || form.chars().any(char::is_control) {
-            return Err(ConsentError::InvalidForm.into());
-        }
+        let form = form_number(form)?;
         if scope.to_site == *site && scope.purpose != Purpose::Research {
             return Err(ConsentError::OwnSite(scope.to_site).into());
         }
@@ -128,7 +139,7 @@ impl Consents {
             keys => keys?,
         };
         // In this order, because a consent stops being pending once the ledger has it.
-        let pending = self.records.pending_denials(|identifier| identifier == under)?;
+        let pending = self.records.pending_denials_under([under])?;
         let found = history::look_up(self.ledger.replica(), &keys)?.consents;
         let in_force = found.into_iter().filter(|found| found.revoked.is_none()).map(|found| found.details);
         for details in in_force.chain(pending).filter(|details| details.author == *site && details.terms == *terms) {

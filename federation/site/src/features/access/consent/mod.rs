@@ -7,8 +7,10 @@
 //! - [`Consents`] has the operations: grant, opt out, revoke and list
 
 mod act;
+mod carried;
 mod code_text;
 mod codes;
+mod custody;
 mod deadlines;
 mod denials;
 mod desk;
@@ -25,6 +27,7 @@ mod withdrawn;
 
 use std::sync::Arc;
 
+pub(crate) use carried::{Carrier, void_codes, withdrawn_before};
 pub use code_text::CodeError;
 pub use codes::{Codes, IssueCode, IssuedCode};
 pub use deadlines::{Deadlines, RevocationTimes};

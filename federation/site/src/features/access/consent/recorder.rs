@@ -22,6 +22,7 @@ use super::terms::is_denial;
 use super::{ConsentRecords, Deadlines};
 use crate::clock::Clock;
 use crate::features::audit::Audit;
+use crate::features::former::CARRIED_DENIALS;
 use crate::ledger::Ledger;
 use crate::patient_keys::{PatientKeys, Priority};
 use crate::ports::Runtime;
@@ -107,7 +108,7 @@ impl Recorder {
     }
 
     /// Makes a denial count here without its key. The retry worker queues it once the core answers.
-    fn defer(&self, batch: Batch, pending: PendingConsent) -> Result<Ticket> {
+    pub(super) fn defer(&self, batch: Batch, pending: PendingConsent) -> Result<Ticket> {
         let ticket =
             self.store.submit(self.added_to(batch, &PendingConsent { state: PendingState::Conflicted, ..pending }))?;
         self.retry.fire();
@@ -151,7 +152,7 @@ impl Recorder {
         Ok(Some(ticket))
     }
 
-    fn on_consent_outcome(&self, consent: ConsentId, outcome: Result<(), Rejection>) -> Result<()> {
+    pub(super) fn on_consent_outcome(&self, consent: ConsentId, outcome: Result<(), Rejection>) -> Result<()> {
         let _updating = self.records.lock();
         // After a crash, an outcome may be reported a second time.
         let Some(pending) = self.records.pending(&consent)? else { return Ok(()) };
@@ -190,9 +191,13 @@ impl Recorder {
     }
 
     pub(crate) async fn retry_round(&self) -> Result<Round> {
-        let mut round = Round::Done;
+        let (mut round, mut carried) = (Round::Done, Vec::new());
         for PendingConsent { identifier, details, state, is_revoked } in self.records.all_pending()? {
             let consent = details.consent;
+            if CARRIED_DENIALS.contains(&self.store, &consent)? {
+                carried.push(PendingConsent { identifier, details, state, is_revoked });
+                continue;
+            }
             let result = match state {
                 PendingState::Conflicted if is_revoked => self.abandon(&consent),
                 PendingState::Conflicted => {
@@ -207,7 +212,7 @@ impl Recorder {
             };
             round = round.and(retry_on_error(result, "a consent")?);
         }
-        Ok(round)
+        Ok(round.and(Box::pin(self.write_carried(carried)).await?))
     }
 
     /// An uncertified consent could follow its own revocation after a recovery of the core.

@@ -3,15 +3,20 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::LedgerSize;
+use tessera_consensus::SiteId;
 use tessera_consensus::kernel::Rejection;
+use tessera_consensus::{FederationId, LedgerSize};
+use tessera_federation::history::FoundConsent;
+use tessera_federation::machine;
 use tessera_federation::wire::v1::ConsentDetails;
 use tessera_policy::{ConsentId, ConsentTerms, Identifier, Purpose};
 use tessera_storage::engine::Batch;
 
 use super::terms::is_denial;
+use crate::features::former::CARRIED_DENIALS;
 use crate::ledger::Ledger;
-use crate::store::{Store, VaultError, tables};
+use crate::store::moving::moves;
+use crate::store::{Ordered, Store, VaultError, tables};
 use crate::{Result, SiteError, StorageError, lock};
 
 tables! {
@@ -24,7 +29,7 @@ tables! {
     /// Consent: what this node recorded, until the ledger accepts it.
     PENDING_CONSENTS: Table<ConsentId, PendingConsent> {
         number: Prefix::PendingConsents, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [], owner: Patient, restore: Recovered("Denials are journalled"), correction: Follows,
+        indexes: [BY_PATIENT], owner: Patient, restore: Recovered("Denials are journalled"), correction: Follows,
         deletion: When("the ledger has it"),
     }
     /// Consent: that it was revoked at this site, whatever the ledger says.
@@ -39,6 +44,36 @@ tables! {
         owner: Patient, restore: Backup, correction: Kept, deletion: Never("it only says whose consents to check"),
     }
 }
+
+moves! {
+    find [CONSENTS, LOCAL_REVOCATIONS] |packer, found: &FoundConsent| {
+        packer.copy(&LOCAL_REVOCATIONS, &found.details.consent)?;
+        if found.details.author == *packer.site {
+            packer.sharing(false, |packer| packer.take(&CONSENTS, &found.details.consent))?;
+        }
+    }
+    find [PENDING_CONSENTS] |packer, site: &SiteId| {
+        for it in PENDING_CONSENTS.select(packer.store, |it| it.details.author == *site)? {
+            let id = it.details.consent;
+            packer.patient(&it.identifier)?;
+            packer.take(&CONSENTS, &id)?;
+            packer.copy(&LOCAL_REVOCATIONS, &id)?;
+            if machine::consent(packer.ledger.state(), &id)?.is_none() {
+                packer.give(&PENDING_CONSENTS, &id, &PendingConsent { state: PendingState::Conflicted, ..it });
+            }
+            PENDING_CONSENTS.delete(packer.store, &mut packer.removal, &id);
+        }
+    }
+    find [RESEARCH_PATIENTS] |packer, patient: &Identifier| {
+        packer.take(&RESEARCH_PATIENTS, patient)?;
+    }
+    adopt LOCAL_REVOCATIONS |to| {
+        to.put_and_replay()?;
+    }
+}
+
+static BY_PATIENT: Ordered<PendingConsent> =
+    Ordered { name: "patient", terms: |it| vec![it.identifier.canonical_bytes()], position: |_| 0 };
 
 /// A consent that this node recorded, until the ledger accepts it.
 #[derive(Serialize, Deserialize)]
@@ -88,6 +123,11 @@ impl ConsentRecords {
         Self { size_at_start: ledger.replica().size(), store, ledger, updating: Mutex::default() }
     }
 
+    /// The identifier under which this node recorded a consent.
+    pub(crate) fn recorded_under(&self, consent: &ConsentId) -> Result<Option<Identifier>> {
+        CONSENTS.get(&self.store, consent)
+    }
+
     /// Held from reading a pending consent until its change is submitted.
     pub(super) fn lock(&self) -> MutexGuard<'_, ()> {
         lock(&self.updating)
@@ -101,7 +141,35 @@ impl ConsentRecords {
         PENDING_CONSENTS.all(&self.store)
     }
 
-    /// The denials that the ledger does not have yet, under the identifiers that `is_wanted` accepts.
+    /// The denials that the ledger does not have yet. After a join, thousands can be pending.
+    pub(crate) fn pending_denials_under<'a>(
+        &self,
+        identifiers: impl IntoIterator<Item = &'a Identifier>,
+    ) -> Result<Vec<ConsentDetails>> {
+        let (terms, mut denials) = (identifiers.into_iter().map(Identifier::canonical_bytes).collect(), Vec::new());
+        for found in PENDING_CONSENTS.ordered(&self.store, &BY_PATIENT, terms, None)? {
+            let (_, PendingConsent { details, is_revoked, .. }) = found?;
+            denials.extend((is_denial(&details.terms) && !is_revoked).then_some(details));
+        }
+        Ok(denials)
+    }
+
+    /// The federations in which this node has pending consents.
+    pub(crate) fn federations(&self) -> Result<Vec<FederationId>> {
+        PENDING_CONSENTS.federations(&self.store)
+    }
+
+    /// Whether one of this node's own denials was lifted here, in this federation or in a former one.
+    pub(super) fn was_ever_lifted(&self, denial: &ConsentId) -> Result<bool> {
+        for federation in LOCAL_REVOCATIONS.federations(&self.store)? {
+            if Self::new(self.store.in_federation(federation), self.ledger.clone()).is_revoked_here(denial)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    #[cfg(test)]
     pub(crate) fn pending_denials(&self, is_wanted: impl Fn(&Identifier) -> bool) -> Result<Vec<ConsentDetails>> {
         let counts = |it: &PendingConsent| is_denial(&it.details.terms) && !it.is_revoked && is_wanted(&it.identifier);
         Ok(self.all_pending()?.into_iter().filter(counts).map(|pending| pending.details).collect())
@@ -114,10 +182,14 @@ impl ConsentRecords {
 
     pub(super) fn put_pending(&self, batch: &mut Batch, pending: &PendingConsent) {
         PENDING_CONSENTS.put(&self.store, batch, &pending.details.consent, pending);
+        if pending.is_revoked || matches!(pending.state, PendingState::Rejected(_)) {
+            CARRIED_DENIALS.delete(&self.store, batch, &pending.details.consent);
+        }
     }
 
     pub(super) fn delete_pending(&self, batch: &mut Batch, consent: &ConsentId) {
         PENDING_CONSENTS.delete(&self.store, batch, consent);
+        CARRIED_DENIALS.delete(&self.store, batch, consent);
     }
 
     pub fn is_revoked_here(&self, consent: &ConsentId) -> Result<bool> {

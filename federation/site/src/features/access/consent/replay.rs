@@ -39,7 +39,7 @@ impl Recorder {
     fn restore_denial(&self, (identifier, details): (Identifier, ConsentDetails), state: PendingState) -> Result<()> {
         let (_updating, mut batch, consent) = (self.records.lock(), Batch::new(), details.consent);
         CONSENTS.put(&self.store, &mut batch, &consent, &identifier);
-        if machine::consent(self.ledger.state(), &consent)?.is_some() || self.records.is_revoked_here(&consent)? {
+        if machine::consent(self.ledger.state(), &consent)?.is_some() || self.records.was_ever_lifted(&consent)? {
             self.records.delete_pending(&mut batch, &consent);
         } else {
             self.records.put_pending(&mut batch, &PendingConsent { identifier, details, state, is_revoked: false });

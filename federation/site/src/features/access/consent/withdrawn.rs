@@ -42,7 +42,7 @@ impl ConsentRecords {
 
     /// The ledger position of a grant's revocation. Another site revokes with a denial of the same terms, which counts
     /// here even after it has expired with the grant.
-    fn revoked_at(&self, grant: &FoundConsent, all: &[FoundConsent]) -> Result<Option<u64>> {
+    pub(super) fn revoked_at(&self, grant: &FoundConsent, all: &[FoundConsent]) -> Result<Option<u64>> {
         let mirror = denial_of(&grant.details.terms)?;
         let denials = || all.iter().filter(|other| other.details.terms == mirror);
         let denied = denials().find(|denial| denial.revoked.is_none()).map(|denial| denial.place.index.0);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::deciding::{Agreed, Inquiry, Present, Wanted, Witness, question};
-use tessera_federation::history::{self, FoundConsent};
+use tessera_federation::history::{self, Cause, FoundConsent, Problem, Unread};
 use tessera_federation::policy_site;
 use tessera_federation::wire::v1::ConsentDetails;
 use tessera_federation::wire::v2::DocumentVersion;
@@ -21,7 +21,8 @@ use tessera_policy::{
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
 use crate::clock::Clock;
 use crate::features::classification::Classifier;
-use crate::features::consent::{Codes, ConsentRecords};
+use crate::features::consent::{Codes, ConsentRecords, withdrawn_before};
+use crate::features::former::{FormerPatient, is_namesake};
 use crate::features::patients::{Identities, Links};
 use crate::features::persons::UnreadableRecords;
 use crate::features::policy::Policy;
@@ -262,6 +263,7 @@ impl Authoriser {
         };
         // A contract counts only together with an assignment, because alone it would open the whole archive.
         let has_contract = matches!(claim, Claim::Assignment | Claim::Consultation(_))
+            && !is_namesake(&self.keys.store, &self.ledger, requester)?
             && (is_approved
                 || self.config.are_siblings(&evidence.site, requester)
                 || (*purpose == Purpose::Research && evidence.site == *requester)
@@ -362,7 +364,7 @@ impl Authoriser {
         while let Some(identifier) = inquiry.next() {
             let keys = self.keys_for(&identifier, need).await?;
             // Before the ledger is read, because a denial stops being pending once the ledger has it.
-            pending.extend(self.consents.pending_denials(|under| *under == identifier)?);
+            pending.extend(self.consents.pending_denials_under([&identifier])?);
             let mut history = history::look_up(self.ledger.replica(), &keys)?;
             // Release 8905e2b linked placeholders. Their denials count, but their other patients' do not.
             if identifier.defect() == Some(Defect::Placeholder) {
@@ -370,9 +372,13 @@ impl Authoriser {
             }
             visited.insert(identifier.clone());
             self.unreadable.record(&history.problems, self.runtime.monotonic());
+            let is_emergency = matches!(need, Need::Emergency | Need::Consultation { is_emergency: true });
+            if !is_emergency && FormerPatient::of(&self.keys.store, &identifier)?.is_held(&self.keys.store)? {
+                history.problems.push(Problem { site: None, index: None, cause: Cause::Unread(Unread::BodyMissing) });
+            }
             inquiry.take(history, self.links.related(&identifier)?).map_err(DisclosureError::ConsentsUnreadable)?;
         }
-        let (identifiers, found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
+        let (identifiers, mut found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
         let certified = self.ledger.replica().certified_size();
         let confirmed = match need {
             Need::Explanation | Need::Survey { .. } => self.codes.would_confirm(&identifiers, &found)?,
@@ -384,6 +390,11 @@ impl Authoriser {
         }
         let witness = Witness { sites: std::slice::from_ref(&held.site), certified, confirmed, revoked_here };
         let judged = found.iter().map(|consent| witness.judge(consent)).chain(pending.into_iter().map(pending_denial));
-        Ok(PatientConsents { judged: judged.collect(), found })
+        let judged = judged.collect();
+        // These are not judged: they only keep an encounter from undoing the withdrawal.
+        for identifier in &identifiers {
+            found.extend(FormerPatient::of(&self.keys.store, identifier)?.withdrawn.into_iter().map(withdrawn_before));
+        }
+        Ok(PatientConsents { judged, found })
     }
 }

@@ -5,12 +5,12 @@
 
 use std::sync::Arc;
 
-use tessera_consensus::SiteId;
+use tessera_consensus::{SiteId, kernel};
 use tessera_federation::history::{FoundConsent, FoundStudy};
 use tessera_federation::retrieve::wire::v1::{Basis, RetrievalId, StudyRef};
 use tessera_federation::retrieve::{Intent, Selection};
 use tessera_federation::wire::v1::EvidenceProof;
-use tessera_federation::{DisclosureId, RecordId, policy_site};
+use tessera_federation::{DisclosureId, RecordId, machine, policy_site};
 use tessera_policy::{Identifier, Purpose, Uid};
 
 use super::download::{Download, Entitlement, Fetching};
@@ -158,7 +158,7 @@ impl Retrieval {
         }
         let (typed, purpose) = (self.input.parse(&request.patient)?, request.purpose);
         let person = self.persons.look_up(caller, &typed, Occasion::Fetch).await?;
-        let study = match Self::find(caller, &person, request) {
+        let study = match self.find(caller, &person, request) {
             Err(error @ SiteError::Disclosure(DisclosureError::StudyNotFound(_))) => {
                 self.find_restricted(caller, &person, request).await?.ok_or(error)?
             }
@@ -188,7 +188,18 @@ impl Retrieval {
             (_, Some(prior)) => prior.basis(limit.is_some()),
             _ => Basis::default(),
         };
-        Ok(Prepared { intent: Intent { basis, seen, ..self.intent(caller, &study, purpose)? }, person, denials, limit })
+        let mut intent = Intent { basis, seen, ..self.intent(caller, &study, purpose)? };
+        // Of two nodes that represent the site, the one that has the record holds the study.
+        let is_it = |it: &&FoundStudy| it.details.site == study.site && it.details.record == study.record;
+        if let Some(found) = person.found.current().into_iter().find(is_it)
+            && let Some(record) = machine::tag(self.ledger.state(), &found.place.tag)?
+            && let Some(node) = kernel::node(self.ledger.state(), &record.node)?
+            && node.is_active()
+            && node.represents(&study.site)
+        {
+            (intent.holder, intent.holder_key) = (record.node, node.keys.command);
+        }
+        Ok(Prepared { intent, person, denials, limit })
     }
 
     /// The holder does not see a denial that is queued here, or that lies under an identifier which it does not know.
@@ -207,7 +218,7 @@ impl Retrieval {
             return Ok(());
         }
         let (mut denials, site) = (denials.to_vec(), policy_site(&caller.site));
-        for queued in self.copies.consents.pending_denials(|identifier| person.identifiers.contains(identifier))? {
+        for queued in self.copies.consents.pending_denials_under(&person.identifiers)? {
             let is_known = denials.iter().any(|it| it.denial == queued.consent);
             if !is_known
                 && queued.terms.covers_requester(&site, purpose)
@@ -261,7 +272,9 @@ impl Retrieval {
     pub(crate) fn is_linked_by_parties(&self, person: &Person, holder: &SiteId, record: RecordId) -> Result<bool> {
         for site in person.sites_linking(holder, record).iter().filter(|it| *it != holder && !self.config.is_own(it)) {
             // A node makes the links of all its sites in the name of the first.
-            if !self.ledger.node_of(holder)?.is_some_and(|node| node.sites().any(|it| it.id == *site)) {
+            let links = person.found.links.iter().filter(|it| it.ended.is_none() && it.details.site == *site);
+            let Some(newest) = links.map(|it| it.place.index).max() else { return Ok(false) };
+            if !self.ledger.shared_node_at([holder, site], newest)? {
                 return Ok(false);
             }
         }
@@ -269,7 +282,7 @@ impl Retrieval {
     }
 
     /// The requested study at the named site, or at the first other site that holds it.
-    fn find(caller: &Caller, person: &Person, request: &FetchStudy) -> Result<StudyRef> {
+    fn find(&self, caller: &Caller, person: &Person, request: &FetchStudy) -> Result<StudyRef> {
         let uid_of = |found: &FoundStudy| -> Option<Uid> {
             found
                 .details
@@ -286,8 +299,10 @@ impl Retrieval {
         let is_wanted = |site: &SiteId| {
             *site != caller.site && request.holder.as_ref().is_none_or(|holder| site.as_str() == holder)
         };
-        let record = records.into_iter().find(|(details, _)| is_wanted(&details.site));
+        let wanted = records.into_iter().filter(|(details, _)| is_wanted(&details.site));
+        let record = wanted.min_by_key(|(details, _)| self.ledger.has_departed(&details.site).unwrap_or(false));
         let (details, study_uid) = record.ok_or_else(|| DisclosureError::NotHeldThere(request.holder.clone()))?;
+        self.ledger.require_not_departed(&details.site)?;
         // A denial under an identifier that is unknown here could not close the copy.
         if person.is_hidden_by(&details.site) {
             return Err(DisclosureError::HiddenIdentifier(details.site.clone()).into());
@@ -297,6 +312,7 @@ impl Retrieval {
     }
 
     pub(super) fn intent(&self, caller: &Caller, study: &StudyRef, purpose: Purpose) -> Result<Intent> {
+        self.ledger.require_not_departed(&study.site)?;
         let holder =
             self.ledger.node_of(&study.site)?.ok_or_else(|| DisclosureError::HolderInactive(study.site.clone()))?;
         Ok(Intent {

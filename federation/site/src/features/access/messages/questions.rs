@@ -4,7 +4,7 @@ use tessera_consensus::SiteId;
 use tessera_federation::MessageId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest, Topic};
+use tessera_federation::wire::v2::{Message, SiteReply, Topic};
 
 use super::Messages;
 use crate::Result;
@@ -22,11 +22,10 @@ impl Messages {
         (from, to, topic): (SiteId, SiteId, Topic),
         body: Vec<u8>,
     ) -> Result<A, Unanswered> {
-        let node = self.ledger.node_of(&to).ok().flatten().ok_or(Unanswered::Unreachable)?.join.node_id();
         let message = Message { id: MessageId::from_bytes(self.runtime.random()), from, to, topic, body };
-        match self.peers.ask_site(node, SiteRequest::Deliver(message)).await {
-            Ok(SiteReply::Answered(bytes)) => A::from_bytes(&bytes).map_err(|_| Unanswered::Unreachable),
-            Ok(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) => Err(Unanswered::OldRelease),
+        match self.send(message).await.ok().flatten() {
+            Some(SiteReply::Answered(bytes)) => A::from_bytes(&bytes).map_err(|_| Unanswered::Unreachable),
+            Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) => Err(Unanswered::OldRelease),
             _ => Err(Unanswered::Unreachable),
         }
     }

@@ -20,6 +20,7 @@ use crate::delivery::{Blocks, InTable, Outcome, Place, Policy, Queue};
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
 use crate::retry::ROUND_PAUSE;
+use crate::store::moving::{Unfinished, moves};
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 use event_listener::{Event, EventListener};
@@ -57,6 +58,17 @@ tables! {
     MESSAGE_BODIES: Table<MessageId, ByteBuf> {
         number: Prefix::MessageBodies, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
         indexes: [], owner: Node, restore: Backup, correction: Kept, deletion: When("its message is"),
+    }
+}
+
+moves! {
+    find [QUEUED_MESSAGES, REJECTED_MESSAGES, DELIVERED_RECALLS] |packer, _: &Unfinished| {
+        packer.scan(&QUEUED_MESSAGES, |it| (&it.lane.0, it.id))?;
+        packer.scan(&REJECTED_MESSAGES, |it| (&it.lane.0, it.id))?;
+        packer.scan(&DELIVERED_RECALLS, |it| (&it.lane.0, it.id))?;
+    }
+    find [MESSAGE_BODIES] |packer, message: &Queued| {
+        packer.take(&MESSAGE_BODIES, &message.id)?;
     }
 }
 
@@ -107,6 +119,12 @@ pub struct Messages {
 }
 
 impl Messages {
+    /// A site's node, unless what is addressed to the site may be meant for a hospital of a former federation.
+    pub(super) fn recipient(&self, site: &SiteId) -> Result<Option<tessera_consensus::kernel::NodeRecord>> {
+        let is_namesake = crate::features::former::is_namesake(&self.store, &self.ledger, site)?;
+        if is_namesake { Ok(None) } else { self.ledger.node_of(site) }
+    }
+
     pub(crate) fn open(base: &crate::Base) -> Result<Self> {
         let this = Self {
             store: base.store.clone(),
@@ -227,13 +245,31 @@ impl Messages {
     pub(super) async fn attempt(&self, queued: Arc<Queued>) -> Result<Outcome> {
         let (id, (from, to, topic)) = (queued.id, queued.lane.clone());
         let Some(body) = MESSAGE_BODIES.get(&self.store, &id)? else { return Ok(Outcome::Done) };
-        let (started, node) = (self.runtime.monotonic(), self.ledger.node_of(&to)?);
-        let request = SiteRequest::Deliver(Message { id, from, to, topic, body: body.into_vec() });
-        let reply = match node {
-            Some(node) => self.peers.ask_site(node.join.node_id(), request).await.ok(),
-            None => None,
-        };
+        // A removed hospital may return with a new node, so its messages wait for a time, and its recalls for good.
+        if topic != Topic::RECALL && !self.is_recent(&queued) && self.ledger.is_departure_certified(&to)? {
+            let mut batch = Batch::new();
+            MESSAGE_BODIES.delete(&self.store, &mut batch, &id);
+            return self.queue.remove(batch, &queued).map(|_| Outcome::Done);
+        }
+        let started = self.runtime.monotonic();
+        let reply = self.send(Message { id, from, to, topic, body: body.into_vec() }).await?;
         self.settle(&queued, reply, started).inspect(|_| _ = self.attempted.notify(usize::MAX))
+    }
+
+    /// Tries the recipient's nodes in order, until one knows the matter. A recall goes to all, since each may have a
+    /// copy. A node that does not answer may have taken the message, so no other gets it instead.
+    pub(super) async fn send(&self, message: Message) -> Result<Option<SiteReply>> {
+        let (mut taken, mut refusal, mut failure) = (None, None, None);
+        for node in self.ledger.nodes_of(&message.to)? {
+            match self.peers.ask_site(node.join.node_id(), SiteRequest::Deliver(message.clone())).await.ok() {
+                reply @ Some(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => refusal = reply,
+                Some(SiteReply::Refused { code: RefusalCode::WRONG_PARTY, .. }) => {}
+                reply if message.topic != Topic::RECALL => return Ok(reply),
+                reply @ Some(SiteReply::Delivered) => taken = reply,
+                reply => failure = Some(reply),
+            }
+        }
+        Ok(failure.unwrap_or(taken.or(refusal)))
     }
 
     fn settle(&self, queued: &Queued, reply: Option<SiteReply>, started: UnixMillis) -> Result<Outcome> {

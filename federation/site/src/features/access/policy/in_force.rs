@@ -12,12 +12,14 @@ use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{Decision, FEDERATION_DEFAULT, Level, Reason, ReasonCode, Request, Role, Rules};
 
 use super::{AccessSettings, PolicyDocument, PolicyError, complexity};
+use crate::features::former::carried_rules;
 use crate::features::governance::Documents;
 use crate::{Result, SiteError, lock};
 
 /// The policy that applies to one site.
 pub struct InForce {
     rules: Arc<Rules>,
+    has_default_rules: bool,
     local_rules: Option<Arc<Rules>>,
     pub settings: AccessSettings,
     pub(crate) assignment_priors: bool,
@@ -58,7 +60,7 @@ impl Policy {
         if let Some(cached) = loaded.get(site).filter(|cached| cached.ids == ids) {
             return cached.policy.clone();
         }
-        let policy = self.load(&current).map(Arc::new);
+        let policy = self.load(site, &current).map(Arc::new);
         // A failed read may succeed next time, and an invalid text will not.
         if !matches!(policy, Err(SiteError::Storage(_))) {
             loaded.insert(site.clone(), Loaded { ids, policy: policy.clone() });
@@ -70,7 +72,7 @@ impl Policy {
         self.local_rules.is_some()
     }
 
-    fn load(&self, current: &[(PolicyDocument, Option<Document>)]) -> Result<InForce> {
+    fn load(&self, site: &SiteId, current: &[(PolicyDocument, Option<Document>)]) -> Result<InForce> {
         let (mut texts, mut settings, mut versions) = (Vec::new(), AccessSettings::default(), Vec::new());
         let mut assignment_priors = false;
         for (name, document) in current {
@@ -89,20 +91,31 @@ impl Policy {
                 }
             }
         }
-        let rules = match texts.is_empty() {
+        if texts.iter().all(|(level, _)| *level != Level::Site) {
+            texts.extend(carried_rules(&self.documents.commands.store, site)?.map(|text| (Level::Site, text)));
+        }
+        let has_default_rules = texts.is_empty();
+        let rules = match has_default_rules {
             true => self.default_rules.clone(),
             false => {
                 let levels = texts.iter().map(|(level, text)| (*level, text.as_str())).collect();
                 Arc::new(parse_rules(levels).map_err(PolicyError::Unloadable)?)
             }
         };
-        Ok(InForce { rules, local_rules: self.local_rules.clone(), settings, assignment_priors, versions })
+        Ok(InForce {
+            rules,
+            has_default_rules,
+            local_rules: self.local_rules.clone(),
+            settings,
+            assignment_priors,
+            versions,
+        })
     }
 }
 
 impl InForce {
     pub(crate) fn has_default_rules(&self) -> bool {
-        self.versions.iter().all(|it| it.version == 0 || it.document_type == PolicyDocument::AccessSettings as u8)
+        self.has_default_rules
     }
 
     /// Leaves out the operator's own rules, which concern only this node's studies.

@@ -8,6 +8,7 @@
 mod after_restore;
 mod backfill;
 mod concealment;
+mod erased_early;
 mod erasure;
 mod lost_records;
 mod progress;
@@ -29,8 +30,8 @@ pub use progress::BacklogProgress;
 pub(crate) use record::{modalities, shown};
 pub use registrar::Registrar;
 pub use registrations::{Registration, Registrations, RejectedStudy, StoredManifest};
-pub(crate) use restore::reopen_if_federation_changed;
 pub use restore::{MissingStudies, RestoreCheck};
+pub(crate) use restore::{has_changed_federation, reopen_if_federation_changed};
 #[cfg(test)]
 pub(crate) use worker::FAILURES_MAX;
 

@@ -60,6 +60,8 @@ struct Target {
     visibility: VisibilityClass,
     /// The record's newest revision in the ledger.
     previous: Option<FoundStudy>,
+    /// The revision that a false time has erased, which must be superseded even if nothing has changed.
+    erased_early: Option<Tag>,
 }
 
 impl Target {
@@ -91,7 +93,7 @@ impl Registrar {
         if study.fetched_from.is_some() {
             return self.close_unregistered(uid);
         }
-        if self.catalogue.pin_if_received(&study)? {
+        if self.is_moving(&study)? || self.catalogue.pin_if_received(&study)? {
             return Ok(());
         }
         // The next revision supersedes the pending one, so it needs that one's outcome.
@@ -160,6 +162,10 @@ impl Registrar {
         if priority == Priority::Backfill && !self.has_room_for_backfill()? {
             return Ok(());
         }
+        let identifiers = Vec::from_iter(resolution.linked.iter().chain([&resolution.local]));
+        if self.links.awaits_denials(identifiers, priority).await? {
+            return Ok(());
+        }
         if priority == Priority::Live && !is_awaited && !Box::pin(self.draw_share(&study, &resolution)).await? {
             return Ok(());
         }
@@ -182,7 +188,26 @@ impl Registrar {
     }
 
     pub(super) fn awaits_site(&self, study: &StudyRecord) -> Result<bool> {
-        study.site.parse::<SiteId>().map_or(Ok(false), |site| self.ledger.omits_own_site(&site))
+        let (Ok(site), uid) = (study.site.parse::<SiteId>(), &study.description.study) else { return Ok(false) };
+        // A retired site still corrects the studies that it has registered.
+        Ok(self.ledger.omits_own_site(&site)?
+            || (self.ledger.is_retired(&site)?
+                && self.registrations.get(uid)?.is_none()
+                && self.registrations.withdrawals(uid)?.earlier.is_empty()))
+    }
+
+    /// An arriving site's rules and earlier registrations are not here yet.
+    pub(super) fn is_moving(&self, study: &StudyRecord) -> Result<bool> {
+        study.site.parse::<SiteId>().map_or(Ok(false), |site| self.store.is_moving(&self.ledger, &site))
+    }
+
+    /// The record that a new revision ends. If the site's old node wrote one after the move, readers ignore that
+    /// record, but it has ended the one before.
+    fn superseded(&self, uid: &str, target: &Target) -> Result<Option<v1::Tag>> {
+        match self.registrations.get(uid)? {
+            Some(known) if self.ledger.is_late(&target.site, &known.tag)? => Ok(Some(known.tag)),
+            _ => Ok(target.previous.as_ref().map(|found| found.place.tag)),
+        }
     }
 
     async fn target(
@@ -210,10 +235,16 @@ impl Registrar {
         let previous = self.registrations.newest_in_ledger(&keys, &site, uid, expected)?;
         // Revisions continue after a withdrawn record's, so that the newest revision is always the present record's.
         let revision = previous.as_ref().map_or(0, |found| found.details.revision) + 1;
+        let (revision, erased_early) = match &known {
+            Some(known) if self.registrations.is_erased_early(known)? => {
+                (revision.max(known.revision + 1), Some(known.tag))
+            }
+            _ => (revision, None),
+        };
         let previous = previous.filter(|found| !withdrawn.iter().any(|(_, record)| *record == found.details.record));
         let record = known.map(|known| known.record).or(previous.as_ref().map(|found| found.details.record));
         let record = record.or(expected).unwrap_or_else(|| RecordId::from_bytes(self.runtime.random()));
-        Ok(Target { site, identifier, key, record, revision, visibility, previous })
+        Ok(Target { site, identifier, key, record, revision, visibility, previous, erased_early })
     }
 
     /// The ID for an existence-only study without a registration: its record's in the ledger, or else an unused one.
@@ -253,8 +284,12 @@ impl Registrar {
             () if declared::is_incomplete(self.catalogue.view(), &uid)? => ReleaseState::Receiving,
             () => ReleaseState::Released,
         };
+        let is_late =
+            target.previous.as_ref().map_or(Ok(false), |it| self.ledger.is_late(&target.site, &it.place.tag))?;
         let is_current = |found: &&FoundStudy| {
-            found.is_of(&manifest)
+            !is_late
+                && found.is_of(&manifest)
+                && target.erased_early.is_none()
                 && found.details.shown.as_ref().is_none_or(|shown| shown.state == state)
                 && found.details.visibility == target.visibility
                 && (!study.is_declared() || record::shows_declared(&found.details, &study))
@@ -337,7 +372,7 @@ impl Registrar {
     ) -> Result<Draft> {
         let (key, tag, mut rng) = (&target.key, slot.tag, self.runtime.rng());
         let presence = slot.presence.map(|tag| history::presence(key, v1::STUDY, &target.site, tag, &mut rng));
-        let supersedes = target.previous.as_ref().map(|found| found.place.tag);
+        let supersedes = self.superseded(&study.description.study, target)?.or(target.erased_early);
         let public = StudyPublic { version: v1::VERSION, tag, presence, supersedes };
         let sealed = StudySealed {
             version: v1::VERSION,

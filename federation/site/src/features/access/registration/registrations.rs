@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::kernel::erasure;
+use tessera_consensus::replica::Replica;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::history::{self, FoundStudy};
@@ -16,6 +17,8 @@ use tessera_storage::engine::Batch;
 use crate::Result;
 use crate::catalogue::{self, Catalogue, LocalPatient, Phase, declared};
 use crate::ledger::Ledger;
+use crate::store::OwnStudy;
+use crate::store::moving::moves;
 use crate::store::{Store, WithdrawnStudy, tables};
 
 tables! {
@@ -56,6 +59,33 @@ tables! {
     pub(super) CONCEALMENTS: Table<str, Vec<Tag>> {
         number: Prefix::Concealments, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
         restore: Backup, correction: Impersonal, deletion: When("their erasure is certified"),
+    }
+}
+
+moves! {
+    find [REGISTRATIONS, ERASURES, WITHDRAWALS, CONCEALMENTS] |packer, study: &OwnStudy| {
+        packer.take(&REGISTRATIONS, &study.0)?;
+        packer.take(&ERASURES, &study.0)?;
+        packer.take(&WITHDRAWALS, &study.0)?;
+        packer.take(&CONCEALMENTS, &study.0)?;
+    }
+    find [MANIFESTS] |packer, study: &OwnStudy| {
+        let (known, withdrawn) = (REGISTRATIONS.get(packer.store, &study.0)?, WITHDRAWALS.get(packer.store, &study.0)?);
+        let newest = known.as_ref().map_or(0, |it| it.revision);
+        let records = known.map(|it| (it.identifier, it.record)).into_iter();
+        for (identifier, record) in records.chain(withdrawn.unwrap_or_default().earlier) {
+            packer.patient(&identifier)?;
+            (1..=newest).try_for_each(|revision| packer.take(&MANIFESTS, &manifest_name(record, revision)))?;
+        }
+    }
+    find [MANIFESTS] |packer, found: &tessera_federation::history::FoundStudy| {
+        let name = manifest_name(found.details.record, found.details.revision);
+        if found.withdrawn.is_some() {
+            packer.sharing(false, |packer| packer.take(&MANIFESTS, &name))?;
+        }
+    }
+    adopt ERASURES |to| {
+        to.put_and_replay()?;
     }
 }
 
@@ -145,8 +175,8 @@ impl Registrations {
         if known.is_none() || by_uid.as_ref().map(|found| found.details.record) == known {
             return Ok(by_uid);
         }
-        let studies = history::look_up(self.ledger.replica(), keys)?.studies.into_iter();
-        let by_id = studies.filter(|found| found.details.site == *site && Some(found.details.record) == known);
+        let studies = history::studies_of_site(self.ledger.replica(), keys, site)?.into_iter();
+        let by_id = studies.filter(|found| Some(found.details.record) == known);
         Ok(by_id.chain(by_uid).max_by_key(|found| found.place.index))
     }
 
@@ -248,6 +278,32 @@ impl Registrations {
         }
         let Some(record) = machine::tag(self.ledger.state(), &known.tag)? else { return Ok(false) };
         Ok(erasure::erased_by(self.ledger.state(), record.index)?.is_some())
+    }
+
+    /// Records the erasures that only a former federation's ledger shows, and returns their number. `visit` gets the
+    /// identifier of each registration there.
+    pub(crate) fn carry_erasures(
+        &self,
+        (store, replica): (&Store, &Replica),
+        at: UnixMillis,
+        mut visit: impl FnMut(&Identifier) -> Result<()>,
+    ) -> Result<u64> {
+        let mut count = 0;
+        for known in REGISTRATIONS.scan(store) {
+            let Registration { study, tag, identifier, .. } = known?;
+            visit(&identifier)?;
+            let record = machine::tag(replica.view(), &tag)?.filter(|it| it.withdrawn.is_some());
+            if let Some(record) = record
+                && erasure::erased_by(replica.view(), record.index)?.is_some()
+                && !CONCEALMENTS.contains(store, &study)?
+                && !self.has_erasure_decision(&study)?
+            {
+                let reason = format!("federation:{}", replica.federation().short());
+                ERASURES.write(&self.store, &study, &ErasureDecision { by: String::new(), reason, at })?;
+                count += 1;
+            }
+        }
+        Ok(count)
     }
 
     pub(super) fn withdrawals(&self, study: &str) -> Result<Withdrawals> {

@@ -200,6 +200,11 @@ impl RestoreCheck {
     }
 }
 
+/// Whether the node last ran in another federation. [`reopen_if_federation_changed`] ends that.
+pub(crate) fn has_changed_federation(store: &Store, federation: FederationId) -> Result<bool> {
+    Ok(FEDERATION.get(store, &())?.is_some_and(|last| last != federation.hash().as_bytes()))
+}
+
 /// Reopens all studies if they were last registered in another federation, usually the node's single-node one.
 pub(crate) fn reopen_if_federation_changed(
     catalogue: &Catalogue,

@@ -149,7 +149,7 @@ impl Validity {
     fn read_facts(&self, copy: &CopyId, study: &Uid, as_of: u64) -> Result<CopyFacts> {
         let (keys, identifiers) = (self.keys_of(copy)?, self.origins.fetchers.identifiers(copy)?);
         // In this order, because a denial stops being pending once the ledger has it.
-        let pending = self.consents.pending_denials(|identifier| identifiers.contains(identifier))?;
+        let pending = self.consents.pending_denials_under(&identifiers)?;
         let found = history::look_up(self.ledger.replica(), &keys)?;
         if let Some(problem) = found.problems.iter().find(|problem| problem.may_hide_something()) {
             return Err(DisclosureError::CopyConsentsUnreadable(problem.clone()).into());

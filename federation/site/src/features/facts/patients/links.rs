@@ -19,10 +19,12 @@ use tessera_storage::engine::Batch;
 
 use super::Identities;
 use crate::clock::Clock;
+use crate::features::former::has_unwritten_denial;
 use crate::ledger::{ForeignRecord, Ledger};
 use crate::patient_keys::{Caching, PatientKeys, Priority};
 use crate::ports::Runtime;
 use crate::retry::{Round, Trigger, retry_on_error, run_rounds};
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands, OutcomeHandler, SlotAllocator, is_conflict};
 use crate::{Result, SiteConfig};
@@ -45,6 +47,22 @@ tables! {
     PENDING_UNLINKS: Table<Pair, Pair> {
         number: Prefix::PendingUnlinks, scope: Federation, key: By(pair_name), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Follows, deletion: When("the removal is certified"),
+    }
+}
+
+moves! {
+    find [LINKS, LINK_RETRIES] |packer, row: &super::Row| {
+        let (local, other) = (row.parsed.local(), row.parsed.identifier());
+        for name in [pair(local, other), pair(local, &other.unified())] {
+            // The new node looks for the link in the ledger, and writes its own unless it was assigned this one.
+            if LINKS.contains(packer.store, &name)? || LINK_RETRIES.contains(packer.store, &name)? {
+                packer.give(&LINK_RETRIES, &name, &name);
+            }
+            if packer.is_exclusive(local) {
+                LINKS.delete(packer.store, &mut packer.removal, &name);
+                LINK_RETRIES.delete(packer.store, &mut packer.removal, &name);
+            }
+        }
     }
 }
 
@@ -89,6 +107,11 @@ fn pair_name((local, other): &Pair) -> Vec<u8> {
 }
 
 impl Links {
+    /// Whether this node wrote a link, or was assigned it with a site. A link names its writer's first site.
+    fn is_ours(&self, link: &Tag) -> bool {
+        matches!(machine::tag(self.ledger.state(), link), Ok(Some(it)) if it.node == self.ledger.node())
+    }
+
     /// The identifiers that this site links, or recently linked, to `identifier`. The flag is true if the crosswalk
     /// still supports the link.
     pub(crate) fn related(&self, identifier: &Identifier) -> Result<Vec<(Identifier, bool)>> {
@@ -166,6 +189,29 @@ impl Links {
         Ok(is_new)
     }
 
+    /// Whether a denial from a former federation must reach the ledger first. It obtains that denial's key, so that a
+    /// patient who is here today does not wait for the backfill pool.
+    pub(crate) async fn awaits_denials(&self, identifiers: Vec<&Identifier>, priority: Priority) -> Result<bool> {
+        let mut awaits = false;
+        for identifier in identifiers {
+            if has_unwritten_denial(&self.store, identifier)? {
+                Box::pin(self.keys.for_writing_as(identifier, priority)).await?;
+                awaits = true;
+            }
+        }
+        Ok(awaits)
+    }
+
+    /// The site in whose name this node links: the first that has not moved away.
+    fn author(&self) -> Result<&tessera_consensus::SiteId> {
+        for site in &self.config.sites {
+            if self.ledger.moved_away(&site.id)?.is_none() {
+                return Ok(&site.id);
+            }
+        }
+        Ok(&self.config.default_site().id)
+    }
+
     fn rows_state(&self, one: &Identifier, other: &Identifier) -> Result<bool> {
         Ok(self.identities.rows.crosswalk_around(one)?.states(one, other))
     }
@@ -181,16 +227,21 @@ impl Links {
         if self.is_linked(local, other)? || self.is_being_removed(local, other)? {
             return Ok(false);
         }
+        if self.awaits_denials(vec![local, other], priority).await? {
+            return self.queue_retry(local, other).map(|()| false);
+        }
         let reading_keys = self.keys.for_reading_as(other, Caching::Store, priority).await?;
         let keys = [self.keys.for_writing_as(local, priority).await?, self.keys.for_writing_as(other, priority).await?];
-        let (name, site) = (pair(local, other), &self.config.default_site().id);
+        let (name, site) = (pair(local, other), self.author()?);
         let allocator = self.commands.allocator();
         // Another task may have changed either while the keys were awaited.
         if self.is_linked(local, other)? || (basis == Basis::Rows && !self.rows_state(local, other)?) {
             return Ok(false);
         }
         let is_it = |link: &&FoundLink| {
-            link.ended.is_none() && link.details.site == *site && link.details.other.as_ref() == Some(local)
+            link.ended.is_none()
+                && (link.details.site == *site || self.is_ours(&link.place.tag))
+                && link.details.other.as_ref() == Some(local)
         };
         if let Some(link) = history::look_up(self.ledger.replica(), &reading_keys)?.links.iter().find(is_it) {
             // A replica that is being downloaded again may have the link and not yet its removal.
@@ -242,8 +293,12 @@ impl Links {
         let keys = self.keys.for_reading(other, Caching::Store).await?;
         let _allocator = self.commands.allocator();
         let mut links = history::look_up(self.ledger.replica(), &keys)?.links;
-        links.retain(|FoundLink { ended, details, .. }| {
-            ended.is_none() && self.config.is_own(&details.site) && details.other.as_ref() == Some(local)
+        links.retain(|FoundLink { ended, details, place, .. }| {
+            // A link that came with a moved site bears the name of its former host.
+            let is_assigned = || matches!(self.ledger.foreign(&place.tag), Ok(None));
+            ended.is_none()
+                && (self.config.is_own(&details.site) || is_assigned())
+                && details.other.as_ref() == Some(local)
         });
         // While this node's link is pending or not downloaded yet, those that were found may be earlier ones.
         for (one, another) in [(local, other), (other, local)] {
@@ -311,6 +366,10 @@ impl Links {
     pub(crate) async fn retry_round(&self) -> Result<Round> {
         let mut round = Round::Done;
         for (local, other) in LINK_RETRIES.all(&self.store)? {
+            if has_unwritten_denial(&self.store, &local)? || has_unwritten_denial(&self.store, &other)? {
+                round = Round::Retry;
+                continue;
+            }
             // Its row may have been removed since.
             let linked = self.link(&local, &other, Basis::Rows, Priority::Live).await;
             let dequeued = linked.and_then(|_| LINK_RETRIES.remove(&self.store, &pair(&local, &other)));

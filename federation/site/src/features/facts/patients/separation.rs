@@ -7,6 +7,7 @@ use tessera_policy::Identifier;
 
 use super::Identities;
 use crate::Result;
+use crate::store::moving::moves;
 use crate::store::tables;
 
 tables! {
@@ -14,6 +15,20 @@ tables! {
     SEPARATIONS: Table<Identifier, Separation> {
         number: Prefix::Separations, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
         owner: Patient, restore: Restriction, correction: Kept, deletion: Never("it keeps the two persons apart"),
+    }
+}
+
+moves! {
+    find [SEPARATIONS] |packer, patient: &Identifier| {
+        if packer.has_rows_of(patient)? {
+            packer.take(&SEPARATIONS, patient)?;
+        }
+    }
+    adopt SEPARATIONS |to| {
+        to.merge(&SEPARATIONS, |it, present| {
+            it.refused.extend(present.refused);
+            it.ignored.extend(present.ignored);
+        })?;
     }
 }
 
@@ -48,7 +63,7 @@ impl Identities {
     }
 
     /// The former identifiers of a patient ID under which denials still count.
-    pub(super) fn own_former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
+    pub(crate) fn own_former_identifiers(&self, local: &Identifier) -> Result<Vec<Identifier>> {
         let mut former = self.former_identifiers(local)?;
         if !former.is_empty() {
             let ignored = self.separation(local)?.ignored;

@@ -4,13 +4,15 @@ use super::{Probe, Sample, Scene};
 use crate::features::registration::EraseStudy;
 use crate::store::journal::UNAPPLIED;
 use crate::tests::backlog::{pass_with, upgrade_all_but_c};
-use crate::tests::harness::{A, STUDY, ok};
+use crate::tests::harness::{A, STUDY, World, ok, patient};
 
 pub(super) fn samples() -> Vec<Sample> {
     vec![
         Sample::new("upkeep: the journal", journal),
         Sample::new("upkeep: the profile", profile),
+        Sample::new("upkeep: a false time", false_time),
         Sample::new("upkeep: liveness", liveness),
+        Sample { world: joined, ..Sample::new("upkeep: a join", carried_denial) },
     ]
 }
 
@@ -37,5 +39,31 @@ fn profile(scene: &mut Scene) -> Vec<Probe> {
 fn liveness(scene: &mut Scene) -> Vec<Probe> {
     upgrade_all_but_c(&scene.0);
     pass_with(&scene.0, &[A], 10);
+    Vec::new()
+}
+
+/// Hospital A has come from a federation in which a patient withdrew a grant.
+fn joined() -> World {
+    let mut world = World::with_study();
+    world.revoke(A, world.grant(A, &patient(9)), None).unwrap();
+    world.join_another();
+    world.activate_protocol(2);
+    world.register(A);
+    world
+}
+
+/// A real mark is gone after the first commits.
+fn carried_denial(scene: &mut Scene) -> Vec<Probe> {
+    let denial = tessera_policy::ConsentId::from_bytes([9; 16]);
+    crate::features::former::CARRIED_DENIALS.write(&scene[A].base.store, &denial, &patient(9)).unwrap();
+    Vec::new()
+}
+
+fn false_time(scene: &mut Scene) -> Vec<Probe> {
+    scene.activate_protocol(3);
+    scene.activate_protocol(4);
+    scene.0.rewind();
+    scene.0.repair_false_time();
+    scene[A].base.clock.save().unwrap();
     Vec::new()
 }

@@ -27,6 +27,7 @@ use crate::features::consent::Consents;
 use crate::features::encounters::Encounters;
 use crate::features::patients::{Identities, IdentityError, PatientInput};
 use crate::retry::Trigger;
+use crate::store::moving::{AllPatients, moves};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, tables};
 use crate::{Caller, Result, message};
 
@@ -51,6 +52,22 @@ tables! {
     UNDONE_MERGES: Table<[u8], Merge> {
         number: Prefix::UndoneMerges, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
         restore: Restriction, correction: Kept, deletion: When("an operator allows the merge again"),
+    }
+}
+
+moves! {
+    find [MERGES, UNDONE_MERGES] |packer, _: &AllPatients| {
+        for table in [&MERGES, &UNDONE_MERGES] {
+            packer.each(table, |packer, it| {
+                let ids = [&it.retired.id, &it.survivor.id];
+                if !packer.has_rows_of(ids[0])? && !packer.has_rows_of(ids[1])? {
+                    return Ok(());
+                }
+                ids.iter().try_for_each(|id| packer.patient(id))?;
+                let is_shared = !ids.iter().all(|id| packer.is_exclusive(id));
+                packer.sharing(is_shared, |packer| packer.take(table, &it.name()))
+            })?;
+        }
     }
 }
 
@@ -86,6 +103,14 @@ impl From<Merge> for MergeEntry {
 }
 
 impl Merges {
+    /// A merge's watermark is a position in the ledger. In a new ledger, every consent counts as made since the merge.
+    pub(crate) fn reset_watermarks(store: &crate::store::Store) -> Result<()> {
+        MERGES.rewrite(store, |merge| {
+            merge.consents = Default::default();
+            true
+        })
+    }
+
     /// The merges of one patient, or of all. Those that were made or undone last come first.
     pub async fn list(self: &Arc<Self>, caller: &Caller, patient: Option<&str>) -> Result<Vec<MergeEntry>> {
         Ok(self.page(caller, patient, Paging::ALL).await?.items)
