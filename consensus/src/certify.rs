@@ -24,8 +24,8 @@
 //!    clock must have gone on from there as the boot clock did. Before that (a start, after however long) the date must
 //!    be confirmed by others: by the clocks of members that ask, more of them than may lie, or, for the asking node
 //!    itself, by a quorum's cosignatures without its own. A core of four or more that starts as a whole therefore
-//!    certifies only when members take turns. Only at the founding, and in a core of one, is there nobody to ask. A core
-//!    whose clocks were all set in the same step (beyond the skew) is started again to sign on.
+//!    certifies only when members take turns. Only at the founding, and in a core of one, is there nobody to ask. Clocks
+//!    can also be wrong together, so [`Certifier::step_guarded`] neither asks nor signs while the clock guard holds.
 //! 5. A member that is not the leader gets no signature while certificates flow, so it cannot make signers run ahead
 //!    of the leader's rounds. A leader that dates an old size again and again gets none either, and its turn ends.
 
@@ -34,7 +34,7 @@ use serde::{Deserialize, Serialize};
 use crate::checkpoint::{
     Certificate, Checkpoint, Core, Cosignature, CosignatureError, GuardRefusal, SignerName, SigningGuard,
 };
-use crate::clock::{Anchor, Clocks};
+use crate::clock::{Anchor, Clocks, TrustedClock};
 use crate::digest::deferred::DeferredRoot;
 use crate::evidence::Evidence;
 use crate::ids::{Epoch, FederationId, Hash, LedgerSize, NodeId, UnixMillis};
@@ -213,13 +213,16 @@ pub enum CosignRefusal {
     NotProposer,
     #[error("this node already signed that size and is now at size {}; it will not renew the timestamp", applied.0)]
     Superseded { applied: LedgerSize },
-    #[error("this node's clock is {behind_ms} ms behind its last signature; check its time source")]
+    #[error(
+        "this node's clock is {behind_ms} ms behind its last signature; check its time source. If the clock is \
+         right, see `tessera recovery rewind`"
+    )]
     Clock { behind_ms: u64 },
     #[error(transparent)]
     Guard(GuardRefusal),
     #[error(
-        "this node's clock is {ahead_ms} ms ahead of its confirmed time; set the clock, or restart this node if the \
-         clock is correct"
+        "this node's clock is {ahead_ms} ms ahead of its confirmed time; set the clock, or run `tessera clock confirm` \
+         if the clock is correct"
     )]
     ClockAhead { ahead_ms: u64 },
 }
@@ -255,6 +258,8 @@ pub struct Certifier {
     latest_now: UnixMillis,
     /// When a certificate last agreed with the wall clock in this life.
     anchor: Option<Anchor>,
+    /// The gap for which the clock guard holds the wall clock.
+    held_ms: Option<u64>,
 }
 
 impl Certifier {
@@ -268,6 +273,7 @@ impl Certifier {
             proposer: Proposer::new(now),
             latest_now: now,
             anchor: None,
+            held_ms: None,
         }
     }
 
@@ -294,10 +300,19 @@ impl Certifier {
         self.signer.wanted()
     }
 
+    /// [`Self::step`] under the clock guard. After a jump that the guard accepts, other members must agree as at a start.
+    pub fn step_guarded(&mut self, clock: &TrustedClock, clocks: Clocks, input: Input, view: View<'_>) -> Vec<Output> {
+        self.held_ms = clock.hold(clocks).map(|hold| hold.gap_ms);
+        if clock.is_armed() && self.held_ms.is_none() {
+            self.anchor = self.anchor.filter(|anchor| anchor.jump_ms(clocks) == 0);
+        }
+        self.step(clocks, input, view)
+    }
+
     pub fn step(&mut self, clocks: Clocks, input: Input, view: View<'_>) -> Vec<Output> {
         let now = clocks.wall;
         self.follow_clock(now);
-        let known = self.history.certified().map(Certificate::time);
+        let known = self.history.certified().map(|it| (it.checkpoint().epoch, it.time()));
         let mut outputs = Vec::new();
         match input {
             Input::Tick => {}
@@ -319,10 +334,13 @@ impl Certifier {
                 outputs.extend(self.proposer.replied(from, checkpoint, result, now, &mut self.history, view));
             }
         }
-        self.propose(clocks, view, &mut outputs);
+        // A request would vouch for this clock to members that have just started.
+        if self.held_ms.is_none() {
+            self.propose(clocks, view, &mut outputs);
+        }
         self.sign(clocks, view, &mut outputs);
-        let newest = self.history.certified().map(Certificate::time);
-        self.anchor = newest.filter(|_| newest > known).and_then(|time| Anchor::of(time, clocks)).or(self.anchor);
+        let newest = self.history.certified().map(|it| (it.checkpoint().epoch, it.time()));
+        self.anchor = newest.filter(|_| newest > known).and_then(|(_, time)| Anchor::of(time, clocks)).or(self.anchor);
         outputs
     }
 
@@ -376,6 +394,9 @@ impl Certifier {
 
     /// What says that this node's clock is right.
     fn confirmed(&self, clocks: Clocks, view: View<'_>) -> Confirmed {
+        if let Some(jump_ms) = self.held_ms {
+            return Confirmed::ByCertificate { jump_ms };
+        }
         match (self.anchor, self.history.certified()) {
             (Some(anchor), _) => Confirmed::ByCertificate { jump_ms: anchor.jump_ms(clocks) },
             (None, None) => Confirmed::Founding,

@@ -8,15 +8,23 @@
 //!    ahead and is set right again leaves no trace.
 //! 2. Only a certificate that is newer than all before it moves the floor or counts as news.
 //! 3. A start knows nothing of the present: freshness needs a certificate newer than the one that was kept, or the
-//!    same boot of the machine as that in which the floor was kept.
+//!    same boot of the machine as that in which the floor was kept, or the operator's confirmation.
 //! 4. What can't be undone (deleting, handing out a new day's budget) goes by [`TrustedClock::surely`], which never
 //!    looks at the wall clock.
-//! 5. A wall clock is known to be ahead by certificates alone: it jumped since one agreed with it, or stands ahead of those
-//!    that come in while they are of the present.
+//! 5. A wall clock is known to be ahead by certificates: it jumped since one agreed with it, or stands ahead of those
+//!    that come in while they are of the present. It is presumed ahead during a [`Hold`].
+//! 6. A certificate that was seen before its date is never news, even once that date is reached.
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::UnixMillis;
+
+mod guard;
+#[cfg(test)]
+mod guard_tests;
+
+use guard::Guard;
+pub use guard::{ConfirmError, GuardMemory, Hold, HoldReason};
 
 /// How far two honest clocks may stand apart; also the bound on the leader's batch times (DESIGN section 5).
 pub const CLOCK_SKEW_MS_MAX: u64 = 5_000;
@@ -62,10 +70,14 @@ impl Anchor {
 /// Why there is no trusted time now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClockError {
-    #[error("this machine's clock is {behind_ms} ms behind the federation's certified time: set the clock")]
+    #[error(
+        "this machine's clock is {behind_ms} ms behind the federation's certified time: set the clock. If \
+         the clock is right, see `tessera recovery rewind`"
+    )]
     Behind { behind_ms: u64 },
     #[error(
-        "the latest certified time is {ahead_ms} ms ahead of this machine's clock: set the clock, or wait for the core"
+        "the latest certified time is {ahead_ms} ms ahead of this machine's clock: set the clock, or wait for the core. \
+         If the clock is right, see `tessera recovery rewind`"
     )]
     FromTheFuture { ahead_ms: u64 },
     #[error(
@@ -83,6 +95,13 @@ pub struct ClockFloor {
     pub least: Option<(BootId, u64, UnixMillis)>,
 }
 
+/// The dates of the certificates that came from the future since the last one that did not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Early {
+    first: UnixMillis,
+    last: UnixMillis,
+}
+
 /// The newest certified time, and when it was seen.
 #[derive(Clone, Copy, Debug)]
 pub struct TrustedClock {
@@ -92,7 +111,9 @@ pub struct TrustedClock {
     least: Option<(u64, UnixMillis)>,
     anchor: Option<Anchor>,
     from_the_future: Option<u64>,
+    early: Option<Early>,
     arrival: Arrival,
+    guard: Option<Guard>,
 }
 
 impl TrustedClock {
@@ -100,23 +121,45 @@ impl TrustedClock {
     /// the wall clock says at the start.
     pub fn new(floor: ClockFloor, kept: Option<UnixMillis>, boot: BootId, started: UnixMillis) -> Self {
         let least = floor.least.filter(|(of, ..)| *of == boot).map(|(_, boot_ms, time)| (boot_ms, time));
-        let certified = floor.certified.max(kept.unwrap_or_default());
-        Self { boot, certified, least, anchor: None, from_the_future: None, arrival: Arrival::new(started) }
+        let (certified, arrival) = (floor.certified, Arrival::new(started));
+        let mut clock =
+            Self { boot, certified, least, anchor: None, from_the_future: None, early: None, arrival, guard: None };
+        if let Some(kept) = kept.filter(|kept| *kept > certified) {
+            clock.admit(kept, started);
+        }
+        clock
+    }
+
+    /// Makes `time` the newest certified time, unless it is in the future. Returns whether it did.
+    fn admit(&mut self, time: UnixMillis, wall: UnixMillis) -> bool {
+        self.from_the_future = Some(time.since(wall)).filter(|ahead_ms| *ahead_ms > CLOCK_SKEW_MS_MAX);
+        let Early { first, last } = self.early.take().unwrap_or(Early { first: time, last: time });
+        match self.from_the_future {
+            Some(_) => self.early = Some(Early { first: first.min(time), last: last.max(time) }),
+            None => self.certified = time,
+        }
+        self.early.is_none()
     }
 
     /// A certified checkpoint was applied here.
     pub fn certified(&mut self, time: UnixMillis, clocks: Clocks) {
-        if time <= self.certified {
+        if time <= self.certified || self.early.is_some_and(|early| (early.first..=early.last).contains(&time)) {
             return;
         }
         self.arrival.certified(time, clocks);
-        let ahead = time.since(clocks.wall);
-        self.from_the_future = (ahead > CLOCK_SKEW_MS_MAX).then_some(ahead);
-        if self.from_the_future.is_none() {
-            self.least = Some((clocks.boot_ms, time.max(self.surely(clocks))));
-            self.certified = time;
+        if self.admit(time, clocks.wall) {
+            self.least = Some((clocks.boot_ms, self.surely(clocks)));
+            self.guard = self.guard.map(|guard| guard.certified(time, clocks));
             self.anchor = Anchor::of(time, clocks).or(self.anchor);
         }
+    }
+
+    /// The core's operators have returned the ledger to the time `right`. Nothing is fresh until the next certificate.
+    pub fn rewind(&mut self, right: UnixMillis, clocks: Clocks) {
+        // Certificates are dated in whole seconds, and one of this very second must count as news.
+        (self.certified, self.least, self.anchor) = (UnixMillis(right.0.saturating_sub(1_000)), None, None);
+        self.arrival = Arrival::new(right.max(self.arrival.started.min(clocks.wall)));
+        self.reset_guard(clocks);
     }
 
     /// Whether certificates of the present have come in since the start.
@@ -140,7 +183,7 @@ impl TrustedClock {
         if let Some(ahead_ms) = self.from_the_future {
             return Err(ClockError::FromTheFuture { ahead_ms });
         }
-        let least = self.surely(clocks);
+        let least = self.surely(clocks).max(self.confirmed(clocks).unwrap_or_default());
         let behind_ms = least.since(clocks.wall);
         if behind_ms > CLOCK_SKEW_MS_MAX {
             return Err(ClockError::Behind { behind_ms });
@@ -154,17 +197,24 @@ impl TrustedClock {
         if self.certified.0 == 0 {
             return Ok(None);
         }
-        if self.least.is_none() {
+        if self.least.is_none() && self.confirmed(clocks).is_none() {
             return Err(ClockError::Unconfirmed);
         }
         Ok(Some(now.since(self.certified)))
     }
 
     /// How far the wall clock is ahead of the federation's time; zero when it is not, or when nothing is known of it.
-    ///
-    /// It has jumped since a certificate last agreed with it, or, once those of the present come in, stands ahead of them and
-    /// the time since. Before that old ones are read late.
     pub fn ahead_ms(&self, clocks: Clocks) -> u64 {
+        match self.hold(clocks) {
+            Some(hold) => hold.gap_ms,
+            None if self.is_vouched(clocks) => 0,
+            None => self.ahead_of_certificates_ms(clocks),
+        }
+    }
+
+    /// The wall clock has jumped since a certificate last agreed with it, or, once those of the present come in, stands ahead of them and
+    /// the time since. Before that old ones are read late.
+    fn ahead_of_certificates_ms(&self, clocks: Clocks) -> u64 {
         let jump_ms = self.anchor.map_or(0, |anchor| anchor.jump_ms(clocks));
         let Some((boot_ms, _)) = self.least.filter(|_| self.has_arrived()) else { return jump_ms };
         let elapsed = clocks.boot_ms.saturating_sub(boot_ms);
@@ -176,7 +226,11 @@ impl TrustedClock {
     /// The time to write down where no decision rests on it: the wall clock's, unless that is known to be wrong.
     pub fn recorded(&self, clocks: Clocks) -> UnixMillis {
         let surely = self.surely(clocks);
-        if self.ahead_ms(clocks) > 0 { surely } else { surely.max(clocks.wall) }
+        match self.hold(clocks) {
+            Some(hold) => UnixMillis(clocks.wall.0 - hold.gap_ms),
+            None if self.ahead_ms(clocks) > 0 => surely,
+            None => surely.max(clocks.wall),
+        }
     }
 
     /// The time to date the ledger's batches by. A date that is too late can't be taken back, so it is never later than what
@@ -184,8 +238,9 @@ impl TrustedClock {
     /// there was none before either.
     pub fn dating(&self, clocks: Clocks) -> Option<UnixMillis> {
         let confirmed = match self.anchor {
-            Some(_) => self.recorded(clocks),
-            None if self.certified.0 == 0 => clocks.wall,
+            Some(_) if self.ahead_of_certificates_ms(clocks) > 0 => self.surely(clocks),
+            Some(_) => clocks.wall,
+            None if self.certified.0 == 0 && self.early.is_none() => clocks.wall,
             None => self.has_arrived().then(|| self.surely(clocks))?,
         };
         Some(confirmed.min(clocks.wall))

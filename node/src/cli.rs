@@ -5,6 +5,7 @@
 
 mod access;
 mod backup;
+mod clock;
 mod consent;
 mod consult;
 mod devices;
@@ -24,14 +25,17 @@ mod off_site;
 mod oversight;
 mod partner;
 mod patients;
+mod procedures;
 mod quality;
 mod recognition;
+mod recovery;
 #[cfg(test)]
 mod reference;
 mod repair;
 mod restrictions;
 mod results;
 mod retention;
+mod site;
 mod tools;
 mod transfers;
 mod users;
@@ -40,13 +44,14 @@ use clap::{FromArgMatches, Parser, Subcommand};
 
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
 pub use backup::{Backup, ProtectKeys, Restore};
+pub use clock::{Clock, ClockCommand};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
 pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
 pub use directory::Directory;
 pub use federation::{Allowance, Approve, NodeNamed, Quota};
 pub use film::{Film, FilmOutput, FilmSlip};
-pub use harvest::{Harvest, OfDevice};
+pub use harvest::{Harvest, OfDevice, ReplacePacs};
 pub use help::command;
 pub use hl7::Hl7;
 pub use identity::{Identity, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
@@ -60,13 +65,16 @@ pub use oversight::OversightCommand;
 pub use partner::Partner;
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
+pub use procedures::{Guide, Procedure, RotateKeys};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
+pub use recovery::Recovery;
 pub use repair::Repair;
 pub use restrictions::Restrictions;
 pub use results::Results;
 pub use retention::Retention;
-pub use tessera_member::arguments::{Dir, Found, Init, Invite, Join, Move, Recovery, Ticket};
+pub use site::SiteCommand;
+pub use tessera_member::arguments::{Dir, Found, Init, Invite, Join, Move, Ticket};
 pub use tessera_tools::bench::Bench;
 pub use tessera_tools::demo::Demo;
 pub use tools::{Completions, InstallWeb, Phantom};
@@ -143,6 +151,8 @@ pub enum Command {
     OffSite(OffSite),
     /// Heal a running node's damaged images from a backup or an off-site copy
     Repair(Repair),
+    /// Show whether the node trusts its clock, or confirm the time
+    Clock(Clock),
     /// Check and confirm a restored node's restrictions
     #[command(subcommand)]
     Restrictions(Restrictions),
@@ -245,6 +255,9 @@ pub enum Command {
     Invite(Invite),
     /// List the members of the federation and the pending proposals
     Members(Status),
+    /// List, move and retire sites, and name custodians
+    #[command(subcommand)]
+    Site(SiteCommand),
     /// Approve the ticket of a joining node, or a proposal
     Approve(Approve),
     /// List, export and import the sites' names, telephone numbers and areas
@@ -269,7 +282,9 @@ pub enum Command {
     /// Propose or approve removing a node from the core; it remains a member
     Demote(NodeNamed),
     /// Replace the node's signing keys; its node ID stays the same
-    RotateKeys(Dir),
+    RotateKeys(RotateKeys),
+    /// Show the steps of a procedure, and how far this node is
+    Guide(Guide),
     /// Export the certified ledger as transparency log files
     Export(Export),
     /// Verify an exported ledger's entries and signatures, without a node

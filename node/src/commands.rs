@@ -13,6 +13,7 @@ mod devices;
 mod directory;
 mod film;
 mod guide;
+mod handover;
 mod harvest;
 mod hl7;
 mod identity;

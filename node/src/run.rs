@@ -173,10 +173,12 @@ async fn start(home: Home) -> anyhow::Result<Running> {
         .with_context(|| home.socket().display().to_string())?;
     portal::start(&node).await?;
     web::start(&node, &endpoints).await?;
+    node.start_checks(crate::doctor::GATEWAY_CHECKS)?;
     fallback::confirm(&home)?;
     if let Err(error) = tessera_member::founding::export_certificate(&home, &config) {
         tracing::warn!(error = say::whole(&error), "cannot update settings/console.crt");
     }
+    tasks.spawn(node.clone().watch_moves());
     tasks.spawn(restart_when_asked(node.restart.clone()));
     if let Some(link) = setup_link::url(&home, &config.http) {
         tracing::info!("to create the first account, open {link}");
@@ -211,9 +213,11 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     if !node.config.watched_folder.is_empty() {
         supervisor.spawn("watched folders", &node.captures, tessera_services::captures::Captures::watch);
     }
+    supervisor.spawn("certificates", &node.trust, tessera_services::trust::Trust::run);
     supervisor.spawn("device addresses", &node.registry, tessera_services::devices::Registry::refresh_addresses);
     supervisor.spawn("device replay", &node.registry, tessera_services::devices::Registry::follow_replays);
     supervisor.spawn("restriction mirror", &member.restrictions, tessera_member::restrictions::Mirror::run);
+    supervisor.spawn("time evidence", member, tessera_member::time_evidence::watch);
     supervisor.spawn("core watch", member, tessera_member::voters::watch);
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);

@@ -41,6 +41,7 @@ use crate::truth::{Door, Truth};
 /// What a hospital keeps of its patients' words, and its clock's floor.
 pub const HOSPITAL: Table = "hospital";
 const FLOOR: &[u8] = b"floor";
+const CLOCK_GUARD: &[u8] = b"floor guard";
 const VALUE_BYTES_MAX: usize = 64 * 1024;
 /// As often as a node writes its clock's floor.
 const KEEP_FLOOR_MS: u64 = 10_000;
@@ -129,6 +130,14 @@ fn taken_back_key(consent: &ConsentId) -> Vec<u8> {
 
 /// What a node knows of the time, which its part in the core dates batches by.
 pub type SharedClock = Arc<Mutex<TrustedClock>>;
+
+/// Arms the guard of a node without a site.
+pub(crate) fn armed(mut clock: TrustedClock, replica: &Replica, clocks: Clocks) -> Result<TrustedClock, EngineError> {
+    let memory = replica.engine().get(HOSPITAL, CLOCK_GUARD)?.and_then(|bytes| own(&bytes));
+    let floor = replica.engine().get(HOSPITAL, FLOOR)?.map(|bytes| own(&bytes));
+    clock.arm(memory, floor.unwrap_or_default(), clocks);
+    Ok(clock)
+}
 
 /// The clock as the last life left it.
 pub fn kept_clock(replica: &Replica, boot: BootId, started: UnixMillis) -> Result<TrustedClock, EngineError> {
@@ -337,6 +346,7 @@ impl Hospital {
         self.floor_kept = now;
         let mut batch = Batch::new();
         batch.put(HOSPITAL, FLOOR, encode(&lock(&self.clock).floor(clocks)));
+        batch.put(HOSPITAL, CLOCK_GUARD, encode(&lock(&self.clock).memory(clocks)));
         self.engine.submit(batch).map(drop)
     }
 

@@ -244,6 +244,20 @@ impl Node {
         let told = told.into_iter().chain([("NO_FAKE_STAT", "1"), ("FAKETIME_CACHE_DURATION", "1")]);
         self.environment.extend(told.map(|(name, value)| (name, value.into())));
         self.environment.push(("FAKETIME_TIMESTAMP_FILE", clock));
+        // The node must not ask the time service of the machine that runs the tests.
+        let absent = format!("unix:path={}", self.directory.with_extension("no-bus").display());
+        self.environment.push(("DBUS_SYSTEM_BUS_ADDRESS", absent.into()));
+    }
+
+    /// Confirms the time that [`Self::set_clock`] set, as soon as the node sees it.
+    #[track_caller]
+    pub fn confirm_clock(&self, ahead_s: i32) {
+        crate::wait_until("the confirmation of the time", crate::WORK_DEADLINE, || {
+            let mut date = Command::new("date");
+            date.args(["--utc", "--iso-8601=seconds", &format!("--date={ahead_s} seconds")]);
+            let time = crate::run(date).success().stdout;
+            (self.run(&["clock", "confirm", time.trim()]).code == Some(0)).then_some(())
+        });
     }
 
     /// So many seconds ahead of the right time, or behind it; the node sees it within a second.

@@ -1,12 +1,15 @@
 //! The site's trusted time. The rules are in [`tessera_consensus::clock`]; this reads the clocks and stores the lower
 //! bound.
 
+mod rewind;
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tessera_consensus::UnixMillis;
-use tessera_consensus::clock::{BootId, ClockError, ClockFloor, TrustedClock};
+use tessera_consensus::clock::{BootId, ClockError, ClockFloor, GuardMemory, Hold, TrustedClock};
 use tessera_consensus::replica::Replica;
+use tessera_storage::engine::Batch;
 
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
@@ -21,6 +24,11 @@ tables! {
         number: Prefix::Clock, scope: Node, key: Fixed(b"floor of two clocks"), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
     }
+    /// The clock guard's state. A directory without it starts by trusting the wall clock.
+    CLOCK_GUARD: Table<(), GuardMemory> {
+        number: Prefix::Clock, scope: Node, key: Fixed(b"guard"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
 }
 
 /// The clock's state. A core node also dates its batches by it.
@@ -29,7 +37,7 @@ pub type SharedClock = Arc<Mutex<TrustedClock>>;
 /// Restores the clock's state from the previous run. `boot` identifies the present boot of the machine.
 pub fn load(store: &Store, replica: &Replica, boot: BootId, wall: UnixMillis) -> Result<SharedClock> {
     let floor: Option<ClockFloor> = CLOCK_FLOOR.get(store, &())?;
-    let certified = replica.certificate().map(|certificate| certificate.time());
+    let certified = replica.certified_time()?;
     Ok(Arc::new(Mutex::new(TrustedClock::new(floor.unwrap_or_default(), certified, boot, wall))))
 }
 
@@ -46,6 +54,23 @@ pub struct Clock {
 }
 
 impl Clock {
+    /// Arms the guard with what the previous run stored.
+    pub(crate) fn open(state: SharedClock, runtime: Arc<dyn Runtime>, store: Arc<Store>) -> Result<Self> {
+        let (memory, floor) = (CLOCK_GUARD.get(&store, &())?, CLOCK_FLOOR.get(&store, &())?);
+        lock(&state).arm(memory, floor.unwrap_or_default(), runtime.clocks());
+        Ok(Self { state, runtime, store })
+    }
+
+    /// Why the wall clock is not used, if it is not.
+    pub fn hold(&self) -> Option<Hold> {
+        lock(&self.state).hold(self.runtime.clocks())
+    }
+
+    /// The latest time that is known to have passed; `None` before the first certificate.
+    pub fn last_known(&self) -> Option<UnixMillis> {
+        (self.lower_bound().0 > 0).then(|| lock(&self.state).last_known(self.runtime.clocks()))
+    }
+
     pub fn state(&self) -> &SharedClock {
         &self.state
     }
@@ -90,11 +115,15 @@ impl Clock {
 
     /// Stores the lower bound. Call it at shutdown too, so that the next run knows the age of its state.
     pub fn save(&self) -> Result<()> {
-        let floor = lock(&self.state).floor(self.runtime.clocks());
-        if floor.certified.0 > 0 {
-            CLOCK_FLOOR.write(&self.store, &(), &floor)?;
+        let (state, clocks) = (*lock(&self.state), self.runtime.clocks());
+        let (floor, mut batch) = (state.floor(clocks), Batch::new());
+        if let Some(memory) = state.memory(clocks) {
+            CLOCK_GUARD.put(&self.store, &mut batch, &(), &memory);
         }
-        Ok(())
+        if floor.certified.0 > 0 {
+            CLOCK_FLOOR.put(&self.store, &mut batch, &(), &floor);
+        }
+        self.store.submit(batch).map(drop)
     }
 
     pub(crate) async fn save_periodically(self: Arc<Self>) -> Result<()> {

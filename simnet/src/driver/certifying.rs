@@ -18,6 +18,7 @@ use crate::matter::About;
 use crate::mutation::Mutation;
 use crate::network::Message;
 use crate::node::{GUARD, GUARD_KEY};
+use crate::runtime::lock;
 
 impl Driver {
     pub(super) fn certifier_step(&mut self, input: certify::Input) -> Vec<certify::Output> {
@@ -26,7 +27,10 @@ impl Driver {
             self.fed = end.size;
         }
         match self.replica.cores(self.fed) {
-            Ok(cores) => certifier.step(self.clock.read(), input, certify::View { cores: &cores, sites: self.sites }),
+            Ok(cores) => {
+                let (trusted, view) = (*lock(&self.hospital.clock), certify::View { cores: &cores, sites: self.sites });
+                certifier.step_guarded(&trusted, self.clock.read(), input, view)
+            }
             Err(error) => {
                 self.breach(Promise::OneHistory, &error);
                 Vec::new()

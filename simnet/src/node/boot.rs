@@ -30,7 +30,7 @@ use crate::commons::Shelf;
 use crate::disk::{Probe, synced};
 use crate::driver::{Asked, Driver, Event, Inlet, Lobby, Retrievals};
 use crate::founding::{Founding, Identity};
-use crate::hospital::{Hospital, SharedClock, kept_clock};
+use crate::hospital::{Hospital, SharedClock, armed, kept_clock};
 use crate::keys::{Keyring, kept_budgets};
 use crate::mutation::Mutation;
 use crate::network::{Calls, CoreLine, Host, Inbox};
@@ -259,7 +259,7 @@ fn trusted_clock(setup: &BootSetup, replica: &Replica, storage: Option<&Storage>
         Some(storage) => {
             tessera_site::clock::load(&storage.store, replica, boot_id, clock.wall()).map_err(site_failed)?
         }
-        None => Arc::new(Mutex::new(kept_clock(replica, boot_id, clock.wall())?)),
+        None => Arc::new(Mutex::new(armed(kept_clock(replica, boot_id, clock.wall())?, replica, clock.read())?)),
     };
     Ok(lock(&health.clock).insert(trusted).clone())
 }

@@ -1,5 +1,6 @@
 //! The clock of one core node is set wrong while a federation works: no entry of the ledger gets a wrong time, the others go
-//! on, and the node says what is wrong. Whether it leads or not, and whether it is ahead or behind.
+//! on, and the node says what is wrong. Whether it leads or not, and whether it is ahead or behind. A whole core that starts ahead
+//! certifies nothing until its clocks are corrected or confirmed.
 //!
 //! The clocks are libfaketime's. What a wrong clock does to trusted time, consents and codes is tested in `consensus` and
 //! `node`, on simulated ones.
@@ -8,7 +9,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, B, C, D, Federation, Node, Scratch, files_below, small_objects, study_entries, warns,
+    A, ALLIANCE, B, C, D, Federation, Node, Scratch, WORK_DEADLINE, files_below, small_objects, study_entries,
+    wait_until, warns,
 };
 
 /// Far beyond the 5 s that honest clocks may stand apart.
@@ -83,4 +85,67 @@ fn a_core_node_with_a_wrong_clock_says_so_and_dates_nothing_whether_it_leads_or_
     assert!(times.len() >= samples.len(), "{times:?}");
     let wrong: Vec<_> = times.iter().filter(|time| **time + SKEW < began || **time > now() + SKEW).collect();
     assert!(wrong.is_empty(), "dated wrongly: {wrong:?}, after {began:?}");
+}
+
+fn send_study(node: &Node, scratch: &Scratch) {
+    node.send(&[&small_objects(&scratch.path().join("small"), 1, 1, 1, "SITEA")[0].file]);
+}
+
+fn await_registration(node: &Node) {
+    node.await_status("the registration", |status| {
+        study_entries(std::slice::from_ref(status)) == 1 && status["outbox_pending"] == 0
+    });
+}
+
+#[test]
+fn the_only_core_node_starts_a_year_ahead_and_resumes_when_its_clock_is_corrected_or_confirmed() {
+    const YEAR_S: i32 = 365 * 86_400;
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.own_clock();
+    node.start();
+    node.await_status("a certificate", |status| status["freshness_ms"].is_u64());
+    node.process().end();
+    node.set_clock(YEAR_S);
+    node.start();
+    send_study(&node, &scratch);
+    wait_until("the hold", WORK_DEADLINE, || node.log().contains("ahead of the known time").then_some(()));
+    let mut confirm = node.command();
+    confirm.env("LC_ALL", "zh_CN.UTF-8").args(["clock", "confirm", "2026-01-01 08:00", "--dir"]).arg(&node.directory);
+    let refused = tessera_tests::run(confirm).exits_with(1);
+    assert!(refused.stderr.contains("请先校准服务器时间"), "{}", refused.stderr);
+    assert_eq!(node.ask(&["clock"])["state"], "held");
+
+    node.set_clock(0);
+    await_registration(&node);
+    assert!(entry_times(&node).iter().all(|time| *time < now() + SKEW));
+
+    node.set_clock(YEAR_S);
+    node.confirm_clock(YEAR_S);
+    node.await_status("a new certificate", |status| status["freshness_ms"].as_u64().is_some_and(|ms| ms < 60_000));
+    assert_eq!(node.ask(&["clock"])["state"], "trusted");
+}
+
+#[test]
+fn a_whole_core_starts_eight_hours_ahead_and_resumes_with_the_right_time() {
+    let scratch = Scratch::new();
+    let mut nodes = [A, B, C].map(|seat| Node::init(&scratch, ALLIANCE[seat]));
+    nodes.iter_mut().for_each(Node::own_clock);
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    federation.settle();
+    let restart = |nodes: &mut [Node], ahead_s| {
+        for node in nodes.iter_mut() {
+            node.process().end();
+            node.set_clock(ahead_s);
+        }
+        nodes.iter_mut().for_each(Node::start);
+    };
+    restart(&mut federation.nodes, 8 * 3_600);
+    send_study(&federation.nodes[A], &federation.scratch);
+    for node in &federation.nodes {
+        wait_until("the hold", WORK_DEADLINE, || node.log().contains("ahead of the known time").then_some(()));
+    }
+    restart(&mut federation.nodes, 0);
+    await_registration(&federation.nodes[A]);
+    assert!(entry_times(&federation.nodes[A]).iter().all(|time| *time < now() + SKEW));
 }

@@ -57,17 +57,18 @@ const API: &[(&str, &str)] = &[
         "POST /consent-codes, POST /consents/attestations, POST /consents/{id}/revocation, GET /identity/issues, \
          POST /merges/search, POST /merges/undo, POST /merges/allow, \
          GET /identity/decisions, POST /identity/decisions, POST /crosswalk/preview, POST /crosswalk, \
-         POST /identity/reports, POST /consents/forms, POST /consents/opt-outs",
+         POST /identity/reports, POST /consents/forms, POST /consents/{id}/form-revocation, \
+         POST /consents/opt-outs",
     ),
     (
         "administrator",
         "GET /status, GET /members, GET /deliveries, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
-         POST /user-imports, GET /user-imports/template, PUT /quality-reports/committee, \
+         GET /vacant-duties, POST /user-imports, GET /user-imports/template, PUT /quality-reports/committee, \
          GET /results, POST /results/{id}/retry, DELETE /results/{id}, \
          POST /backlog-allowances, POST /regulator-scopes, POST /directory/imports, \
          POST /policy-proposals, POST /policy-proposals/{id}/approval, DELETE /policy-proposals/{id}, \
-         GET /hl7/senders, POST /hl7/preview, PUT /site/phone, \
+         GET /hl7/senders, POST /hl7/preview, PUT /site/phone, GET /clock, POST /clock/confirm, \
          GET /hl7/messages, GET /hl7/messages/{id}, DELETE /hl7/messages/{id}, POST /hl7/messages/{id}/retry, \
          GET /hl7/orders, GET /restrictions, POST /restrictions/confirm, POST /reports/algorithms, \
          POST /recognition/departments, GET /recognition/shareable-mappings, POST /recognition/shared-mappings, \

@@ -62,7 +62,7 @@ impl Base {
         store.open_journal(&ports.runtime)?;
         catalogue.journal.get_or_init(|| store.clone());
         let (peers, runtime) = (ports.peers.clone(), ports.runtime.clone());
-        let clock = Arc::new(Clock { state: setup.clock.clone(), runtime: runtime.clone(), store: store.clone() });
+        let clock = Arc::new(Clock::open(setup.clock.clone(), runtime.clone(), store.clone())?);
         let ledger = Arc::new(Ledger::new(setup.replica.clone(), setup.node, setup.role, setup.domain.clone()));
         let changes = Arc::new(AccessChanges::new(ledger.clone(), ports.transfers.clone()));
         let pruned = Arc::new(PrunedEntries { ledger: ledger.clone(), peers, runtime });

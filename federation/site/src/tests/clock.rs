@@ -1,7 +1,7 @@
 //! A wrong wall clock dates no record, extends no consent and deletes no code.
 
 use tessera_consensus::UnixMillis;
-use tessera_consensus::clock::{BootId, ClockFloor, TrustedClock};
+use tessera_consensus::clock::{BootId, ClockFloor, ConfirmError, TrustedClock};
 use tessera_federation::confirmation::{HandedOut, PatientCode};
 
 use super::harness::{A, B, SECOND_MS, World, error_code, ok, patient, treatment_at_b};
@@ -56,4 +56,17 @@ fn an_expired_code_is_deleted_by_the_lower_bound_and_not_by_the_wall_clock() {
         node.issue_code(&person, treatment_at_b()).expect("a code");
         assert_eq!(node.consent.codes.issued_to(&person).expect("a working disk").len(), 2, "{expected}");
     }
+}
+
+#[test]
+fn a_restart_with_a_clock_ahead_dates_nothing_by_it_until_the_operator_confirms() {
+    let mut world = World::new();
+    world[A].base.clock.save().expect("a working disk");
+    ok(world[A].users.audit.sync());
+    world.restart_with(A, |host| host.runtime.set_wall_error(365 * DAY_MS as i64));
+    let (node, clock) = (&world[A], &world[A].base.clock);
+    assert_eq!((clock.now(), clock.ahead_ms()), (world.now(), Some(365 * DAY_MS)));
+    assert_eq!(ok(node.confirm_time(&node.caller(), world.now())), Err(ConfirmError::Differs));
+    assert_eq!(ok(node.confirm_time(&node.caller(), clock.wall())), Ok(()));
+    assert_eq!((clock.now(), clock.hold(), clock.lower_bound()), (clock.wall(), None, world.now()));
 }

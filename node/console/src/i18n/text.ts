@@ -33,12 +33,14 @@ import { REFERRAL_TEXT } from './referrals';
 import { TEACHING_TEXT } from './teaching';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
+import { CLOCK_TEXT } from './clock';
 import { STORAGE_TEXT } from './storage';
 import { CAPTURE_TEXT } from './captures';
 import { UPLOAD_TEXT } from './upload';
 import { VIEWING_TEXT } from './viewing';
 
 export const TEXT = {
+  ...CLOCK_TEXT,
   ...STORAGE_TEXT,
   ...SETUP_TEXT,
   ...CAPTURE_TEXT,
@@ -172,6 +174,11 @@ export const TEXT = {
     'The names on these studies differ. Some may belong to another person: check before use, and tell the registration desk.',
     '这些检查的患者姓名不一致，部分可能属于他人。请核实后再使用，并告知登记处。',
   ],
+  holderLeft: ['Unavailable: its hospital has left the federation.', '无法调阅：检查医院已退出联盟，请直接联系该院。'],
+  custodyHelp: [
+    "The hospital that recorded this has left. As its custodian, check the patient's ID and keep the signed form.",
+    '原登记医院已退出联盟，由本院代管。请核对患者证件，并留存其签字的申请书。',
+  ],
   collides: [
     "Cannot be opened: another patient's study here has the same UID. Tell an administrator.",
     '无法调阅：本院另一位患者的检查使用了相同的 UID，请联系管理员。',
@@ -260,6 +267,7 @@ export const TEXT = {
 
   // Administration
   health: ['Health', '运行状态'],
+  healthNotice: ['Problems on this server: {count}', '服务器自检发现 {count} 个问题'],
   healthy: ['Nothing needs attention.', '节点运行正常。'],
   warnings: ['Needs attention', '需要处理'],
   studies: ['Studies', '检查数'],

@@ -128,6 +128,10 @@ impl CoreHandle {
         self.raft.waits_for_room()
     }
 
+    pub(super) fn is_rolled_back(&self) -> bool {
+        self.raft.is_rolled_back()
+    }
+
     /// A certificate came from elsewhere.
     pub fn certificate_seen(&self, certificate: Certificate) {
         let full = self.inputs.try_send((Input::CertificateSeen(certificate), None)).is_err();
@@ -537,7 +541,9 @@ impl Driver {
                 self.fed = end.size;
             }
             let cores = self.member.replica.cores(self.fed)?;
-            let outputs = self.certifier.step(clocks(), input, View { cores: &cores, sites: self.sites.0 });
+            let clock = *locked(self.member.site.base.clock.state());
+            let outputs =
+                self.certifier.step_guarded(&clock, clocks(), input, View { cores: &cores, sites: self.sites.0 });
             for output in outputs {
                 inputs.extend(self.carry_out(output).await?);
             }

@@ -60,10 +60,11 @@ fn purge_due(member: &Member) -> anyhow::Result<()> {
 fn remove_ended_logs(member: &Member) -> anyhow::Result<()> {
     let (home, federation, present) = (&member.home, member.replica.federation(), member.replica.core()?.epoch());
     let kept = Duration::from_millis(DATABASES_EVERY_MS - RAFT_LOG_EVERY_MS);
+    let certainly_past = SystemTime::UNIX_EPOCH + Duration::from_millis(member.site.base.clock.lower_bound().0);
     for epoch in epochs::epochs_on_disk(home, federation)?.into_iter().filter(|epoch| *epoch < present) {
         let log = epochs::directory(home, federation, epoch).join("raft");
         let Ok(changed) = log.metadata().and_then(|metadata| metadata.modified()) else { continue };
-        if SystemTime::now().duration_since(changed).is_ok_and(|age| age >= kept) {
+        if certainly_past.duration_since(changed).is_ok_and(|age| age >= kept) {
             std::fs::remove_dir_all(log)?;
         }
     }

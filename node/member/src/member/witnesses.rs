@@ -11,7 +11,8 @@ use std::time::Duration;
 use anyhow::Context;
 use futures::StreamExt;
 use tessera_api::ledger::{NoWitness, WitnessesDone};
-use tessera_base::time::now_ms;
+use tessera_base::locked;
+use tessera_base::time::{clocks, now_ms};
 use tessera_consensus::checkpoint::{CORE_MEMBERS_MAX, COSIGNATURES_MAX, Core, Cosignature, SignedCheckpoint};
 use tessera_consensus::witness::{self, WitnessFault, WitnessRefusal};
 use tessera_consensus::{NodeId, evidence, kernel};
@@ -36,6 +37,10 @@ impl Member {
         let answer = witness::cosign(&self.replica, (&self.node, &self.secrets.checkpoint), signed, now_ms() / 1000);
         if let Ok(Err(WitnessRefusal::OtherHistory)) = answer {
             self.saw_other_history(signed);
+        }
+        // Peers take a signature's date as evidence of the time.
+        if matches!(answer, Ok(Ok(_))) && !locked(self.site.base.clock.state()).may_witness(clocks()) {
+            return Some(Err(WitnessRefusal::NotYet));
         }
         answer.map_err(|error| tracing::error!(%error, "failed to read the ledger to sign as a witness")).ok()
     }
@@ -95,7 +100,12 @@ impl Member {
     }
 
     /// A verified signature, or why there is none.
-    async fn ask_witness(&self, node: NodeId, core: &Core, signed: &SignedCheckpoint) -> Result<Cosignature, String> {
+    pub(super) async fn ask_witness(
+        &self,
+        node: NodeId,
+        core: &Core,
+        signed: &SignedCheckpoint,
+    ) -> Result<Cosignature, String> {
         let until = Instant::now() + LAGGING;
         loop {
             let answer = match node == self.node {

@@ -83,6 +83,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::teaching::TeachingApi>::operations(),
         <Context as api::clock::ClockApi>::operations(),
         <Context as api::false_time::FalseTimeApi>::operations(),
+        <Context as api::handover::HandoverApi>::operations(),
         <Context as api::restrictions::RestrictionApi>::operations(),
         <Context as api::restrictions::CarriedApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),

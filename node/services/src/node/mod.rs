@@ -3,13 +3,18 @@
 mod algorithms;
 mod audit;
 mod captures;
+mod clock;
 mod context;
 mod devices;
 mod examinations;
+mod false_time;
 mod federated;
 mod fetches;
 mod film;
+mod findings;
+mod handover;
 mod harvest;
+mod health;
 mod intake;
 mod lists;
 mod membership;
@@ -49,6 +54,7 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::context::{Context, operations};
 use self::federated::Federation;
+pub use self::health::check_from_outside;
 pub use self::security::configured_controls;
 use crate::captures::Captures;
 use crate::devices::{Registry, Sends};
@@ -78,10 +84,14 @@ pub struct Node {
     pub films: Arc<Desk>,
     pub backup_jobs: Arc<Jobs>,
     pub http_capacity: Arc<Capacity>,
+    pub trust: Arc<crate::trust::Trust>,
     /// Cancelled to make the process start again.
     pub restart: CancellationToken,
     /// Held while the set-up changes the node's directory.
     pub(crate) setting_up: Mutex<()>,
+    /// Held during a step of a site's handover.
+    handing_over: Arc<tokio::sync::Mutex<()>>,
+    health: health::Health,
 }
 
 impl Node {
@@ -104,9 +114,12 @@ impl Node {
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
             backup_jobs: Jobs::open(member.clone()),
+            trust: crate::trust::Trust::open(member.clone()),
             http_capacity: Capacity::new(config.connections.unwrap_or_default()),
             restart: CancellationToken::new(),
             setting_up: Mutex::default(),
+            handing_over: Arc::default(),
+            health: health::Health::default(),
             films: Arc::new(Desk::new(config.portal.clone(), site.clone())),
             config,
             home,

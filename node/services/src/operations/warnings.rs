@@ -2,6 +2,7 @@
 
 use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_base::warnings::{CRASH_SHOWN_MS, FAULT_SHOWN_MS};
+use tessera_consensus::clock::{ClockError, Hold, HoldReason};
 use tessera_site::features::history::UnreadableRecord;
 use tessera_site::submission::{CoreRefusal, Refused, Starved};
 use tessera_site::supervisor::Panics;
@@ -20,13 +21,40 @@ fn recent_crashes(all: Vec<Panics>, now_ms: u64) -> impl Iterator<Item = Panics>
     all.into_iter().filter(move |panics| now_ms.abs_diff(panics.last_at.0) < CRASH_SHOWN_MS)
 }
 
+/// What may have put the clock ahead, and what ends the hold.
+fn hold_warning(hold: Hold) -> Message {
+    let cause = match hold.reason {
+        HoldReason::Stepped => message!("the clock was set forward, or the machine was paused"),
+        HoldReason::TimeZone => message!("the hardware clock may keep local time instead of UTC"),
+        HoldReason::Contradicted => message!("other hospitals state an earlier time"),
+        _ => message!("the machine was off for that long, or its clock is wrong"),
+    };
+    let warning = message!(
+        "this machine's clock is {} s ahead of the federation's certified time, and is not used: {cause}. If it is \
+         wrong, correct it; if it is right, run `tessera clock confirm`",
+        hold.gap_ms / 1000
+    );
+    let minutes = hold.remaining_ms.map(|ms| ms.div_ceil(60_000));
+    let wait = minutes.map(|minutes| message!("Unless it is contradicted, it is accepted in {minutes} min"));
+    Message::join([warning].into_iter().chain(wait), ". ")
+}
+
+fn clock_error_warning(error: ClockError) -> Message {
+    let remedy = message!("If the core stays unreachable, run `tessera clock confirm`");
+    match error {
+        ClockError::Unconfirmed => Message::join([error.coded(), remedy], ". "),
+        _ => error.coded(),
+    }
+}
+
 impl Operations {
     pub fn coded_clock_warnings(&self) -> Vec<Message> {
         let clock = &self.site.base.clock;
         let ahead = clock.ahead_ms().map(|ms| {
             message!("this machine's clock is {} s ahead of the federation's certified time{CLOCK_REMEDY}", ms / 1000)
         });
-        ahead.into_iter().chain(clock.trusted().err().map(|error| error.coded())).collect()
+        let ahead = clock.hold().map(hold_warning).or(ahead);
+        ahead.into_iter().chain(clock.trusted().err().map(clock_error_warning)).collect()
     }
 
     in_english!(clock_warnings(&self) -> Vec<String> = coded_clock_warnings);

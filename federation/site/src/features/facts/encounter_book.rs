@@ -12,12 +12,14 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use crate::clock::Clock;
 use crate::store::journal::wire::Kind;
+use crate::store::moving::moves;
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock, message};
 
 /// Of one site.
 const OPEN_MAX: usize = if cfg!(test) { 5_000 } else { 200_000 };
+pub(crate) const ENCOUNTER_HOURS_MAX: u32 = 90 * 24;
 pub(crate) const REFERENCE_CHARS_MAX: usize = 64;
 
 tables! {
@@ -30,6 +32,22 @@ tables! {
     pub(crate) LAST_VISITS: Table<(Identifier, bool), u64> {
         number: Prefix::LastVisits, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
         restore: Backup, correction: Kept, deletion: Never("retention periods run from it"),
+    }
+}
+
+moves! {
+    find [ENCOUNTERS] |packer, _: &SiteId| {
+        packer.scan(&ENCOUNTERS, |it| (&it.site, it.id))?;
+    }
+    find [LAST_VISITS] |packer, patient: &Identifier| {
+        packer.take(&LAST_VISITS, &(patient.clone(), false))?;
+        packer.take(&LAST_VISITS, &(patient.clone(), true))?;
+    }
+    find [ENCOUNTERS] |packer, encounter: &Encounter| {
+        packer.patient(&encounter.patient)?;
+    }
+    adopt LAST_VISITS |to| {
+        to.merge(&LAST_VISITS, |last, present| *last = present.max(*last))?;
     }
 }
 
@@ -167,7 +185,7 @@ impl EncounterBook {
     }
 
     fn put_visit(&self, batch: &mut Batch, patient: &Identifier, is_inpatient: bool) {
-        LAST_VISITS.put(&self.store, batch, &(patient.clone(), is_inpatient), &self.now().0);
+        LAST_VISITS.put(&self.store, batch, &(patient.clone(), is_inpatient), &self.clock.now().0);
     }
 
     /// Stores an encounter, and deletes the expired ones. If the clinician has one open for this visit, it is renewed.
@@ -200,6 +218,14 @@ impl EncounterBook {
         index.insert(new.clone());
         self.announce(&new);
         Ok((new, ticket))
+    }
+
+    /// Closes the encounters that were opened or renewed under a false time, and returns their number.
+    pub(crate) fn end_falsely_dated(&self) -> Result<usize> {
+        let (longest_ms, mut ended) = (u64::from(ENCOUNTER_HOURS_MAX) * 3_600_000, self.list(None));
+        ended.retain(|it| self.clock.is_future(it.opened.max(UnixMillis(it.expires.0.saturating_sub(longest_ms)))));
+        ended.iter().try_for_each(|it| self.remove(&it.id, false, Batch::new()).map(drop))?;
+        Ok(ended.len())
     }
 
     /// After a restore nobody knows which reported visits have ended.

@@ -1,28 +1,25 @@
 // The node's health and its connections.
-import { useQuery } from '@tanstack/react-query';
 import { Badge, Card, Descriptions } from 'antd';
-import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import type { Schema } from '../../api/client';
 import { Loaded, Notice, Said } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { Tiles } from '../../components/tiles';
 import { formatBytes, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
-import { useSession } from '../../session/state';
 import { RestoreWait } from '../storage/restore';
 import { Backlog } from './backlog';
+import { Findings, useStatus } from './findings';
+import { ClockWait } from './clock';
 
 const REFRESH_MS = 5_000;
 
 export function Health() {
-  const enabled = !useSession().isLocked;
-  const queryFn = () => call(api.GET('/status', BACKGROUND));
-  const query = useQuery({ queryKey: ['status'], queryFn, refetchInterval: REFRESH_MS, enabled });
+  const query = useStatus(REFRESH_MS);
   return <Loaded query={query}>{status => <Status status={status} isCurrent={!query.isError} />}</Loaded>;
 }
 
 function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries'>; isCurrent: boolean }) {
   const { t, term } = useText();
-  const warnings = [...(status.coded_warnings ?? []), ...(status.queues ?? []).flatMap(it => it.delay ?? [])];
   const facts: [TextKey, string][] = [
     ['node', status.name],
     ['role', term('node', status.role)],
@@ -34,15 +31,15 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
   return (
     <>
       <RestoreWait />
+      <ClockWait />
       {status.harvests?.map(({ device, missing: count }) => !!count && (
         <Notice key={device} type="error" title={t('harvestMissing', { device, count })} lines={[t('harvestDecideAt')]} />
       ))}
       {status.harvests?.map(({ device, incomplete = [] }) => !!incomplete.length && (
         <Notice key={device} type="warning" title={t('harvestPartial', { device, count: incomplete.length })} lines={[t('harvestDecideAt')]} />
       ))}
-      {warnings.length
-        ? <Notice type="warning" title={t('warnings')} lines={warnings} />
-        : isCurrent && <Notice type="success" title={t('healthy')} />}
+      <Findings findings={status.findings} />
+      {isCurrent && !status.warnings.length && <Notice type="success" title={t('healthy')} />}
       {status.backlog && <Backlog progress={status.backlog} />}
       <Tiles
         figures={[

@@ -150,6 +150,14 @@ impl Accounts {
         Ok(recent.len() <= limit as usize && recent.contains_key(study))
     }
 
+    /// Ends the requests and approvals that a false time has dated.
+    pub(crate) fn end_falsely_dated_exports(&self, clock: &crate::clock::Clock) -> Result<()> {
+        BULK_EXPORTS.rewrite(&self.store, |export| {
+            export.until = UnixMillis(0);
+            clock.is_future(export.requested)
+        })
+    }
+
     fn is_open(&self, export: &BulkExport) -> bool {
         export.state != ExportState::Used && self.runtime.clocks().wall < export.until
     }
@@ -229,7 +237,7 @@ impl Accounts {
         }
         let (state, studies) =
             if decision.is_approved { (ExportState::Approved, studies) } else { (ExportState::Refused, STUDIES_FREE) };
-        let until = self.runtime.clocks().wall.plus_ms(u64::from(days) * DAY_MS);
+        let until = self.audit.log.clock.now().plus_ms(u64::from(days) * DAY_MS);
         let (ticket, export) = {
             let _writing = lock(&self.writing);
             let open = self.bulk_exports(caller)?.into_iter().find(|it| it.id == id);

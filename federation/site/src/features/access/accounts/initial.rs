@@ -31,7 +31,7 @@ impl Accounts {
         let characters = self.runtime.random::<16>().map(|byte| char::from(ALPHABET[usize::from(byte % 32)]));
         let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
         let password = groups.join("-");
-        let expires = self.runtime.clocks().wall.0.saturating_add(INITIAL_PASSWORD_DAYS * DAY_MS);
+        let expires = self.audit.log.clock.now().0.saturating_add(INITIAL_PASSWORD_DAYS * DAY_MS);
         let stored = format!("{MARK}{expires}:{}", digest(&password).to_hex());
         (password, stored)
     }
@@ -45,7 +45,9 @@ impl SignIn {
         if let Some(stored) = stored
             && let Some(expires) = expiry(&stored, &credentials.password)
         {
-            if expires <= accounts.runtime.clocks().wall.0 {
+            // A longer remainder was computed by a clock that was ahead.
+            let remaining_ms = expires.saturating_sub(accounts.runtime.clocks().wall.0);
+            if !(1..=(INITIAL_PASSWORD_DAYS + 1) * DAY_MS).contains(&remaining_ms) {
                 return Err(AccountError::InitialPasswordExpired.into());
             }
             let new = new.filter(|new| digest(new.as_str()) != digest(credentials.password.as_str()));

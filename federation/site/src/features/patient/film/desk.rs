@@ -212,7 +212,7 @@ impl Desk {
     ) -> Result<Issued> {
         let Draft { site, subject, days, note, replaced } = draft;
         let runtime = &self.links.runtime;
-        let (id, issued_ms) = (hex::encode(runtime.random::<10>()), self.links.now_ms());
+        let (id, issued_ms) = (hex::encode(runtime.random::<10>()), self.links.clock.now().0);
         let (token, code) = (Token::new(&id, &**runtime), new_code(&**runtime));
         let link = Link {
             id,

@@ -63,7 +63,7 @@ impl Portal {
         if phone.is_none() && study.is_none() {
             return Ok(());
         }
-        let (secret, created_ms) = (digits(&new_code(&*self.links.runtime)), self.links.now_ms());
+        let (secret, created_ms) = (digits(&new_code(&*self.links.runtime)), self.links.clock.now().0);
         let (code, surely_ms) = (phone.is_some().then(|| token.code_digest(&secret)), self.links.clock.lower_bound().0);
         let add = |all: &mut Vec<Invitation>| {
             all.retain(|it| surely_ms < it.created_ms + KEPT_MS);
