@@ -6,7 +6,7 @@
 //! 2. A command takes effect only with a valid signature of an active node that may write (P3).
 //! 3. A command that was accepted into its stream consumes its number, whether the domain applied or rejected it;
 //!    one that was refused (stranger, bad signature, gap, repeat) changes nothing.
-//! 4. Time is the entry's time and never goes backwards.
+//! 4. Time is the entry's time and never goes backwards within an epoch ([`rewinds`]).
 //! 5. The state says of each entry that did not take effect why: so the core signs for that too, and whoever has the state
 //!    and the entries need not apply them.
 //!
@@ -15,7 +15,7 @@
 //!
 //! State keys (under [`KERNEL`]): `n` node, `a` change of the membership that waits for approvals, `d` one that took effect, `m` the
 //! newest of them, or of a node's keys, `i` newest incarnation, `s` stream, `c` core, `e` how an epoch ended, `v` protocol version, `w` the newest
-//! that a node knows, `t` time of the newest entry, `x` what became of an entry that did not take effect, `b` who broke its
+//! that a node knows, `t` time of the newest entry, `T` rewinds, `x` what became of an entry that did not take effect, `b` who broke its
 //! word, `z` an entry whose sealed body is erased, `K` the approval of shared keys. The domain's keys lie under [`DOMAIN`].
 
 use std::cmp::Ordering;
@@ -39,12 +39,15 @@ pub mod erasure;
 pub mod gates;
 pub mod membership;
 pub mod quotas;
+pub mod rewinds;
 pub mod rotation;
 pub mod sites;
+pub mod succession;
 
 use erasure::Term;
 use quotas::Used;
 use rotation::EarlierKeys;
+use succession::Succession;
 
 /// First byte of the kernel's keys.
 pub const KERNEL: u8 = b'k';
@@ -101,6 +104,10 @@ impl Rejection {
     pub const SITE_TAKEN: Rejection = Rejection(11);
     /// The node would have too many sites or one twice, or a legal name is invalid.
     pub const INVALID_SITES: Rejection = Rejection(12);
+    /// The node cannot take over a site, or the site cannot be a custodian.
+    pub const NO_SUCCESSOR: Rejection = Rejection(20);
+    /// Only a removed node gets a custodian.
+    pub const NOT_REMOVED: Rejection = Rejection(21);
     /// The first number that belongs to the domain.
     pub const DOMAIN_FIRST: u16 = 256;
 }
@@ -151,12 +158,16 @@ pub struct NodeRecord {
     /// Sites that its ticket does not name. They are not part of the released encoding: [`sites`] stores them after it.
     #[serde(skip)]
     pub added_sites: Vec<SiteDeclaration>,
+    /// Stored after the added sites.
+    #[serde(skip)]
+    pub succession: Succession,
 }
 
 impl NodeRecord {
     pub const fn new(join: SignedJoin) -> Self {
         let (role, keys, standing) = (join.join.role, join.join.keys, Standing::Active);
-        Self { join, role, standing, quota: 1, keys, earlier: Vec::new(), added_sites: Vec::new() }
+        let succession = Succession::NONE;
+        Self { join, role, standing, quota: 1, keys, earlier: Vec::new(), added_sites: Vec::new(), succession }
     }
 
     pub const fn is_active(&self) -> bool {

@@ -21,7 +21,7 @@ use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::{
     Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, epochs, gates, key, node, nodes, own, rotation,
-    sites,
+    sites, succession,
 };
 use crate::checkpoint::{CORE_MEMBERS_MAX, threshold};
 use crate::ids::{Epoch, LedgerIndex, NodeId, SiteId};
@@ -68,6 +68,19 @@ pub enum Change {
     },
     /// The core holds the domain's future keys in shares ([`custody`]). It cannot be undone.
     ShareKeys,
+    /// Only `to` represents the site from the next entry on ([`succession`]). Both nodes must approve.
+    MoveSite {
+        site: SiteId,
+        from: NodeId,
+        to: NodeId,
+        /// The site retires into the care of this site of `to`. Only then, or to reopen it, may the nodes be the same.
+        custodian: Option<SiteId>,
+    },
+    /// A site may revoke the consents that a removed node recorded. That site's node must approve.
+    Custodian {
+        node: NodeId,
+        custodian: SiteId,
+    },
 }
 
 /// The core that takes over.
@@ -155,6 +168,8 @@ enum Subject {
     Standing(NodeId),
     Quota(NodeId),
     Sites(NodeId),
+    Site(SiteId),
+    Custodian(NodeId),
     Protocol,
     Core,
 }
@@ -169,6 +184,17 @@ impl Change {
             Self::Protocol(_) => Subject::Protocol,
             Self::Core(_) => Subject::Core,
             Self::AddSites { node, .. } => Subject::Sites(*node),
+            Self::MoveSite { site, .. } => Subject::Site(site.clone()),
+            Self::Custodian { node, .. } => Subject::Custodian(*node),
+        }
+    }
+
+    /// The first protocol whose releases can decode it.
+    const fn first_protocol(&self) -> u32 {
+        match self {
+            Self::AddSites { .. } | Self::ShareKeys => sites::FIRST_PROTOCOL,
+            Self::MoveSite { .. } | Self::Custodian { .. } => succession::FIRST_PROTOCOL,
+            _ => 0,
         }
     }
 
@@ -177,6 +203,10 @@ impl Change {
         let (of, leads_to) = match self {
             Self::Core(next) => return next.obstacle(state),
             Self::AddSites { node: to, sites: new } => return sites::obstacle(state, to, new),
+            Self::MoveSite { site, from, to, custodian } => {
+                return succession::move_obstacle(state, site, (from, to), custodian.as_ref());
+            }
+            Self::Custodian { node: of, custodian } => return succession::custodian_obstacle(state, of, custodian),
             Self::Quota { node: of, times } => {
                 return Ok(match node(state, of)? {
                     None => Some(Rejection::NO_SUCH_NODE),
@@ -218,7 +248,11 @@ impl Change {
     fn take_effect(&self, index: LedgerIndex, state: &mut Transaction<'_>) -> Result<(), EngineError> {
         let (of, standing) = match self {
             Self::Core(next) => return epochs::hand_over(next, index, state),
-            Self::AddSites { node: to, sites: new } => return sites::add(to, new, state),
+            Self::AddSites { node: to, sites: new } => return sites::add(to, new, index, state),
+            Self::MoveSite { site, from, to, custodian } => {
+                return succession::move_site(site, (from, to), custodian.as_ref(), index, state);
+            }
+            Self::Custodian { node: of, custodian } => return succession::name_custodian(of, custodian, state),
             Self::Protocol(version) => {
                 gates::raise(*version, state);
                 return Ok(());
@@ -306,9 +340,26 @@ impl Proposal {
         Ok(newcomers.filter(|node| !has_approved(node)).collect())
     }
 
+    /// Nodes that would give up a site, take one over or become a custodian, and have not approved.
+    pub fn unheard_parties(&self, nodes: &[NodeRecord]) -> Vec<NodeId> {
+        let mut parties = match &self.proposed.change {
+            Change::MoveSite { from, to, .. } => vec![*from, *to],
+            Change::Custodian { custodian, .. } => {
+                nodes.iter().filter(|it| it.operates(custodian)).map(|it| it.join.node_id()).collect()
+            }
+            _ => Vec::new(),
+        };
+        parties.dedup();
+        parties.retain(|party| self.approvals.iter().all(|(approved, _)| approved != party));
+        parties
+    }
+
     fn is_approved(&self, state: &(impl StateRead + ?Sized)) -> Result<bool, EngineError> {
         let (approved, needed) = self.standing(state)?;
-        let is_heard = self.unheard_sites(&nodes(state)?).is_empty() && self.unheard_newcomers(state)?.is_empty();
+        let nodes = nodes(state)?;
+        let is_heard = self.unheard_sites(&nodes).is_empty()
+            && self.unheard_parties(&nodes).is_empty()
+            && self.unheard_newcomers(state)?.is_empty();
         Ok(approved >= needed && is_heard)
     }
 }
@@ -347,8 +398,7 @@ pub(super) fn approve(entry: &Entry<'_>, state: &mut Transaction<'_>) -> Result<
     let reject = |why| Ok(Verdict::Rejected(why));
     let Ok(proposed) = Proposed::from_bytes(&entry.body.public) else { return reject(Rejection::MALFORMED) };
     // Earlier releases cannot decode it, and every replica must record the same rejection.
-    if matches!(proposed.change, Change::AddSites { .. } | Change::ShareKeys) && entry.protocol < sites::FIRST_PROTOCOL
-    {
+    if entry.protocol < proposed.change.first_protocol() {
         return reject(Rejection::MALFORMED);
     }
     if state.contains(&settled_key(&proposed))? {

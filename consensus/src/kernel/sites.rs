@@ -1,14 +1,15 @@
 //! Sites that a node takes on after it has joined, from protocol 3 on. Its ticket, and therefore its ID, stays the same.
 //!
 //! The node proposes the addition and the core approves it ([`super::membership`]). A site is never added while another
-//! node represents it, and is never taken away.
+//! node represents it, and is taken away only by a move ([`super::succession`]).
 
 use std::collections::BTreeSet;
 
 use tessera_storage::engine::EngineError;
 
+use super::succession::Succession;
 use super::{NodeRecord, Rejection, Standing, StateRead, gates, node, node_key, nodes};
-use crate::ids::{NodeId, SiteId};
+use crate::ids::{LedgerIndex, NodeId, SiteId};
 use crate::state::Transaction;
 use crate::wire::v1::{SITES_PER_NODE_MAX, SiteDeclaration};
 use crate::wire::{encode, own};
@@ -18,28 +19,41 @@ pub(super) const FIRST_PROTOCOL: u32 = 3;
 const LEGAL_NAME_BYTES_MAX: usize = 128;
 
 impl NodeRecord {
-    /// The sites that the node represents: those of its ticket, then those added since.
+    /// The sites that the node represents now: those of its ticket, then those added since.
     pub fn sites(&self) -> impl Iterator<Item = &SiteDeclaration> {
+        self.all_sites().filter(|site| self.moved(&site.id).is_none())
+    }
+
+    /// The same, with those that have moved to another node.
+    pub fn all_sites(&self) -> impl Iterator<Item = &SiteDeclaration> {
         self.join.join.sites.iter().chain(&self.added_sites)
     }
 
     pub fn into_sites(self) -> Vec<SiteDeclaration> {
-        self.join.join.sites.into_iter().chain(self.added_sites).collect()
+        self.sites().cloned().collect()
     }
 
     pub fn represents(&self, site: &SiteId) -> bool {
         self.sites().any(|declared| declared.id == *site)
     }
 
-    /// Added sites follow the record only if there are any, so the state of protocols 1 and 2 keeps its digest.
+    /// Later parts follow the record only if they are needed, so the state of earlier protocols keeps its digest.
     pub(super) fn store(&self, state: &mut Transaction<'_>) {
-        let bytes = if self.added_sites.is_empty() { encode(self) } else { encode(&(self, &self.added_sites)) };
+        let bytes = match (self.added_sites.is_empty(), self.succession == Succession::NONE) {
+            (true, true) => encode(self),
+            (false, true) => encode(&(self, &self.added_sites)),
+            (_, false) => encode(&(self, &self.added_sites, &self.succession)),
+        };
         state.put(node_key(&self.join.node_id()), bytes);
     }
 
     pub(super) fn from_stored(bytes: &[u8]) -> Self {
         let (record, rest) = postcard::take_from_bytes::<Self>(bytes).expect("the state was written by this machine");
-        if rest.is_empty() { record } else { Self { added_sites: own(rest), ..record } }
+        if rest.is_empty() {
+            return record;
+        }
+        let (added_sites, rest) = postcard::take_from_bytes(rest).expect("the state was written by this machine");
+        Self { added_sites, succession: if rest.is_empty() { Succession::NONE } else { own(rest) }, ..record }
     }
 }
 
@@ -70,9 +84,14 @@ pub fn obstacle(
     })
 }
 
-pub(super) fn add(to: &NodeId, sites: &[SiteDeclaration], state: &mut Transaction<'_>) -> Result<(), EngineError> {
+pub(super) fn add(
+    to: &NodeId,
+    sites: &[SiteDeclaration],
+    index: LedgerIndex,
+    state: &mut Transaction<'_>,
+) -> Result<(), EngineError> {
     if let Some(mut record) = node(state, to)? {
-        record.added_sites.extend_from_slice(sites);
+        sites.iter().for_each(|site| record.take_on(site, index));
         record.store(state);
     }
     Ok(())

@@ -150,6 +150,28 @@ pub enum InputError {
     TooManyProposals,
     #[error("this site has used its share of the node's limit; the rest is reserved for the other sites")]
     ShareUsed,
+    /// A step of a site's move is out of order, or its folder is unusable.
+    #[error("{0}")]
+    Handover(crate::text::Message),
+    #[error("{}", message!("{site} has moved to the node {node}: do this there"))]
+    SiteMoved { site: String, node: String },
+    #[error("{}", message!("{site} has retired and takes no new work: turn to its custodian, {custodian}"))]
+    SiteRetired { site: String, custodian: String },
+    #[error("{}", message!("{_0} has left the federation, and its studies are unavailable: ask that hospital directly"))]
+    SiteLeft(String),
+    #[error("{}", message!(
+        "the hospital that recorded it has left: the patient must sign a form at its custodian, {_0}"
+    ))]
+    InCustody(String),
+    #[error("{}", message!(
+        "the hospital that recorded it has left, and it stays in force until the core names a custodian: `tessera site \
+         custodian {_0} --custodian SITE`"
+    ))]
+    NoCustodian(String),
+    #[error(
+        "as the custodian, this hospital needs the number of the patient's signed form (--form) and the patient (--id)"
+    )]
+    FormRequired,
 }
 
 /// Reading or writing this node's own data failed.

@@ -8,7 +8,7 @@
 //! that has come to hold is remembered until no holder can believe in it any more.
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::kernel::StateRead;
+use tessera_consensus::kernel::{StateRead, rewinds};
 use tessera_consensus::state::STATE;
 use tessera_consensus::wire::encode;
 use tessera_consensus::{LedgerIndex, NodeId, SiteId, UnixMillis};
@@ -75,14 +75,32 @@ pub fn unaware_until(state: &(impl StateRead + ?Sized), recorded: UnixMillis) ->
         let Believed { until, limit_ms } = own(value);
         limit_ms.map_or(until, |limit_ms| until.min(recorded.plus_ms(limit_ms)))
     });
-    Ok(until.fold(recorded, UnixMillis::max))
+    let mut until = until.fold(recorded, UnixMillis::max);
+    // A false time may have forgotten contracts that still hold.
+    if recorded < rewinds::highest(state)? {
+        for (_, value) in state.read_prefix(&key(b'k', &[]), BELIEVED_MAX)? {
+            let record: ContractRecord = own(&value);
+            if record.holds_since().is_some() {
+                until = until.max(record.terms.not_after.min(recorded.plus_ms(record.terms.freshness_limit_ms)));
+            }
+        }
+    }
+    Ok(until)
 }
 
 pub fn contract(
     state: &(impl StateRead + ?Sized),
     contract: &ContractId,
 ) -> Result<Option<ContractRecord>, EngineError> {
-    read(state, contract_key(contract))
+    read(state, contract_key(contract))?.map(|record| after_rewinds(state, record)).transpose()
+}
+
+/// A rewind ends a contract that was proposed under the false time. It would otherwise begin on the false date.
+fn after_rewinds(state: &(impl StateRead + ?Sized), mut record: ContractRecord) -> Result<ContractRecord, EngineError> {
+    if let (None, Some((_, proposed))) = (record.ended, record.agreed.first()) {
+        record.ended = rewinds::refuting(state, *proposed, record.terms.not_before)?.map(|it| it.entry);
+    }
+    Ok(record)
 }
 
 /// The contracts that name one of these sites, those that ended and those that nobody else agreed to included.
@@ -95,7 +113,7 @@ pub fn contracts_naming(view: &dyn View, sites: &[SiteId]) -> Result<Vec<Contrac
         naming.extend(records.filter(|record| record.terms.parties.iter().any(|party| sites.contains(party))));
         match pairs.last() {
             Some((last, _)) if pairs.len() == CONTRACTS_MAX => from = [last.as_slice(), &[0]].concat(),
-            _ => return Ok(naming),
+            _ => return naming.into_iter().map(|record| after_rewinds(view, record)).collect(),
         }
     }
 }
@@ -104,7 +122,7 @@ pub fn contracts_naming(view: &dyn View, sites: &[SiteId]) -> Result<Vec<Contrac
 pub fn contracts_of(state: &(impl StateRead + ?Sized), site: &SiteId) -> Result<Vec<ContractRecord>, EngineError> {
     let pairs = state.read_prefix(&party_prefix(site), usize::MAX)?;
     let ids = pairs.iter().map(|(_, value)| own::<ContractId>(value));
-    ids.filter_map(|id| contract(state, &id).transpose()).collect()
+    ids.filter_map(|id| contract(state, &id).map(|found| found.filter(|it| it.ended.is_none())).transpose()).collect()
 }
 
 /// The entry with which one of a node's sites agreed.
@@ -117,7 +135,7 @@ pub(super) fn agreed_at(
         return Ok(None);
     };
     let Some(node) = tessera_consensus::kernel::node(state, node)? else { return Ok(None) };
-    Ok(record.agreed.iter().find(|(site, _)| speaks_for(&node, site)).map(|(_, index)| *index))
+    Ok(record.agreed.iter().find(|(site, index)| node.represented_at(site, *index)).map(|(_, index)| *index))
 }
 
 impl Step<'_, '_, '_> {
@@ -134,6 +152,9 @@ impl Step<'_, '_, '_> {
             public.parties.iter().filter(|site| speaks_for(self.entry.origin, site)).cloned().collect();
         if own.is_empty() {
             return Ok(Err(rejections::NOT_YOURS));
+        }
+        if own.iter().any(|site| self.entry.origin.custodian_of(site).is_some()) {
+            return Ok(Err(rejections::RETIRED));
         }
         if own.len() == public.parties.len() {
             return Ok(Err(rejections::WITH_ITSELF));

@@ -104,7 +104,10 @@ impl Step<'_, '_, '_> {
 
     fn disclosure_basis(&mut self, public: DisclosureBasisPublic) -> Done {
         match disclosure(self.state, &public.disclosure)? {
-            Some(record) => self.once(&record.holder, basis_key(&public)),
+            Some(record) if self.is_party(&record.holder, &public.disclosure, record.index)? => {
+                self.take_key(basis_key(&public))
+            }
+            Some(_) => Ok(Err(rejections::NOT_YOURS)),
             None => Ok(Err(rejections::NO_SUCH_RECORD)),
         }
     }
@@ -114,6 +117,10 @@ impl Step<'_, '_, '_> {
         if !speaks_for(self.entry.origin, site) {
             return Ok(Err(rejections::NOT_YOURS));
         }
+        self.take_key(place)
+    }
+
+    fn take_key(&mut self, place: Vec<u8>) -> Done {
         if self.state.contains(&place)? {
             return Ok(Err(rejections::ID_TAKEN));
         }

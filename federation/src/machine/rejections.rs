@@ -27,6 +27,8 @@ pub const WITH_ITSELF: Rejection = Rejection(264);
 pub const DOCUMENT_CHANGED: Rejection = Rejection(265);
 /// From protocol 4: the node has as many open proposals in this scope as it may.
 pub const TOO_MANY_PROPOSALS: Rejection = Rejection(266);
+/// From protocol 4: a retired site signs no contract.
+pub const RETIRED: Rejection = Rejection(267);
 
 /// Never the machine's: a writer's own note that a record lost its place and that no other is left.
 pub const NO_PLACE_LEFT: Rejection = Rejection(u16::MAX);
@@ -59,6 +61,12 @@ const SENTENCES: &[(Rejection, &str)] = &[
         Rejection::INVALID_SITES,
         "a node can have at most 64 sites, each with its own ID and a legal name of 1 to 128 bytes on one line",
     ),
+    (
+        Rejection::NO_SUCCESSOR,
+        "both nodes must be active hospital nodes, and a custodian must be another site that has not retired",
+    ),
+    (Rejection::NOT_REMOVED, "the node is still a member; retire its sites, or remove it first"),
+    (RETIRED, "the site has retired"),
     (TAG_TAKEN, "the tag is already in use; use the next one in the chain"),
     (PRESENCE_TAKEN, "the presence tag is already in use; use the next one"),
     (NO_SUCH_RECORD, "the referenced record is not in the ledger"),

@@ -118,6 +118,9 @@ pub struct HistoryStudy {
     /// Its holder's PACS did not send every image.
     #[serde(default)]
     pub incomplete: bool,
+    /// Its hospital has left the federation, so it cannot be fetched.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unavailable: bool,
     /// Held by this very node.
     pub here: bool,
     /// A fetched copy is here.

@@ -75,6 +75,21 @@ pub enum MembershipCall {
     Demote {
         node: String,
     },
+    /// A site, by its ID, to another node.
+    MoveSite {
+        site: String,
+        to: String,
+    },
+    /// A site into the care of another.
+    RetireSite {
+        site: String,
+        custodian: String,
+    },
+    /// A site for the consents of a removed node.
+    NameCustodian {
+        node: String,
+        custodian: String,
+    },
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -127,4 +142,8 @@ pub struct ProposalShown {
     #[serde(default)]
     #[schema(value_type = Vec<crate::message::MessageSchema>)]
     pub coded_waits_for: Vec<Message>,
+    /// What an approver should know, one sentence each.
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub briefing: Vec<Message>,
 }

@@ -131,6 +131,9 @@ pub enum Consent {
         /// Patient identifier, as for `tessera consent list`; required if another hospital recorded the consent
         #[arg(long, value_name = "KIND:NUMBER")]
         id: Option<String>,
+        /// The number of the patient's signed form, with which a custodian acts for a hospital that has left
+        #[arg(long, value_name = "NUMBER", requires = "id")]
+        form: Option<String>,
     },
     /// List a patient's consents
     List {

@@ -7,9 +7,11 @@ use tessera_api::consent::{
 };
 use tessera_api::{self as api};
 use tessera_base::say::say;
+use tessera_site::message;
 
 use super::{call, json, own_name};
 use crate::cli::Consent;
+use crate::locale::{localised, localised_error};
 
 pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {
@@ -40,9 +42,15 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
                 say!("to lift it, run `tessera consent revoke {denial}` here");
             }
         }
-        Consent::Revoke { dir, consent, id } => {
+        Consent::Revoke { dir, consent, id: Some(id), form: Some(form) } => {
+            let request = api::succession::revoke_on_form(consent, api::succession::FormRevocation::new(id, form));
+            let done = call(&dir, request).await.map_err(localised_error)?;
+            say!("{}", localised(&message!("the revocation of {} is recorded", done.consent)));
+            done.coded_access.iter().chain(&done.coded_undone).for_each(|it| say!("{}", localised(it)));
+        }
+        Consent::Revoke { dir, consent, id, .. } => {
             let request = ConsentRevokeCall { consent, id, user: own_name().unwrap_or_default() };
-            let done: ConsentDone = call(&dir, api::consent::revoke(request)).await?;
+            let done: ConsentDone = call(&dir, api::consent::revoke(request)).await.map_err(localised_error)?;
             if done.denied {
                 print_lifted(&done)
             } else {

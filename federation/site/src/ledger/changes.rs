@@ -3,6 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use event_listener::{Event, EventListener};
+use tessera_consensus::kernel::membership;
+use tessera_consensus::kernel::rewinds;
 use tessera_federation::machine;
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, ERASURE, REVOCATION};
 
@@ -14,7 +16,7 @@ use crate::ports::Transfers;
 pub struct Changes {
     /// Grows with every announcement.
     pub announcements: u64,
-    /// Changes with every consent, revocation, amendment, erasure, governed document and local decision.
+    /// Changes with every consent, revocation, amendment, erasure, governed document, membership change and local decision.
     pub access: u64,
 }
 
@@ -61,7 +63,11 @@ impl AccessChanges {
         // A document takes effect only when it is certified, so that counts as a second change.
         let enacted = machine::documents::enactments(self.ledger.state()).unwrap_or_default();
         let documents = enacted.map_or(0, |(count, last)| 2 * count - u64::from(!self.ledger.is_certified(last)));
-        let in_ledger = documents + [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum::<u64>();
+        let changed = membership::changed_at(self.ledger.state()).unwrap_or_default();
+        let members = changed.map_or(0, |last| 2 * last.0 + 1 + u64::from(self.ledger.is_certified(last)));
+        let in_ledger = documents + members + [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum::<u64>();
+        // A rewind ends grants.
+        let in_ledger = in_ledger + rewinds::all(self.ledger.state()).map_or(0, |all| all.len() as u64);
         counts.local += local;
         if counts.published.access != in_ledger + counts.local {
             self.changed.notify(usize::MAX);

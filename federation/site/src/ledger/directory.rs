@@ -1,15 +1,17 @@
 //! Who is in the federation, and whose records this node may change.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tessera_consensus::kernel::succession::Move;
 use tessera_consensus::kernel::{self, NodeRecord, membership};
 use tessera_consensus::wire::v1::{Role, SiteDeclaration};
 use tessera_consensus::{LedgerIndex, NodeId, SiteId};
 use tessera_federation::machine;
 use tessera_federation::wire::v1::Tag;
 
-use super::Ledger;
+use super::{Ledger, SiteStanding};
 use crate::{InputError, Result, SiteError, lock, message};
 
 /// A record in this site's name that the ledger would not let this node change. A hospital meets these after it has
@@ -31,6 +33,22 @@ pub(crate) struct Members {
     /// By ID.
     pub hospitals: Vec<SiteDeclaration>,
     pub regulators: Vec<(NodeId, NodeRecord)>,
+    /// Also of the sites of other nodes than the active ones.
+    pub standings: BTreeMap<SiteId, SiteStanding>,
+    pub former_names: BTreeMap<SiteId, String>,
+    /// With the node that the site left.
+    pub moves: Vec<(NodeId, Move)>,
+}
+
+impl Members {
+    fn note_standings(&mut self, node: &NodeRecord) {
+        self.moves.extend(node.succession.moves.iter().map(|it| (node.join.node_id(), it.clone())));
+        for site in node.sites() {
+            let known = self.standings.entry(site.id.clone()).or_insert(SiteStanding::Unknown);
+            *known = SiteStanding::at(node, &site.id).min(known.clone());
+            self.former_names.extend((!node.is_active()).then(|| (site.id.clone(), site.legal_name.clone())));
+        }
+    }
 }
 
 impl Ledger {
@@ -41,7 +59,9 @@ impl Ledger {
             return Ok(known.clone());
         }
         let mut members = Members { changed_at, ..Members::default() };
-        for node in kernel::nodes(self.state())?.into_iter().filter(NodeRecord::is_active) {
+        let nodes = kernel::nodes(self.state())?;
+        nodes.iter().for_each(|node| members.note_standings(node));
+        for node in nodes.into_iter().filter(NodeRecord::is_active) {
             for site in node.sites() {
                 members.names.entry(site.id.clone()).or_insert_with(|| site.legal_name.clone());
             }
@@ -51,6 +71,7 @@ impl Ledger {
             }
         }
         members.hospitals.sort_by(|one, other| one.id.cmp(&other.id));
+        members.hospitals.dedup_by(|one, other| one.id == other.id);
         Ok(lock(&self.members).insert(Arc::new(members)).clone())
     }
 
@@ -64,9 +85,18 @@ impl Ledger {
         Ok(kernel::core(self.state())?.seats.iter().any(|seat| seat.node == self.node))
     }
 
-    /// The active node that represents a site.
+    /// The active node that represents a site; of several, the first of [`Self::nodes_of`].
     pub fn node_of(&self, site: &SiteId) -> Result<Option<NodeRecord>> {
-        Ok(kernel::nodes(self.state())?.into_iter().find(|node| node.is_active() && node.represents(site)))
+        Ok(self.nodes_of(site)?.into_iter().next())
+    }
+
+    /// The active nodes that represent a site. Its host comes before its own new node, and a founder before a later
+    /// node, because they have its cases and accounts until it moves.
+    pub fn nodes_of(&self, site: &SiteId) -> Result<Vec<NodeRecord>> {
+        let mut nodes = kernel::nodes(self.state())?;
+        nodes.retain(|node| node.is_active() && node.represents(site));
+        nodes.sort_by_key(|it| Reverse((it.all_sites().count(), self.replica.genesis().joins.contains(&it.join))));
+        Ok(nodes)
     }
 
     /// The sites of all active nodes but observers, by ID, with the directory's names.
@@ -99,11 +129,19 @@ impl Ledger {
     }
 
     pub(crate) fn require_own_site(&self, site: &SiteId) -> Result<()> {
+        if let Some(moved) = self.moved_away(site)? {
+            return Err(InputError::SiteMoved { site: self.site_name(site), node: self.node_name(&moved.to) }.into());
+        }
         if self.omits_own_site(site)? { Err(InputError::SiteNotMember(site.clone()).into()) } else { Ok(()) }
     }
 
     /// The sites that a node represents, or represented, with the directory's names.
     pub fn sites_of(&self, node: &NodeId) -> Result<Vec<SiteDeclaration>> {
+        self.renamed(kernel::node(self.state(), node)?.iter().flat_map(NodeRecord::all_sites).cloned().collect())
+    }
+
+    /// The same without those that have moved away.
+    pub fn present_sites_of(&self, node: &NodeId) -> Result<Vec<SiteDeclaration>> {
         self.renamed(kernel::node(self.state(), node)?.map(NodeRecord::into_sites).unwrap_or_default())
     }
 

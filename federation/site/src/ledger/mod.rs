@@ -1,11 +1,13 @@
 //! Read access to the local replica, and notification of its progress.
 
+mod approvers;
 mod changes;
 mod directory;
 mod pruned;
 pub(crate) mod quota;
 mod regulators;
 mod site_directory;
+mod succession;
 mod versions;
 
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -27,6 +29,7 @@ pub use pruned::PrunedEntries;
 pub use regulators::RegulatorScope;
 pub(crate) use regulators::Scopes;
 pub use site_directory::Directory;
+pub use succession::SiteStanding;
 pub use tessera_clinical::directory::{County, DirectoryEntry};
 pub(crate) use versions::{Governed, Versions};
 
@@ -173,7 +176,7 @@ impl Ledger {
 
     /// The time of the newest certificate.
     pub fn certified_at(&self) -> Option<UnixMillis> {
-        self.replica.certificate().map(|certificate| certificate.time())
+        self.replica.certified_time().ok().flatten()
     }
 
     /// The time of the newest entry or certificate.
@@ -185,7 +188,7 @@ impl Ledger {
     pub fn seen(&self) -> Option<Seen> {
         let certificate = self.replica.certificate()?;
         let checkpoint = certificate.checkpoint();
-        Some(Seen { size: checkpoint.size, root: checkpoint.root, time: certificate.time() })
+        Some(Seen { size: checkpoint.size, root: checkpoint.root, time: certificate.time().min(self.certified_at()?) })
     }
 
     /// Whether the oldest entries were pruned here.
@@ -193,9 +196,10 @@ impl Ledger {
         self.replica.kept().entries > LedgerSize(0)
     }
 
-    /// The leaf of an entry that the state refers to.
+    /// The leaf of an entry that the state refers to. A false time is corrected.
     pub(crate) fn leaf(&self, index: LedgerIndex) -> Result<Leaf> {
         let missing = || SiteError::inconsistent("the state refers to an entry that is not in the ledger");
-        Ok(Leaf::from_bytes(&self.replica.entry(index)?.ok_or_else(missing)?.leaf)?)
+        let leaf = Leaf::from_bytes(&self.replica.entry(index)?.ok_or_else(missing)?.leaf)?;
+        Ok(Leaf { time: kernel::rewinds::corrected(self.state(), index, leaf.time)?, ..leaf })
     }
 }

@@ -74,7 +74,7 @@ impl Ledger {
 
     /// A site's name in the directory, or else the one that its node declared, or else its ID.
     pub fn site_name(&self, site: &SiteId) -> String {
-        let declared = || self.members().ok()?.names.get(site).cloned();
+        let declared = || self.members().ok().and_then(|it| it.names.get(site).or(it.former_names.get(site)).cloned());
         self.listed_name(site).or_else(declared).unwrap_or_else(|| site.to_string())
     }
 

@@ -149,8 +149,8 @@ impl KeyEvaluator {
         if !kernel::node(self.ledger.state(), &asking)?.is_some_and(may_ask) {
             return Ok(BlindAnswer::Refused(BlindRefusal::Observer));
         }
-        let years =
-            self.ledger.domain().founding_year..=year_of(self.clock.now()).max(self.ledger.domain().founding_year);
+        let first = self.ledger.domain().founding_year;
+        let years = first..=year_of(self.clock.now()).max(super::false_year(&self.ledger)?).max(first);
         // Before the charge, so that a node's count has no more entries than the federation has years.
         if let Some(asked) = request.years.iter().find(|asked| !years.contains(&asked.year)) {
             return Ok(BlindAnswer::Refused(BlindRefusal::NoSuchYear { year: asked.year }));
@@ -176,6 +176,16 @@ impl KeyEvaluator {
             Err(BlindError::NoSuchYear(year)) => BlindAnswer::Refused(BlindRefusal::NoSuchYear { year }),
             Err(_) => BlindAnswer::Refused(BlindRefusal::Malformed),
         })
+    }
+
+    /// Starts every node's count anew, because a false day would not end.
+    pub(crate) fn restart_day(&self) -> Result<()> {
+        let (_charging, mut batch) = (lock(&self.charging), Batch::new());
+        for node in kernel::nodes(self.ledger.state())? {
+            KEYS_EVALUATED.delete(&self.store, &mut batch, &node.join.node_id());
+            SHARES_EVALUATED.delete(&self.store, &mut batch, &node.join.node_id());
+        }
+        self.store.submit(batch).map(drop)
     }
 
     /// Returns the ticket of the charge, unless no budget applies.
@@ -223,7 +233,7 @@ impl KeyEvaluator {
         };
         let today = self.today.get().and_then(|today| today()).unwrap_or_else(|| Day::at(self.clock.now().0, 0));
         let (node, mut batch) = (kernel::node(self.ledger.state(), asking)?, Batch::new());
-        if let Some(site) = node.and_then(|it| it.into_sites().into_iter().next()) {
+        if let Some(site) = node.and_then(|it| it.all_sites().next().cloned()) {
             key_counts::add(&self.store, &mut batch, (today.month(), site.id), &answered)?;
         }
         Ok(batch)

@@ -27,6 +27,7 @@ mod false_time;
 mod feed_events;
 mod feeds;
 mod films;
+mod handover;
 mod harness;
 mod history;
 mod index_keys;

@@ -263,6 +263,7 @@ impl Merge<'_> {
             objects: newest.objects,
             holders: records.iter().map(|record| record.site_name.clone()).collect(),
             collides,
+            is_unavailable: records.iter().all(|record| record.unavailable),
         }))))
     }
 

@@ -64,6 +64,8 @@ pub struct RemoteStudy {
     pub holders: Vec<String>,
     /// Whether this archive has another patient's study with the same UID, so that the UID cannot retrieve this one.
     pub collides: bool,
+    /// Whether all of its holders have left the federation.
+    pub is_unavailable: bool,
 }
 
 pub struct InstanceMatch {

@@ -3,7 +3,8 @@
 use axum::http::{HeaderMap, header};
 use tessera_base::config::CdsConfig;
 
-const OBSTACLES: [(&str, &str, &str); 19] = [
+const OBSTACLES: [(&str, &str, &str); 20] = [
+    ("holder-left", "检查医院已退出联盟，影像无法调阅", "its hospital has left the federation"),
     ("order-unclear", "医嘱项目明确后才能判断可否互认", "the order must name one item first"),
     ("incomplete", "图像不完整", "images are missing"),
     ("identity-in-doubt", "患者身份待核实，可能是他人的检查", "patient identity under review"),

@@ -26,6 +26,7 @@ pub struct Study {
     pub is_remote: bool,
     /// Whether its UID opens another patient's study here.
     pub collides: bool,
+    is_unavailable: bool,
 }
 
 impl From<StudyMatch> for Study {
@@ -40,6 +41,7 @@ impl From<StudyMatch> for Study {
                 holders: it.holders,
                 is_remote: true,
                 collides: it.collides,
+                is_unavailable: it.is_unavailable,
             },
         }
     }
@@ -55,6 +57,7 @@ impl Study {
             holders: vec![study.holder],
             is_remote: false,
             collides: false,
+            is_unavailable: false,
         }
     }
 
@@ -67,12 +70,12 @@ impl Study {
             "id": it.study,
             "meta": self.meta(instances.is_empty() || instances.len() < self.objects as usize),
             "identifier": [uid, self.accession()],
-            "status": "available",
+            "status": if self.is_unavailable { "registered" } else { "available" },
             "modality": self.modalities.iter().map(|code| modality(code)).collect::<Value>(),
             "subject": self.subject(),
             "started": iso_date(&it.study_date),
             "referrer": {"display": display_name(&it.referring_physician)},
-            "endpoint": [(!self.collides).then(|| json!({"reference": ENDPOINT}))],
+            "endpoint": [(!self.collides && !self.is_unavailable).then(|| json!({"reference": ENDPOINT}))],
             "numberOfSeries": self.series,
             "numberOfInstances": (self.objects > 0).then_some(self.objects),
             "location": {"display": self.holders.join(", ")},

@@ -92,7 +92,7 @@ fn describe(join: &SignedJoin) -> Message {
         "{} (node {}) as {}, representing {}",
         join.join.name,
         join.node_id().short(),
-        format!("{:?}", join.join.role).to_lowercase(),
+        Message::from(format!("{:?}", join.join.role).to_lowercase()),
         site_list(&join.join.sites)
     )
 }
@@ -157,6 +157,9 @@ impl Member {
         for node in proposal.unheard_newcomers(self.replica.view())? {
             waits_for.push(message!("{}, which would join the core", self.peer_name(&node)));
         }
+        for node in proposal.unheard_parties(&kernel::nodes(self.replica.view())?) {
+            waits_for.push(message!("{}, which hands over or takes over", self.peer_name(&node)));
+        }
         Ok(waits_for)
     }
 
@@ -173,6 +176,7 @@ impl Member {
             approved_by: proposal.approvals.iter().map(|(node, _)| self.peer_name(node)).collect(),
             waits_for: waits_for.clone().english(),
             coded_waits_for: waits_for,
+            briefing: self.briefing(proposal)?,
         })
     }
 
@@ -187,6 +191,10 @@ impl Member {
             },
             Change::AddSites { node, sites } => {
                 message!("add {} to the sites of {}", site_list(sites), self.peer_name(node))
+            }
+            Change::MoveSite { site, from, to, custodian } => self.move_in_words(site, (from, to), custodian.as_ref()),
+            Change::Custodian { node, custodian } => {
+                message!("make {} the custodian of {}", self.ledger().site_name(custodian), self.peer_name(node))
             }
             Change::ShareKeys => "protect the index keys of future years".into(),
             Change::Suspend(node) => message!("suspend {}", self.peer_name(node)),
@@ -224,6 +232,9 @@ impl Member {
                 );
                 Change::Protocol(*version)
             }
+            MembershipCall::MoveSite { site, to } => self.site_move(site, self.node_named(to)?, None)?,
+            MembershipCall::RetireSite { site, custodian } => self.retirement(site, custodian)?,
+            MembershipCall::NameCustodian { node, custodian } => self.custody(node, custodian)?,
             MembershipCall::ProtectIndex => Change::ShareKeys,
             MembershipCall::Promote { node, instead_of } => {
                 self.next_core(Some(self.node_named(node)?), instead_of.as_deref(), open.clone())?
@@ -301,7 +312,7 @@ impl Member {
     }
 
     /// A node by its name; of several that had it, the one that belongs to the federation.
-    fn node_named(&self, name: &str) -> Result<NodeId> {
+    pub(super) fn node_named(&self, name: &str) -> Result<NodeId> {
         let nodes = kernel::nodes(self.replica.view())?;
         let mut named: Vec<_> = nodes.iter().filter(|node| node.join.join.name == name).collect();
         named.sort_by_key(|node| node.standing == Standing::Removed);
@@ -322,7 +333,13 @@ impl Member {
     /// The same, audited in the caller's name.
     pub async fn change_membership_as(&self, caller: &Caller, call: MembershipCall) -> Result<ChangeDone> {
         require!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
-        let concerns_others = !matches!(call, MembershipCall::Quota { .. } | MembershipCall::Protocol { .. });
+        let concerns_others = !matches!(
+            call,
+            MembershipCall::Quota { .. }
+                | MembershipCall::Protocol { .. }
+                | MembershipCall::MoveSite { .. }
+                | MembershipCall::RetireSite { .. }
+        );
         require!(
             !concerns_others || self.replica.genesis().joins.len() > 1,
             "this hospital runs a single-node federation: found one with other hospitals first (`tessera ticket`, \
@@ -339,6 +356,12 @@ impl Member {
             let names = if names.is_empty() { String::new() } else { format!(": {}", names.join(", ")) };
             let why = message!("{}{names}", rejections::sentence(obstacle));
             return Err(Error::refused(message!("cannot {what}: {why}")));
+        }
+        match &proposed.change {
+            Change::MoveSite { from, to, .. } if from == to => {}
+            Change::MoveSite { site, from, .. } if *from == self.node => self.site.handover().require_arrived(site)?,
+            Change::MoveSite { site, to, .. } if *to == self.node => self.site.handover().require_released(site)?,
+            _ => {}
         }
         if let Change::Admit(ticket) = &proposed.change
             && let Some(why) = self.site.access.policies.admission_obstacle(&ticket.join)?

@@ -60,7 +60,11 @@ impl Member {
     /// Empty unless this node is an active member.
     pub(super) fn unlisted_sites(&self) -> anyhow::Result<Vec<SiteDeclaration>> {
         let own = kernel::node(self.replica.view(), &self.node)?.filter(NodeRecord::is_active);
-        let unlisted = self.config.site.iter().filter(|site| own.as_ref().is_some_and(|own| !own.represents(&site.id)));
+        // A site that has moved away is proposed again only if its new node was removed.
+        let is_missing = |own: &NodeRecord, site: &SiteId| {
+            !own.represents(site) && (own.moved(site).is_none() || self.ledger().has_departed(site).unwrap_or(false))
+        };
+        let unlisted = self.config.site.iter().filter(|site| own.as_ref().is_some_and(|own| is_missing(own, &site.id)));
         Ok(unlisted.map(|site| SiteDeclaration { id: site.id.clone(), legal_name: site.legal_name.clone() }).collect())
     }
 
@@ -112,6 +116,7 @@ impl Member {
             }
         };
         let mut warnings = self.unconfigured_site_warnings()?;
+        warnings.extend(self.succession_warnings()?);
         warnings.extend(eligible.iter().map(|site| warning(&site.id, None)));
         warnings.extend(blocked.iter().map(|(site, why)| warning(site, Some(*why))));
         Ok(warnings)
@@ -122,8 +127,10 @@ impl Member {
     /// Added sites that nobody serves, as after restoring a configuration from before the addition.
     fn unconfigured_site_warnings(&self) -> anyhow::Result<Vec<Message>> {
         let (state, mut warnings) = (self.replica.view(), Vec::new());
-        let added = kernel::node(state, &self.node)?.map(|own| own.added_sites).unwrap_or_default();
-        for site in added.iter().map(|site| &site.id).filter(|id| self.config.site.iter().all(|own| own.id != **id)) {
+        let Some(record) = kernel::node(state, &self.node)? else { return Ok(warnings) };
+        let has_returned = |site: &SiteId| record.succession.moves.iter().any(|it| it.site == *site);
+        let added = record.sites().filter(|it| record.added_sites.contains(it) || has_returned(&it.id));
+        for site in added.map(|site| &site.id).filter(|id| self.config.site.iter().all(|own| own.id != **id)) {
             let serves =
                 |node: &NodeRecord| node.is_active() && node.represents(site) && node.join.node_id() != self.node;
             if !kernel::nodes(state)?.iter().any(serves) {

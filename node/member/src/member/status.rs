@@ -6,7 +6,7 @@ use tessera_base::time::monotonic;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
-use tessera_federation::wire::v3;
+use tessera_federation::wire::v4;
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 
@@ -105,7 +105,7 @@ impl Member {
         let counts = machine::counts(self.replica.view())?;
         Ok(counts
             .into_iter()
-            .map(|(kind, count)| (v3::kind_name(kind).unwrap_or("kernel").to_owned(), count))
+            .map(|(kind, count)| (v4::kind_name(kind).unwrap_or("kernel").to_owned(), count))
             .collect())
     }
 }

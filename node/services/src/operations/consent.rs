@@ -158,7 +158,18 @@ impl ConsentApi for Operations {
         let request = RevokeConsent { consent, patient };
         let revoked = self.site.consent.consents.revoke(&self.caller_named(&call.user), request).await;
         let revoked = revoked.map_err(|error| self.failed(error))?;
-        Ok(match revoked {
+        Ok(self.revocation_shown(consent, revoked))
+    }
+
+    async fn consents(&self, call: IdCall) -> Result<Vec<ConsentShown>> {
+        let entries = self.site.consent.consents.list(&self.caller_named(&call.user), &self.patient(&call.id)).await;
+        Ok(entries.map_err(|error| self.failed(error))?.iter().map(|entry| self.consent_shown(entry)).collect())
+    }
+}
+
+impl Operations {
+    pub(super) fn revocation_shown(&self, consent: ConsentId, revoked: Revoked) -> ConsentDone {
+        match revoked {
             Revoked::Grant(revocation) => done(consent, &revocation),
             Revoked::Denial { revocation, access } => {
                 let coded_access = Some(self.access_text(&access));
@@ -178,20 +189,21 @@ impl ConsentApi for Operations {
                     message!("other hospitals may still act on the consent: have it revoked at {author} as well"),
                 ],
             ),
-        })
+        }
     }
 
-    async fn consents(&self, call: IdCall) -> Result<Vec<ConsentShown>> {
-        let entries = self.site.consent.consents.list(&self.caller_named(&call.user), &self.patient(&call.id)).await;
-        Ok(entries.map_err(|error| self.failed(error))?.iter().map(|entry| self.consent_shown(entry)).collect())
-    }
-}
-
-impl Operations {
     pub(super) fn how_to_lift(&self, blocking: &BlockingDenial) -> Message {
         let (denial, author) = (blocking.denial, self.site_name(&blocking.author));
         if blocking.is_being_lifted {
             return message!("denial {denial} applies until its revocation is certified; retry in a moment");
+        }
+        if let Ok(Some(remedy)) = self.site.consent.consents.custody(&self.caller(), &denial) {
+            return message!("denial {denial} of {author} overrides every consent; {remedy}");
+        }
+        let acting = self.site.base.ledger.acting_site(&blocking.author).ok().filter(|it| *it != blocking.author);
+        if let Some(custodian) = acting.map(|it| self.site_name(&it)) {
+            let remedy = message!("to lift it, the patient must ask its custodian, {custodian}");
+            return message!("denial {denial} of {author} overrides every consent; {remedy}");
         }
         message!(
             "the patient withdrew consent at {author}, and denial {denial} overrides every consent, including new \

@@ -157,7 +157,10 @@ impl Operations {
             studies: history
                 .studies
                 .into_iter()
-                .map(|entry| Self::study_shown(entry, own.as_ref(), &items, &mut name_of))
+                .map(|entry| {
+                    let unavailable = !entry.is_own && self.site.base.ledger.has_departed(&entry.site).unwrap_or(false);
+                    HistoryStudy { unavailable, ..Self::study_shown(entry, own.as_ref(), &items, &mut name_of) }
+                })
                 .map(|study| HistoryStudy { newer: newer.next().flatten().map(|it| it.to_string()), ..study })
                 .collect(),
             missing: coded_missing.clone().english(),

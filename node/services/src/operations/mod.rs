@@ -41,6 +41,7 @@ mod retrieval;
 mod sensitivity;
 mod spreadsheet;
 mod staff;
+mod succession;
 mod teaching;
 mod transfers;
 mod users;

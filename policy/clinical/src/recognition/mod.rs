@@ -57,6 +57,7 @@ pub enum Obstacle {
     IdentityInDoubt,
     Incomplete,
     OrderUnclear,
+    HolderLeft,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +102,7 @@ impl Obstacle {
             Self::IdentityInDoubt => "its holder is reviewing whose study it is",
             Self::Incomplete => "it is incomplete: its holder's PACS did not send every image",
             Self::OrderUnclear => "the order does not say exactly which item is meant",
+            Self::HolderLeft => "its hospital has left the federation, so its images are unavailable",
             Self::GradeTooLow => "its grade is below the one required",
         }
     }

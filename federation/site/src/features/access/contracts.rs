@@ -153,7 +153,7 @@ impl Contracts {
         if own.len() == terms.parties.len() || own.iter().any(|site| !caller.may_see(site.as_str())) {
             return Err(ContractError::SameNode.into());
         }
-        Ok(())
+        terms.parties.iter().try_for_each(|site| self.ledger.require_open(site))
     }
 
     /// A contract's record, and the caller's party to it.

@@ -228,7 +228,10 @@ impl Completeness {
         }
         for (node, since) in &basis.2 {
             let silent = Missing { silent_since: Some(Day::at(since.0, 0)), ..Missing::NOTHING };
-            for declared in self.ledger.sites_of(node)? {
+            for declared in self.ledger.present_sites_of(node)? {
+                if self.ledger.is_retired(&declared.id)? {
+                    continue;
+                }
                 let stated = sites.iter().position(|it| it.site == declared.id).map(|at| sites.remove(at));
                 let missing = stated.map_or(silent, |it| it.missing.union(silent));
                 let complete_from = missing.coverage(today).first_day();

@@ -5,6 +5,7 @@ mod alarms;
 mod annotations;
 mod consoles;
 mod corrections;
+mod departures;
 mod editor;
 mod emergencies;
 mod golden;

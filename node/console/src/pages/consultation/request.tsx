@@ -30,7 +30,8 @@ const FIELDS: Record<string, string> = {
 
 const fieldOf = (problem: Schema['Problem']) => problem.field ?? FIELDS[problem.code];
 
-export const isUsable = (study: Study) => !!study.study_uid && !study.collides && !['withdrawn', 'rejected'].includes(study.state);
+export const isUsable = (study: Study) =>
+  !!study.study_uid && !study.collides && !study.unavailable && !['withdrawn', 'rejected'].includes(study.state);
 
 function useStudyName() {
   const { term } = useText();

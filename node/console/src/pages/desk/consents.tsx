@@ -3,7 +3,7 @@ import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Popconfirm, Tabs, Tag } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
-import { api, call, type Schema } from '../../api/client';
+import { api, call, problemOf, type Schema } from '../../api/client';
 import { useSites } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { type Search, SearchBox } from '../../components/search_box';
@@ -13,6 +13,7 @@ import { formatTime } from '../../format';
 import { useText } from '../../i18n';
 import { PatientStudies } from '../sensitivity/studies';
 import { ConsentDialog, type ConsentTask } from './consent_dialog';
+import { CustodyDialog } from './custody';
 import { EncounterList } from './encounters';
 import { OptOutDialog } from './opt_out';
 
@@ -62,6 +63,7 @@ function PatientConsents({ search }: { search: Search }) {
 
   function recorded(result: Schema['ConsentOutcome']) {
     setTask(undefined);
+    revoke.reset();
     setOutcome(result);
     void query.refetch();
   }
@@ -90,7 +92,9 @@ function PatientConsents({ search }: { search: Search }) {
               {isDesk && <Button danger onClick={() => setTask('optOut')}>{t('optOut')}</Button>}
             </div>
           </div>
-          <Failure error={revoke.error} />
+          {revoke.isError && problemOf(revoke.error).code === 'input.form_required'
+            ? <CustodyDialog {...dialog} id={revoke.variables} onClose={revoke.reset} />
+            : <Failure error={revoke.error} />}
           {outcome && <Outcome outcome={outcome} isRevocation={outcome === revoke.data} />}
           <DataTable
             rows={[...consents.filter(it => !hasEnded(it)), ...consents.filter(hasEnded)]}

@@ -29,7 +29,7 @@ export function useTargets() {
 /** Marks stay at the holder, who publishes no items for a marked study. So an unmapped study elsewhere may be sensitive. */
 function mayOpenUnasked(study: Study): boolean {
   const isOrdinary = !isConcealed(study.visibility) && !study.marks?.length && (study.here || !!study.assessment?.items.length);
-  return isOrdinary && !!study.study_uid && !study.collides && !study.identity_in_doubt;
+  return isOrdinary && !!study.study_uid && !study.collides && !study.unavailable && !study.identity_in_doubt;
 }
 
 /** A study to decide on. Or else the newest report of the region that was decided on or ordered, or the newest of all. */

@@ -52,7 +52,7 @@ export function Timeline({ history }: { history: Schema['History'] }) {
   const [reading, setReading] = useState<Study>();
   const [asking, setAsking] = useState<{ holder?: string }>();
   const studies = [...history.studies].sort(newestFirst);
-  const openable = new Set(studies.filter(study => study.study_uid && !study.collides));
+  const openable = new Set(studies.filter(study => study.study_uid && !study.collides && (!study.unavailable || study.copy_here)));
   const recentOwn = studies.filter(study => study.here).slice(0, STUDIES_ASKED_MAX);
   const names = new Set(studies.map(study => formatName(study.patient_name ?? '')).filter(Boolean));
 
@@ -183,6 +183,7 @@ function Entry({ study, transfer, showsName, children }: { study: Study; transfe
         {!!linkedBy && <p className="muted">{t('linked', { sites: linkedBy })}</p>}
         {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
         {study.incomplete && <Notice type="warning" title={t('studyLacksImages')} />}
+        {study.unavailable && !study.copy_here && <Notice type="warning" title={t('holderLeft')} />}
         {study.collides && <Notice type="warning" title={t('collides')} />}
       </div>
       <div className="row">{children}</div>

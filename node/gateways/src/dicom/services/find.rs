@@ -253,6 +253,7 @@ fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
             objects: study.objects,
             holders: vec![study.holder],
             collides: false,
+            is_unavailable: false,
         },
     };
     let Description { patient_id, issuer, patient_name, birth_date, sex, .. } = patient.clone();

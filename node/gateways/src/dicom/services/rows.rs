@@ -61,7 +61,8 @@ impl From<StudyMatch> for Row {
                     (tags::BODY_PART_EXAMINED, study.body_region),
                     (tags::NUMBER_OF_STUDY_RELATED_INSTANCES, counted(study.objects)),
                 ];
-                Self { description: study.description, derived, availability: "OFFLINE" }
+                let availability = if study.is_unavailable { "UNAVAILABLE" } else { "OFFLINE" };
+                Self { description: study.description, derived, availability }
             }
         }
     }

@@ -88,7 +88,9 @@ fn remote_study(study: &RemoteStudy, endpoint: &Endpoint) -> Item {
         put(&mut item, BODY_PART_EXAMINED, VR::CS, json!([study.body_region]));
     }
     put_count(&mut item, NUMBER_OF_STUDY_RELATED_INSTANCES, study.objects);
-    if !study.collides {
+    if study.is_unavailable {
+        put(&mut item, INSTANCE_AVAILABILITY, VR::CS, json!(["UNAVAILABLE"]));
+    } else if !study.collides {
         endpoint.put(&mut item, &format!("/studies/{}", study.description.study));
     }
     item

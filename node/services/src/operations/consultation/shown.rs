@@ -82,6 +82,8 @@ fn event_parts<'a>(
         }
         Event::MaterialRequested { assignment, text } => (Kind::MaterialRequested, text, Some(*assignment), None),
         Event::Escalated(id, Ending::Late) => (Kind::Late, "", Some(*id), None),
+        // Its ending follows at once.
+        Event::Escalated(_, Ending::Unreachable) => return None,
         Event::Escalated(id, _) => (Kind::Unanswered, "", Some(*id), None),
         Event::Ended(id, _) => (Kind::AssignmentEnded, "", Some(*id), None),
         Event::Withheld | Event::Meeting(_) | Event::Priors(_) => return None,

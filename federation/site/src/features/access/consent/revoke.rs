@@ -85,6 +85,11 @@ impl Consents {
             None if self.revoke_pending(&act, &consent).await? => {}
             None => return Err(ConsentError::NotFound(consent).into()),
         }
+        self.await_revocation(caller, &request).await
+    }
+
+    pub(super) async fn await_revocation(&self, caller: &Caller, request: &RevokeConsent) -> Result<Revoked> {
+        let consent = request.consent;
         // Checked first, because a denial that never reaches the ledger is forgotten during the wait.
         let was_denial = self.looks_like_denial(&consent).await?;
         let mut revocation = self.await_certified(consent, Awaited::Revocation).await?;
@@ -94,7 +99,7 @@ impl Consents {
         // A holder that never hears of it goes on refusing, so lifting a denial has no deadline.
         revocation.times.deadline = None;
         let access = match revocation.is_certified {
-            true => self.access_after_lifting(caller, &request).await,
+            true => self.access_after_lifting(caller, request).await,
             false => Err(ConsentError::NotCertified.into()),
         };
         Ok(Revoked::Denial { revocation, access })
@@ -112,8 +117,9 @@ impl Consents {
         let is_party = !is_denial(&details.terms)
             && (*details.terms.grantee() == Grantee::Site(policy_site(&caller.site))
                 || matches!(&details.proof, EvidenceProof::Code { site, .. } if *site == caller.site));
+        let is_custodian = self.ledger.acting_site(&details.author)? == caller.site;
         match details.author {
-            author if self.config.are_siblings(&author, &caller.site) && !is_party => {
+            author if self.config.are_siblings(&author, &caller.site) && !is_party && !is_custodian => {
                 Err(InputError::ForeignCaller(author).into())
             }
             _ => Ok(()),
@@ -152,7 +158,10 @@ impl Consents {
         let names: Vec<String> = self.ledger.sites_of(&known.node)?.into_iter().map(|site| site.legal_name).collect();
         let author = names.join(", ");
         let only_here = |why| Ok(Revoked::OnlyHere { why, author: author.clone() });
-        let foreign_denial = || Err(ConsentError::ForeignDenial { denial: consent, author: author.clone() }.into());
+        let foreign_denial = || -> Result<Revoked> {
+            let foreign = || ConsentError::ForeignDenial { denial: consent, author: author.clone() }.into();
+            Err(self.custody(caller, &consent)?.map_or_else(foreign, SiteError::from))
+        };
         let patient = match &request.patient {
             Some(patient) => self.input.parse(patient)?,
             None if self.looks_like_denial(&consent).await? => return foreign_denial(),

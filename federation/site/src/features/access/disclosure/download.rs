@@ -357,17 +357,21 @@ impl Download<'_> {
         let Retrieval { copies, ledger, runtime, clock, transfers, .. } = self.retrieval;
         let _eviction = FireOnDrop(&copies.fetched);
         (self.how.progress)(Progress::at(Stage::Contacting(self.intent.study.site.clone())));
-        let (intent, ledger, random, timer) = (self.intent.clone(), ledger.clone(), runtime.clone(), runtime.clone());
-        let next_intent = move || renewed(intent.clone(), &ledger, &*random);
+        let (mut holder, timer, mut first_refusal) = (self.intent.holder, runtime.clone(), None);
+        let nodes = ledger.nodes_of(&self.intent.study.site).unwrap_or_default();
+        let mut others = Vec::from_iter(nodes.iter().map(|it| it.join.node_id()).filter(|it| *it != holder));
+        // No record says which of a site's nodes has a case, and one that does not know the case denies it.
+        let is_of_case = !matches!(self.entitlement, Entitlement::Patient(..));
         let (started, started_monotonic) = (clock.now(), runtime.monotonic());
         let now = Arc::new(move || started.plus_ms(timer.monotonic().since(started_monotonic)));
         loop {
+            let (intent, ledger, random) = (Intent { holder, ..self.intent.clone() }, ledger.clone(), runtime.clone());
             let transfer = Transfer {
                 copy: self.copy(),
                 priority: self.how.priority,
                 is_reports_only: wanted == Wanted::Reports,
                 is_joining: wanted == Wanted::Decision,
-                next_intent: Box::new(next_intent.clone()),
+                next_intent: Box::new(move || renewed(intent.clone(), &ledger, &*random)),
                 now: now.clone(),
                 progress: self.how.progress.clone(),
                 offered: offered.clone(),
@@ -379,6 +383,14 @@ impl Download<'_> {
                 {
                     runtime.sleep(REPEAT_PAUSE).await;
                 }
+                Err(Failure::Refused(signed))
+                    if signed.refusal.code == RefusalCode::WRONG_PARTY
+                        || (is_of_case && signed.refusal.code == RefusalCode::DENIED) =>
+                {
+                    let refusal = first_refusal.take().unwrap_or(signed);
+                    let Some(next) = others.pop() else { return Err(Failure::Refused(refusal)) };
+                    (holder, first_refusal) = (next, (refusal.refusal.code == RefusalCode::DENIED).then_some(refusal));
+                }
                 ended => return ended,
             }
         }
@@ -388,7 +400,8 @@ impl Download<'_> {
 /// The request for a new attempt: with a new ID, the newest certificate, and the holder's present node and key.
 fn renewed(mut intent: Intent, ledger: &Ledger, runtime: &dyn Runtime) -> Intent {
     intent.id = RetrievalId::from_bytes(runtime.random());
-    if let Ok(Some(holder)) = ledger.node_of(&intent.study.site) {
+    let nodes = ledger.nodes_of(&intent.study.site).unwrap_or_default();
+    if let Some(holder) = nodes.iter().find(|it| it.join.node_id() == intent.holder).or(nodes.first()) {
         (intent.holder, intent.holder_key) = (holder.join.node_id(), holder.keys.command);
     }
     // In this order, so that the note proves at least what is claimed as seen.

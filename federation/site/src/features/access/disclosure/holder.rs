@@ -48,6 +48,7 @@ const REVISION_GONE: &str = "revision-gone: the holder no longer has this revisi
 const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a backup, and discloses nothing \
                                until its operator confirms its restrictions; retry later, or use \
                                break-glass in an emergency";
+const HOLDER_MOVING: &str = "holder-moving: the hospital is moving to another node; retry later, or telephone it";
 const UNDECIDED: &str = "the holder could not decide now; try again later";
 
 /// The rules that allowed a request, and the study as it was then if the disclosure is to be watched.
@@ -103,6 +104,9 @@ impl Holder {
 
     async fn ruling_on(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let wanted = &request.study;
+        if self.store.is_moving(&self.ledger, &wanted.site)? {
+            return Ok(refusal(RefusalCode::BEHIND, HOLDER_MOVING));
+        }
         // Only a permitted requester learns whether a study is here.
         let no_basis = || Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));
         let Some((claim, case_ends)) = self.claim(request)? else {
@@ -249,7 +253,8 @@ impl Holder {
                 .transpose()?,
             _ => self.registrations.get(uid)?.filter(|known| known.record == wanted.record).map(HeldStudy::from),
         };
-        Ok(held.filter(|held| held.site == wanted.site))
+        let has_moved = self.ledger.moved_away(&wanted.site)?.is_some();
+        Ok(held.filter(|held| held.site == wanted.site && !has_moved))
     }
 
     /// The request's claim, and when its break-glass case or assignment ends. `None` if it names a consultation or

@@ -102,8 +102,12 @@ impl Offers {
         let Some(node) = kernel::node(self.ledger.state(), &from)?.filter(is_hospital) else {
             return Ok(refused(RefusalCode::NOT_A_MEMBER));
         };
+        if self.store.is_moving(&self.ledger, &lookup.holder)? {
+            return Ok(refused(RefusalCode::BEHIND));
+        }
         let is_theirs = node.represents(&requester);
-        if !is_theirs || !self.config.is_own(&lookup.holder) || requester == lookup.holder {
+        let has_moved = self.ledger.moved_away(&lookup.holder)?.is_some();
+        if !is_theirs || has_moved || !self.config.is_own(&lookup.holder) || requester == lookup.holder {
             return Ok(refused(RefusalCode::WRONG_PARTY));
         }
         if !self.is_within_limit(requester.clone(), lookup.emergency.is_some()) {

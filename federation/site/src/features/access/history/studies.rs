@@ -210,7 +210,9 @@ impl History {
         });
         Ok(HistoryEntry {
             assessed: self.prompts.assessment(found)?,
-            is_own: self.config.is_own(&site) && caller.may_see(site.as_str()),
+            is_own: self.config.is_own(&site)
+                && self.ledger.moved_away(&site)?.is_none()
+                && caller.may_see(site.as_str()),
             site,
             record,
             revision: found.details.revision,

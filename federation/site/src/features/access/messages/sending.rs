@@ -119,10 +119,10 @@ pub struct Messages {
 }
 
 impl Messages {
-    /// A site's node, unless what is addressed to the site may be meant for a hospital of a former federation.
-    pub(super) fn recipient(&self, site: &SiteId) -> Result<Option<tessera_consensus::kernel::NodeRecord>> {
+    /// A site's nodes, unless what is addressed to the site may be meant for a hospital of a former federation.
+    fn recipients(&self, site: &SiteId) -> Result<Vec<tessera_consensus::kernel::NodeRecord>> {
         let is_namesake = crate::features::former::is_namesake(&self.store, &self.ledger, site)?;
-        if is_namesake { Ok(None) } else { self.ledger.node_of(site) }
+        if is_namesake { Ok(Vec::new()) } else { self.ledger.nodes_of(site) }
     }
 
     pub(crate) fn open(base: &crate::Base) -> Result<Self> {
@@ -260,7 +260,7 @@ impl Messages {
     /// copy. A node that does not answer may have taken the message, so no other gets it instead.
     pub(super) async fn send(&self, message: Message) -> Result<Option<SiteReply>> {
         let (mut taken, mut refusal, mut failure) = (None, None, None);
-        for node in self.ledger.nodes_of(&message.to)? {
+        for node in self.recipients(&message.to)? {
             match self.peers.ask_site(node.join.node_id(), SiteRequest::Deliver(message.clone())).await.ok() {
                 reply @ Some(SiteReply::Refused { code: RefusalCode::DENIED, .. }) => refusal = reply,
                 Some(SiteReply::Refused { code: RefusalCode::WRONG_PARTY, .. }) => {}

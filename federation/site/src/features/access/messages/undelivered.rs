@@ -11,7 +11,7 @@ use crate::{DAY_MS, Result, lock};
 
 /// A shorter outage, such as a restart, raises no alert.
 const OUTAGE_MS: u64 = 60_000;
-/// After this a message that is rejected, or whose recipient has left, raises no alert. It stays listed.
+/// After this a message that is rejected, or whose recipient is not active, raises no alert. It stays listed.
 const ABANDONED_MS: u64 = 30 * DAY_MS;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
@@ -38,7 +38,7 @@ impl Messages {
         Ok(all)
     }
 
-    fn is_recent(&self, message: &Queued) -> bool {
+    pub(super) fn is_recent(&self, message: &Queued) -> bool {
         self.clock.now().since(message.since) < ABANDONED_MS
     }
 
@@ -50,6 +50,9 @@ impl Messages {
         for message in self.queued()?.into_iter().filter(|it| it.topic() != Topic::RESTORED) {
             let to = message.recipient();
             let (failure, raises_alert) = match self.failing_for_ms(to) {
+                Some(_) if message.topic() != Topic::RECALL && self.ledger.has_departed(to)? => {
+                    (Failure::Unreachable, false)
+                }
                 Some(ms) => {
                     (Failure::Unreachable, ms >= OUTAGE_MS && (self.is_recent(&message) || self.ledger.knows_site(to)?))
                 }

@@ -21,7 +21,7 @@ use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, Recognitio
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
 use crate::features::completeness::{Completeness, IncompleteSite};
-use crate::features::history::{Gap, Person, Persons};
+use crate::features::history::{Gap, Person, Persons, is_cut_off};
 use crate::features::identity::PatientInput;
 use crate::features::persons::Awaited;
 use crate::ledger::Ledger;
@@ -406,6 +406,10 @@ impl OrderChecks {
                 judged.obstacles.retain(|it| !matches!(it, Obstacle::NotAssessed | Obstacle::QualityNotChecked));
                 judged.obstacles.insert(0, Obstacle::Incomplete);
             }
+            if !is_own && self.ledger.has_departed(&details.site)? {
+                judged.obstacles.retain(|it| *it == Obstacle::IdentityInDoubt || !it.is_uncertainty());
+                judged.obstacles.insert(0, Obstacle::HolderLeft);
+            }
             let linking = person.sites_linking(&details.site, details.record);
             let links =
                 person.found.links.iter().filter(|link| link.ended.is_none() && linking.contains(&link.details.site));
@@ -422,7 +426,8 @@ impl OrderChecks {
     }
 
     pub(super) fn is_fresh(&self) -> bool {
-        self.clock.freshness_ms().is_some_and(|age| age <= self.ledger.domain().freshness_limit_ms)
+        let age_ms = self.clock.freshness_ms();
+        !is_cut_off(age_ms) && age_ms <= Some(self.ledger.domain().freshness_limit_ms)
     }
 
     /// Whether other sites may register studies under this identifier.
@@ -441,6 +446,7 @@ impl OrderChecks {
         gaps.extend(
             std::collections::BTreeSet::from_iter(restricted.map(|it| it.site.clone()))
                 .into_iter()
+                .filter(|site| !self.ledger.has_departed(site).unwrap_or(false))
                 .map(CheckGap::Restricted),
         );
         gaps.extend((!person.identifiers.iter().any(|it| self.is_shared(it))).then_some(CheckGap::Unlinked));

@@ -78,6 +78,7 @@ impl PeerReview {
             if *other == site {
                 return Err(PeerReviewError::InvalidDraw("the reviewers must be at other hospitals").into());
             }
+            self.ledger.require_open(other)?;
             self.ledger.require_site(other)?;
             let contract =
                 Agreed::if_covered(self.ledger.replica(), &site, other, Purpose::QualityReview, self.clock.now())?;

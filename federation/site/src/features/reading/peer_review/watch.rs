@@ -56,9 +56,11 @@ impl PeerReview {
 
     async fn check(&self, it: &Assignment) -> Result<()> {
         let id = it.terms.id;
+        let has_left = self.ledger.is_departure_certified(it.parties().1)?;
         let (state, message) = match it.is_incoming {
+            true if has_left => (AssignmentState::Cancelled, ReviewMessage::Declined(id)),
             true if !self.has_reviewer(it)? => (AssignmentState::Declined, ReviewMessage::Declined(id)),
-            false if !self.stands(it).await? => (AssignmentState::Cancelled, ReviewMessage::Cancelled(id)),
+            false if has_left || !self.stands(it).await? => (AssignmentState::Cancelled, ReviewMessage::Cancelled(id)),
             _ => return Ok(()),
         };
         let subject =

@@ -90,7 +90,7 @@ impl Overviews {
         // A site's name is that of its newest node in the snapshot, whatever node has taken it over since.
         let joined = BTreeMap::from_iter(snapshot.nodes.values().flatten().map(|it| (it.id, it.joined)));
         nodes.sort_by_cached_key(|it| joined.get(&it.join.node_id()).copied());
-        let declared = nodes.into_iter().flat_map(NodeRecord::into_sites).map(|it| (it.id, it.legal_name)).collect();
+        let declared = nodes.iter().flat_map(NodeRecord::all_sites).cloned().map(|it| (it.id, it.legal_name)).collect();
         Ok(period::Inputs { snapshot, directory: &directory, declared, scope, caller }.overview(area, month)?)
     }
 }

@@ -92,7 +92,7 @@ impl Fold<'_> {
         }
         match body.kind {
             KIND_MEMBERSHIP => self.membership(index, leaf),
-            KIND_RECOVERY => self.follow_core(),
+            KIND_RECOVERY => self.follow_rewind(index, leaf).and_then(|()| self.follow_core()),
             KIND_KNOWS => self.known_protocol(leaf),
             KIND_NOTHING if is_unserved => self.unserved_emergency(index, leaf),
             KIND_NOTHING if self.ledger.is_observer() => self.tally(index, leaf),
@@ -104,6 +104,21 @@ impl Fold<'_> {
             v2::BREAK_GLASS_REVIEW => self.emergency_review(index, leaf),
             _ => Ok(()),
         }
+    }
+
+    /// After a false time, the right month runs again and nobody was last heard in the future.
+    fn follow_rewind(&mut self, index: LedgerIndex, leaf: &Leaf) -> Result<()> {
+        if kernel::rewinds::all(self.ledger.state())?.iter().all(|it| it.entry != index) {
+            return Ok(());
+        }
+        self.book.head.checked = leaf.time;
+        for node in self.book.head.period.nodes.values_mut() {
+            node.last_entry = node.last_entry.min(Some(leaf.time));
+            node.left = node.left.min(Some(leaf.time));
+            node.missed_sign.take_if(|at| *at > leaf.time);
+            node.last_tally.take_if(|it| it.at > leaf.time);
+        }
+        self.book.return_to(self.book.head.month_of(index, leaf.time))
     }
 
     /// Whether an entry precedes all months of a recomputation. No entry changes a later month.
@@ -139,7 +154,7 @@ impl Fold<'_> {
             node.last_tally = Some(LastTally { at: leaf.time, made, lag_ms, pending });
         }
         for row in &tally.rows {
-            if self.represented(&author, &row.site, index) || (!row.has_examinations() && self.knows(&row.site)) {
+            if self.represented(&author, &row.site, index)? || (!row.has_examinations() && self.knows(&row.site)) {
                 self.change(leaf, (row.month, &row.site), |cell| {
                     cell.stated.merge(author, row);
                     if row.has_examinations() {

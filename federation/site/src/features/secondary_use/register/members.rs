@@ -88,14 +88,17 @@ impl Fold<'_> {
 
     /// Whether a site is or was a member. A hospital knows only the sites of the nodes that represent it.
     pub fn knows(&self, site: &SiteId) -> bool {
-        self.book.head.period.nodes.values().any(|it| it.sites.contains(site))
+        let head = &self.book.head;
+        head.period.nodes.values().any(|it| it.sites.contains(site)) || head.added.keys().any(|it| it.1 == *site)
     }
 
     /// Whether a node represented a site when it wrote an entry.
-    pub fn represented(&self, node: &NodeId, site: &SiteId, index: LedgerIndex) -> bool {
+    pub fn represented(&self, node: &NodeId, site: &SiteId, index: LedgerIndex) -> Result<bool> {
         let head = &self.book.head;
-        head.period.nodes.get(node).is_some_and(|it| it.sites.contains(site))
-            && head.added.get(&(*node, site.clone())).is_none_or(|added| *added < index)
+        let Some(added) = head.added.get(&(*node, site.clone())) else {
+            return Ok(head.period.nodes.get(node).is_some_and(|it| it.sites.contains(site)));
+        };
+        Ok(*added <= index && kernel::node(self.ledger.state(), node)?.is_some_and(|it| it.represented_at(site, index)))
     }
 
     /// Any entry shows that its author is alive, and that the core would have taken the others' signs of life.
@@ -142,11 +145,24 @@ impl Fold<'_> {
             Change::AddSites { node, sites } => {
                 let Some(known) = head.period.nodes.get_mut(&node) else { return Ok(()) };
                 let new = Vec::from_iter(sites.into_iter().map(|it| it.id).filter(|it| !known.sites.contains(it)));
-                head.added.extend(new.iter().map(|site| ((node, site.clone()), index)));
+                new.iter().for_each(|site| _ = head.added.entry((node, site.clone())).or_insert(index));
                 known.sites.extend(new);
             }
+            Change::MoveSite { site, from, to, custodian } => {
+                for node in [from, to] {
+                    let Some(known) = head.period.nodes.get_mut(&node) else { continue };
+                    let since = if known.sites.contains(&site) { LedgerIndex(0) } else { index };
+                    head.added.entry((node, site.clone())).or_insert(since);
+                    // A retired site is not expected to report.
+                    if node != to || custodian.is_some() {
+                        known.sites.retain(|it| *it != site);
+                    } else if !known.sites.contains(&site) {
+                        known.sites.push(site.clone());
+                    }
+                }
+            }
             Change::Protocol(version) => head.period.protocol = head.period.protocol.max(version),
-            Change::Core(_) | Change::Quota { .. } | Change::ShareKeys => {}
+            Change::Core(_) | Change::Quota { .. } | Change::ShareKeys | Change::Custodian { .. } => {}
         }
         self.follow_scope()
     }
@@ -157,6 +173,11 @@ impl Fold<'_> {
         let approval = |node: &NodeId| membership::approved_at(moment.view(), node, proposed);
         let of_core = head.core.iter().map(approval).collect::<Result<Vec<_>, _>>()?;
         if of_core.iter().flatten().filter(|at| **at <= index).count() < threshold(head.core.len()) {
+            return Ok(false);
+        }
+        if let Change::MoveSite { from, to, .. } = &proposed.change
+            && approval(from)?.max(approval(to)?) > Some(index)
+        {
             return Ok(false);
         }
         // A site's present node must agree to another.

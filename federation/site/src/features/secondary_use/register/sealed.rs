@@ -42,8 +42,8 @@ impl Fold<'_> {
             return Ok(false);
         }
         let current = (self.now.since(newest.time) < SEARCH_MS).then_some(newest);
-        self.book.search = self.book.search.filter(|it| it.size.contains(index)).or(current);
-        Ok(newest.time.since(leaf.time) < BODY_WAIT_MS
+        self.book.search = self.book.search.filter(|it| it.size.contains(index) && it.time <= newest.time).or(current);
+        Ok(newest.time.0.abs_diff(leaf.time.0) < BODY_WAIT_MS
             || self.book.search.is_none_or(|it| newest.time.since(it.time) < SEARCH_MS))
     }
 
@@ -90,7 +90,7 @@ impl Fold<'_> {
             return Ok(());
         }
         match self.mark(index, body, by > 0)? {
-            Mark::Read { month, site, counts } if self.represented(&body.stream.node, &site, index) => {
+            Mark::Read { month, site, counts } if self.represented(&body.stream.node, &site, index)? => {
                 let mut counts = counts.iter().filter(|_| months::is_open(month, leaf.time));
                 counts.try_for_each(|(measure, _)| self.count(cause, (month, &site), measure, by))
             }

@@ -107,7 +107,11 @@ impl Tallies {
 
     fn own_sites(&self) -> Result<Vec<SiteId>> {
         let record = kernel::node(self.ledger.state(), &self.ledger.node())?.filter(|_| !self.ledger.is_observer());
-        Ok(record.iter().flat_map(|it| it.sites()).map(|it| it.id.clone()).collect())
+        Ok(record
+            .iter()
+            .flat_map(|it| it.sites().filter(|site| it.custodian_of(&site.id).is_none()))
+            .map(|it| it.id.clone())
+            .collect())
     }
 
     fn holds_keys(&self) -> Result<bool> {
@@ -136,7 +140,9 @@ impl Tallies {
         for ((month, site, since), findings) in self.figures.due_findings()? {
             row_of(&mut rows, (month, site)).findings.insert(since, findings);
         }
-        rows.retain(|(site, _), _| own.contains(site));
+        // An arriving site's counts would replace those of its old node.
+        let own = Vec::from_iter(own.iter().filter(|it| matches!(self.store.is_arriving(&self.ledger, it), Ok(false))));
+        rows.retain(|(site, _), _| own.contains(&site));
         Ok(rows)
     }
 

@@ -99,7 +99,7 @@ fn has_been_in_core(ledger: &Ledger, node: &NodeId, index: LedgerIndex) -> Resul
 /// The first site of each node that can or could ask for keys, and whether that node is active.
 pub(super) fn asking_sites(ledger: &Ledger) -> Result<Vec<(SiteId, bool)>> {
     let nodes = kernel::nodes(ledger.state())?;
-    let first = |node: &NodeRecord| node.sites().next().map(|site| (site.id.clone(), node.is_active()));
+    let first = |node: &NodeRecord| node.all_sites().next().map(|site| (site.id.clone(), node.is_active()));
     Ok(nodes.iter().filter(|node| node.role != Role::Observer).filter_map(first).collect())
 }
 
@@ -138,7 +138,7 @@ impl Tally {
         let rows = tally.rows.into_iter().filter_map(|row| {
             let (keys, empty) =
                 (row.keys.filter(|_| asking.contains(&row.site)), Row::new(row.month, row.site.clone()));
-            let own = if author.represents(&row.site) { row } else { empty.clone() };
+            let own = if author.represented_at(&row.site, index) { row } else { empty.clone() };
             let row = Row { keys, ..own }.bounded();
             (row != empty && months.contains(&row.month) && (1..=12).contains(&(row.month % 100))).then_some(row)
         });

@@ -138,7 +138,7 @@ impl Reconciliation {
         let (is_caught_up, mut askers) = (self.ledger.progress().caught_up, self.config.site_ids());
         if awaited.has_asked_all {
             // The restored configuration may have lacked a site that is back now.
-            let admitted = self.ledger.sites_of(&self.ledger.node())?;
+            let admitted = self.ledger.present_sites_of(&self.ledger.node())?;
             askers.retain(|own| admitted.iter().any(|it| it.id == *own));
             askers.retain(|own| awaited.open.iter().chain(&awaited.answered).all(|it| it.0 != *own));
             if askers.is_empty() || !is_caught_up {

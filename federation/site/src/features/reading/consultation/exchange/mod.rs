@@ -78,6 +78,8 @@ impl MessageHandler for CaseExchange {
             (None, _) => return Ok(false),
         };
         change.batch = batch;
+        // The owner is back, so the cancellation for its departure no longer applies.
+        change.record.pending.retain(|it| it.by.is_some());
         let is_valid = match (body, &known) {
             (Body::Entries { from: position, .. }, _) if position as usize > change.record.log.len() => {
                 let body = Body::Resend(change.record.log.len() as u32);

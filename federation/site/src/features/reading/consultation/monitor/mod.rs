@@ -1,5 +1,6 @@
 //! Checks that the open cases' readers still have their accounts, and are still allowed what they can see.
 
+pub(super) mod departures;
 mod studies;
 
 use std::sync::Arc;
@@ -56,6 +57,7 @@ impl Monitor {
     pub(crate) async fn check_all(&self) -> Result<bool> {
         let open = self.book.open_cases();
         for case in &open {
+            retry_on_error(self.follow_departures(case), "a consultation's access check")?;
             retry_on_error(self.decline_without_account(&case.id()), "a consultation's account check")?;
             let following = self.runtime.timeout(LOOKUP_WAIT, self.follow_outside_priors(case)).await;
             retry_on_error(following.unwrap_or(Ok(())), "a consultation's priors")?;

@@ -1,4 +1,5 @@
-//! Keeps an ended referral closed across a restore, and deletes one after its retention period.
+//! Ends a referral whose other party has left, keeps an ended one closed across a restore, and deletes one after its
+//! retention period.
 
 use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
@@ -6,6 +7,9 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Entry, Event, Listing, Referral, Tagged};
 use super::{Referrals, Side};
+use crate::features::consultation::monitor::departures::PARTY_LEFT;
+use crate::features::consultation::routing::pool::POOL;
+use crate::features::consultation::wire::Person;
 use crate::store::journal::wire::Kind;
 use crate::{Result, lock};
 
@@ -16,6 +20,29 @@ fn subject_of(referral: &Referral, side: Side) -> Vec<u8> {
 }
 
 impl Referrals {
+    /// The node's entry bears a name that no account can have, and is news to its own site.
+    pub(super) fn end_if_party_left(&self, id: &ConsultationId) -> Result<()> {
+        let (_updating, cases) = (lock(&self.updating), &self.cases);
+        let Some(mut referral) = cases.book.referral(id)?.filter(Referral::is_open) else { return Ok(()) };
+        let other = Side::BOTH.into_iter().find(|it| !cases.config.is_own(referral.site(*it)));
+        let Some(side) = other.map(Side::other).filter(|it| cases.config.is_own(referral.site(*it))) else {
+            return Ok(());
+        };
+        if !cases.ledger.is_departure_certified(referral.site(side.other()))? {
+            return Ok(());
+        }
+        let event = match side {
+            Side::Sender => Event::Cancelled { reason: PARTY_LEFT.into() },
+            Side::Receiver => Event::Declined { reason: PARTY_LEFT.into() },
+        };
+        let by = Person { site: referral.site(side).clone(), user: POOL.into(), name: "Tessera".into(), title: None };
+        let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
+        let entry =
+            self.tagged("entry", referral.letter(), Entry { at: self.clock.now().max(after), by, known: 0, event });
+        referral.parts[side as usize].entries.push(entry);
+        self.commit(Batch::new(), &referral).map(drop)
+    }
+
     /// Journals the ending that a site of this node has made. A completion is journalled only if no other node can
     /// return it, and without its result, because nothing is ever deleted from the journal.
     pub(super) fn journal_endings(&self, batch: &mut Batch, referral: &Referral) {

@@ -141,9 +141,10 @@ impl Referral {
         }
     }
 
-    /// How many steps the other side has taken, with its warnings.
+    /// How many steps the other side and this side's node have taken, with the other side's warnings.
     pub fn steps_for(&self, side: Side) -> u32 {
-        let steps = self.entries(side.other()).filter(|it| it.event != Event::Seen).count() as u32;
+        let automatic = self.entries(side).filter(|it| it.by.is_pool());
+        let steps = self.entries(side.other()).filter(|it| it.event != Event::Seen).chain(automatic).count() as u32;
         steps.saturating_add(self.listing(side.other()).warnings)
     }
 

@@ -222,6 +222,7 @@ impl Referrals {
             return Err(ConsultationError::NotActive.into());
         }
         cases.ledger.require_own_site(&caller.site)?;
+        [&caller.site, &new.to].into_iter().try_for_each(|site| cases.ledger.require_open(site))?;
         cases.ledger.require_site(&new.to)?;
         if !self.experts.partners(&caller.site)?.contains(&new.to) {
             return Err(ConsultationError::NoContract(new.to).into());

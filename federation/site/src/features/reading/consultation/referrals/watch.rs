@@ -140,6 +140,7 @@ impl Referrals {
         let now = self.runtime.monotonic();
         lock(&self.prefetched).retain(|_, at| now.since(*at) < PREFETCH_RETRY_MS);
         for id in &ids {
+            retry_on_error(self.end_if_party_left(id), "referrals")?;
             retry_on_error(self.revalidate(id).await, "referrals")?;
             retry_on_error(self.prefetch(id).await, "referrals")?;
             retry_on_error(self.retire(id), "referrals")?;

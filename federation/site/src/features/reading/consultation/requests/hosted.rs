@@ -12,6 +12,8 @@ use crate::features::consultation::wire::Person;
 use crate::features::consultation::{Notice, NoticeKind};
 use crate::features::policy::PolicyDocument;
 use crate::features::reports;
+use crate::store::OwnStudy;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::store::wakeups::Audience;
 use crate::{Caller, DAY_MS, Result};
@@ -26,6 +28,12 @@ tables! {
         number: Prefix::HeldReadings, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Backup, correction: Impersonal,
         deletion: When("the reading is requested or no longer due"),
+    }
+}
+
+moves! {
+    find [HELD_READINGS] |packer, study: &OwnStudy| {
+        packer.take(&HELD_READINGS, &study.0)?;
     }
 }
 
@@ -127,7 +135,7 @@ impl Requests {
         let (site, modalities) = (study.site.parse()?, Vec::from_iter(study.modalities.iter().cloned()));
         let hosting = self.standards.hosting(&site)?;
         let Some(entry) = hosting.value.entry_for(&modalities) else { return Ok(None) };
-        if self.is_left_to_pacs(study)? {
+        if self.is_left_to_pacs(study)? || self.ledger.is_retired(&site)? || self.ledger.moved_away(&site)?.is_some() {
             return Ok(None);
         }
         let versions = self.standards.documents.versions(&PolicyDocument::Hosting.subject(&site))?;

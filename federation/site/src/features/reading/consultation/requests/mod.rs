@@ -152,6 +152,7 @@ impl Requests {
         }
         let study = study.ok_or_else(|| invalid("study", "this hospital has no study with this UID"))?;
         self.ledger.require_own_site(&study.site.parse()?)?;
+        self.ledger.require_not_retired(&study.site.parse()?)?;
         let (requester, mut grounds) = (self.cases.person(caller, &study.site.parse()?)?, Vec::new());
         let mut request = self.request_for(&study, requester.clone(), &new)?;
         request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;
@@ -242,6 +243,7 @@ impl Requests {
         notes.into_iter().try_for_each(|it| self.writer.append(&mut change, None, it))?;
         let state = change.state().ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
         for (number, (site, user)) in (0..).zip(&state.request.named) {
+            self.ledger.require_not_retired(site)?;
             self.ledger.require_site(site)?;
             let duty = if number == 0 { Duty::Write } else { Duty::Advise };
             let seat = Seat { case: id, state: &state, number, duty, refused: &BTreeSet::new() };

@@ -134,6 +134,11 @@ impl Experts {
             .collect())
     }
 
+    /// Whether a site takes no cases any more. The sites of a removed node still read for each other.
+    fn has_closed(&self, site: &SiteId) -> Result<bool> {
+        if self.config.is_own(site) { self.ledger.is_retired(site) } else { self.ledger.is_closed(site) }
+    }
+
     /// The member hospitals' rosters. One that cannot be loaded lists nobody.
     pub fn rosters(&self) -> Result<Rosters> {
         let sites = self.ledger.hospitals()?.into_iter();
@@ -196,7 +201,7 @@ impl Experts {
         for (site, roster) in rosters.iter().filter(|(site, _)| site == owner || !seat.state.request.is_in_house()) {
             let of_site = match () {
                 () if site == owner => None,
-                () if !partners.contains(site) => Some(Obstacle::NoContract),
+                () if !partners.contains(site) || self.has_closed(site)? => Some(Obstacle::NoContract),
                 () => seat.refused.contains(site).then_some(Obstacle::AccessRefused),
             };
             let is_reachable = self.messages.failing_for_ms(site).is_none();

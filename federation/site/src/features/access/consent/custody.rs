@@ -1,0 +1,61 @@
+//! The consents of a hospital that has left. They hold until its custodian revokes them on the patient's signed form.
+
+use tessera_consensus::kernel::{self, Standing};
+use tessera_federation::machine;
+use tessera_policy::ConsentId;
+
+use super::desk::form_number;
+use super::recorder::revocation_draft;
+use super::{ConsentError, Consents, RevokeConsent, Revoked};
+use crate::features::audit::Action;
+use crate::{Caller, InputError, Result, message};
+
+impl Consents {
+    /// What the caller lacks to revoke a consent of a removed node. `None` for any other consent, and if the hospital
+    /// has returned with a node that can revoke it.
+    pub fn custody(&self, caller: &Caller, consent: &ConsentId) -> Result<Option<InputError>> {
+        let state = self.ledger.state();
+        let Some(known) = machine::consent(state, consent)? else { return Ok(None) };
+        let Some(owner) = kernel::node(state, &known.node)?.filter(|it| it.standing == Standing::Removed) else {
+            return Ok(None);
+        };
+        for node in kernel::nodes(state)?.iter().filter(|it| it.is_active()) {
+            if machine::may_change(state, node, &known.node)? {
+                return Ok(None);
+            }
+        }
+        let custodian = match owner.succession.custodian {
+            Some(site) if !self.ledger.has_departed(&site)? => site,
+            _ => return Ok(Some(InputError::NoCustodian(owner.join.join.name))),
+        };
+        let acting = self.ledger.acting_site(&custodian)?;
+        Ok(Some(match caller.may_see(acting.as_str()) && !self.ledger.omits_own_site(&custodian)? {
+            true => InputError::FormRequired,
+            false => InputError::InCustody(self.ledger.site_name(&acting)),
+        }))
+    }
+
+    /// Revokes a consent on the form that this site keeps under the number `form`, which the audit trail records.
+    /// A consent that is in nobody's custody needs no form, and is revoked as usual.
+    pub async fn revoke_on_form(&self, caller: &Caller, request: RevokeConsent, form: &str) -> Result<Revoked> {
+        self.config.site_of(caller)?;
+        let (consent, form) = (request.consent, form_number(form)?);
+        match self.custody(caller, &consent)? {
+            Some(InputError::FormRequired) => {}
+            Some(refusal) => return Err(refusal.into()),
+            None => return self.revoke(caller, request).await,
+        }
+        // The form must be that of the patient whose consent it is.
+        let patient = request.patient.as_deref().ok_or(ConsentError::PatientRequired)?;
+        if self.list(caller, patient).await?.iter().all(|it| it.details.consent != consent) {
+            return Err(ConsentError::NoSuchDenial.into());
+        }
+        let act =
+            self.act(caller, Action::ConsentRevoked, Some(patient), message!(" as custodian, signed form {form}"));
+        if machine::consent(self.ledger.state(), &consent)?.is_some_and(|it| it.revoked.is_none()) {
+            self.revoke_here(Some(&act), &consent, vec![revocation_draft(consent)]).await?;
+        }
+        act.finish(&consent).await;
+        self.await_revocation(caller, &request).await
+    }
+}
