@@ -13,6 +13,7 @@
 //! 3. Different quorums of statements make different recoveries, and a liar can make more of them. So nobody but the operators'
 //!    own nodes acts on one that the next core has not certified as an entry ([`EpochProof`]).
 //! 4. Its time lies between those of two honest signers, whatever time liars state.
+//! 5. It sets the ledger's time back only if every statement asks for that ([`rewind`]).
 //!
 //! What was certified may be void all the same, if none of those who make statements heard of it: one liar is enough who
 //! collected signatures and says nothing. [`Recovery::may_miss_a_certificate`] says when that is possible. Whoever holds such a certificate is told that its ledger
@@ -40,6 +41,8 @@ use crate::wire::v1::{Command, CommandBody, Leaf, PUBLIC_BYTES_MAX};
 use crate::wire::{DecodeError, decode, encode};
 
 const VERSION: u8 = 1;
+/// Marks a statement that asks to set the time back. Programs before protocol 4 reject it.
+const REWIND_VERSION: u8 = 4;
 /// What an operator gives as the reason, for those who read the ledger later.
 pub const REASON_BYTES_MAX: usize = 256;
 /// Entries that a [`Decision`] brings along, with their sealed bodies.
@@ -168,6 +171,25 @@ pub fn end_epoch(
     Ok((SignedStatement { statement, signature }, ended))
 }
 
+/// Makes the signer's own statement ask that the ledger return to the statement's time.
+pub fn rewind(signer: &Identity, signed: SignedStatement) -> SignedStatement {
+    let statement = Statement { version: REWIND_VERSION, ..signed.statement };
+    let signature = signer.checkpoint_key.sign(&Context::Approval(signer.federation), &encode(&statement));
+    SignedStatement { statement, signature }
+}
+
+impl Statement {
+    /// Whether it asks to set the ledger's time back.
+    pub const fn rewinds(&self) -> bool {
+        self.version == REWIND_VERSION
+    }
+}
+
+/// For a statement that asks for a rewind where none is possible.
+pub(crate) const fn unexpected_rewind() -> RecoveryError {
+    RecoveryError::Decode(DecodeError::UnknownVersion { what: "statement", got: REWIND_VERSION })
+}
+
 impl SignedStatement {
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, DecodeError> {
         let signed: Self = decode("statement", bytes, PUBLIC_BYTES_MAX)?;
@@ -181,7 +203,7 @@ impl SignedStatement {
 
     fn validate(&self) -> Result<(), DecodeError> {
         let Statement { version, reason, .. } = &self.statement;
-        if *version != VERSION {
+        if ![VERSION, REWIND_VERSION].contains(version) {
             return Err(DecodeError::UnknownVersion { what: "statement", got: *version });
         }
         if reason.len() > REASON_BYTES_MAX {
@@ -249,6 +271,18 @@ impl Recovery {
         self.statements().next().map(|statement| statement.ends)
     }
 
+    /// Whether it sets the ledger's time back. The statements of a valid recovery agree on that.
+    pub fn rewinds(&self) -> bool {
+        self.statements().any(Statement::rewinds)
+    }
+
+    /// The record with which a signer enters the decided epoch.
+    pub fn guard_for(&self, decided: &Decided, guard: SigningGuard) -> SigningGuard {
+        // This fails if the signer's own statement has ended the epoch already.
+        let entered = guard.begin_epoch(&decided.base, decided.next.epoch()).unwrap_or(guard);
+        if self.rewinds() { entered.rewound(&decided.base, decided.next.epoch(), decided.time) } else { entered }
+    }
+
     /// What operators compare before they go on: the same number, the same recovery.
     pub fn hash(&self) -> Hash {
         Hash::blake3(&[b"tessera/v1/recovery\0", &encode(self)])
@@ -267,6 +301,9 @@ impl Recovery {
             if let Some(before) = before {
                 if before.node >= statement.node {
                     return Err(RecoveryError::Twice(statement.node));
+                }
+                if before.rewinds() != statement.rewinds() {
+                    return Err(unexpected_rewind());
                 }
                 if before.next != statement.next {
                     return Err(RecoveryError::OtherNext(before.node, statement.node));

@@ -109,6 +109,11 @@ impl HandedOut {
         Self { code: *code.0, site, terms, use_until, spent: None }
     }
 
+    /// The last moment at which it can be redeemed.
+    pub const fn use_until(&self) -> UnixMillis {
+        self.use_until
+    }
+
     /// Whether nothing that this code confirmed, or still could confirm, is in force at `now`.
     pub fn is_over(&self, now: UnixMillis) -> bool {
         now > self.use_until && self.terms.is_expired(crate::policy_time(now))
@@ -144,6 +149,11 @@ impl HandedOut {
 
     pub fn spent(&self) -> Option<ConsentId> {
         self.spent
+    }
+
+    /// The site that issued it.
+    pub const fn site(&self) -> &SiteId {
+        &self.site
     }
 }
 

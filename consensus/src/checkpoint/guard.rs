@@ -11,7 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Certificate, Checkpoint};
-use crate::ids::{Epoch, LedgerSize};
+use crate::ids::{Epoch, LedgerSize, UnixMillis};
 use crate::wire::{DecodeError, decode, encode};
 
 /// One guard record.
@@ -98,6 +98,17 @@ impl SigningGuard {
             time_seconds = time_seconds.max(*signed_at);
         }
         Ok(Self { last: Some((checkpoint, time_seconds)) })
+    }
+
+    /// Sets the time back, unless something was signed in `epoch`: all of that lies beyond `base`.
+    pub(crate) fn rewound(mut self, base: &Certificate, epoch: Epoch, right: UnixMillis) -> Self {
+        if let Some((last, time_seconds)) = &mut self.last
+            && last.epoch == epoch
+            && last.size <= base.checkpoint().size
+        {
+            *time_seconds = right.seconds().min(*time_seconds);
+        }
+        self
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {

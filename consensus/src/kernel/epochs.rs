@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{EngineError, KeyBytes};
 
 use super::membership::NextCore;
-use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, key, node, time};
+use super::rewinds::{self, Rewind};
+use super::{CoreRecord, CoreSeat, Outcome, Refusal, StateRead, core, encode, gates, key, node, time};
 use crate::checkpoint::{Core, CoreMember, SignerName};
 use crate::ids::{Epoch, FederationId, LedgerIndex, LedgerSize, NodeId};
 use crate::keys::PublicKey;
@@ -162,6 +163,9 @@ pub(super) fn begin(
 ) -> Result<Outcome, EngineError> {
     let refused = Ok(Outcome::Refused(Refusal::NoRecovery));
     let Some(Ok(recovery)) = Recovery::of_leaf(leaf) else { return refused };
+    if recovery.rewinds() && gates::protocol(state)? < rewinds::PROTOCOL {
+        return refused;
+    }
     let Some(ends) = recovery.ends() else { return refused };
     let Some(before) = may_end(state, ends, LedgerSize(index.0))? else { return refused };
     let Some(signers) = signers(state, ends)? else { return refused };
@@ -174,7 +178,12 @@ pub(super) fn begin(
     let members: Vec<_> =
         decided.next.members().iter().map(|member| (member.node, address(&member.node).unwrap_or_default())).collect();
     install(decided.next.epoch(), members.into_iter(), state)?;
-    let newest = time(state)?.max(leaf.time);
+    let mut newest = time(state)?.max(leaf.time);
+    if recovery.rewinds() {
+        let highest = newest.max(decided.base.time());
+        rewinds::record(Rewind { entry: index, epoch: decided.next.epoch(), highest, right: leaf.time }, state)?;
+        newest = leaf.time;
+    }
     state.put(key(&[b"t"]), encode(&newest));
     let end = End { entry: index, is_handover: false, next: decided.next.epoch(), before };
     state.put(end_key(end.before.epoch), encode(&end));

@@ -66,7 +66,7 @@ impl Used {
     pub fn percent(self, lane: Lane, time: UnixMillis, times: u16) -> u64 {
         let quota = Quota::of(lane);
         let percent = (100 * u64::from(self.entries) / u64::from(quota.entries)).max(100 * self.bytes / quota.bytes);
-        if time.0 / DAY_MS > self.day { 0 } else { percent / u64::from(times.max(1)) }
+        if time.0 / DAY_MS == self.day { percent / u64::from(times.max(1)) } else { 0 }
     }
 }
 

@@ -16,6 +16,7 @@ use super::recovering::uncertified_below;
 use super::{Inner, LEDGER, META, Moment, Replica, ReplicaError, SEALED, STREAMS, lock, place};
 use crate::ids::{LedgerIndex, LedgerSize, UnixMillis};
 use crate::kernel::erasure::{self, GONE, Term};
+use crate::kernel::rewinds;
 use crate::state::Change;
 use crate::wire::v1::{Leaf, SealedName, sealed_name};
 use crate::wire::{decode, encode};
@@ -28,6 +29,8 @@ const META_TERMS: &[u8] = b"terms";
 const TERMS_AT_ONCE: usize = 1024;
 /// Keys of the state that are read at a time.
 const PAGE: usize = 1024;
+/// A node may have seen a certificate this much later than those that the operators' statements name.
+const UNSTATED_MS: u64 = 60_000;
 
 /// An entry, and its sealed body if that came with it.
 pub(super) fn write_leaf(
@@ -95,8 +98,21 @@ pub(super) fn is_erased(
     entry: (LedgerIndex, &Leaf),
 ) -> Result<bool, EngineError> {
     let (index, leaf) = entry;
-    let is_over = term.and_then(|term| term.ends(leaf)).is_some_and(|ends| ends <= now);
-    Ok(is_over || erasure::is_gone(view, index)?)
+    Ok(is_over(view, index, term.and_then(|term| term.ends(leaf)), now)? || erasure::is_gone(view, index)?)
+}
+
+/// Whether a body's term has ended, or a false time has erased the body as if it had. Such a body must not count as
+/// merely missing, which would block its patient's other records for good.
+fn is_over(
+    view: &dyn View,
+    index: LedgerIndex,
+    ends: Option<UnixMillis>,
+    now: UnixMillis,
+) -> Result<bool, EngineError> {
+    let Some(ends) = ends else { return Ok(false) };
+    let has_reached = |it: &rewinds::Rewind| index < it.entry && ends <= it.highest.plus_ms(UNSTATED_MS);
+    Ok(ends <= now
+        || (rewinds::all(view)?.iter().any(has_reached) && view.get(SEALED, &index.0.to_be_bytes())?.is_none()))
 }
 
 impl Moment {
@@ -115,7 +131,7 @@ impl Replica {
             let rows = self.engine.scan(LACKING, &from, None, PAGE)?;
             for (key, value) in &rows {
                 let (index, (name, ends)) = (index_of(key)?, lacks(value)?);
-                if ends.is_none_or(|ends| ends > now) && !erasure::is_gone(self.view(), index)? {
+                if !is_over(self.view(), index, ends, now)? && !erasure::is_gone(self.view(), index)? {
                     lacking.push((index, name));
                 }
                 if lacking.len() >= most {

@@ -15,11 +15,11 @@ use super::{
     ReplicaError, STREAMS, bodies, lock, place,
 };
 use crate::checkpoint::{Certificate, Checkpoint};
-use crate::ids::{Epoch, LedgerIndex, LedgerSize};
+use crate::ids::{Epoch, LedgerIndex, LedgerSize, UnixMillis};
 use crate::kernel::Outcome;
 use crate::kernel::epochs::{self, End};
-use crate::kernel::erasure;
-use crate::recovery::{Decided, Decision, EpochEnd, EpochProof, Recovery, RecoveryError};
+use crate::kernel::{erasure, gates, rewinds};
+use crate::recovery::{Decided, Decision, EpochEnd, EpochProof, Recovery, RecoveryError, unexpected_rewind};
 use crate::state::{Change, STATE};
 use crate::wire::v1::Leaf;
 use crate::wire::{DecodeError, decode, encode};
@@ -147,6 +147,43 @@ impl Replica {
         Ok(Some(decided))
     }
 
+    /// Whether the certified protocol version lets a recovery set the time back.
+    pub fn may_rewind(&self) -> Result<bool, ReplicaError> {
+        let (key, mut from) = (gates::protocol_key(), self.certified_size().0.to_be_bytes().to_vec());
+        while let Some((size, undo)) = self.engine.scan(UNDO, &from, None, 1)?.pop() {
+            let undo: Vec<Was> = decode("undo record", &undo, UNDO_BYTES_MAX)?;
+            if let Some(was) = undo.into_iter().find(|was| was.key[..] == key[..]) {
+                return Ok(gates::protocol_in(was.value) >= rewinds::PROTOCOL);
+            }
+            from = [size.as_slice(), &[0]].concat();
+        }
+        Ok(gates::protocol(self.view())? >= rewinds::PROTOCOL)
+    }
+
+    /// The entries before `end` that are dated after `right`, as far as they are kept here and follow any earlier rewind.
+    pub fn dated_after(&self, right: UnixMillis, end: LedgerIndex) -> Result<std::ops::Range<u64>, ReplicaError> {
+        let earlier = rewinds::all(self.view())?.into_iter().rfind(|it| it.entry < end).map_or(0, |it| it.entry.0);
+        let (mut low, mut high) = (earlier.max(self.kept().entries.0).min(end.0), end.0);
+        while low < high {
+            let middle = low.midpoint(high);
+            match self.kept_entry(LedgerIndex(middle))? {
+                Some(entry) if Leaf::from_bytes(&entry.leaf)?.time > right => high = middle,
+                _ => low = middle + 1,
+            }
+        }
+        Ok(low..end.0)
+    }
+
+    /// The time of the newest certificate. If its epoch was rewound, this is at most the right time.
+    pub fn certified_time(&self) -> Result<Option<UnixMillis>, EngineError> {
+        let Some((epoch, _, time)) = lock(&self.inner).certificate.as_ref().map(Certificate::rank) else {
+            return Ok(None);
+        };
+        Ok(Some(
+            rewinds::all(self.view())?.iter().filter(|it| epoch < it.epoch).fold(time, |time, it| time.min(it.right)),
+        ))
+    }
+
     /// Whether there is something that [`Self::take_back_uncertified`] would take back.
     pub fn has_uncertified(&self) -> Result<bool, EngineError> {
         Ok(!self.engine.scan(UNDO, &[], None, 1)?.is_empty())
@@ -196,6 +233,10 @@ impl Replica {
             if !same {
                 return Err(BeginError::Differs { size: base.size.0 });
             }
+        }
+        if decision.recovery.rewinds() && gates::protocol(self.view()).map_err(ReplicaError::from)? < rewinds::PROTOCOL
+        {
+            return Err(unexpected_rewind().into());
         }
         inner.diverged = false;
         let leaf = decision.recovery.leaf(self.federation, decided);

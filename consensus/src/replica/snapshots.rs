@@ -81,6 +81,10 @@ pub(super) struct Snapshots {
 }
 
 impl Snapshots {
+    pub(super) fn clear(&mut self) {
+        self.kept.clear();
+    }
+
     fn newest(&self) -> Option<&Arc<Snapshot>> {
         self.kept.iter().map(|kept| &kept.snapshot).max_by_key(|snapshot| snapshot.certificate.rank())
     }

@@ -57,7 +57,8 @@ pub fn has_backup(state: &(impl StateRead + ?Sized), node: &NodeId) -> Result<bo
 
 /// The years that should have a shared key at this time, provided that sharing is approved.
 pub fn years_due(state: &(impl StateRead + ?Sized), now: UnixMillis) -> Result<RangeInclusive<u16>, EngineError> {
-    let next = year_of(now.plus_ms(NOTICE_MS)) + 1;
+    // A false year may have records under the founding's key, which a shared key would hide.
+    let next = year_of(now.max(kernel::rewinds::highest(state)?).plus_ms(NOTICE_MS)) + 1;
     Ok(protected_from(state)?.map_or(next..=next, |first| first..=year_of(now.plus_ms(LEAD_MS)).max(first)))
 }
 

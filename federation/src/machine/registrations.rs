@@ -29,7 +29,7 @@ impl Registrations {
     /// The figures as they stand at a moment of day `now`.
     fn rolled(mut self, now: UnixMillis) -> Self {
         let today = now.0 / DAY_MS;
-        // Entry times never go backwards; a reader's clock may, and then sees the newest day.
+        // A reader's clock may go backwards, and then sees the newest day.
         let days = today.saturating_sub(self.day);
         if days > FORGOTTEN_DAYS {
             return Self { day: today, on_day: 0, average_milli: 0, total: self.total };
@@ -44,7 +44,8 @@ impl Registrations {
 
     /// With one registration more.
     pub(super) fn counted(self, now: UnixMillis) -> Self {
-        let rolled = self.rolled(now);
+        // An entry is of an earlier day only after a rewind.
+        let rolled = Self { day: now.0 / DAY_MS, ..self.rolled(now) };
         Self { on_day: rolled.on_day.saturating_add(1), total: rolled.total.saturating_add(1), ..rolled }
     }
 

@@ -67,6 +67,21 @@ pub fn coded(error: &anyhow::Error) -> Message {
 
 in_english!(whole(error: &anyhow::Error) -> String = coded);
 
+/// As in POSIX, the first of these that is not empty decides.
+const VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
+
+fn is_chinese() -> bool {
+    let locale = VARIABLES.iter().filter_map(|name| std::env::var(name).ok()).find(|it| !it.is_empty());
+    let locale = locale.unwrap_or_default().to_lowercase();
+    // The output is UTF-8, which a terminal in another encoding, such as GBK, would garble.
+    locale.starts_with("zh") && locale.split_once('.').is_none_or(|(_, encoding)| encoding.starts_with("utf"))
+}
+
+/// The message in the terminal's language.
+pub fn localised(message: &Message) -> String {
+    if is_chinese() { message.chinese() } else { message.to_string() }
+}
+
 /// The text as a terminal may have it.
 pub fn plain(text: &str) -> String {
     let shown = |character| if is_shown(character) { character } else { char::REPLACEMENT_CHARACTER };

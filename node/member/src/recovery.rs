@@ -9,6 +9,7 @@
 //! whoever wants to know what went wrong; of those before that the logs go, for they hold what may be erased since.
 
 mod checks;
+pub mod rewind;
 pub mod survey;
 
 use std::path::Path;
@@ -16,7 +17,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use tessera_base::home::{Home, Secrets, hand_out, replace};
-use tessera_base::say::say;
+use tessera_base::say::{localised, say};
 use tessera_base::time::now_ms;
 use tessera_consensus::certify::Identity;
 use tessera_consensus::checkpoint::{Certificate, Core, SigningGuard};
@@ -29,6 +30,7 @@ use tessera_consensus::replica::recovering::BeginError;
 use tessera_consensus::replica::{LedgerEntry, Replica};
 use tessera_consensus::wire::v1::{Genesis, SignedJoin};
 use tessera_consensus::{LedgerSize, UnixMillis, kernel};
+use tessera_site::message;
 use tessera_site::store::Vault;
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
@@ -82,7 +84,40 @@ fn names(core: &Core) -> String {
 }
 
 fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
-    let Stopped { home, secrets, own, replica, archive } = Stopped::open(&options.dir.dir)?;
+    let stopped = Stopped::open(&options.dir.dir)?;
+    let signed = write_statement(&stopped, &options, false)?.statement;
+    let (epoch, size) = (signed.ends.0, signed.certified.checkpoint().size.0);
+    say!(
+        "{}",
+        localised(&message!(
+            "This node has stopped signing in epoch {epoch}. It knows {size} entries to be certified."
+        ))
+    );
+    say!(
+        "{}",
+        localised(&message!(
+            "Statement in {}: send it to the operator who runs `tessera recovery decide`.",
+            options.out.display()
+        ))
+    );
+    if rewind::is_ahead(rewind::ledger_time(&stopped.replica)?) {
+        say!(
+            "{}",
+            localised(&message!(
+                "The ledger is ahead of this clock, and will stay so. If the clock is right, use `tessera \
+                 recovery rewind`."
+            ))
+        );
+    }
+    Ok(())
+}
+
+fn write_statement(
+    stopped: &Stopped,
+    options: &arguments::RecoveryStatement,
+    rewinds: bool,
+) -> anyhow::Result<SignedStatement> {
+    let Stopped { home, secrets, own, replica, archive } = stopped;
     let (node, federation) = (own.node_id(), replica.federation());
     let certified = replica
         .certificate()
@@ -92,21 +127,21 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
         (certified.checkpoint().epoch, replica.core()?.epoch(), kernel::core(replica.view())?.epoch);
     let core = replica.core_of(ends)?;
     let member = core.member(&node).context("this node is not in the core")?;
-    let (of_present, of_ended) = (directory(&home, federation, present), directory(&home, federation, ends));
+    let (of_present, of_ended) = (directory(home, federation, present), directory(home, federation, ends));
     let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
     let mut unknown = Vec::new();
     for (epoch, directory) in [(ends, &of_ended), (present, &of_present)] {
-        let Some(why) = forgotten(&*archive, &vault, epoch, directory)? else { continue };
+        let Some(why) = forgotten(&**archive, &vault, epoch, directory)? else { continue };
         ensure!(
             options.restored,
             "cannot write a statement, because this node has no reliable record of what it signed: {why}. If the other \
              core nodes are too few without it, run `tessera recovery survey` while it is running, then stop it and \
              add --restored"
         );
-        survey::check_done(&home, &certified)?;
+        survey::check_done(home, &certified)?;
         unknown.push((epoch, directory));
     }
-    let next = checks::next_core(&core, &options)?;
+    let next = checks::next_core(&core, options)?;
     let (path, kept) = (signed_in(&of_present, &of_ended)?.join(GUARD), of_ended.join(ENDED));
     // A node that was restored from before this epoch has no guard for it.
     let guard = if unknown.is_empty() || path.try_exists()? { read_guard(&path)? } else { SigningGuard::new() };
@@ -115,7 +150,8 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
     let name = member.name.clone();
     let identity = Identity { node, federation, name, checkpoint_key: secrets.checkpoint.clone() };
     let knowledge = Knowledge { certified: &certified, present: begun, guard: &guard, before: before.as_ref() };
-    let (statement, ended) = end_epoch(&identity, knowledge, next, UnixMillis(now_ms()), options.reason)?;
+    let (statement, ended) = end_epoch(&identity, knowledge, next, UnixMillis(now_ms()), options.reason.clone())?;
+    let statement = if rewinds { tessera_consensus::recovery::rewind(&identity, statement) } else { statement };
     checks::statement(&statement, &core, federation)?;
     checks::writable(&options.out, statement.to_bytes().len())?;
     // Kept apart before its record goes: a statement may have to be made again.
@@ -125,16 +161,10 @@ fn statement(options: arguments::RecoveryStatement) -> anyhow::Result<()> {
     // Nothing more is signed in this epoch before anybody hears that nothing is.
     replace(&path, &ended.to_bytes(), 0o600)?;
     for (epoch, directory) in unknown {
-        admit_to_recovery(&*archive, &vault, epoch, directory)?;
+        admit_to_recovery(&**archive, &vault, epoch, directory)?;
     }
     hand_out(&options.out, &statement.to_bytes(), true)?;
-    say!(
-        "This node has stopped signing in epoch {}. It knows {} entries to be certified.",
-        core.epoch().0,
-        size(&certified)
-    );
-    say!("Statement in {}: send it to the operator who runs `tessera recovery decide`.", options.out.display());
-    Ok(())
+    Ok(statement)
 }
 
 fn size(certificate: &Certificate) -> u64 {
@@ -153,6 +183,10 @@ fn decide(options: arguments::RecoveryDecide) -> anyhow::Result<()> {
         SignedStatement::from_bytes(&bytes).with_context(|| format!("{}: not a valid statement", path.display()))
     });
     let recovery = Recovery::new(statements.collect::<anyhow::Result<_>>()?);
+    ensure!(
+        recovery.statements().all(|it| it.rewinds() == recovery.rewinds()),
+        "only some statements set the time back: make all of them with `tessera recovery rewind`"
+    );
     let core = ended_core(&replica, &recovery)?;
     let decided = recovery.verify(&core, replica.federation())?;
     let (before, entries) = entries_before(&replica, &recovery, &decided)?;
@@ -166,7 +200,13 @@ fn decide(options: arguments::RecoveryDecide) -> anyhow::Result<()> {
     })?;
     hand_out(&options.out, &decision.to_bytes(), false)?;
     tell(&replica, &decision, &core, &decided)?;
-    say!("Send {} to the operator of every core node, who runs `tessera recovery begin`.", options.out.display());
+    say!(
+        "{}",
+        localised(&message!(
+            "Send {} to the operator of every core node, who runs `tessera recovery begin`.",
+            options.out.display()
+        ))
+    );
     Ok(())
 }
 
@@ -211,33 +251,46 @@ fn entries_before(
 
 fn tell(replica: &Replica, decision: &Decision, core: &Core, decided: &Decided) -> anyhow::Result<()> {
     let recovery = &decision.recovery;
-    say!("Decision {}", recovery.hash());
+    say!("{}", localised(&message!("Decision {}", recovery.hash())));
     say!(
-        "  the ledger resumes from {} certified entries; entries committed after them are discarded and resubmitted",
-        size(&decided.base)
+        "  {}",
+        localised(&message!(
+            "the ledger resumes from {} certified entries; entries committed after them are discarded and \
+                 resubmitted",
+            size(&decided.base)
+        ))
     );
-    say!("  epoch {}, core: {}", decided.next.epoch().0, names(&decided.next));
+    say!("  {}", localised(&message!("epoch {}, core: {}", decided.next.epoch().0, names(&decided.next))));
+    if recovery.rewinds() {
+        say!("  {}", localised(&message!("the ledger returns to {} Beijing time", rewind::beijing(decided.time))));
+    }
     for statement in recovery.statements() {
         let name = core.member(&statement.node).map_or("?", |member| member.name.as_str());
         say!("  {name}: {}", statement.reason);
     }
     if recovery.may_miss_a_certificate(core, &decided.base) {
         say!(
-            "  Warning: a newer checkpoint may have been certified that none of these nodes received. All nodes \
+            "  {}",
+            localised(&message!(
+                "Warning: a newer checkpoint may have been certified that none of these nodes received. All nodes \
              should have run, connected, for a minute before they were stopped. A node with a newer checkpoint will \
              report that its ledger conflicts with the new epoch."
+            ))
         );
     }
     let present = replica.core_of(kernel::core(replica.view())?.epoch)?;
     if present.epoch() != core.epoch() && recovery.may_be_two(&present) {
         say!(
-            "  Warning: that core had handed over to {}. If enough of those nodes are still running, two ledgers \
+            "  {}",
+            localised(&message!(
+                "Warning: that core had handed over to {}. If enough of those nodes are still running, two ledgers \
              would be certified, irreversibly. Continue only when they are stopped, and keep them stopped until they \
              have this decision.",
-            names(&present)
+                names(&present)
+            ))
         );
     }
-    say!("Compare the decision ID with the other operators before you continue.");
+    say!("{}", localised(&message!("Compare the decision ID with the other operators before you continue.")));
     Ok(())
 }
 
@@ -264,8 +317,16 @@ fn begin(options: arguments::RecoveryBegin) -> anyhow::Result<()> {
     tell(&replica, &decision, &core, &decided)?;
     keep(&home, replica.federation(), &decision)?;
     match carry_out(&home, &secrets, &own, &replica, &*archive)? {
-        None => say!("Epoch {} has started on this node. Start the node.", replica.core()?.epoch().0),
-        Some(why) => say!("This node is no longer a voter in the core: {why}. Start it; it continues as a member."),
+        None => say!(
+            "{}",
+            localised(&message!("Epoch {} has started on this node. Start the node.", replica.core()?.epoch().0))
+        ),
+        Some(why) => say!(
+            "{}",
+            localised(&message!(
+                "This node is no longer a voter in the core: {why}. Start it; it continues as a member."
+            ))
+        ),
     }
     Ok(())
 }
@@ -331,8 +392,7 @@ fn carry_out(
         }
         let old = signed_in(&of_epochs[0].1, &of_epochs[1].1)?;
         let guard = if old.join(GUARD).try_exists()? { read_guard(&old.join(GUARD))? } else { SigningGuard::new() };
-        // A statement ended the epoch already.
-        let ended = guard.begin_epoch(&decided.base, next).unwrap_or(guard);
+        let ended = decision.recovery.guard_for(&decided, guard);
         replace(&old.join(GUARD), &ended.to_bytes(), 0o600)?;
         let new = directory(home, federation, next);
         std::fs::create_dir_all(&new)?;

@@ -51,7 +51,7 @@ impl ExtraAllowance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct LookupAllowances {
-    allowance: Vec<ExtraAllowance>,
+    pub(crate) allowance: Vec<ExtraAllowance>,
 }
 
 impl LookupAllowances {
@@ -114,7 +114,7 @@ impl Allowances {
     /// A jump of the wall clock must neither start a new day nor use one up. Before the first certificate it is the
     /// day of the founding.
     pub fn now(&self) -> UnixMillis {
-        self.clock.lower_bound().max(self.ledger.replica().genesis().created)
+        Some(self.clock.lower_bound()).filter(|it| it.0 > 0).unwrap_or(self.ledger.replica().genesis().created)
     }
 
     /// `None` for a node on its own, whose index has nobody else's patients.

@@ -90,6 +90,13 @@ impl LookupBudget {
         Ok(Some(pool))
     }
 
+    /// Starts the count anew, because a false day would not end.
+    pub(crate) fn restart_day(&self) {
+        let mut spent = lock(&self.spent);
+        *spent = Spent::default();
+        self.save(&spent);
+    }
+
     pub(super) fn refund(&self, years: &[u16], pool: Pool) {
         let mut spent = lock(&self.spent);
         spent.refund(years, pool);

@@ -84,7 +84,8 @@ impl Member {
 
     fn is_stale_proposal(&self, proposal: &Proposal) -> anyhow::Result<bool> {
         let Some(entry) = self.replica.kept_entry(proposal.approvals[0].1)? else { return Ok(true) };
-        Ok(self.site.base.clock.now().since(Leaf::from_bytes(&entry.leaf)?.time) >= PROTECTED_MS)
+        // A proposal from the future was dated by a false time.
+        Ok(self.site.base.clock.now().0.abs_diff(Leaf::from_bytes(&entry.leaf)?.time.0) >= PROTECTED_MS)
     }
 }
 

@@ -145,7 +145,7 @@ impl Liveness {
         let streams = Lane::ALL.map(|lane| Stream { node, incarnation, lane });
         let next = [kernel::next_sequence(state, &streams[0])?, kernel::next_sequence(state, &streams[1])?];
         let (position, mut at) = ((incarnation, next), UnixMillis(0));
-        if let Some(unchanged) = before.filter(|it| it.position == position) {
+        if let Some(unchanged) = before.filter(|it| it.position == position && it.at <= now) {
             return Ok(unchanged);
         }
         for (stream, next) in streams.iter().zip(next).filter(|(_, next)| next.0 > 0) {
@@ -153,7 +153,7 @@ impl Liveness {
             let placed = replica.placed(stream, Sequence(next.0 - 1))?;
             let index = placed.map_or(LedgerIndex(replica.kept().entries.0), |it| it.index);
             let leaf = replica.kept_entry(index)?.map(|it| Leaf::from_bytes(&it.leaf)).transpose()?;
-            at = at.max(leaf.map_or(now, |it| it.time));
+            at = at.max(leaf.map_or(Ok(now), |it| kernel::rewinds::corrected(state, index, it.time))?);
         }
         Ok(Heard { node, position, at, silent_since: before.and_then(|it| it.silent_since) })
     }

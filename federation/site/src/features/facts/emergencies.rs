@@ -11,6 +11,7 @@ use tessera_policy::{BreakGlassReasonError, Identifier, ReasonCode, UserAssertio
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::store::moving::{self, Regrouped, Sided, Unfinished, moves};
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock, message};
@@ -35,6 +36,31 @@ tables! {
     REVIEWED_CASES: Table<Side, Case> {
         number: Prefix::ReviewedCases, scope: Node, key: By(|it| side_name(it.0.as_bytes(), it.1)), format: Frozen,
         indexes: [NEWEST], owner: Patient, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+}
+
+moves! {
+    find [UNREVIEWED_CASES, REVIEWED_CASES] |packer, _: &Unfinished| {
+        packer.take_sides(&UNREVIEWED_CASES)?;
+        packer.take_sides(&REVIEWED_CASES)?;
+    }
+    find [UNREVIEWED_CASES, REVIEWED_CASES] |packer, _: &Regrouped| {
+        packer.regroup(&UNREVIEWED_CASES)?;
+        packer.regroup(&REVIEWED_CASES)?;
+    }
+    adopt UNREVIEWED_CASES |to| {
+        to.put_side(&UNREVIEWED_CASES)?;
+    }
+    adopt REVIEWED_CASES |to| {
+        to.put_side(&REVIEWED_CASES)?;
+    }
+}
+
+impl Sided for Case {
+    type Id = BreakGlassId;
+
+    fn side(&self) -> moving::Side<'_, BreakGlassId> {
+        moving::Side { id: self.id(), site: self.own_site(), asked_by: self.is_incoming.then_some(&self.requester) }
     }
 }
 
@@ -155,6 +181,17 @@ impl Cases {
     pub fn is_active(&self, case: &Case) -> bool {
         let now = self.clock.wall().max(self.clock.lower_bound());
         now < case.expires() && case.review.as_ref().is_none_or(|review| review.is_justified)
+    }
+
+    /// Dates back the cases of a false time, so that they have expired and their review falls due. Returns their number.
+    pub(crate) fn end_falsely_dated(&self) -> Result<usize> {
+        let (_updating, mut batch) = (self.lock(), Batch::new());
+        let is_false = |case: &Case| self.clock.is_future(case.opened);
+        let ended =
+            [UNREVIEWED_CASES.select(&self.store, is_false)?, REVIEWED_CASES.select(&self.store, is_false)?].concat();
+        let opened = UnixMillis(self.clock.lower_bound().0.saturating_sub(LIFETIME_MS));
+        ended.iter().for_each(|case| self.put(&mut batch, &Case { opened, ..case.clone() }));
+        self.store.submit(batch).map(|_| ended.len())
     }
 
     pub fn unreviewed(&self) -> Result<Vec<Case>> {

@@ -283,7 +283,7 @@ impl Statistics {
         for entry in &entries {
             let (index, leaf) = (LedgerIndex(totals.counted.0), Leaf::from_bytes(&entry.leaf)?);
             if !self.is_erased(index, &leaf, entry)? {
-                awaits_body = entry.lacks_body(&leaf) && now.since(leaf.time) < BODY_WAIT_MS;
+                awaits_body = entry.lacks_body(&leaf) && now.0.abs_diff(leaf.time.0) < BODY_WAIT_MS;
                 if awaits_body {
                     break;
                 }

@@ -155,6 +155,17 @@ impl Tokens {
         self.accounts.audit.durable(ticket).await.map(|()| token.clone())
     }
 
+    /// Revokes and returns the tokens that a false time has dated.
+    pub(crate) fn end_falsely_dated(&self) -> Result<Vec<Token>> {
+        let (_writing, mut batch) = (lock(&self.writing), tessera_storage::engine::Batch::new());
+        let ended = TOKENS.select(&self.store, |it| self.clock.is_future(it.created))?;
+        for token in &ended {
+            TOKENS.delete(&self.store, &mut batch, &token.hash);
+            self.store.delete_owned(&mut batch, token)?;
+        }
+        self.store.submit(batch).map(|_| ended)
+    }
+
     pub fn authenticate(&self, secret: &str) -> Result<Principal> {
         let Token { name, site, mut roles, .. } = self.with_secret(secret)?;
         roles.retain(|role| !(self.accounts.config.is_level_3 && DUTIES.contains(role)));

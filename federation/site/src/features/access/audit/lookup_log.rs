@@ -351,6 +351,17 @@ impl LookupLog {
         self.commands.enqueue(drafts, batch).map(|_| false)
     }
 
+    /// Returns the chain from a false day, which would not end. It resumes tomorrow, because today may have its anchor
+    /// already. The next anchor covers the false day's records too.
+    pub(crate) fn leave_false_day(&self) -> Result<()> {
+        let _appending = lock(&self.appending);
+        let (head, tomorrow) = (self.head()?, (self.clock.lower_bound().0 / DAY_MS + 1) * DAY_MS);
+        if head.day().0 > tomorrow {
+            LOOKUP_HEAD.write(&self.store, &(), &Head { chain_ms: tomorrow, unanchored: 0, ..head })?;
+        }
+        Ok(())
+    }
+
     pub(crate) async fn run_anchoring(self: Arc<Self>) -> Result<()> {
         loop {
             self.runtime.sleep(DAY_END_CHECK).await;
@@ -364,7 +375,7 @@ impl LookupLog {
 
     /// Recomputes the chain from the record `first` on, and compares it with the index and the ledger's anchors.
     pub(crate) fn verify(&self, first: u64) -> Result<ChainCheck> {
-        let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::new());
+        let (stored, mut head, mut heads) = (self.head()?, Head::default(), BTreeMap::<_, Vec<Hash>>::new());
         if first > 0 {
             let Lookup { previous, chain_ms, .. } = self.record(first)?;
             head = Head { hash: previous, count: first, chain_ms, ..head };
@@ -377,7 +388,10 @@ impl LookupLog {
             }
             repaired += u64::from(head.count >= unindexed && self.repair_entries(head.count, &lookup)?);
             head = head.after(&lookup);
-            heads.insert(head.day(), head.hash);
+            // A day has a second run of records if a false time has visited it before.
+            let ends = heads.entry(head.day()).or_default();
+            ends.pop_if(|last| *last == lookup.previous);
+            ends.push(head.hash);
             events += u64::from(lookup.occasion().is_none());
         }
         if repaired > 0 {
@@ -387,9 +401,12 @@ impl LookupLog {
             return Err(SiteError::from(LookupError::HeadAltered));
         }
         let mut check = ChainCheck { records: stored.count - first - events, events, ..ChainCheck::default() };
+        let false_until = tessera_consensus::kernel::rewinds::highest(self.ledger.state())?;
         for (day, anchored) in self.anchors()?.split_off(&first_day) {
             match heads.get(&day) {
-                Some(head) if anchored.contains(head) => check.days_confirmed += 1,
+                Some(ends) if ends.iter().any(|end| anchored.contains(end)) => check.days_confirmed += 1,
+                // The anchored run may precede `first`.
+                _ if first > 0 && day < false_until => {}
                 Some(_) => check.days_differing.push(day),
                 None => check.days_missing.push(day),
             }

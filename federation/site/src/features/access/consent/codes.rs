@@ -21,6 +21,7 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::patients::PatientInput;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Caller, DAY_MS, Result, SiteConfig, message};
 
@@ -33,6 +34,15 @@ tables! {
         number: Prefix::Codes, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Follows,
         deletion: When("it has expired and the patient gets another code"),
+    }
+}
+
+moves! {
+    find [CODES] |packer, patient: &Identifier| {
+        packer.take_items(&CODES, patient, |it, site| Ok(it.site() == site))?;
+    }
+    adopt CODES |to| {
+        to.unite(&CODES, HandedOut::fingerprint)?;
     }
 }
 
@@ -111,6 +121,24 @@ impl Codes {
         };
         self.audit.durable(ticket).await?;
         Ok(IssuedCode { site: caller.site.clone(), code, valid_days, until })
+    }
+
+    /// Deletes the unused codes that a false time has dated, and returns their number.
+    pub(crate) async fn end_falsely_dated(self: &Arc<Self>) -> Result<usize> {
+        let (_changing, this) = (self.last_redemption.lock().await, self.clone());
+        let valid_ms = u64::from(self.config.consent_code_days) * DAY_MS;
+        let delete = move || {
+            let issued = |code: &HandedOut| UnixMillis(code.use_until().0.saturating_sub(valid_ms));
+            let mut count = 0;
+            let done = CODES.rewrite(&this.store, |codes| {
+                let before = codes.len();
+                codes.retain(|code| code.spent().is_some() || !this.clock.is_future(issued(code)));
+                count += before - codes.len();
+                codes.len() < before
+            });
+            done.map(|()| count)
+        };
+        self.runtime.offload(delete).await
     }
 
     pub(crate) fn issued_to(&self, identifier: &Identifier) -> Result<Vec<HandedOut>> {

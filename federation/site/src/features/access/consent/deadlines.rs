@@ -13,10 +13,12 @@ use std::sync::{Arc, Mutex};
 use serde::{Deserialize, Serialize};
 use tessera_consensus::checkpoint::Certificate;
 use tessera_consensus::clock::CLOCK_SKEW_MS_MAX;
+use tessera_consensus::kernel::rewinds;
 use tessera_consensus::replica::META;
 use tessera_consensus::wire::v1::Leaf;
 use tessera_consensus::wire::{decode, encode};
 use tessera_consensus::{LedgerIndex, UnixMillis};
+use tessera_federation::history::FoundConsent;
 use tessera_federation::machine;
 use tessera_federation::machine::contracts::unaware_until;
 use tessera_federation::wire::v1::{CONSENT, REVOCATION};
@@ -24,6 +26,7 @@ use tessera_policy::ConsentId;
 use tessera_storage::engine::{Batch, Ticket, prefix_end};
 
 use crate::ledger::Ledger;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 
@@ -39,6 +42,12 @@ tables! {
     REVOCATION_TIMES: Table<ConsentId, (UnixMillis, UnixMillis)> {
         number: Prefix::RevocationTimes, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
         indexes: [], owner: Patient, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
+}
+
+moves! {
+    find [REVOCATION_TIMES] |packer, found: &FoundConsent| {
+        packer.copy(&REVOCATION_TIMES, &found.details.consent)?;
     }
 }
 
@@ -121,7 +130,8 @@ impl Deadlines {
     /// The ledger's time of a certified entry; `None` also while the entry is pruned here.
     pub(super) fn recorded_time(&self, index: LedgerIndex) -> Result<Option<UnixMillis>> {
         let entry = if self.ledger.is_certified(index) { self.ledger.replica().kept_entry(index)? } else { None };
-        Ok(entry.map(|entry| Leaf::from_bytes(&entry.leaf)).transpose()?.map(|leaf| leaf.time))
+        let Some(entry) = entry else { return Ok(None) };
+        Ok(Some(rewinds::corrected(self.ledger.state(), index, Leaf::from_bytes(&entry.leaf)?.time)?))
     }
 
     /// Stores and returns the deadline of the entry at `index`, which revokes the grant `consent` or is the denial

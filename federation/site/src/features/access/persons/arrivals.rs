@@ -20,7 +20,7 @@ use tessera_federation::{history, machine};
 use super::Person;
 use crate::features::completeness::IncompleteSite;
 use crate::ledger::Ledger;
-use crate::patient_keys::last_year_in;
+use crate::patient_keys::{last_year_in, present_year_in};
 use crate::ports::Runtime;
 use crate::retry::{ROUND_PAUSE, Trigger, retry_on_error};
 use crate::{Result, lock};
@@ -58,8 +58,9 @@ impl Awaited {
         };
         let year = person.keys.iter().map(IdentifierKey::year).max().filter(|_| !backlogs.is_empty());
         self.year = year;
+        let present = present_year_in(ledger)?;
         // Around New Year, writers may still use the key before the newest.
-        for key in person.keys.iter().filter(|key| year.is_some_and(|newest| newest - key.year() <= 1)) {
+        for key in person.keys.iter().filter(|key| year.is_some_and(|newest| key.year() + 1 >= newest.min(present))) {
             self.add_next(ledger, key, Chain::Presence)?;
             for site in backlogs.iter().map(|it| &it.site).filter(is_present) {
                 for kind in [v1::STUDY, v1::LINK] {
@@ -77,7 +78,8 @@ impl Awaited {
         let mut sites = BTreeSet::from_iter(found.studies.iter().map(|it| &it.details.site));
         sites.extend(found.links.iter().map(|it| &it.details.site));
         sites.extend(found.consents.iter().map(|it| &it.details.author));
-        for key in person.keys.iter().filter(|key| Some(key.year()) == newest) {
+        let in_use = newest.min(Some(present_year_in(ledger)?));
+        for key in person.keys.iter().filter(|key| Some(key.year()) >= in_use) {
             self.add_next(ledger, key, Chain::Presence)?;
             let chains = sites.iter().map(|it| (*it, v1::LINK)).chain(holders.iter().map(|it| (*it, v1::STUDY)));
             for (site, kind) in chains {

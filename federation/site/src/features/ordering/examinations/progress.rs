@@ -3,10 +3,12 @@
 use std::sync::MutexGuard;
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
 use tessera_consensus::{LedgerSize, UnixMillis};
 
 use super::Examinations;
 use crate::catalogue::{self, Catalogue};
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 
@@ -30,6 +32,22 @@ tables! {
     EXAMINATION_PROGRESS: Table<(), Progress> {
         number: 474, scope: Node, key: Fixed(b""), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
+
+moves! {
+    find [EXAMINATION_PROGRESS] |packer, _: &SiteId| {
+        packer.copy(&EXAMINATION_PROGRESS, &())?;
+    }
+    adopt EXAMINATION_PROGRESS |to| {
+        // The node's other sites were not counted any earlier.
+        if to.config.sites.len() == 1 {
+            to.merge(&EXAMINATION_PROGRESS, |it, present| {
+                it.lost.retain(|period| !present.lost.contains(period));
+                it.lost.extend(present.lost);
+                (it.began, it.saved) = (it.began.min(present.began), present.saved);
+            })?;
+        }
     }
 }
 
@@ -62,14 +80,14 @@ impl Examinations {
     }
 
     pub(super) fn first_month(&self) -> Result<u32> {
-        let began = self.progress().began;
+        let began = self.progress().began.min(self.checks.clock.now());
         self.month_at(began)
     }
 
     /// What a restart loses is done again.
     pub(super) fn save_progress(&self, at_once: bool) -> Result<()> {
         let (now, progress) = (self.checks.clock.now(), self.progress().clone());
-        if at_once || now.since(progress.saved) >= SAVE_INTERVAL_MS {
+        if at_once || now.0.abs_diff(progress.saved.0) >= SAVE_INTERVAL_MS {
             EXAMINATION_PROGRESS.write(&self.store, &(), &Progress { saved: now, ..progress })?;
             self.progress().saved = now;
         }

@@ -34,7 +34,7 @@ pub use links::LinkState;
 pub(crate) use links::Links;
 pub use record::{Link, LinkKind, Subject, Token, WRONG_CODES_MAX};
 pub use requests::{ReadingAnswer, ReadingRequest};
-pub(crate) use revocations::seed_journal;
+pub(crate) use revocations::{end_falsely_dated, seed_journal};
 pub use study::without_drafts;
 pub use texts::{Text, TextGateway};
 

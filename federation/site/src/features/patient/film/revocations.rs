@@ -1,10 +1,12 @@
 //! Journals revoked links. The journal has the last word, so a link from a backup stays revoked.
 
+use tessera_consensus::UnixMillis;
 use tessera_storage::engine::Batch;
 
 use super::Link;
 use super::links::PORTAL_LINKS;
 use crate::Result;
+use crate::clock::Clock;
 use crate::store::Store;
 use crate::store::journal::wire::Kind;
 
@@ -33,4 +35,19 @@ pub(crate) fn seed_journal(store: &Store) -> Result<()> {
         store.restrict(batch, Kind::RevokedLink, id.as_bytes(), &());
         Ok(())
     })
+}
+
+/// Revokes the links and expert links that a false time has dated, and returns their number.
+pub(crate) fn end_falsely_dated(store: &Store, clock: &Clock) -> Result<usize> {
+    let mut ended = Vec::new();
+    for link in PORTAL_LINKS.scan(store) {
+        let Link { id, issued_ms, experts, .. } = link?;
+        let issued = experts.into_iter().map(|it| (it.id, it.created_ms)).chain([(id, issued_ms)]);
+        ended.extend(issued.filter(|(_, ms)| clock.is_future(UnixMillis(*ms))).map(|(id, _)| id));
+    }
+    store.write_each(ended.iter(), |batch, id| {
+        store.restrict(batch, Kind::RevokedLink, id.as_bytes(), &());
+        Ok(())
+    })?;
+    Ok(ended.len())
 }

@@ -13,6 +13,7 @@ use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
 use crate::features::validity::{Derived, Ground, ReviewAssignments, Validity, Viewer};
+use crate::store::moving::{self, Regrouped, Sided, Unfinished, moves};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
 use crate::{Result, SiteConfig, lock};
 
@@ -105,6 +106,33 @@ tables! {
     }
 }
 
+moves! {
+    find [ASSIGNMENTS] |packer, _: &Unfinished| {
+        packer.take_sides(&ASSIGNMENTS)?;
+    }
+    find [ASSIGNMENTS] |packer, _: &Regrouped| {
+        packer.regroup(&ASSIGNMENTS)?;
+    }
+    adopt ASSIGNMENTS |to| {
+        to.put_side(&ASSIGNMENTS)?;
+    }
+    find [UNCONFIRMED_REVIEWS] |packer, it: &Assignment| {
+        if !it.is_incoming {
+            packer.take(&UNCONFIRMED_REVIEWS, &it.terms.id)?;
+            packer.owner(&(Derived::Review, it.terms.id.as_bytes().to_vec()))?;
+        }
+    }
+}
+
+impl Sided for Assignment {
+    type Id = AssignmentId;
+
+    fn side(&self) -> moving::Side<'_, AssignmentId> {
+        let (site, other) = self.parties();
+        moving::Side { id: self.terms.id, site, asked_by: self.is_incoming.then_some(other) }
+    }
+}
+
 pub struct Assignments {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) store: Arc<Store>,
@@ -189,6 +217,17 @@ impl Assignments {
     pub(super) fn put(&self, batch: &mut Batch, assignment: &Assignment) {
         let is_from_sibling = assignment.is_incoming && self.config.is_own(&assignment.terms.study.site);
         ASSIGNMENTS.put(&self.store, batch, &(assignment.terms.id, is_from_sibling), assignment);
+    }
+
+    /// Lets the open assignments expire that a false time has dated, and returns their number.
+    pub(crate) fn end_falsely_dated(&self) -> Result<usize> {
+        let (_updating, mut batch, mut ended) = (self.lock(), Batch::new(), self.unfinished()?);
+        ended.retain(|it| self.state(it) == AssignmentState::Open && self.clock.is_future(it.terms.assigned));
+        for assignment in &mut ended {
+            assignment.terms.expires = self.clock.lower_bound();
+            self.put(&mut batch, assignment);
+        }
+        self.store.submit(batch).map(|_| ended.len())
     }
 
     pub fn state(&self, assignment: &Assignment) -> AssignmentState {

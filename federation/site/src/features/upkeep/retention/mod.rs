@@ -12,6 +12,7 @@ mod survey;
 use std::sync::Arc;
 
 pub use self::holds::{Hold, Target};
+pub(crate) use self::plans::DELETION_PLANS;
 pub use self::plans::{Plan, PlanState};
 pub use self::survey::Listed;
 pub use crate::features::deletions::Item;

@@ -13,13 +13,15 @@ use super::{INPATIENT_YEARS, Item, Listed, OUTPATIENT_YEARS, Retention, Retentio
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::removal;
 use crate::features::audit::{Action, Concerning};
+use crate::features::deletions::DELETIONS;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::text::wording;
 use crate::{Caller, DAY_MS, Result, message};
 
 tables! {
     /// Deletion plan: itself, with its approvals and progress.
-    pub(super) DELETION_PLANS: Table<str, Plan> {
+    pub(crate) DELETION_PLANS: Table<str, Plan> {
         number: Prefix::DeletionPlans, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Kept, deletion: When("the plan lapses without two approvals"),
     }
@@ -27,6 +29,22 @@ tables! {
     PLANNED_ITEMS: Table<str, Vec<Listed>> {
         number: Prefix::PlannedItems, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Kept, deletion: When("the plan lapses without two approvals"),
+    }
+}
+
+moves! {
+    find [DELETIONS] |packer, site: &SiteId| {
+        packer.each(&DELETIONS, |packer, it| {
+            if DELETION_PLANS.get(packer.store, &it.plan)?.is_none_or(|plan| plan.site != *site) {
+                return Ok(());
+            }
+            if let Item::Study(uid) = &it.item
+                && crate::catalogue::study(&**packer.store.engine(), uid)?.is_none()
+            {
+                packer.study(uid)?;
+            }
+            packer.copy(&DELETIONS, &it.item)
+        })?;
     }
 }
 
@@ -110,7 +128,7 @@ impl Retention {
     }
 
     fn has_lapsed(&self, plan: &Plan) -> bool {
-        plan.approvers.len() < APPROVALS && self.clock.now().since(plan.at) > APPROVED_WITHIN_MS
+        plan.approvers.len() < APPROVALS && self.clock.now().0.abs_diff(plan.at.0) > APPROVED_WITHIN_MS
     }
 
     fn select(&self, plan: &mut Plan) -> Result<Vec<Listed>> {

@@ -9,6 +9,7 @@ use crate::tests::harness::{A, STUDY, World, ok, patient};
 pub(super) fn samples() -> Vec<Sample> {
     vec![
         Sample::new("upkeep: the journal", journal),
+        Sample::new("upkeep: a handover", handover),
         Sample::new("upkeep: the profile", profile),
         Sample::new("upkeep: a false time", false_time),
         Sample::new("upkeep: liveness", liveness),
@@ -24,6 +25,11 @@ fn journal(scene: &mut Scene) -> Vec<Probe> {
     node.base.clock.save().unwrap();
     // Only a crash during a replay leaves such a record.
     UNAPPLIED.write(&node.base.store, b"subject", &b"subject".to_vec()).unwrap();
+    Vec::new()
+}
+
+fn handover(scene: &mut Scene) -> Vec<Probe> {
+    crate::tests::handover::leave_records(&scene[A]);
     Vec::new()
 }
 

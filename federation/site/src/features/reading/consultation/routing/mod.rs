@@ -50,17 +50,23 @@ fn next_deadline(it: &Assignment) -> Option<(UnixMillis, Ending)> {
 }
 
 /// What the owner appends to a case, and from when.
-fn deadlines(case: &Case) -> impl Iterator<Item = (UnixMillis, Event)> {
+fn deadlines(case: &Case, now: UnixMillis) -> impl Iterator<Item = (UnixMillis, Event)> {
     let state = &case.state;
-    let overdue = (state.is_open && !state.is_overdue).then_some((state.due, Event::Overdue));
+    let overdue =
+        (state.is_open && !state.is_overdue).then_some((effective(state.began, state.due, now), Event::Overdue));
     let missed = |it: &Assignment| {
         let (at, ending) = next_deadline(it)?;
         Some((at, if it.is_reservation() { Event::Ended(it.id, ending) } else { Event::Escalated(it.id, ending) }))
     };
     let untold = state.critical.iter().filter(|it| it.told.is_none() && !it.is_escalated);
     (overdue.into_iter().chain(state.assignments.iter().filter_map(missed)))
-        .chain(untold.map(|it| (it.due, Event::CriticalEscalated(it.id))))
+        .chain(untold.map(move |it| (effective(it.at, it.due, now), Event::CriticalEscalated(it.id))))
         .filter(|_| case.is_own())
+}
+
+/// A period that has yet to begin was dated by a false time. It is escalated at once rather than on the false date.
+fn effective(began: UnixMillis, due: UnixMillis, now: UnixMillis) -> UnixMillis {
+    if began.since(now) > 60 * MINUTE_MS { now } else { due }
 }
 
 /// Assigns this node's cases, and escalates those that are late.
@@ -106,7 +112,9 @@ impl Routing {
         let (now, mut next) = (self.clock.now(), None::<UnixMillis>);
         let (unseen, mut visited) = (self.book.longest_unseen(|since| since.plus_ms(NEWS_MS) <= now), BTreeSet::new());
         for case in self.book.in_progress().into_iter().chain(unseen).filter(|it| visited.insert(it.id())) {
-            let first = deadlines(&case).map(|(at, _)| at).chain(self.untold_here(&case).map(|it| it.due));
+            let first = deadlines(&case, now)
+                .map(|(at, _)| at)
+                .chain(self.untold_here(&case).map(|it| effective(it.at, it.due, now)));
             let news = case.record.news.values().chain(case.record.sibling_news.values());
             let first = first.chain(news.map(|since| since.plus_ms(NEWS_MS))).min();
             if first.is_some_and(|at| at <= now) && !self.messages.may_return(case.state.requested) {
@@ -129,10 +137,10 @@ impl Routing {
         let (_updating, now) = (self.book.lock(), self.clock.now());
         let Some(case) = self.book.get(id)? else { return Ok(()) };
         let mut change = Change::of(&case);
-        for (_, event) in deadlines(&case).filter(|(at, _)| *at <= now) {
+        for (_, event) in deadlines(&case, now).filter(|(at, _)| *at <= now) {
             self.writer.append(&mut change, None, event)?;
         }
-        for it in self.untold_here(&case).filter(|it| it.due <= now) {
+        for it in self.untold_here(&case).filter(|it| effective(it.at, it.due, now) <= now) {
             let (kind, site, user) = (NoticeKind::CriticalEscalated, it.by.site.clone(), it.by.user.clone());
             let notice = Notice { kind, at: now, case: *id, entry: it.id, site, user };
             match case.is_own() {

@@ -1,0 +1,61 @@
+//! Shows what a false time has cost.
+
+use tessera_api::Result;
+use tessera_api::false_time::FalseTimeApi;
+use tessera_base::time::rfc3339;
+use tessera_consensus::kernel::rewinds;
+use tessera_site::features::false_time::{Loss, Losses};
+use tessera_site::finding::Finding;
+use tessera_site::message;
+use tessera_site::text::Message;
+
+use super::{Context, Node};
+
+impl Node {
+    /// The period, what it has done at every node, and then this node's own list.
+    fn describe_losses(&self, losses: Losses) -> tessera_site::Result<Vec<Loss>> {
+        let replica = self.site.base.ledger.replica();
+        let Some(last) = rewinds::all(replica.view())?.pop() else { return Ok(losses.lines) };
+        let entries = replica.dated_after(last.right, last.entry)?;
+        let (highest, right, count, first) =
+            (rfc3339(last.highest.0), rfc3339(last.right.0), entries.end - entries.start, entries.start);
+        let general = [
+            message!(
+                "the ledger returned from the false time {highest} to {right}; {count} entries from number \
+                 {first} on are falsely dated. When you have dealt with the losses, run `tessera recovery \
+                 losses --dismiss`"
+            ),
+            "grants, contracts and export approvals made under the false time have ended: make them \
+                 again. Revocations and denials remain in force"
+                .into(),
+            message!(
+                "working copies, encounters, orders, cloud films, undelivered messages and old backups that \
+                 were to expire before {highest} may be deleted: fetch, send or issue them again, and take a \
+                 backup now"
+            ),
+            "referrals and research projects made under the false time keep their false dates: end them \
+                 and make them again"
+                .into(),
+        ];
+        Ok(general.into_iter().map(|text| (None, text)).chain(losses.lines).collect())
+    }
+
+    pub(super) fn false_time_findings(&self) -> anyhow::Result<Vec<Finding>> {
+        let Some(losses) = self.site.false_time().losses()?.filter(|it| !it.is_dismissed) else {
+            return Ok(Vec::new());
+        };
+        let finding = |(site, text): Loss| site.iter().fold(Finding::warning("false_time", text), Finding::at);
+        Ok(self.describe_losses(losses)?.into_iter().map(finding).collect())
+    }
+}
+
+impl FalseTimeApi for Context {
+    async fn false_time_losses(&self, dismiss: bool) -> Result<Vec<Message>> {
+        let service = self.site().false_time();
+        let Some(losses) = service.losses()? else { return Ok(Vec::new()) };
+        if dismiss {
+            service.dismiss().await?;
+        }
+        Ok(self.node.describe_losses(losses)?.into_iter().map(|(_, text)| text).collect())
+    }
+}
