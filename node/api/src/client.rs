@@ -18,6 +18,8 @@ use crate::progress::{Line, Progress};
 
 use tessera_site::message;
 
+/// The header with which a client asks for errors that it can translate.
+pub const CODED_ERRORS: &str = "tessera-coded-errors";
 /// One line of an answer (a long history is the largest).
 const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
@@ -51,6 +53,7 @@ async fn exchange(
     let driver = tokio::spawn(connection);
     let request = hyper::Request::post(path)
         .header("host", "node")
+        .header(CODED_ERRORS, "1")
         .header("content-type", "application/json")
         .body(Full::new(Bytes::from(body)))?;
     let response = sender.send_request(request).await.context("the node did not answer")?;
@@ -69,6 +72,7 @@ async fn exchange(
                 Line::Progress(step) => progress(step),
                 Line::Done(value) => return Ok(value),
                 Line::Error(message) => bail!(message),
+                Line::CodedError(message) => bail!(message),
             }
         }
         if buffer.len() > LINE_BYTES_MAX {

@@ -79,4 +79,8 @@ pub struct ContractShown {
     pub state: String,
     #[serde(default)]
     pub stage: ContractStage,
+    /// What an approver should know, one sentence each.
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub briefing: Vec<tessera_site::text::Message>,
 }

@@ -84,7 +84,7 @@ impl Error {
         match tessera_storage::pixels::StoreError::unavailable_in(&*cause) {
             Some(outage) => Self::new(Kind::Unavailable, "storage.images_unavailable", outage.to_string()),
             None => Self::new(Kind::Internal, UNCODED, "internal error; see the node's log")
-                .for_operator(say::whole(&cause)),
+                .for_operator(say::coded(&cause)),
         }
     }
 

@@ -25,6 +25,32 @@ operations! {
     }
 }
 
+operations! {
+    /// Replacing one PACS by another.
+    pub trait ReplacementApi {
+        /// Hand the next studies of a PACS over to its successor.
+        #[socket("/harvest/replace")]
+        async fn replace_pacs(body: ReplacePacs) -> PacsReplaced;
+
+        /// The harvested PACS without which a study would be unreadable.
+        #[socket("/harvest/needed")]
+        blocking fn needed_pacs() -> Vec<String>;
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ReplacePacs {
+    pub old: String,
+    pub new: String,
+    pub retrieves: bool,
+    pub accepts_differences: bool,
+    /// The last answer's `next`.
+    pub after: String,
+}
+
+pub use tessera_site::features::harvest::Replaced as PacsReplaced;
+
 /// An absent setting keeps its value, or gets its default.
 #[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -122,6 +122,10 @@ pub struct PolicyProposal {
     pub diff: String,
     /// Why the text is invalid. Such a proposal cannot be approved.
     pub fault: Option<String>,
+    /// What an approver should know, one sentence each.
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub briefing: Vec<tessera_site::text::Message>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -33,6 +33,8 @@ pub enum Line {
     Progress(Progress),
     Done(crate::operation::Json),
     Error(String),
+    /// In place of `Error`, for a client that sends the header [`crate::client::CODED_ERRORS`].
+    CodedError(tessera_site::text::Message),
 }
 
 /// How far a long call is.

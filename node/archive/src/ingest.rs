@@ -185,11 +185,15 @@ impl Archive {
         announced: Option<Announced>,
         receipt: &mut Receipt,
     ) -> Result<Option<(Description, ObjectFacts)>, IngestError> {
+        // The site's release would delete it.
+        if self.catalogue.moved_to(&receipt.site).is_some() {
+            return Err(StoreError::BrokenOff.into());
+        }
         let facts = self.read_facts(open(), syntax, receipt)?;
         check_announced(announced, &facts)?;
         receipt.sop_class = facts.sop_class.as_str().to_owned();
         receipt.sop_instance = facts.sop_instance.as_str().to_owned();
-        let description = describe::from_facts(&facts, self.issuer_of(&receipt.site));
+        let description = self.describe_at(&receipt.site, &facts)?;
         if self.is_returned(&description)? {
             return Ok(None);
         }
@@ -230,6 +234,7 @@ impl Archive {
 
     /// The receipt of what this node itself brings in.
     pub(super) fn receipt_here(&self, transfer_syntax: &Uid) -> Receipt {
+        let served = self.config.site.iter().find(|it| self.catalogue.moved_to(it.id.as_str()).is_none());
         Receipt {
             version: RECEIPT_VERSION,
             calling_ae: String::new(),
@@ -239,14 +244,14 @@ impl Archive {
             sop_class: String::new(),
             sop_instance: String::new(),
             transfer_syntax: transfer_syntax.as_str().to_owned(),
-            site: self.config.default_site().id.as_str().to_owned(),
+            site: served.unwrap_or_else(|| self.config.default_site()).id.as_str().to_owned(),
             known_sender: true,
             character_set: None,
             fetched_from: None,
         }
     }
 
-    fn receipt(&self, origin: Origin, transfer_syntax: &Uid) -> Receipt {
+    pub(super) fn receipt(&self, origin: Origin, transfer_syntax: &Uid) -> Receipt {
         let (mut receipt, is_listed) = (self.receipt_here(transfer_syntax), self.is_listed(&origin));
         match origin {
             Origin::Import => {}
@@ -282,6 +287,18 @@ impl Archive {
             Origin::Import | Origin::Upload { .. } | Origin::Algorithm { .. } | Origin::Retrieval { .. } => true,
             Origin::Association { calling_ae, address, .. } => self.admits(calling_ae, *address),
         }
+    }
+
+    /// Describes a site's object. Without an issuer of its own, it gets the one that the site had at its study date.
+    pub fn describe_at(&self, site: &str, facts: &ObjectFacts) -> Result<Description, catalogue::CatalogueError> {
+        let mut description = describe::from_facts(facts, self.issuer_of(site));
+        if facts.patient.issuer.is_empty()
+            && !self.config.former_issuer.is_empty()
+            && let Some(former) = catalogue::numberings::implied(self.catalogue.view(), site, &description)?
+        {
+            description.issuer = former;
+        }
+        Ok(description)
     }
 
     pub fn issuer_of(&self, site: &str) -> &str {

@@ -41,6 +41,7 @@ pub mod devices;
 pub mod export;
 mod files;
 pub mod flags;
+mod handover;
 pub mod headers;
 pub mod import;
 pub mod ingest;
@@ -186,6 +187,9 @@ impl Archive {
         });
         let issuers: Vec<_> = archive.config.site.iter().map(|site| (site.id.clone(), site.issuer.clone())).collect();
         archive.catalogue.upgrade(&issuers)?;
+        archive
+            .catalogue
+            .set_former_issuers(archive.config.former_issuer.iter().filter_map(|it| it.parsed()).collect())?;
         let filed = archive.file_missed()?;
         archive.catalogue.refresh_stale_studies()?;
         tracing::info!(filed, ?report, "archive opened");

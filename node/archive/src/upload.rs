@@ -25,7 +25,7 @@ use tessera_storage::pixels::{LargeWriter, StoreError};
 use crate::access::{Access, AccessError};
 use crate::correction::PackWriter;
 use crate::ingest::{Filed, IngestError, Origin};
-use crate::{Archive, ArchiveError, describe};
+use crate::{Archive, ArchiveError};
 
 /// Studies of one patient ID that a new one is compared with.
 const COMPARED_STUDIES_MAX: usize = 64;
@@ -120,7 +120,7 @@ impl Archive {
         }
         let facts = ObjectFacts::of(&beginning, &TransferSyntax::of(&syntax), &CharsetPolicy::Detect);
         let facts = facts.map_err(IngestError::from)?;
-        let description = describe::from_facts(&facts, self.issuer_of(upload.site.as_str()));
+        let description = self.describe_at(upload.site.as_str(), &facts)?;
         Ok(Identified { description, facts, syntax, beginning })
     }
 

@@ -12,6 +12,7 @@ mod backup;
 mod cds;
 mod connections;
 mod consultation;
+mod former_issuer;
 mod hl7;
 pub mod keys;
 mod monitoring;
@@ -24,6 +25,7 @@ mod signature;
 mod text;
 mod tiers;
 mod transfers;
+mod trust;
 mod watched_folder;
 
 use std::net::{IpAddr, SocketAddr};
@@ -42,8 +44,9 @@ pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
 pub use self::connections::ConnectionsConfig;
 pub use self::consultation::{ConsultationConfig, mobile_number};
+pub use self::former_issuer::FormerIssuerConfig;
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
-pub use self::monitoring::{AuditExportConfig, MonitoringConfig};
+pub use self::monitoring::{AlertsConfig, AuditExportConfig, MonitoringConfig};
 pub use self::off_site::OffSiteConfig;
 pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
 pub use self::portal::PortalConfig;
@@ -52,6 +55,7 @@ pub use self::role_map::RoleMap;
 pub use self::signature::SignatureConfig;
 pub use self::tiers::TiersConfig;
 pub use self::transfers::TransfersConfig;
+pub use self::trust::TrustConfig;
 pub use self::watched_folder::WatchedFolderConfig;
 use tessera_dicom::charset::{CharacterSet, CharacterSets};
 
@@ -130,6 +134,8 @@ pub struct Config {
     pub results: Vec<ResultsConfig>,
     /// Limits on HTTP connections. Without this section, these defaults apply, which suit 1,500 consoles.
     pub connections: Option<ConnectionsConfig>,
+    /// Reverse proxies, revocation lists and checks at the identity provider. Without this section, these defaults apply.
+    pub trust: Option<TrustConfig>,
     /// Bandwidth and compression of image transfers between nodes. The section is optional.
     pub transfers: Option<TransfersConfig>,
     /// The patient portal for cloud films and consents. Without this section, it is off.
@@ -145,8 +151,13 @@ pub struct Config {
     /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watched_folder: Vec<WatchedFolderConfig>,
+    /// The issuers that sites had before a new HIS numbered their patients anew. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_issuer: Vec<FormerIssuerConfig>,
     /// Access to the Prometheus metrics. The section is optional.
     pub monitoring: Option<MonitoringConfig>,
+    /// A webhook for findings about the node's health. The section is optional.
+    pub alerts: Option<AlertsConfig>,
     /// Export of the audit trail as IHE ATNA syslog over TLS. The section is optional. The messages identify patients.
     pub audit_export: Option<AuditExportConfig>,
 }
@@ -511,6 +522,7 @@ impl Config {
         OffSiteConfig::validate_all(&self.off_site)?;
         self.tiers.validate(&self.off_site)?;
         self.watched_folder.iter().try_for_each(|folder| folder.validate(&self.site))?;
+        self.former_issuer.iter().try_for_each(|former| former.validate(&self.site))?;
         if self.site.is_empty() {
             return invalid("site", "at least one site is required");
         }
@@ -577,7 +589,9 @@ impl Config {
         self.consultation.as_ref().map(ConsultationConfig::sms_gateway).transpose()?;
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
+        self.alerts.as_ref().map(AlertsConfig::url).transpose()?;
         self.connections.as_ref().map(ConnectionsConfig::validate).transpose()?;
+        self.trust.as_ref().map(TrustConfig::validate).transpose()?;
         self.transfers.as_ref().map(TransfersConfig::validate).transpose()?;
         self.portal.as_ref().map(PortalConfig::validate).transpose()?;
         self.audit_export.as_ref().map(AuditExportConfig::server).transpose()?;

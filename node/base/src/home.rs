@@ -254,11 +254,19 @@ impl Home {
             key_file: present.key_file.clone(),
             ..Secrets::generate()
         };
+        self.keep_next(&next).map(|()| next)
+    }
+
+    fn keep_next(&self, next: &Secrets) -> Result<(), HomeError> {
         let home = Self::new(self.next());
         fs::create_dir_all(home.core()).map_err(|source| HomeError::Io { path: home.core(), source })?;
-        home.keep(&next)?;
-        sync_entry_of(&self.next())?;
-        Ok(next)
+        home.keep(next)?;
+        sync_entry_of(&self.next())
+    }
+
+    /// Puts an older directory's keys into the state in which a later [`Self::begin_rotation`] left them.
+    pub fn resume_rotation(&self, present: &Secrets, next: &Secrets) -> Result<(), HomeError> {
+        self.keep_next(next).and_then(|()| self.keep(present))
     }
 
     /// The keys that wait to be used.

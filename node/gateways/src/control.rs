@@ -31,8 +31,9 @@ pub fn router(node: Arc<Node>) -> Router {
     let mut router = Router::new();
     for operation in tessera_services::operations().into_iter().map(Arc::new) {
         let Some(socket) = operation.socket else { continue };
-        let handler = move |State(node), Json(request)| async move {
-            run(&operation, socket, node, request).map_err(|error| (StatusCode::UNPROCESSABLE_ENTITY, error.message))
+        let handler = move |State(node), headers: axum::http::HeaderMap, Json(request)| async move {
+            run(&operation, socket, node, request, headers.contains_key(tessera_api::client::CODED_ERRORS))
+                .map_err(|error| (StatusCode::UNPROCESSABLE_ENTITY, error.message))
         };
         router = router.route(socket.path, post(handler));
     }
@@ -45,6 +46,7 @@ fn run(
     socket: SocketPath,
     node: Arc<Node>,
     request: operation::Json,
+    wants_codes: bool,
 ) -> tessera_api::Result<Response> {
     let (sender, receiver) = mpsc::channel(LINES_WAITING_MAX);
     let (operator, arguments) = socket.unpack(request, operation.arguments.len())?;
@@ -52,6 +54,7 @@ fn run(
     tokio::spawn(async move {
         let last = match AssertUnwindSafe(answering).catch_unwind().await {
             Ok(Ok(answer)) => Line::Done(answer),
+            Ok(Err(error)) if wants_codes => Line::CodedError(tessera_site::text::Message::of(&error)),
             Ok(Err(error)) => Line::Error(error.to_string()),
             Err(_) => Line::Error("internal error; see the node's log".into()),
         };

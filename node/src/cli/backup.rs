@@ -60,6 +60,9 @@ pub struct Restore {
     /// Only practise: restore into a scratch directory, read every image and ledger entry, and delete it
     #[arg(long, group = "mode")]
     pub drill: bool,
+    /// Drill an upgrade: open and migrate the backup's databases with this program, without the images
+    #[arg(long, requires = "drill")]
+    pub upgrade: bool,
     /// Where a drill restores to [default: the system's temporary directory]
     #[arg(long, value_name = "DIR", requires = "drill")]
     pub scratch: Option<PathBuf>,

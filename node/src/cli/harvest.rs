@@ -13,6 +13,22 @@ pub struct OfDevice {
     pub device: String,
 }
 
+#[derive(Args)]
+pub struct ReplacePacs {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// AE title of the old PACS
+    pub old: String,
+    /// AE title of the new PACS, which must be harvested too
+    pub new: String,
+    /// Retrieve the studies that differ from the old PACS, and keep them on this node
+    #[arg(long)]
+    pub retrieve: bool,
+    /// Give up what the new PACS lacks, take its names, and restore the withdrawn studies that it has
+    #[arg(long, conflicts_with = "retrieve")]
+    pub accept_differences: bool,
+}
+
 #[derive(Subcommand)]
 pub enum Harvest {
     /// Start indexing a PACS, or change the settings of its harvest
@@ -53,6 +69,8 @@ pub enum Harvest {
     WithdrawMissing(OfDevice),
     /// Keep sharing the studies that have disappeared from a PACS, for example because it has freed space
     KeepMissing(OfDevice),
+    /// Check each study of an old PACS in the new one, and hand it over
+    Replace(ReplacePacs),
     /// List the whole PACS again now
     Rescan {
         #[command(flatten)]

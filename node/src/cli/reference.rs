@@ -26,8 +26,9 @@ const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_u
     [hl7]\nsender = [{ application = '' }]\n\
     [portal]\nlisten = '127.0.0.1:8081'\npublic_url = ''\n\
     [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[signature]\nurl = ''\n\
-    [connections]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
-    [[results]]\nname = ''\n[monitoring]\n[audit_export]\naddress = ''\n";
+    [connections]\n[trust]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
+    [[former_issuer]]\nsite = ''\nissuer = ''\nlast_day = ''\n\
+    [[results]]\nname = ''\n[monitoring]\n[alerts]\nwebhook = ''\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 
 #[test]

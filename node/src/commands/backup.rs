@@ -152,6 +152,9 @@ fn verify(backup: Backup) -> anyhow::Result<()> {
 }
 
 pub(super) fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+    if options.upgrade {
+        return super::upgrade::drill(backup, options).map_err(crate::locale::localised_error);
+    }
     let began = std::time::Instant::now();
     let drilled = drill::run(&backup, &options.scratch.clone().unwrap_or_else(std::env::temp_dir))?;
     drop(backup);

@@ -11,6 +11,7 @@ use tessera_site::text::Message;
 
 use super::{call, json};
 use crate::cli::{self, Dir, OfDevice};
+use crate::locale::{localised, localised_error};
 
 const EXAMPLES_MAX: usize = 5;
 const POLL_PAUSE: Duration = Duration::from_millis(200);
@@ -18,6 +19,7 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 pub async fn run(command: cli::Harvest) -> anyhow::Result<()> {
     let (OfDevice { dir, device }, change, wait) = match command {
         cli::Harvest::Status(options) => return status(options).await,
+        cli::Harvest::Replace(options) => return replace(options).await.map_err(localised_error),
         cli::Harvest::Start {
             of: OfDevice { dir, device },
             rate,
@@ -37,6 +39,37 @@ pub async fn run(command: cli::Harvest) -> anyhow::Result<()> {
         cli::Harvest::Rescan { of, wait } => (of, HarvestChange::Rescan, wait),
     };
     follow(&dir, call(&dir, api::harvest::change_harvest(ChangeHarvest { device, change })).await?, wait).await
+}
+
+async fn replace(options: cli::ReplacePacs) -> anyhow::Result<()> {
+    let (mut next, mut switched, mut kept, mut left) = (Some(String::new()), 0, 0, 0);
+    let (old, new, progress) = (&options.old, &options.new, indicatif::ProgressBar::new_spinner());
+    let mut summary = String::new();
+    while let Some(after) = next {
+        let mut request = api::harvest::ReplacePacs::default();
+        (request.old, request.new, request.after) = (old.clone(), new.clone(), after);
+        (request.retrieves, request.accepts_differences) = (options.retrieve, options.accept_differences);
+        let done = call(&options.dir, api::harvest::replace_pacs(request)).await?;
+        let withdrawn = message!("stays withdrawn: {old} deleted it, but {new} has it");
+        progress.suspend(|| {
+            done.left.iter().for_each(|(uid, why)| say!("{uid}  {}", localised(why)));
+            done.withdrawn.iter().for_each(|uid| say!("{uid}  {}", localised(&withdrawn)));
+        });
+        (next, switched, kept, left) = (done.next, switched + done.switched, kept + done.kept, left + done.left.len());
+        summary =
+            localised(&message!("{switched} studies were handed over to {new}, and {kept} are kept on this node"));
+        progress.set_message(summary.clone());
+    }
+    progress.finish_and_clear();
+    say!("{summary}");
+    if left > 0 {
+        bail!(message!(
+            "{left} studies still need {old}: do not switch it off. Have them migrated again and repeat this \
+             command, or add `--retrieve`. If that fails, `tessera status` says why"
+        ));
+    }
+    say!("{}", localised(&message!("no indexed study needs {old} any more")));
+    Ok(())
 }
 
 async fn list(dir: &Dir) -> anyhow::Result<Vec<Harvest>> {

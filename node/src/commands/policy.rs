@@ -36,6 +36,7 @@ pub async fn run(options: Policy) -> anyhow::Result<()> {
         Policy::Diff(Proposal { dir, proposal }) => {
             let found = overview(&dir).await?.proposals.into_iter().find(|it| it.id.eq_ignore_ascii_case(&proposal));
             let found = found.with_context(|| format!("no open proposal has the ID {proposal}"))?;
+            super::membership::print_briefing(&found.briefing);
             say::lines(&found.diff);
             found.fault.map_or(Ok(()), |fault| Err(anyhow!("the proposal is invalid: {fault}")))
         }
@@ -135,6 +136,7 @@ async fn list(options: &Listing) -> anyhow::Result<()> {
         let name = it.site.as_ref().map_or_else(|| it.name.clone(), |site| format!("{} of {site}", it.name));
         say!("proposal {}  {name} version {}, by {}  {}", it.id, it.replaces + 1, it.proposed_by, it.note);
         say!("    needs {} more of the core nodes; see `tessera policy diff {}`", it.approvals_missing, it.id);
+        super::membership::print_briefing(&it.briefing);
         it.fault.iter().for_each(|fault| say!("    invalid: {fault}"));
     }
     if !overview.is_active {

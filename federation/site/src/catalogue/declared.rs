@@ -167,7 +167,7 @@ pub(crate) fn is_legible(text: &str) -> bool {
 }
 
 /// Stores an entry, and moves the study between the counts.
-fn put_entry(view: &dyn View, study: &str, new: &Entry, batch: &mut Batch) -> Result<(), CatalogueError> {
+pub(super) fn put_entry(view: &dyn View, study: &str, new: &Entry, batch: &mut Batch) -> Result<(), CatalogueError> {
     let old = entry(view, study)?;
     for device in old.iter().chain([new]).map(|it| &it.device).collect::<BTreeSet<_>>() {
         let Counts(mut counts) = counts(view, device)?;
@@ -304,6 +304,27 @@ impl Catalogue {
         put_entry(view, uid, &listing.entry(device, state, arrived), &mut batch)?;
         self.submit(batch)?;
         Ok(state)
+    }
+
+    /// Makes a present study follow another PACS, whose next pass reconciles it. Takes the writer lock.
+    pub(crate) fn follow_pacs(&self, mut batch: Batch, uid: &str, device: &str) -> Result<(), CatalogueError> {
+        let (_writing, view) = (self.lock(), self.view());
+        let old = entry(view, uid)?.ok_or(CatalogueError::Damaged)?;
+        put_entry(view, uid, &Entry { device: device.to_owned(), fingerprint: [0; 16], ..old }, &mut batch)?;
+        Ok(self.submit(batch).map(drop)?)
+    }
+
+    /// Keeps a study's images from eviction for good. Returns `false` unless all are here. Takes the writer lock.
+    pub(crate) fn keep_images(&self, uid: &str) -> Result<bool, CatalogueError> {
+        let (_writing, mut batch, view) = (self.lock(), Batch::new(), self.view());
+        if is_declared(view, uid)? || super::cache::is_evicted(view, uid)? {
+            return Ok(false);
+        }
+        super::cache::forget(&mut batch, uid, &objects_of(view, uid, None)?);
+        if let Some(old) = entry(view, uid)?.filter(|it| it.state == State::Retrieved) {
+            put_entry(view, uid, &Entry { state: State::Received, ..old }, &mut batch)?;
+        }
+        Ok(self.submit(batch).map(|_| true)?)
     }
 
     /// Records why a study that is not in the catalogue is not declared either. Takes the writer lock.

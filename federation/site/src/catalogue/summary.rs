@@ -64,7 +64,10 @@ pub fn is_same_patient(view: &dyn View, study: &StudyRecord, object: &Descriptio
     if patient == study.patient || patient.patient_id != study.patient.patient_id {
         return Ok(patient == study.patient);
     }
-    Ok([patient.issuer, study.patient.issuer.clone()].contains(&site_issuer(view, &study.site)?))
+    let is_former = |issuer: &str| super::numberings::is_former(view, &study.site, issuer);
+    Ok([&patient.issuer, &study.patient.issuer].contains(&&site_issuer(view, &study.site)?)
+        || is_former(&patient.issuer)?
+        || is_former(&study.patient.issuer)?)
 }
 
 /// Adds a new object's attributes to its study, which the caller stores.

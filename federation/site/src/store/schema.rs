@@ -136,7 +136,10 @@ pub(crate) trait AnyTable: Sync {
     fn index_names(&self) -> Vec<&'static str>;
     /// Where a stored record is in the table's indexes. It fails if the record cannot be read.
     fn places(&self, stored: &[u8]) -> Result<Vec<ordered::Place>>;
+    fn owned_names(&self, store: &Store, owner: &dyn Any) -> Result<Vec<Vec<u8>>>;
     fn delete_owned(&self, store: &Store, batch: &mut Batch, owner: &dyn Any) -> Result<()>;
+    /// Whether a stored record has the declared type. Index entries and the node's own types are not decoded.
+    fn can_read(&self, stored: &[u8]) -> bool;
     /// `None` for index entries.
     #[cfg(test)]
     fn version(&self) -> Option<u8>;

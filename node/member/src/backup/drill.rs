@@ -81,7 +81,7 @@ pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
     Ok(drilled)
 }
 
-fn audit_ledger(replica: &Arc<Replica>) -> anyhow::Result<()> {
+pub(super) fn audit_ledger(replica: &Arc<Replica>) -> anyhow::Result<()> {
     let mut next = Some(LedgerIndex(0));
     while let Some(from) = next {
         next = leaves(replica, from)?.next;

@@ -15,10 +15,12 @@ mod pruning;
 pub mod report;
 pub mod repository;
 pub mod restore;
+pub mod rotated_keys;
 pub mod schedule;
 pub mod snapshot;
 pub mod source;
 pub mod store;
 #[cfg(test)]
 mod tests;
+pub mod upgrade;
 pub(crate) mod workers;

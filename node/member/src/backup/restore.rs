@@ -85,6 +85,7 @@ impl Backup<'_> {
                 Some(directory) => drop(restrictions::import(home, directory)?),
                 None => skipped.extend(super::journal::download(self.repository, Some(home))?),
             }
+            super::rotated_keys::recover(home, self.repository)?;
             restrictions::mark_restored(home)?;
             let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;
             Ok(Restored { has_lost_seat, skipped })

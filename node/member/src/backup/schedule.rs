@@ -61,6 +61,9 @@ pub fn record(home: &Home, config: &Config, directory: &Path, began_ms: u64, out
         state.last_success = state.last_written.filter(|_| done.problems.is_empty()).or(state.last_success);
     }
     save(home, &state);
+    if let Some(directory) = state.directory.filter(|_| outcome.is_ok()) {
+        super::rotated_keys::deposit(home, &directory);
+    }
 }
 
 /// Records the backup that the node was restored from, which cannot hold its own outcome.

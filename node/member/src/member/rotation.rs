@@ -7,20 +7,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail};
 use tessera_consensus::kernel::rotation::NextKeys;
 use tessera_consensus::kernel::{self, KIND_KEYS};
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
-use tessera_site::Caller;
 use tessera_site::features::audit::Action;
+use tessera_site::text::Message;
+use tessera_site::{Caller, message};
 use tessera_storage::engine::{Batch, wait_durable};
 
+use super::rotation_file;
 use crate::member::Member;
 
 /// So that who asked hears that it is done.
 const FAREWELL: Duration = Duration::from_millis(300);
+const DEPOSIT_WAIT: Duration = Duration::from_secs(5);
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
+const REMEDY: &str = "stop it and run `tessera rotate-keys --import PATH` with the file rotated-keys of the last \
+             rotation, or restore a later backup. If both are lost, have the core remove this node, run \
+             `tessera join --anew`, and rotate again";
 
 /// The node ends, and the program is to begin anew.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +50,54 @@ impl Member {
         self.ledger().wait_for(|| self.next_keys_count().map(|counts| counts.then_some(())).transpose()).await
     }
 
+    /// Says so if the ledger has replaced this node's keys by some that its directory lacks.
+    pub fn outdated_keys_warning(&self) -> anyhow::Result<Option<Message>> {
+        let Some(record) = kernel::node(self.replica.view(), &self.node)? else { return Ok(None) };
+        if record.earlier.iter().all(|it| it.keys.command != self.secrets.command.public()) {
+            return Ok(None);
+        }
+        // In this order, because a rotation that ends meanwhile moves the keys from the first place to the second.
+        let on_disk = [self.home.next_secrets().ok().flatten(), self.home.load_secrets().ok()];
+        let is_outdated = on_disk.iter().flatten().all(|it| it.command.public() != record.keys.command);
+        Ok(is_outdated
+            .then(|| message!("this node has keys from before a rotation, so it can register nothing: {}", REMEDY)))
+    }
+
+    /// Peers refuse keys that are two rotations old, so such a node cannot learn that from the ledger.
+    pub fn refused_keys_warning(&self) -> anyhow::Result<Option<Message>> {
+        let is_unheard = self.site.base.store.restored().is_some()
+            && !self.ledger().progress().caught_up
+            && self.peers().is_ok_and(|it| it.connected().is_empty())
+            && kernel::nodes(self.replica.view())?.len() > 1;
+        Ok(is_unheard.then(|| {
+            message!(
+                "no peer has accepted this restored node yet. If the network works and its keys were rotated \
+             after the backup: {}",
+                REMEDY
+            )
+        }))
+    }
+
+    fn rotation_obstacle(&self) -> anyhow::Result<Option<Message>> {
+        Ok(Some(if self.role == Role::Observer {
+            "an observer cannot rotate its keys, and `tessera join --anew` keeps them: see `tessera guide \
+             rotate-keys`"
+                .into()
+        } else if self.replica.core()?.member(&self.node).is_none() {
+            return self.outdated_keys_warning();
+        } else if kernel::nodes(self.replica.view())?.len() == 1 {
+            "a node that works alone cannot rotate its signing keys: `tessera guide rotate-keys` says what it \
+             can do"
+                .into()
+        } else {
+            message!(
+                "a core node cannot rotate its keys, because it signs certificates: replace it first (`tessera \
+             promote NAME --instead-of {}`), and promote it again after the rotation",
+                self.config.name
+            )
+        }))
+    }
+
     /// Says what comes of it.
     pub async fn rotate_keys(&self) -> anyhow::Result<String> {
         let nobody = Caller::operator(self.config.default_site().id.clone(), "", tessera_policy::Role::Service);
@@ -52,17 +106,16 @@ impl Member {
 
     /// The same, audited in the caller's name.
     pub async fn rotate_keys_as(&self, caller: &Caller) -> anyhow::Result<String> {
-        ensure!(
-            self.role != Role::Observer,
-            "an observer cannot write to the ledger: to change its keys, join again with `tessera join --anew`"
-        );
-        ensure!(
-            self.replica.core()?.member(&self.node).is_none(),
-            "a core node cannot rotate its keys, because it signs certificates: replace it first (`tessera promote \
-             NAME --instead-of {}`), and promote it again after the rotation",
-            self.config.name
-        );
+        if let Some(why) = self.rotation_obstacle()? {
+            bail!(why);
+        }
         let next = self.home.begin_rotation(&self.secrets).context("cannot save the new keys")?;
+        let (owner, directory) = ((self.replica.federation(), self.node), self.restrictions.directory());
+        rotation_file::record(&self.home, owner, &self.secrets, &next).context("cannot save the new keys")?;
+        let (home, (deposited, answer)) = (self.home.clone(), tokio::sync::oneshot::channel());
+        std::thread::spawn(move || deposited.send(directory.and_then(|it| rotation_file::deposit(&home, owner, &it))));
+        // A share that hangs must not hold up a rotation. `tessera rotate-keys` says if the file has not arrived.
+        drop(tokio::time::timeout(DEPOSIT_WAIT, answer).await);
         let signs = [&next.command, &next.checkpoint, &next.transport];
         let next = NextKeys::sign(
             self.replica.federation(),

@@ -4,7 +4,7 @@ mod pacs;
 
 use std::sync::Arc;
 
-use tessera_api::harvest::{Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
+use tessera_api::harvest::{Harvest, HarvestChange, HarvestGap, HarvestState, PacsReplaced, ReplacePacs, StartHarvest};
 use tessera_api::{Error, Result};
 use tessera_archive::Archive;
 use tessera_base::say;
@@ -12,7 +12,7 @@ use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::warnings::FAULT_SHOWN_MS;
 use tessera_site::catalogue::CatalogueError;
 use tessera_site::catalogue::declared::State;
-use tessera_site::features::harvest::{self, Change, HarvestError, Position, Status};
+use tessera_site::features::harvest::{self, Change, HarvestError, OnDifference, Position, Status};
 use tessera_site::text::Message;
 use tessera_site::{Caller, Site, in_english, message};
 
@@ -105,6 +105,18 @@ impl Harvests {
         self.service.change(caller, device, change).await.map(shown).map_err(failed)
     }
 
+    pub(crate) async fn replace(&self, caller: &Caller, request: &ReplacePacs) -> Result<PacsReplaced> {
+        let choice = match (request.retrieves, request.accepts_differences) {
+            (true, _) => OnDifference::Retrieve,
+            (_, true) => OnDifference::Accept,
+            _ => OnDifference::List,
+        };
+        self.service
+            .replace(caller, [request.old.as_str(), request.new.as_str()], choice, &request.after)
+            .await
+            .map_err(failed)
+    }
+
     pub fn list(&self) -> Result<Vec<Harvest>, CatalogueError> {
         Ok(self.service.list()?.into_iter().map(shown).collect())
     }
@@ -113,6 +125,15 @@ impl Harvests {
         let failed_pin = self.service.failed_pin().filter(|it| now_ms().abs_diff(it.at_ms) < FAULT_SHOWN_MS);
         let mut warnings = Vec::from_iter(failed_pin.map(|it| Message::from(it.why)));
         for Harvest { device, error, gap_count, unusable, unreadable, missing, incomplete, .. } in self.list()? {
+            if self.service.is_removed(&device) {
+                warnings.extend(self.service.is_needed(&device)?.then(|| {
+                    message!(
+                        "some studies cannot be opened, because their images are in the removed PACS {device}; add it \
+             again, and follow `tessera guide replace-pacs`"
+                    )
+                }));
+                continue;
+            }
             warnings
                 .extend(error.map(|why| message!("the harvest of {device} is interrupted and will be retried: {why}")));
             if !incomplete.is_empty() {

@@ -203,8 +203,12 @@ impl Client {
     fn read(&self, bytes: &[u8]) -> Option<Match> {
         let syntax = TransferSyntax::of(&Uid::parse(IMPLICIT_LITTLE).ok()?);
         let found = MatchFacts::of(bytes, &syntax, &self.charset).ok()?;
+        let description = match self.archive.config().site.iter().find(|it| it.issuer == self.issuer) {
+            Some(site) => self.archive.describe_at(site.id.as_str(), &found.object).ok()?,
+            None => describe::from_facts(&found.object, &self.issuer),
+        };
         Some(Match {
-            description: describe::from_facts(&found.object, &self.issuer),
+            description,
             modalities: found.modalities_in_study,
             study_series: found.study_series,
             study_objects: found.study_instances,

@@ -55,7 +55,7 @@ pub fn digest<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Digest {
 }
 
 pub(super) fn receipt(sender: &Sender, content: &Digest) -> Digest {
-    digest([sender.caller.site.as_str().as_bytes(), content])
+    digest([sender.caller.site.as_str().as_bytes(), content].into_iter().chain(sender.numbering().map(str::as_bytes)))
 }
 
 pub fn parse(bytes: &[u8], charset: Option<Charset>, profile: &Profile) -> Parsed {
@@ -115,7 +115,14 @@ impl Intake<'_> {
         if self.arrival.retried.is_none() && gateway.receipts.contains(&receipt).map_err(fault_of)? {
             return Ok((Outcome::Repeated, Vec::new()));
         }
+        // A merge or a report would miss the studies that are at the site's other node.
+        gateway.site.base.store.require_unmoved(sender.caller.site.as_str()).map_err(internal)?;
+        gateway.site.handover().require_arrived(&sender.caller.site).map_err(internal)?;
         let received_ms = gateway.kept.get(&self.id).map_or_else(now_ms, |it| it.received_ms);
+        if self.arrival.retried.is_some() && gateway.predates_numbering(sender, received_ms).map_err(fault_of)? {
+            let text = "it has the former HIS's patient IDs; give its sender the former issuer, or discard it";
+            return Err(Fault::new(Condition::DataType, "PID-3", text));
+        }
         let applied = Translation::apply(self.gateway, sender, self.header, reading?, received_ms).await?;
         match applied.dispute.as_ref().filter(|_| applied.waiting.is_empty()) {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,

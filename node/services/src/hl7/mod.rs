@@ -26,7 +26,7 @@ use tessera_archive::Archive;
 use tessera_base::config::{Config, Hl7Config, Hl7SenderConfig};
 use tessera_hl7::{Header, Profile};
 use tessera_policy::Role;
-use tessera_site::catalogue::StudyRecord;
+use tessera_site::catalogue::{StudyRecord, numberings};
 use tessera_site::features::laboratory::Laboratory;
 use tessera_site::features::orders::{AccessionCache, ReportSubject};
 use tessera_site::{Caller, Site};
@@ -45,9 +45,18 @@ struct Sender {
     profile: Profile,
     caller: Caller,
     issuer: String,
+    /// Whether `issuer` has replaced a former one of its site.
+    is_renumbered: bool,
     /// Held while one of its messages is applied, so that a repeat on another connection waits for its original.
     turn: Mutex<()>,
     last_message_ms: AtomicU64,
+}
+
+impl Sender {
+    /// What tells its messages and rows from those of the HIS before it, which may have had the same name and numbers.
+    fn numbering(&self) -> Option<&str> {
+        self.is_renumbered.then_some(self.issuer.as_str())
+    }
 }
 
 pub struct Gateway {
@@ -76,6 +85,8 @@ impl Gateway {
                 profile: sender.profile().map_err(anyhow::Error::msg)?,
                 caller: Caller { is_confined: true, ..program },
                 issuer: sender.issuer.clone().unwrap_or_else(|| site.issuer.clone()),
+                is_renumbered: sender.issuer.as_ref().is_none_or(|it| it.eq_ignore_ascii_case(&site.issuer))
+                    && node.former_issuer.iter().any(|it| it.site == site.id.as_str()),
                 turn: Mutex::default(),
                 last_message_ms: AtomicU64::default(),
             });
@@ -99,6 +110,15 @@ impl Gateway {
             }),
             false => self.site.orders.study_for_report(subject),
         }
+    }
+
+    /// Whether a message that arrived at this time has patient IDs of a numbering before its sender's present one.
+    fn predates_numbering(&self, sender: &Sender, received_ms: u64) -> tessera_site::Result<bool> {
+        if !sender.is_renumbered {
+            return Ok(false);
+        }
+        let day = tessera_clinical::Day::at(received_ms, self.site.orders.utc_offset_hours()?);
+        Ok(numberings::former_on(self.archive.catalogue().view(), sender.caller.site.as_str(), day)?.is_some())
     }
 
     /// The sender of a message. Its name is read in the character set that is configured for it.

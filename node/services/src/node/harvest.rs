@@ -1,7 +1,9 @@
 //! The operations on harvests.
 
 use tessera_api::Result;
-use tessera_api::harvest::{ChangeHarvest, Harvest, HarvestApi, StartHarvest};
+use tessera_api::harvest::{
+    ChangeHarvest, Harvest, HarvestApi, PacsReplaced, ReplacePacs, ReplacementApi, StartHarvest,
+};
 
 use super::Context;
 
@@ -16,5 +18,19 @@ impl HarvestApi for Context {
 
     async fn change_harvest(&self, request: ChangeHarvest) -> Result<Harvest> {
         self.node.harvests.change(&self.caller, &request.device, request.change).await
+    }
+}
+
+impl ReplacementApi for Context {
+    async fn replace_pacs(&self, request: ReplacePacs) -> Result<PacsReplaced> {
+        self.node.harvests.replace(&self.caller, &request).await
+    }
+
+    fn needed_pacs(&self) -> Result<Vec<String>> {
+        let mut needed = Vec::new();
+        for Harvest { device, .. } in self.list_harvests()? {
+            needed.extend(self.node.harvests.service.is_needed(&device)?.then_some(device));
+        }
+        Ok(needed)
     }
 }

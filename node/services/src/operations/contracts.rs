@@ -7,6 +7,7 @@ use tessera_federation::ContractId;
 use tessera_policy::Purpose;
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{Operations, joined};
 
@@ -14,6 +15,21 @@ const HOUR_MS: u64 = 3_600_000;
 
 fn contract_id(call: &ContractCall) -> Result<ContractId> {
     call.contract.parse().map_err(|_| Error::refused(message!("invalid contract ID {}", call.contract)))
+}
+
+fn purpose_text(number: u8) -> Message {
+    let Ok(purpose) = Purpose::try_from(number) else { return Message::verbatim(number) };
+    Message::from(match purpose {
+        Purpose::Treatment => "treating patients",
+        Purpose::Recognition => "recognising examinations",
+        Purpose::Consultation => "reading cases",
+        Purpose::Emergency => "emergency care",
+        Purpose::QualityReview => "reviewing quality",
+        Purpose::Research => "doing research",
+        Purpose::Insurance => "insurance reviews",
+        Purpose::PatientAccess => "patients' own access",
+        Purpose::Legal => "legal requests",
+    })
 }
 
 impl ContractApi for Operations {
@@ -56,7 +72,25 @@ impl Operations {
         let purposes = terms.purposes.iter().map(|number| {
             Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())
         });
+        let briefing = match &state {
+            ContractState::Proposed(missing) if terms.not_after >= self.site.base.clock.now() => vec![
+                message!(
+                    "{} will work together for {} until {}",
+                    joined(terms.parties.iter().map(|site| self.site_name(site)), ", "),
+                    Message::join(terms.purposes.iter().map(|it| purpose_text(*it)), ", "),
+                    rfc3339(terms.not_after.0)
+                ),
+                message!(
+                    "they go on sharing for {} hours without the core, so a revocation made elsewhere can take that \
+             long to count",
+                    terms.freshness_limit_ms / HOUR_MS
+                ),
+                message!("these have yet to agree: {}", joined(missing.iter().map(|site| self.site_name(site)), ", ")),
+            ],
+            _ => Vec::new(),
+        };
         ContractShown {
+            briefing,
             contract: terms.contract.to_string(),
             between: terms.parties.iter().map(|site| self.site_name(site)).collect(),
             purposes: purposes.collect(),

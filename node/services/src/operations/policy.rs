@@ -231,7 +231,10 @@ impl Operations {
     fn proposal_shown(&self, proposal: &Document) -> Result<Option<PolicyProposal>> {
         let Some(change) = self.site.access.policies.change_of(proposal) else { return Ok(None) };
         let ledger = &self.site.base.ledger;
+        let approvals_missing = self.site.base.documents.approvals_missing(proposal)?;
+        let approvers = ledger.approval_lines(&proposal.proposer, &proposal.approvals, approvals_missing)?;
         Ok(Some(PolicyProposal {
+            briefing: [change.briefing(ledger)?, approvers].concat(),
             id: short_id(&proposal.id),
             name: change.document.name().into(),
             site: match &change.subject.scope {
@@ -243,7 +246,7 @@ impl Operations {
             proposed_by: ledger.node_name(&proposal.proposer),
             note: proposal.header.note.clone(),
             approved_by: self.node_names(&proposal.approvals),
-            approvals_missing: self.site.base.documents.approvals_missing(proposal)?,
+            approvals_missing,
             is_approved_here: proposal.approvals.contains(&ledger.node()),
             is_own: proposal.proposer == ledger.node(),
             diff: diff(&change.before, &change.after) + change.explanation().as_str(),

@@ -131,6 +131,15 @@ fn a_federation_of_release_fc1cb8f1_and_its_copies_open_and_answer_compatibly() 
     activates_protocol_4(&started(&fixture), &[A, B]);
 }
 
+#[test]
+fn the_backups_of_releases_pass_the_upgrade_drill() {
+    for release in [&V0_2, &V0_3] {
+        let federation = release.fixture().unpack();
+        let from = federation.scratch.path().join("backups/plain").display().to_string();
+        federation.nodes[A].run(&["restore", "--from", &from, "--drill", "--upgrade"]).success().says("drill passed");
+    }
+}
+
 /// Compares the answers to a release's scripts. Returns `None` if `TESSERA_COMPAT` had them rewritten instead.
 fn replay_or_rewrite(release: &'static Release, begin: fn(&Release) -> Federation) -> Option<Fixture> {
     match mode().as_str() {

@@ -3,6 +3,7 @@
 mod backlog;
 mod cached;
 mod fake;
+mod replacement;
 mod retrievals;
 
 use std::pin::pin;

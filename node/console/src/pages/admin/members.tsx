@@ -2,6 +2,7 @@
 import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Popconfirm, Tag } from 'antd';
 import { api, call } from '../../api/client';
+import { Briefing } from '../../components/briefing';
 import { Failure, Loaded, Notice, Said } from '../../components/feedback';
 import { DataTable } from '../../components/table';
 import { useText } from '../../i18n';
@@ -36,7 +37,7 @@ export function Members() {
           <DataTable
             rows={proposals}
             columns={[
-              ['detail', row => <p className="prose"><Said text={row.coded_what} /></p>],
+              ['detail', row => <><p className="prose"><Said text={row.coded_what} /></p><Briefing lines={row.briefing} /></>],
               ['approvedBy', row => row.approved_by.join(', ')],
               ['waitsFor', row => row.coded_waits_for?.map((it, index) => <p key={index}><Said text={it} /></p>)],
               ['actions', row => !is_shared && (

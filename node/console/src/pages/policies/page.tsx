@@ -4,6 +4,7 @@ import { Alert, Button, Card, Popconfirm, Tag } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Briefing } from '../../components/briefing';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { useVersionName } from '../../components/policy_versions';
 import { DataTable } from '../../components/table';
@@ -127,6 +128,7 @@ function Proposal({ proposal, isCore, hasRival, onChanged }: { proposal: Schema[
       <div className="stack">
         <div className="messages">
           <p>{proposal.note}</p>
+          <Briefing lines={proposal.briefing} />
           <p className="muted">{t('proposalOrigin', origin)}</p>
           <p className="muted">{t('approvalsSoFar', { nodes: proposal.approved_by.join(', ') || '—' })}</p>
         </div>

@@ -3,6 +3,7 @@ import { useMutation, useQuery } from '@tanstack/react-query';
 import { Button, Popconfirm, Select } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { Briefing } from '../../components/briefing';
 import { CARE_PURPOSES, DaysField } from '../../components/consent_fields';
 import { Failure, Loaded } from '../../components/feedback';
 import { Field, FormDialog } from '../../components/form';
@@ -39,7 +40,7 @@ export function Contracts() {
             rows={contracts}
             keyOf={row => row.contract}
             columns={[
-              ['site', row => <p className="prose">{row.between.join(', ')}</p>],
+              ['site', row => <><p className="prose">{row.between.join(', ')}</p><Briefing lines={row.briefing} /></>],
               ['purpose', row => terms('purpose', row.purposes)],
               ['setupOfflineHours', row => row.hours],
               ['until', row => formatMinute(row.until)],

@@ -57,7 +57,7 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     let mut writer = Writer::new(&profile, now_ms());
     let changed = writer.sortable_time(row.changed())?;
     let source = [sender.caller.site.as_str(), sender.config.application.as_str()];
-    let key = digest(source.into_iter().chain(row.key()).map(|it| it.trim().as_bytes()));
+    let key = digest(source.into_iter().chain(sender.numbering()).chain(row.key()).map(|it| it.trim().as_bytes()));
     let receipt = digest([key.as_slice(), serde_json::to_vec(row).map_err(Error::internal)?.as_slice()]);
 
     let (_row_turn, versions) = (gateway.row_turn.lock().await, &gateway.row_versions);

@@ -28,6 +28,7 @@ impl Identities {
         let issuer = local.issuer();
         let has_issuer = *issuer == self.usual_issuer(config, caller)
             || self.issuers.is_scoped_to(caller.site.as_str(), issuer)
+            || self.issuers.former_site(issuer) == Some(caller.site.as_str())
             || config.shared_issuers.iter().any(|it| it.eq_ignore_ascii_case(issuer.as_str()));
         Ok(has_issuer && self.studies_of(local)?.iter().all(|study| caller.may_see(&study.site)))
     }

@@ -5,6 +5,7 @@
 //! - [`LookupGate`] applies the rules to signed-in users' lookups
 
 mod backlog_allowance;
+mod briefing;
 mod complexity;
 mod directory;
 mod editor;

@@ -65,6 +65,8 @@ impl PatientInput {
         let issuer = site.map_or_else(|| self.identities.issuers.own().clone(), |site| self.issuer_of(site));
         let own = Identifier::hospital(issuer, text)?;
         let mut known = self.known_with_any_issuer(site, own.reveal())?;
+        // The present HIS may have given the same number to somebody who is not known here yet.
+        known.retain(|it| self.identities.issuers.former_site(it.issuer()).is_none());
         if known.len() > 1 {
             return Err(IdentityError::AmbiguousPatientId(known.into_iter().collect()).into());
         }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use tessera_policy::{ISSUER_CHARS_MAX, Identifier, Issuer};
 use tessera_storage::engine::View;
 
+use crate::catalogue::numberings::FormerIssuer;
 use crate::catalogue::{self, CatalogueError};
 use crate::{Result, SiteConfig};
 
@@ -18,6 +19,7 @@ pub(crate) struct Issuers {
     unscoped: BTreeSet<Issuer>,
     /// `@SITE` for each site of this node, the default site first.
     suffixes: Vec<String>,
+    former: Vec<FormerIssuer>,
 }
 
 fn suffix(site: &str) -> String {
@@ -40,7 +42,23 @@ impl Issuers {
         let shared = config.shared_issuers.iter().map(|issuer| Issuer::parse(issuer));
         let unscoped = config.sites.iter().map(|site| of_site(&site.issuer)).chain(shared).collect::<Result<_, _>>()?;
         let suffixes = config.sites.iter().map(|site| suffix(site.id.as_str())).collect();
-        Ok(Self { own: of_site(&config.default_site().issuer)?, unscoped, suffixes })
+        Ok(Self { own: of_site(&config.default_site().issuer)?, unscoped, suffixes, former: Vec::new() })
+    }
+
+    /// Former issuers stay unscoped, so that their records, crosswalk rows and consents keep their meaning.
+    pub fn with_former(mut self, former: Vec<FormerIssuer>) -> Self {
+        self.unscoped.extend(former.iter().filter_map(|it| Issuer::parse(&it.issuer).ok()));
+        Self { former, ..self }
+    }
+
+    /// The site that had this issuer before its patients were numbered anew.
+    pub fn former_site(&self, issuer: &Issuer) -> Option<&str> {
+        self.former.iter().find(|it| it.issuer == issuer.as_str()).map(|it| it.site.as_str())
+    }
+
+    /// Whether two patient IDs are from different sides of a renumbering, so that their order numbers are unrelated.
+    pub fn are_apart(&self, one: &Identifier, other: &Identifier) -> bool {
+        one.issuer() != other.issuer() && [one, other].iter().any(|it| self.former_site(it.issuer()).is_some())
     }
 
     pub fn own(&self) -> &Issuer {

@@ -10,6 +10,7 @@ use super::issuers::Issuers;
 use super::rows::{CROSSWALK, Rows, crosswalk_from};
 use crate::catalogue::{self, Catalogue, Description, LocalPatient, StudyRecord, summary};
 use crate::ledger::AccessChanges;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Result, SiteConfig, lock};
 
@@ -22,6 +23,18 @@ tables! {
         number: Prefix::FormerIdentifiers, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen,
         indexes: [], owner: Patient, restore: Restriction, correction: Kept,
         deletion: Never("denials under them still count"),
+    }
+}
+
+moves! {
+    find [FORMER_IDENTIFIERS] |packer, patient: &Identifier| {
+        if packer.has_rows_of(patient)? || patient.kind().is_person_wide() {
+            packer.take(&FORMER_IDENTIFIERS, patient)?;
+            FORMER_IDENTIFIERS.get(packer.store, patient)?.iter().flatten().try_for_each(|it| packer.patient(it))?;
+        }
+    }
+    adopt FORMER_IDENTIFIERS |to| {
+        to.unite(&FORMER_IDENTIFIERS, Clone::clone)?;
     }
 }
 
@@ -46,7 +59,7 @@ impl Identities {
         store: Arc<Store>,
         changes: Arc<AccessChanges>,
     ) -> Result<Self> {
-        let issuers = Arc::new(Issuers::of(config)?);
+        let issuers = Arc::new(Issuers::of(config)?.with_former(catalogue::numberings::all(catalogue.view())?));
         let rows = Rows::load(store.clone(), issuers.clone(), catalogue.feed.clone(), changes.clone())?;
         Ok(Self { catalogue, store, changes, issuers, rows, updating_former: Mutex::default() })
     }

@@ -139,7 +139,10 @@ impl Orders {
     fn known(&self, site: &SiteId, details: &OrderDetails, patient: &Identifier, plan: &Plan) -> Result<Vec<Order>> {
         let (aliases, stored) = (self.input.aliases(patient)?, self.book.with_numbers(details.numbers()));
         let stored = stored.iter().map(Arc::as_ref).filter(|it| plan.changed.iter().all(|newer| newer.id != it.id));
-        let is_same = |it: &&Order| it.site == *site && it.details.is_same_order(details);
+        let issuers = &self.input.identities.issuers;
+        let is_same = |it: &&Order| {
+            it.site == *site && it.details.is_same_order(details) && !issuers.are_apart(&it.patient, patient)
+        };
         let (own, foreign): (Vec<Order>, Vec<Order>) =
             stored.chain(plan.changed.iter()).filter(is_same).cloned().partition(|it| aliases.contains(&it.patient));
         if foreign.iter().any(is_open) { Err(OrderError::OtherPatient.into()) } else { Ok(own) }

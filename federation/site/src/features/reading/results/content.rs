@@ -48,13 +48,25 @@ fn addressed(to: Option<Addressee>, out: Outgoing) -> Prepared {
     to.map_or(Prepared::Held(Cause::NoPatientId), |to| Prepared::Ready(Box::new(Outgoing { to, ..out })))
 }
 
+fn has_issuer_of(to: &Destination, addressee: &Addressee) -> bool {
+    LocalPatient::of(&to.issuer, "") == LocalPatient::of(&addressee.patient.issuer, "")
+}
+
 fn patient_of(case: &Case) -> PatientRecord {
     let it = case.state.patient.clone();
     PatientRecord { issuer: it.issuer, patient_id: it.id, name: it.name, sex: it.sex, birth_date: it.birth_date }
 }
 
 impl Results {
+    /// A withdrawal goes to the ID that got the report, which is somebody else's once the destination has another issuer.
     pub(super) fn prepare(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
+        Ok(match self.compose(to, result)? {
+            Prepared::Ready(out) if !has_issuer_of(to, &out.to) => Prepared::Held(Cause::NoPatientId),
+            prepared => prepared,
+        })
+    }
+
+    fn compose(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
         if self.queue.store.may_lack_restrictions() {
             return Ok(Prepared::Held(Cause::Restored));
         }
@@ -120,8 +132,12 @@ impl Results {
         let Some(mut now) = self.addressee(to, &ids, &self.orders.fulfilled_by(study, &ids)?) else { return Ok(None) };
         if now.accession.is_empty() {
             // An order may expire between a report and its correction.
-            let before = before.filter(|before| before.patient.patient_id == now.patient.patient_id);
-            let (accession, procedure_text) = (it.accession.clone(), it.study_description.clone());
+            let before = before.filter(|it| has_issuer_of(to, it) && it.patient.patient_id == now.patient.patient_id);
+            // A new HIS may have given the old one's accession number to another patient's order.
+            let is_former = study.patient.issuer != LocalPatient::of(&to.issuer, "").issuer
+                && catalogue::numberings::is_former(self.cases.catalogue.view(), &study.site, &study.patient.issuer)?;
+            let accession = if is_former { String::new() } else { it.accession.clone() };
+            let procedure_text = it.study_description.clone();
             let (name, sex, birth_date) = (it.patient_name.clone(), it.sex.clone(), it.birth_date.clone());
             let patient = PatientRecord { name, sex, birth_date, ..now.patient };
             let unordered = Addressee { accession, procedure_text, ..Addressee::default() };

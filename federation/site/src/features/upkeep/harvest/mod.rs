@@ -10,6 +10,7 @@ mod pin;
 mod plan;
 mod port;
 mod reconcile;
+mod replacement;
 mod salvage;
 mod schedule;
 mod session;
@@ -29,6 +30,7 @@ use tessera_storage::engine::EngineError;
 
 pub use self::plan::{End, Gap};
 pub use self::port::{Answer, Match, Method, Pacs, PacsClient, PacsError, Query};
+pub use self::replacement::{OnDifference, Replaced};
 pub use self::status::{FailedPin, Position, State, Status};
 pub use self::window::{ACCESSION, PATIENT_ID, Pattern, Window};
 use crate::catalogue::declared::Presence;
@@ -134,6 +136,8 @@ pub struct Harvests {
     /// Why a harvest is interrupted, by device.
     errors: Mutex<BTreeMap<String, String>>,
     failed_pin: Mutex<Option<FailedPin>>,
+    /// By removed device: the UID up to which no study needs it.
+    searched: Mutex<BTreeMap<String, String>>,
     pacs: Arc<dyn Pacs>,
     config: Arc<SiteConfig>,
     shares: Arc<Shares>,
@@ -177,6 +181,7 @@ impl Harvests {
             changing: Default::default(),
             errors: Mutex::default(),
             failed_pin: Mutex::default(),
+            searched: Mutex::default(),
             pacs,
             config: site.base.config.clone(),
             shares: site.base.shares.clone(),

@@ -226,9 +226,17 @@ impl Harvests {
             }
             return Ok(());
         }
+        let stays = match entry.as_ref().filter(|it| it.device != *device) {
+            // A removed PACS's study is taken over only if nothing of it would be lost, changed or reopened.
+            Some(entry) if self.is_removed(&entry.device) => {
+                declared::is_deleted(view, uid)? || self.difference(pacs, &study, entry).await?.is_some()
+            }
+            Some(_) => self.followed(uid)?.is_some(),
+            None => false,
+        };
         match &entry {
             // It follows the PACS that listed it first. Another one can only dispute its patient.
-            Some(entry) if entry.device != *device && self.followed(uid)?.is_some() => {
+            Some(entry) if entry.device != *device && stays => {
                 let is_other =
                     !summary::is_same_patient(view, &study, &listing.description)? && !declared::is_deleted(view, uid)?;
                 return Ok(catalogue

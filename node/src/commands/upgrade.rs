@@ -1,0 +1,80 @@
+//! `tessera restore --drill --upgrade`: the verdict, and what going back to that backup would lose.
+
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use tessera_base::say::{coded, say};
+use tessera_base::time::rfc3339;
+use tessera_member::backup::report;
+use tessera_member::backup::restore::Backup;
+use tessera_member::backup::upgrade::{self, Opened};
+use tessera_services::hl7::Gateway;
+use tessera_site::message;
+use tessera_site::text::Message;
+
+use super::call;
+use crate::cli;
+use crate::locale::localised;
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+fn tell(text: impl Into<Message>) {
+    say!("{}", localised(&text.into()));
+}
+
+pub(super) fn drill(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
+    let (began, taken) = (Instant::now(), rfc3339(backup.snapshot.created_ms));
+    let opened = open(backup, options).map_err(|error| {
+        anyhow::Error::msg(message!("the upgrade drill failed, so do not upgrade: {}", coded(&error)))
+    })?;
+    tell(message!(
+        "the upgrade drill passed in {} s: version {} read {} studies, {} object records, {} ledger \
+             entries, and {} records in {} tables. No image was read",
+        began.elapsed().as_secs(),
+        env!("CARGO_PKG_VERSION"),
+        opened.studies,
+        opened.objects,
+        opened.ledger_entries,
+        opened.tables.values().map(|it| it.records).sum::<u64>(),
+        opened.tables.len()
+    ));
+    tell(message!("opening and migrating took {:.1} s; expect as much at the first start", opened.start.as_secs_f64()));
+    tell(message!(
+        "the way back is to restore this backup with the old program. That loses what only this node has \
+             stored since {taken}: images, reports, orders, crosswalk rows, audit records and undelivered \
+             results"
+    ));
+    tell(message!(
+        "the backup is at protocol {}. Once a protocol that the old program lacks is activated, there is \
+             no way back",
+        opened.protocol
+    ));
+    let status =
+        async { tokio::time::timeout(ANSWER_TIMEOUT, call(&options.dir, tessera_api::status::status())).await };
+    if let Ok(Ok(now)) = tokio::runtime::Handle::current().block_on(status)
+        && opened.node.starts_with(&now.node)
+    {
+        tell(message!(
+            "the running node has {} more studies than this backup",
+            now.studies.saturating_sub(opened.studies)
+        ));
+    }
+    Ok(())
+}
+
+fn open(backup: Backup, options: &cli::Restore) -> anyhow::Result<Opened> {
+    let lacking = report::incompleteness(backup.repository, &backup.snapshot)?;
+    anyhow::ensure!(lacking.is_empty(), lacking.join("; "));
+    let opened = upgrade::run(backup, &options.scratch.clone().unwrap_or_else(std::env::temp_dir), |it| {
+        Gateway::open(&it.config, it.site.clone(), it.archive.clone()).map(drop)
+    })?;
+    let unreadable = opened.tables.iter().filter(|it| it.1.unreadable > 0);
+    let unreadable = Vec::from_iter(unreadable.map(|(name, it)| format!("{name} {}/{}", it.unreadable, it.records)));
+    if !unreadable.is_empty() {
+        bail!(message!(
+            "this program cannot read some records ({}); report this to its supplier",
+            unreadable.join(", ")
+        ));
+    }
+    Ok(opened)
+}

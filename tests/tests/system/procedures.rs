@@ -1,0 +1,80 @@
+//! The guides, the upgrade drill, and a backup from before a key rotation.
+
+use std::fs;
+
+use tessera_tests::{A, ALLIANCE, D, Federation, Node, Outcome, files_below, run, warns};
+
+fn in_chinese(node: &Node, arguments: &[&str]) -> Outcome {
+    let mut command = node.command();
+    command.env("LC_ALL", "zh_CN.UTF-8").args(arguments).arg("--dir").arg(&node.directory);
+    run(command)
+}
+
+fn rotate(node: &Node) {
+    let starts = || node.log().matches("the node is running").count();
+    let before = starts();
+    node.run(&["rotate-keys"]).success().says("earlier backups still work");
+    node.await_status("the node under its new keys", |_| starts() > before);
+}
+
+fn restore(node: &mut Node, from: &str) {
+    node.kill();
+    fs::remove_dir_all(&node.directory).expect("destroyed");
+    node.run(&["restore", "--from", from]).success();
+    node.launch();
+}
+
+fn await_keys(node: &mut Node, keys: &[u8]) {
+    node.await_status("the newest keys", |_| fs::read(node.directory.join("secrets.json")).is_ok_and(|it| it == keys));
+    // The process that has written them is about to restart.
+    node.kill();
+    node.start();
+}
+
+#[test]
+fn a_backup_passes_the_upgrade_drill_and_outlasts_key_rotations() {
+    let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
+    let studies = federation.phantom(&["--patients", "2", "--slices", "2"]).examinations("SITED");
+    federation.nodes[1].send(&studies[0].files);
+    federation.settle();
+    let (backup, saved) = (federation.scratch.path().join("backup"), federation.scratch.path().join("saved"));
+    let (node, from) = (&mut federation.nodes[1], backup.to_str().expect("a path"));
+    assert_eq!(node.ask(&["guide", "upgrade"])[0]["state"], "blocks");
+    node.run(&["backup", "--to", from]).success();
+    for name in ["replace-his", "replace-pacs", "rotate-keys", "grow-core", "upgrade"] {
+        in_chinese(node, &["guide", name]).success().says("1. 【已完成】");
+    }
+    let chunks = files_below(&backup.join("chunks")).len();
+    in_chinese(node, &["restore", "--from", from, "--drill", "--upgrade"])
+        .success()
+        .says("读取了 1 项检查")
+        .says("无法回退");
+    assert_eq!(files_below(&backup.join("chunks")).len(), chunks);
+    in_chinese(node, &["quota", ALLIANCE[D].name, "2"])
+        .success()
+        .says("调阅权限不变")
+        .says("还需以下机构中的 1 家批准");
+
+    // Without the rotation's file, the node names the remedy.
+    rotate(node);
+    let keys = fs::read(node.directory.join("secrets.json")).expect("keys");
+    fs::rename(backup.join("rotated-keys"), &saved).expect("the rotation's file");
+    restore(node, from);
+    node.await_status("the diagnosis", |status| warns(status, "keys from before a rotation"));
+    node.run(&["doctor"]).exits_with(1).says("rotate-keys --import");
+    node.kill();
+    node.run(&["rotate-keys", "--import", saved.to_str().expect("a path")]).success();
+    node.launch();
+    await_keys(node, &keys);
+
+    // With it, a backup that is two rotations old needs nothing.
+    rotate(node);
+    let keys = fs::read(node.directory.join("secrets.json")).expect("keys");
+    restore(node, from);
+    await_keys(node, &keys);
+    node.run(&["restrictions", "confirm", "--reason", "nothing is missing", "--without-ledger"]).success();
+    node.send(&studies[1].files);
+    federation.settle();
+    let seen = federation.nodes[A].history(&studies[1].patient("SITED"));
+    assert!(seen.iter().any(|it| it["study_uid"] == studies[1].study.as_str()), "{seen:#?}");
+}
