@@ -8,6 +8,7 @@ use crate::{Caller, InputError, Result};
 #[derive(Clone, Debug)]
 pub struct LocalSite {
     pub id: SiteId,
+    /// Empty once the site has moved to another node.
     pub legal_name: String,
     /// The issuer of its patient IDs.
     pub issuer: String,
@@ -32,16 +33,26 @@ pub struct SiteConfig {
 }
 
 impl SiteConfig {
+    /// Stops serving a site. It stays listed, so that issuers keep their meaning and its records stay hidden from the
+    /// other sites' users.
+    pub(crate) fn give_up(&mut self, site: &SiteId) {
+        self.sites.iter_mut().filter(|it| it.id == *site).for_each(|it| it.legal_name.clear());
+    }
+
+    fn served(&self) -> impl Iterator<Item = &LocalSite> {
+        self.sites.iter().filter(|it| !it.legal_name.is_empty())
+    }
+
     pub fn default_site(&self) -> &LocalSite {
-        &self.sites[0]
+        self.served().next().unwrap_or(&self.sites[0])
     }
 
     pub fn site_ids(&self) -> Vec<SiteId> {
-        self.sites.iter().map(|site| site.id.clone()).collect()
+        self.served().map(|site| site.id.clone()).collect()
     }
 
     pub fn is_own(&self, site: &SiteId) -> bool {
-        self.sites.iter().any(|own| own.id == *site)
+        self.served().any(|own| own.id == *site)
     }
 
     /// Whether these are two different sites of this node. They need no contract, and the ledger takes none.

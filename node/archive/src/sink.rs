@@ -47,6 +47,14 @@ fn refused(error: &IngestError) -> StoreOutcome {
     }
 }
 
+/// The refusal for a sender whose site has left this node.
+fn moved(archive: &Archive, origin: &Origin, incoming: &Incoming) -> Option<StoreOutcome> {
+    let receipt = || archive.receipt(origin.clone(), &incoming.transfer_syntax);
+    let site = archive.catalogue().has_moved_sites().then(receipt)?.site;
+    let node = archive.catalogue().moved_to(&site)?.to_owned();
+    Some(StoreOutcome::NotAuthorised { reason: tessera_site::InputError::SiteMoved { site, node }.to_string() })
+}
+
 fn origin(incoming: &Incoming) -> Origin {
     Origin::Association {
         calling_ae: incoming.sender.calling_ae.as_str().to_owned(),
@@ -84,6 +92,9 @@ impl StoreSink for RetrievalSink {
 }
 
 async fn store(archive: &Arc<Archive>, origin: Origin, incoming: Incoming, data_set: Bytes) -> StoreOutcome {
+    if let Some(refusal) = moved(archive, &origin, &incoming) {
+        return refusal;
+    }
     let announced = Some((incoming.sop_class, incoming.sop_instance));
     let mut room = archive.room_for(&origin);
     let taken = match room.take(data_set.len() as u64) {
@@ -101,6 +112,7 @@ fn begin_large(
     origin: Origin,
     incoming: Incoming,
 ) -> Result<Box<dyn LargeObject>, StoreOutcome> {
+    moved(archive, &origin, &incoming).map_or(Ok(()), Err)?;
     let writer = archive.pixels().begin_large(&[]).map_err(|error| refused(&error.into()))?;
     let room = archive.room_for(&origin);
     Ok(Box::new(Large { archive: archive.clone(), origin, incoming, room, writer: Some(writer) }))

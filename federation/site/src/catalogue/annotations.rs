@@ -69,6 +69,10 @@ struct Annotation {
     object: ObjectRecord,
 }
 
+pub(super) fn stored_object(value: &[u8]) -> Result<ObjectRecord, CatalogueError> {
+    super::load::<Annotation>(value).map(|it| it.object)
+}
+
 fn traits_key(study: &str, copy: &CopyId) -> Vec<u8> {
     key(b'M', &[study.as_bytes(), copy.holder.as_str().as_bytes(), copy.record.as_bytes()])
 }

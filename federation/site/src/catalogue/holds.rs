@@ -24,7 +24,7 @@ fn resend_prefix(study: &str) -> Vec<u8> {
     key(b'c', &[study.as_bytes(), b""])
 }
 
-fn resend_key(object: &ObjectRecord) -> Vec<u8> {
+pub(super) fn resend_key(object: &ObjectRecord) -> Vec<u8> {
     [resend_prefix(&object.description.study), keys::quarantine_key(object)].concat()
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn is_emptied(view: &dyn View, study: &str) -> Result<bool, Catalogue
         && queries::study(view, study)?.is_some_and(|it| it.objects == 0))
 }
 
-fn delete_below(view: &dyn View, kind: u8, study: &str, batch: &mut Batch) -> Result<(), CatalogueError> {
+pub(super) fn delete_below(view: &dyn View, kind: u8, study: &str, batch: &mut Batch) -> Result<(), CatalogueError> {
     for (name, _) in view.scan_prefix(CATALOGUE, &key(kind, &[study.as_bytes(), b""]), STUDY_OBJECTS_MAX)? {
         batch.delete(CATALOGUE, name);
     }

@@ -152,7 +152,8 @@ impl Access {
     }
 
     pub(super) fn may_see(&self, own: &StudyRecord) -> bool {
-        self.caller.as_ref().is_none_or(|caller| caller.may_see(&own.site))
+        self.archive.catalogue().moved_to(&own.site).is_none()
+            && self.caller.as_ref().is_none_or(|caller| caller.may_see(&own.site))
     }
 
     /// The own study with this UID, unless it belongs to another site than the caller's.
@@ -162,7 +163,7 @@ impl Access {
 
     /// Whether some of this archive's studies may be hidden from the caller.
     pub(super) fn is_restricted(&self) -> bool {
-        self.caller.is_some() && self.archive.config().site.len() > 1
+        (self.caller.is_some() && self.archive.config().site.len() > 1) || self.archive.catalogue().has_moved_sites()
     }
 
     pub(super) async fn record(&self, action: Action, about: Concerning, detail: Message) -> Result<(), AccessError> {

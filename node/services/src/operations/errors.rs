@@ -164,8 +164,8 @@ impl Operations {
         };
         Some(match error {
             DisclosureError::Refused { holder, code, reasons, denials } => {
-                let waits =
-                    PinStage::of(reasons).is_some() || reasons.iter().any(|it| it.starts_with("holder-restored:"));
+                let waits = PinStage::of(reasons).is_some()
+                    || reasons.iter().any(|it| it.starts_with("holder-restored:") || it.starts_with("holder-moving:"));
                 let why = if waits { "the images cannot be sent now" } else { code.advice() };
                 let reasons = reasons.iter().map(|it| Message::of(it)).collect();
                 refused(*code, self.site_name(holder), why, with_advice(reasons, denials))

@@ -11,6 +11,7 @@ use tessera_policy::{ConsentId, Identifier};
 
 use crate::Result;
 use crate::ledger::Ledger;
+use crate::store::moving::moves;
 use crate::store::{Ordered, Store, tables};
 
 tables! {
@@ -33,6 +34,29 @@ tables! {
     pub(crate) CARRIED_DENIALS: Table<ConsentId, Identifier> {
         number: 553, scope: Federation, key: By(encoded), format: Frozen, indexes: [BY_PATIENT], owner: Patient,
         restore: Backup, correction: Kept, deletion: When("the ledger has the denial, or it is lifted"),
+    }
+}
+
+moves! {
+    find [FORMER_SITES] |packer, _: &SiteId| {
+        packer.each(&FORMER_SITES, |packer, it| {
+            let (id, rules) = (it.id.clone(), it.rules.filter(|_| it.id == *packer.site));
+            packer.give(&FORMER_SITES, &id, &FormerSite { rules, ..it });
+            Ok(())
+        })?;
+    }
+    find [FORMER_PATIENTS] |packer, patient: &Identifier| {
+        packer.take(&FORMER_PATIENTS, patient)?;
+    }
+    adopt FORMER_SITES |to| {
+        to.merge(&FORMER_SITES, |it, own| *it = FormerSite { rules: it.rules.take().or(own.rules), ..own })?;
+    }
+    adopt FORMER_PATIENTS |to| {
+        to.merge(&FORMER_PATIENTS, |it, present| {
+            it.withdrawn.retain(|it| present.withdrawn.iter().all(|other| other.consent != it.consent));
+            it.withdrawn.extend(present.withdrawn);
+            it.unread_in = present.unread_in;
+        })?;
     }
 }
 

@@ -22,6 +22,7 @@ use crate::features::consultation::{CaseFigures, Cases, ConsultationError, Outco
 use crate::features::messages::MessageHandler;
 use crate::features::peer_review::{Assignment, Assignments};
 use crate::retry::retry_on_error;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, message};
 
@@ -45,6 +46,12 @@ tables! {
         number: Prefix::QualityReports, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Each hospital sends its last five quarters every day"), correction: Impersonal,
         deletion: Never("there are four a year for each hospital"),
+    }
+}
+
+moves! {
+    find [COMMITTEE_SEATS] |packer, site: &SiteId| {
+        packer.take(&COMMITTEE_SEATS, site)?;
     }
 }
 

@@ -162,6 +162,11 @@ impl Store {
         seeded.and_then(|()| JOURNAL_SEEDED.write(self, &(), &()).map(drop))
     }
 
+    /// Has [`Self::seed_journal`] run again, for records that came from another node.
+    pub(crate) fn reseed_journal(&self, batch: &mut Batch) {
+        JOURNAL_SEEDED.delete(self, batch, &());
+    }
+
     fn seed_records(&self, table: &Schema) -> Result<()> {
         self.write_each(
             self.engine.scan_prefix(VAULT, &number_bytes(table.number), usize::MAX)?,

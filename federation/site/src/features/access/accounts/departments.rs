@@ -3,14 +3,22 @@
 use super::directory::{DISPLAY_NAME_CHARS_MAX, key_of};
 use super::{AccountError, Accounts};
 use crate::features::audit::Action;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result, message};
+use tessera_consensus::SiteId;
 
 tables! {
     /// User name in lower case: the department.
     pub(super) DEPARTMENTS: Table<str, String> {
         number: Prefix::Departments, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Account, restore: Backup, correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
+
+moves! {
+    find [DEPARTMENTS] |packer, user: &(SiteId, String)| {
+        packer.take(&DEPARTMENTS, &user.1)?;
     }
 }
 

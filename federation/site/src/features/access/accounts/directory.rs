@@ -19,6 +19,7 @@ use crate::features::audit::{Action, Audit};
 use crate::ledger::AccessChanges;
 use crate::ports::Runtime;
 use crate::shares::{Limit, Shares};
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Caller, Result, SiteConfig, lock, message};
@@ -32,6 +33,20 @@ tables! {
         number: Prefix::Accounts, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Account, restore: Recovered("New accounts, roles, credentials and disabling are journalled"),
         correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
+
+moves! {
+    find [ACCOUNTS] |packer, site: &SiteId| {
+        for account in ACCOUNTS.select(packer.store, |it| it.site == *site)? {
+            let name = key_of(account.name.as_str());
+            // The next sign-in at the identity provider creates the others again.
+            if !account.is_external() || account.is_disabled {
+                packer.take(&ACCOUNTS, &name)?;
+            }
+            packer.owner(&(site.clone(), name))?;
+            packer.flush()?;
+        }
     }
 }
 

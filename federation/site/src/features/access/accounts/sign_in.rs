@@ -55,11 +55,16 @@ impl SignIn {
             || Caller::anonymous(accounts.config.default_site().id.clone()),
             |stored| accounts.account(stored).principal.caller(),
         );
-        let stored = stored.filter(|stored| accounts.is_usable(stored));
+        // Only the right password learns where the account's site has gone.
+        let moved = accounts.store.require_unmoved(caller.site.as_str()).err();
+        let stored = stored.filter(|stored| accounts.is_usable(stored) || (moved.is_some() && !stored.is_disabled));
         let hash = stored.as_ref().map(|it| it.password_hash.clone());
         let is_right = self.check_password(Client::Address(address.clone()), &key, password, hash).await;
         let checked = match stored.as_ref().filter(|_| is_right) {
-            Some(stored) => self.check_code(&key, stored, code).await,
+            Some(stored) => match moved {
+                Some(moved) => Err(moved),
+                None => self.check_code(&key, stored, code).await,
+            },
             None => Err(AccountError::WrongCredentials.into()),
         };
         if let Err(error) = checked {
@@ -119,6 +124,19 @@ impl SignIn {
         let stored = accounts.get(&account)?.filter(|it| accounts.is_usable(it)).ok_or(AccountError::SessionEnded)?;
         let roles = accounts.roles_in_force(&stored.roles);
         Ok(SignedIn { key, account: accounts.account(Stored { roles, ..stored }), remaining_ms })
+    }
+
+    /// Tells whether a response that began in this session may go on. A local user's may outlast the idle timeout. An
+    /// external user's may not, because the provider is asked only about open sessions.
+    pub fn stream_check(&self, session: &SignedIn) -> impl Fn() -> bool + Send + Sync + use<> {
+        let (accounts, name) = (self.accounts.clone(), session.account_key());
+        let (sign_outs, external) =
+            (accounts.sign_outs(&name), session.account.is_external.then(|| session.key.clone()));
+        move || {
+            let now = accounts.runtime.monotonic();
+            let is_open = |key: &SessionKey| lock(&accounts.sessions).resume(key, Activity::Background, now).is_some();
+            accounts.sign_outs(&name) == sign_outs && external.as_ref().is_none_or(is_open)
+        }
     }
 
     pub async fn sign_out(&self, session: &SignedIn) {

@@ -1,11 +1,13 @@
 //! What the level-3 profile asks of a session before it shows anything. A user can take every step alone, so turning the
 //! profile on locks nobody out.
 
+use tessera_consensus::SiteId;
 use tessera_consensus::UnixMillis;
 
 use super::directory::{Stored, key_of};
 use super::{AccountError, Accounts, Activity, SignIn, SignedIn};
 use crate::features::audit::Action;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{DAY_MS, Result, SiteError, lock};
 
@@ -16,6 +18,12 @@ tables! {
     CHOSEN_PASSWORDS: Table<str, (String, UnixMillis)> {
         number: Prefix::ChosenPasswords, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Account, restore: Backup, correction: Impersonal, deletion: Never("accounts are only disabled"),
+    }
+}
+
+moves! {
+    find [CHOSEN_PASSWORDS] |packer, user: &(SiteId, String)| {
+        packer.take(&CHOSEN_PASSWORDS, &user.1)?;
     }
 }
 

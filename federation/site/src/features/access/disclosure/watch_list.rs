@@ -15,6 +15,7 @@ use crate::catalogue::StudyRecord;
 use crate::features::classification::Class;
 use crate::features::provenance::{Cause, Ground, Label, Position};
 use crate::features::validity::Validity;
+use crate::store::moving::{Unfinished, moves};
 use crate::store::{Ordered, Store, Sweep, tables};
 use crate::{Result, lock};
 
@@ -36,6 +37,18 @@ tables! {
         indexes: [OLDEST], owner: Study,
         restore: Recovered("The requesters return them"), correction: Follows,
         deletion: When("the study is erased or deleted and the requesters are told, or after a year"),
+    }
+}
+
+moves! {
+    find [WATCHED_DISCLOSURES] |packer, _: &Unfinished| {
+        packer.each(&WATCHED_DISCLOSURES, |packer, all| match all.first().map(|it| &it.request.study) {
+            Some(study) if study.site == *packer.site => packer.take(&WATCHED_DISCLOSURES, study.study_uid.as_str()),
+            _ => Ok(()),
+        })?;
+    }
+    adopt WATCHED_DISCLOSURES |to| {
+        to.unite(&WATCHED_DISCLOSURES, |it| it.id)?;
     }
 }
 

@@ -20,6 +20,7 @@ use crate::features::disclosure::{Received, SIGNED_RECEIPTS};
 use crate::features::messages::MessageHandler;
 use crate::features::provenance::{Cause, Recall};
 use crate::features::validity::{COPY_RECALLS, CopyOrigins};
+use crate::store::moving::moves;
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, message};
@@ -33,6 +34,12 @@ tables! {
         number: Prefix::RecallNotices, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Patient,
         restore: Removal("Open notices return without the patient's name, and acknowledged ones stay deleted"),
         correction: Kept, deletion: When("it is acknowledged"),
+    }
+}
+
+moves! {
+    find [RECALL_NOTICES] |packer, _: &SiteId| {
+        packer.scan(&RECALL_NOTICES, |it| (&it.site, it.id.clone()))?;
     }
 }
 

@@ -80,6 +80,9 @@ impl Registrar {
                 backlog = backlog.max(Coverage::From(today));
             }
             backlog = backlog.max(self.beyond_held(&site.id)?);
+            if self.store.is_arriving(&self.ledger, &site.id)? {
+                (backlog, is_left) = (Coverage::From(today.plus(2)), true);
+            }
             let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());
             let gaps = own().map(|it| it.gaps.max(it.skipped)).fold(Coverage::All, Coverage::max);
             let stale_since = own().filter_map(|it| it.stale_since).min();

@@ -209,6 +209,7 @@ impl Registrar {
         let uid = study.description.study.clone();
         let mut may_be_deferred = self.store.may_lack_restrictions()
             || self.keys.priority_of(&study) == Priority::Backfill
+            || self.is_moving(&study)?
             || self.awaits_site(&study)?;
         let was_sorted = backlog::contains(self.catalogue.view(), &uid)?;
         match self.register(study, turn).await {

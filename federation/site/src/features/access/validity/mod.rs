@@ -35,6 +35,7 @@ pub use crate::features::provenance::{Derived, Ground, Permission};
 use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
@@ -46,6 +47,12 @@ tables! {
     GROUNDS: Table<[u8], Vec<Ground>> {
         number: Prefix::Grounds, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
         restore: Backup, correction: Checked, deletion: When("the derived record is"),
+    }
+}
+
+moves! {
+    find [GROUNDS] |packer, derived: &(Derived, Vec<u8>)| {
+        packer.take(&GROUNDS, &derived.0.name_of(&derived.1))?;
     }
 }
 

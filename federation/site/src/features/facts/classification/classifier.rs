@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
 use tessera_policy::VisibilityClass;
 use tessera_storage::engine::Batch;
 
@@ -11,6 +12,8 @@ use super::rule::{Attributes, folded};
 use super::{Class, Rule};
 use crate::catalogue::declared::State;
 use crate::catalogue::{self, Catalogue, StudyRecord};
+use crate::store::OwnStudy;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
 
@@ -31,6 +34,19 @@ tables! {
         number: Prefix::PublishedVisibility, scope: Federation, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Recovered("The study is registered again"), correction: Impersonal,
         deletion: When("the study is open again"),
+    }
+}
+
+moves! {
+    find [SENSITIVITY_RULES] |packer, site: &SiteId| {
+        packer.take(&SENSITIVITY_RULES, site.as_str())?;
+    }
+    find [SENSITIVITY_OVERRIDES, PUBLISHED_VISIBILITY] |packer, study: &OwnStudy| {
+        packer.take(&SENSITIVITY_OVERRIDES, &study.0)?;
+        packer.take(&PUBLISHED_VISIBILITY, &study.0)?;
+    }
+    adopt SENSITIVITY_RULES |to| {
+        to.unite(&SENSITIVITY_RULES, |it| it.name.clone())?;
     }
 }
 

@@ -11,6 +11,7 @@ use tessera_storage::engine::Batch;
 use super::Identities;
 use crate::Result;
 use crate::catalogue::{self, StudyRecord, declared, holds, summary};
+use crate::store::moving::moves;
 use crate::store::{WithdrawnStudy, tables};
 
 /// Identifiers of one person that are followed; the same bound as that of a holder's decision.
@@ -31,6 +32,16 @@ tables! {
     pub(crate) DOUBTS: Table<str, String> {
         number: Prefix::Doubts, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Study, restore: Backup,
         correction: Impersonal, deletion: With(|study: &WithdrawnStudy| [&*study.0]),
+    }
+}
+
+moves! {
+    find [SAME_PERSON] |packer, statements: &BTreeSet<Statement>| {
+        for (one, other) in statements.iter().flat_map(|one| statements.range(one..).map(move |it| (one, it))) {
+            if packer.has_rows_of(&one.local)? && packer.has_rows_of(&other.local)? {
+                packer.copy(&SAME_PERSON, &acceptance_name(one, other))?;
+            }
+        }
     }
 }
 

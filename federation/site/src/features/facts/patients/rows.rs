@@ -12,6 +12,7 @@ use super::row_cache::RowCache;
 use crate::catalogue::feed::{self, Feed, Follower};
 use crate::ledger::AccessChanges;
 use crate::store::journal::wire::Kind;
+use crate::store::moving::moves;
 use crate::store::{Entry, NameHash, Store, tables};
 use crate::{Result, lock};
 
@@ -36,6 +37,36 @@ tables! {
     CONFIRMED_IDENTIFIERS: Table<CrosswalkRow, ()> {
         number: Prefix::ConfirmedIdentifiers, scope: Node, key: By(confirmation_name), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Kept, deletion: When("its rows are removed"),
+    }
+}
+
+moves! {
+    find [CROSSWALK, CONFIRMED_IDENTIFIERS] |packer, row: &Row| {
+        // An issuer without a site would mean the new node's first site.
+        let (local, mut fields) = (row.parsed.local(), row.fields.clone());
+        let pair = [local.canonical_bytes(), row.parsed.identifier().canonical_bytes()].concat();
+        if pair != row.pair {
+            local.issuer().as_str().clone_into(&mut fields[0]);
+        }
+        packer.give(&CROSSWALK, &pair, &vec![fields]);
+        packer.take(&CONFIRMED_IDENTIFIERS, &row.parsed)?;
+        if packer.is_exclusive(local) {
+            let (index, record) = (CROSSWALK_INDEX.index(packer.store), CROSSWALK.name_hash(packer.store, &row.pair));
+            terms(&row.parsed).iter().for_each(|term| index.remove(&mut packer.removal, term, record.into()));
+            CROSSWALK.delete(packer.store, &mut packer.removal, &row.pair);
+        }
+    }
+    adopt CROSSWALK |to| {
+        let (index, record) = (CROSSWALK_INDEX.index(to.store), CROSSWALK.name_hash(to.store, &to.record.name));
+        for fields in to.value(&CROSSWALK)? {
+            let row = Row::parse(fields, &Issuers::of(to.config)?)?;
+            terms(&row.parsed).iter().for_each(|term| index.add(&mut to.batch, term, record.into()));
+        }
+        to.merge(&CROSSWALK, |new, mut all| {
+            new.retain(|it| !all.contains(it));
+            all.append(new);
+            *new = all;
+        })?;
     }
 }
 

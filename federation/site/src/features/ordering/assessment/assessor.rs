@@ -28,6 +28,7 @@ use crate::features::sensitivity::Classifier;
 use crate::ledger::Ledger;
 use crate::ports::{Images, Runtime};
 use crate::retry::Trigger;
+use crate::store::moving::moves;
 use crate::store::{OwnStudy, Store, tables};
 use crate::submission::Commands;
 
@@ -57,6 +58,12 @@ tables! {
     RECENT_CHECKS: Table<SiteId, Vec<String>> {
         number: Prefix::RecentChecks, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+}
+
+moves! {
+    find [RECENT_CHECKS] |packer, site: &SiteId| {
+        packer.take(&RECENT_CHECKS, site)?;
     }
 }
 

@@ -13,6 +13,7 @@ use tessera_storage::engine::Batch;
 
 use super::Assessment;
 use crate::retry::retry_on_error;
+use crate::store::moving::moves;
 use crate::store::{Store, WithdrawnStudy, tables};
 use crate::{Caller, Result, SiteConfig, lock};
 
@@ -77,6 +78,15 @@ tables! {
     UNMAPPED_ORDERS: Table<SiteId, Vec<Unmapped>> {
         number: Prefix::UnmappedOrders, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+}
+
+moves! {
+    find [LOCAL_MAPPINGS] |packer, _: &SiteId| {
+        packer.scan(&LOCAL_MAPPINGS, |it| (&it.site, (it.site.clone(), it.modality.clone(), it.text.clone())))?;
+    }
+    find [UNMAPPED_ORDERS] |packer, site: &SiteId| {
+        packer.take(&UNMAPPED_ORDERS, site)?;
     }
 }
 

@@ -21,6 +21,7 @@ use crate::Result;
 use crate::catalogue::{self, StudyRecord};
 use crate::features::indicators::two_part_body;
 use crate::features::marks::Mark;
+use crate::store::moving::moves;
 use crate::store::{OwnStudy, tables};
 use crate::submission::{CommandContext, OutcomeHandler};
 
@@ -42,6 +43,15 @@ tables! {
         number: Prefix::PublishedAssessments, scope: Federation, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Recovered("Follows the assessment"), correction: Impersonal,
         deletion: With(|study: &OwnStudy| [&*study.0]),
+    }
+}
+
+moves! {
+    find [PUBLISHED_ASSESSMENTS] |packer, study: &OwnStudy| {
+        // No outcome would end the wait at the new node.
+        if PUBLISHED_ASSESSMENTS.get(packer.store, &study.0)?.is_some_and(|it| !it.is_pending) {
+            packer.take(&PUBLISHED_ASSESSMENTS, &study.0)?;
+        }
     }
 }
 

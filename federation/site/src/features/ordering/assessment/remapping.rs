@@ -13,6 +13,7 @@ use tessera_storage::engine::{Batch, Ticket};
 use super::assessor::ASSESSMENTS;
 use super::worker::Remaining;
 use super::{Assessment, Assessor};
+use crate::store::moving::moves;
 use crate::store::{Entry, Index, OwnStudy, Store, tables};
 use crate::{Result, catalogue};
 
@@ -38,6 +39,18 @@ tables! {
     REMAPPINGS: Table<str, Remapping> {
         number: Prefix::Remappings, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: When("all of them are mapped"),
+    }
+}
+
+moves! {
+    find [STUDIES_BY_TEXT] |packer, study: &OwnStudy| {
+        remove_study(packer.store, &mut packer.removal, study)?;
+    }
+    adopt ASSESSMENTS |to| {
+        for text in texts_of(&to.value(&ASSESSMENTS)?) {
+            STUDIES_BY_TEXT.index(to.store).add_text(&mut to.batch, &text, &String::from_utf8_lossy(&to.record.name))?;
+        }
+        to.put()?;
     }
 }
 

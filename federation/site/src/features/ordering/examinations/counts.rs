@@ -14,6 +14,7 @@ use super::record::{EXAMINATIONS, Examination, Group, Orderer, Outcome};
 use super::{CORRECTION_MS_MAX, Examinations};
 use crate::features::measures::{Measure, Measures};
 use crate::features::recognition::{AlertKind, Prompt};
+use crate::store::moving::moves;
 use crate::store::{Ordered, tables};
 use crate::{Caller, Result};
 
@@ -42,6 +43,24 @@ tables! {
     SAVINGS: Table<RecognitionId, Saving> {
         number: 473, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Impersonal, deletion: When("the acceptance no longer stands"),
+    }
+}
+
+moves! {
+    find [DOCTOR_EXAMINATIONS] |packer, _: &SiteId| {
+        packer.scan(&DOCTOR_EXAMINATIONS, |it| (&it.0.site, it.0.clone()))?;
+    }
+    find [SITE_EXAMINATIONS] |packer, row: &(Group, Measures)| {
+        packer.take(&SITE_EXAMINATIONS, &(row.0.month, row.0.site.clone()))?;
+    }
+    find [SAVINGS] |packer, prompt: &Prompt| {
+        packer.take(&SAVINGS, &prompt.id)?;
+    }
+    adopt DOCTOR_EXAMINATIONS |to| {
+        to.add(&DOCTOR_EXAMINATIONS, |sum, it| it.1.iter().for_each(|(of, count)| sum.1.add(of, count as i64)))?;
+    }
+    adopt SITE_EXAMINATIONS |to| {
+        to.add(&SITE_EXAMINATIONS, |sum, it| it.iter().for_each(|(of, count)| sum.add(of, count as i64)))?;
     }
 }
 

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::{DecisionStatistics, PromptStep};
 use tessera_storage::engine::Batch;
 
 use super::{ClinicianGroup, Indicators, PromptCounts, PromptGroup, QualityCounts, QualityGroup, QualityMark};
+use crate::store::moving::moves;
 use crate::store::{Store, Table, tables};
 use crate::{Caller, Result};
 
@@ -29,6 +31,38 @@ tables! {
         number: Prefix::ClinicianCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: When("its counts return to zero"),
     }
+}
+
+moves! {
+    find [QUALITY_COUNTS, PROMPT_COUNTS] |packer, _: &SiteId| {
+        packer.scan(&QUALITY_COUNTS, |it| (&it.0.site, it.0.clone()))?;
+        packer.scan(&PROMPT_COUNTS, |it| (&it.0.site, it.0.clone()))?;
+    }
+    find [CLINICIAN_COUNTS] |packer, _: &SiteId| {
+        packer.scan(&CLINICIAN_COUNTS, |it| (&it.0.within.site, it.0.clone()))?;
+    }
+    adopt QUALITY_COUNTS |to| {
+        to.add(&QUALITY_COUNTS, |(_, sum), (_, it)| {
+            let sums = sum.results.iter_mut().chain(&mut sum.grades);
+            sums.zip(it.results.iter().chain(&it.grades)).for_each(|(sum, count)| *sum += count);
+        })?;
+    }
+    adopt PROMPT_COUNTS |to| {
+        to.add(&PROMPT_COUNTS, add_prompts)?;
+    }
+    adopt CLINICIAN_COUNTS |to| {
+        to.add(&CLINICIAN_COUNTS, add_prompts)?;
+    }
+}
+
+fn add_prompts<G>((_, sum): &mut (G, PromptCounts), (_, it): (G, PromptCounts)) {
+    sum.prompted += it.prompted;
+    sum.viewed += it.viewed;
+    sum.accepted += it.accepted;
+    sum.repeated += it.repeated;
+    sum.exempt += it.exempt;
+    sum.cost_avoided_fen += it.cost_avoided_fen;
+    it.reasons.into_iter().for_each(|(reason, count)| *sum.reasons.entry(reason).or_default() += count);
 }
 
 pub struct LocalCounts {

@@ -16,6 +16,7 @@ use crate::clock::Clock;
 use crate::features::persons::Arrivals;
 use crate::features::validity::{Derived, Validity};
 use crate::features::work_items::OrderId;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock};
 
@@ -33,6 +34,16 @@ tables! {
     ORDER_PROMPTS: Table<OrderId, Vec<RecognitionId>> {
         number: Prefix::OrderPrompts, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
         owner: Order, restore: Backup, correction: Impersonal, deletion: With(|order: &Order| [order.id]),
+    }
+}
+
+moves! {
+    find [ORDERS] |packer, _: &SiteId| {
+        packer.scan(&ORDERS, |it| (&it.site, it.id))?;
+    }
+    find [ORDERS] |packer, order: &Order| {
+        packer.patient(&order.patient)?;
+        packer.owner(&(Derived::Order, order.id.to_vec()))?;
     }
 }
 

@@ -9,6 +9,7 @@ use super::{Order, OrderError, Orders};
 use crate::catalogue::StudyRecord;
 use crate::features::audit::{Action, Concerning};
 use crate::features::work_items::OrderId;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -34,6 +35,12 @@ tables! {
     SITE_PHONES: Table<SiteId, String> {
         number: Prefix::SitePhones, scope: Node, key: By(|it| text(it.as_str())), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is one for each site"),
+    }
+}
+
+moves! {
+    find [SITE_PHONES] |packer, site: &SiteId| {
+        packer.take(&SITE_PHONES, site)?;
     }
 }
 

@@ -29,6 +29,7 @@ use crate::ledger::Ledger;
 use crate::patient_keys::{Caching, PatientKeys};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Trigger};
+use crate::store::moving::{Unfinished, moves};
 use crate::store::{Ordered, Store, Sweep, tables};
 use crate::text::Message;
 use crate::{Caller, InputError, Result, lock};
@@ -57,6 +58,29 @@ tables! {
         number: Prefix::AcceptedRecords, scope: Federation, key: By(|it| it.to_key().to_vec()), format: Frozen,
         indexes: [BY_PROMPT], owner: Node, restore: Backup, correction: Follows,
         deletion: When("the record is revised or withdrawn, or its acceptances are corrected"),
+    }
+}
+
+moves! {
+    find [ACCEPTED_RECORDS] |packer, _: &Unfinished| {
+        packer.each(&ACCEPTED_RECORDS, |packer, watch| {
+            let (mut taken, mut kept) = (Vec::new(), Vec::new());
+            for id in watch.prompts {
+                if super::book::is_of_site(packer.store, &id, packer.site)? { taken.push(id) } else { kept.push(id) }
+            }
+            if !taken.is_empty() {
+                let rest = (!kept.is_empty()).then_some(Watch { prompts: kept, ..watch });
+                ACCEPTED_RECORDS.set(packer.store, &mut packer.removal, &watch.tag, rest.as_ref());
+                packer.give(&ACCEPTED_RECORDS, &watch.tag, &Watch { prompts: taken, ..watch });
+            }
+            Ok(())
+        })?;
+    }
+    adopt ACCEPTED_RECORDS |to| {
+        to.merge(&ACCEPTED_RECORDS, |it, present| {
+            it.prompts.retain(|id| !present.prompts.contains(id));
+            it.prompts.extend(present.prompts);
+        })?;
     }
 }
 

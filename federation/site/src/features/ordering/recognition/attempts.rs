@@ -10,6 +10,7 @@ use tessera_policy::Identifier;
 use super::OrderChecks;
 use super::check::SAME_PROMPT_MS;
 use crate::features::patients::patient_term;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -30,6 +31,15 @@ tables! {
     ORDER_CHECKS: Table<(SiteId, Vec<u8>), Vec<Attempt>> {
         number: 475, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Kept, deletion: Never("newer checks replace older ones"),
+    }
+}
+
+moves! {
+    find [ORDER_CHECKS] |packer, patient: &Identifier| {
+        packer.sharing(false, |packer| packer.take(&ORDER_CHECKS, &(packer.site.clone(), patient_term(patient))))?;
+    }
+    adopt ORDER_CHECKS |to| {
+        to.unite(&ORDER_CHECKS, |it| it.at)?;
     }
 }
 

@@ -9,6 +9,7 @@ use super::outcome::Outcome;
 use super::{Prompt, PromptBook};
 use crate::Result;
 use crate::features::indicators::{ClinicianGroup, PromptCounts, PromptGroup};
+use crate::store::moving::moves;
 use crate::store::tables;
 
 /// What a prompt has added to a doctor's counts, besides its outcome. The order of fields is part of the disk format.
@@ -24,6 +25,12 @@ tables! {
         number: Prefix::PromptAttributions, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
         indexes: [], owner: Patient, restore: Backup, correction: Impersonal,
         deletion: Never("its prompt can be corrected at any time"),
+    }
+}
+
+moves! {
+    find [PROMPT_ATTRIBUTIONS] |packer, prompt: &Prompt| {
+        packer.take(&PROMPT_ATTRIBUTIONS, &prompt.id)?;
     }
 }
 

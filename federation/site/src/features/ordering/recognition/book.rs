@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use futures::future::BoxFuture;
 use tessera_clinical::recognition::Assessed;
 use tessera_consensus::Lane;
+use tessera_consensus::SiteId;
 use tessera_federation::RecognitionId;
 use tessera_federation::blind::StudyKey;
 use tessera_federation::history::FoundStudy;
@@ -29,6 +30,7 @@ use crate::features::marks::Mark;
 use crate::features::patients::patient_term;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
+use crate::store::moving::moves;
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Ordered, Store, tables};
 use crate::submission::{CommandContext, Commands};
@@ -77,6 +79,27 @@ tables! {
         number: Prefix::OpenAlerts, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Follows, deletion: When("its alerts are acknowledged"),
     }
+}
+
+moves! {
+    find [PROMPTS] |packer, _: &SiteId| {
+        packer.scan(&PROMPTS, |it| (&it.site, it.id))?;
+    }
+    find [OPEN_ALERTS] |packer, prompt: &Prompt| {
+        packer.take(&OPEN_ALERTS, &prompt.id)?;
+        prompt.identifiers.iter().chain([&prompt.patient]).try_for_each(|it| packer.patient(it))?;
+    }
+    find [PATIENT_PROMPTS] |packer, patient: &Identifier| {
+        let store = packer.store;
+        packer.take_items(&PATIENT_PROMPTS, patient, |id, site| is_of_site(store, id, site))?;
+    }
+    adopt PATIENT_PROMPTS |to| {
+        to.unite(&PATIENT_PROMPTS, Clone::clone)?;
+    }
+}
+
+pub(super) fn is_of_site(store: &Store, prompt: &RecognitionId, site: &SiteId) -> Result<bool> {
+    Ok(PROMPTS.get(store, prompt)?.is_some_and(|it| it.site == *site))
 }
 
 pub struct PromptBook {

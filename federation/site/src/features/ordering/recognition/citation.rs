@@ -7,6 +7,7 @@ use tessera_storage::engine::Batch;
 use super::{AlertKind, Decisions, PriorStudy, Prompt, PromptBook};
 use crate::catalogue::{ObjectRecord, copies};
 use crate::features::recalls::Cause;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -27,6 +28,12 @@ tables! {
     CITATIONS: Table<RecognitionId, Citation> {
         number: Prefix::Citations, scope: Node, key: By(|it| name_of(it).to_vec()), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Checked, deletion: Never("it belongs to the medical record"),
+    }
+}
+
+moves! {
+    find [CITATIONS] |packer, prompt: &Prompt| {
+        packer.take(&CITATIONS, &prompt.id)?;
     }
 }
 

@@ -9,6 +9,7 @@ use tessera_federation::wire::v2::DecisionStatistics;
 
 use super::{Decision, PROMPTS, Prompt, PromptBook, REASON_NOT_STATED};
 use crate::Result;
+use crate::store::moving::{EvidenceOf, moves};
 use crate::store::{Store, tables};
 
 /// The code under which an acceptance is counted as a repeat, once the examination was performed all the same.
@@ -38,6 +39,18 @@ tables! {
     pub(crate) PROMPT_OUTCOMES: Table<RecognitionId, Outcome> {
         number: 292, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Follows, deletion: Never("it belongs to the medical record"),
+    }
+}
+
+moves! {
+    find [PROMPT_OUTCOMES] |packer, prompt: &Prompt| {
+        packer.take(&PROMPT_OUTCOMES, &prompt.id)?;
+        let outcome = PROMPT_OUTCOMES.get(packer.store, &prompt.id)?;
+        for decision in outcome.iter().flat_map(|it| &it.corrections).chain(&prompt.decision) {
+            if decision.reason.is_none() {
+                packer.owner(&EvidenceOf(decision.study.uid.to_string()))?;
+            }
+        }
     }
 }
 

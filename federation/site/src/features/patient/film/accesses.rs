@@ -80,6 +80,9 @@ impl Portal {
         let study = self.study(visit)?;
         let (mut records, is_full) = self.links.audit.accesses(&study)?;
         let since_ms: Option<u64> = ACCESSES_INDEXED_SINCE.get(&self.links.store, &())?;
+        // The audit trail of a site's earlier node stays there.
+        let arrival = crate::store::moving::ARRIVALS.get(&self.links.store, &study.site.parse()?)?;
+        let since_ms = since_ms.map(|since_ms| since_ms.max(arrival.map_or(0, |it| it.at_ms)));
         let is_truncated = is_full || since_ms.is_none_or(|since_ms| study.first_received_ms < since_ms);
         // A report that was read at another hospital began as a disclosure.
         let mut read = Vec::new();

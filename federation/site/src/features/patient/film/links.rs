@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::archive::ARCHIVE_HOLDERS;
@@ -17,6 +18,7 @@ use crate::features::sensitivity::Classifier;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
 use crate::ports::{Images, Runtime};
 use crate::shares::Shares;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteConfig, lock};
@@ -32,6 +34,26 @@ tables! {
     PORTAL_SUBJECTS: Table<[u8], Vec<String>> {
         number: Prefix::PortalSubjects, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
         owner: Link, restore: Backup, correction: Impersonal, deletion: When("its last link is"),
+    }
+}
+
+moves! {
+    find [PORTAL_LINKS, PORTAL_SUBJECTS] |packer, site: &SiteId| {
+        packer.each(&PORTAL_LINKS, |packer, stored| {
+            let link = revocations::get(packer.store, &stored.id)?.filter(|it| it.site == *site);
+            let Some(link) = link else { return Ok(()) };
+            packer.give(&PORTAL_LINKS, &link.id, &link);
+            PORTAL_LINKS.delete(packer.store, &mut packer.removal, &link.id);
+            let store = packer.store;
+            packer.take_items(&PORTAL_SUBJECTS, &link.subject.name(), |id, site| {
+                Ok(PORTAL_LINKS.get(store, id)?.is_some_and(|it| it.site == *site))
+            })?;
+            packer.owner(&(kind_of(&link.subject), link.id.as_bytes().to_vec()))?;
+            packer.owner(&link)
+        })?;
+    }
+    adopt PORTAL_SUBJECTS |to| {
+        to.unite(&PORTAL_SUBJECTS, Clone::clone)?;
     }
 }
 
@@ -260,7 +282,11 @@ impl Links {
     pub(super) fn in_force(&self, id: &str) -> Result<Link> {
         let link = self.get(id)?;
         match self.state(&link)? {
-            LinkState::Active | LinkState::Locked if self.awaits_restrictions()? => Err(FilmError::Suspended.into()),
+            LinkState::Active | LinkState::Locked
+                if self.awaits_restrictions()? || self.store.is_moving(&self.registrations.ledger, &link.site)? =>
+            {
+                Err(FilmError::Suspended.into())
+            }
             LinkState::Active | LinkState::Locked => Ok(link),
             LinkState::Closed if self.may_reopen(&link)? => Err(FilmError::Suspended.into()),
             LinkState::Revoked | LinkState::Expired | LinkState::Closed => Err(FilmError::NotFound.into()),

@@ -84,6 +84,8 @@ pub use worklists::filter::CaseFilter;
 pub(crate) use worklists::triage::PRIORITIES;
 pub(crate) use worklists::triage::Triage;
 pub use worklists::{Alert, CasePage, List};
+#[cfg(test)]
+pub(crate) use {figures::tally::INHERITED_FINDINGS, log::book::Record as CaseRecord, log::handover::MOVING_CASES};
 
 const MINUTE_MS: u64 = 60_000;
 

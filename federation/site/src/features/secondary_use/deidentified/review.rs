@@ -10,6 +10,8 @@ use super::devices::RELEASED_DEVICES;
 use super::{Copies, CopyError, CopyKey, DEIDENTIFIED_COPIES, DeidentifiedCopy, Origin, ReleasedDevice, State};
 use crate::catalogue::{Description, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
+use crate::store::OwnStudy;
+use crate::store::moving::moves;
 use crate::store::{Ordered, Page, Paging, tables};
 use crate::text::Message;
 use crate::{Caller, Result, lock, message};
@@ -20,6 +22,14 @@ tables! {
         number: Prefix::DeviceMasks, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Study, restore: Restriction, correction: Impersonal,
         deletion: Never("it also holds if the series is sent again"),
+    }
+}
+
+moves! {
+    find [DEVICE_MASKS] |packer, study: &OwnStudy| {
+        for series in crate::catalogue::series_of(&**packer.store.engine(), &study.0)? {
+            packer.take(&DEVICE_MASKS, &series.description.series)?;
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use crate::catalogue::quarantine::{self, ItemId, Justification, Selection};
 use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::{DISPUTES, Dispute};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::text::Message;
 use crate::text::wording;
@@ -25,6 +26,12 @@ tables! {
     pub(super) LEGAL_HOLDS: Table<str, Hold> {
         number: Prefix::LegalHolds, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Patient, restore: Restriction, correction: Kept, deletion: When("it is released"),
+    }
+}
+
+moves! {
+    find [LEGAL_HOLDS] |packer, _: &SiteId| {
+        packer.scan(&LEGAL_HOLDS, |it| (&it.site, it.id.clone()))?;
     }
 }
 

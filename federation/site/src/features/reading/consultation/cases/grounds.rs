@@ -20,6 +20,7 @@ use crate::features::consultation::wire::{Ending, EntryId, Event, Person, Source
 use crate::features::consultation::{Assignment, Case, CaseBook, CaseState, Identity, Phase, Remark, report_uids};
 use crate::features::disclosure::CaseEvidence;
 use crate::features::validity::{Derived, Ground, Validity, Viewer};
+use crate::store::moving::moves;
 use crate::store::{OwnStudy, tables};
 
 /// The grounds of the priors at third sites, which only the lookup that found them knows.
@@ -38,6 +39,17 @@ tables! {
         key: By(|(case, study)| Derived::Case.name_of(&[case.as_bytes(), study.as_str().as_bytes()].concat())),
         format: Frozen, indexes: [], owner: Case, restore: Backup, correction: Checked,
         deletion: With(|case: &Case| case.state.studies.iter().map(|it| (case.id(), it.uid.clone()))),
+    }
+}
+
+moves! {
+    find [CASE_GROUNDS] |packer, case: &Case| {
+        for study in case.state.studies.iter().filter(|_| case.is_own()) {
+            packer.sharing(false, |packer| packer.take(&CASE_GROUNDS, &(case.id(), study.uid.clone())))?;
+        }
+    }
+    adopt STUDY_CONSULTATIONS |to| {
+        to.unite(&STUDY_CONSULTATIONS, |it| it.0)?;
     }
 }
 

@@ -14,6 +14,7 @@ use tessera_storage::engine::Batch;
 use super::{CaseExchange, is_within_limits};
 use crate::Result;
 use crate::catalogue::{self, LocalPatient};
+use crate::features::consultation::Case;
 use crate::features::consultation::cases::grounds::STUDY_CONSULTATIONS;
 use crate::features::consultation::log::authenticity;
 use crate::features::consultation::log::book::CONSULTATIONS;
@@ -22,6 +23,7 @@ use crate::features::consultation::wire::{Annotation, Ending, Entry, Event};
 use crate::features::consultation::{CaseState, ReportStatus};
 use crate::features::disclosure::DisclosureError;
 use crate::features::messages::Parties;
+use crate::store::moving::moves;
 use crate::store::tables;
 
 /// Replaced logs that an expert's site keeps of one case.
@@ -38,6 +40,12 @@ tables! {
     RETURNED_LOGS: Table<Parties, (ConsultationId, Vec<Entry>)> {
         number: Prefix::ReturnedLogs, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Kept, deletion: When("the last part arrives"),
+    }
+}
+
+moves! {
+    find [CASE_BRANCHES] |packer, case: &Case| {
+        packer.take(&CASE_BRANCHES, &case.id())?;
     }
 }
 

@@ -19,6 +19,7 @@ use crate::clock::Clock;
 use crate::features::laboratory::Laboratory;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
+use crate::store::moving::moves;
 use crate::store::{Store, tables};
 use crate::{Caller, Result, SiteConfig};
 
@@ -28,6 +29,43 @@ tables! {
         number: Prefix::ConsultationCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
         deletion: Never("the figures keep counting deleted cases"),
+    }
+}
+
+moves! {
+    find [CONSULTATION_COUNTS] |packer, site: &SiteId| {
+        packer.each(&CONSULTATION_COUNTS, |packer, (group, _)| {
+            if !group.parties().any(|it| it == site) {
+                return Ok(());
+            }
+            let is_shared = group.parties().any(|it| packer.config.is_own(it));
+            packer.sharing(is_shared, |packer| packer.take(&CONSULTATION_COUNTS, &group))
+        })?;
+    }
+    adopt CONSULTATION_COUNTS |to| {
+        // The other party's node has counted the same steps.
+        let is_known = to.value(&CONSULTATION_COUNTS)?.0.parties().any(|it| to.config.are_siblings(it, to.site));
+        let combine: fn(u64, u64) -> u64 = if is_known { u64::max } else { u64::saturating_add };
+        to.add(&CONSULTATION_COUNTS, |sum, present| sum.1 = combined(&sum.1, &present.1, combine))?;
+    }
+}
+
+fn combined(one: &Counts, other: &Counts, combine: fn(u64, u64) -> u64) -> Counts {
+    Counts {
+        requested: combine(one.requested, other.requested),
+        reported: combine(one.reported, other.reported),
+        reported_in_time: combine(one.reported_in_time, other.reported_in_time),
+        turnaround_seconds: combine(one.turnaround_seconds, other.turnaround_seconds),
+        overdue: combine(one.overdue, other.overdue),
+        reassigned: combine(one.reassigned, other.reassigned),
+        declined: combine(one.declined, other.declined),
+        cancelled: combine(one.cancelled, other.cancelled),
+        corrected: combine(one.corrected, other.corrected),
+        readings: combine(one.readings, other.readings),
+        fee_fen: combine(one.fee_fen, other.fee_fen),
+        critical: combine(one.critical, other.critical),
+        critical_told: combine(one.critical_told, other.critical_told),
+        critical_in_time: combine(one.critical_in_time, other.critical_in_time),
     }
 }
 
@@ -63,6 +101,10 @@ pub struct Counts {
 pub type Figures = BTreeMap<Group, Counts>;
 
 impl Group {
+    fn parties(&self) -> impl Iterator<Item = &SiteId> {
+        self.provider.iter().chain([&self.requester])
+    }
+
     pub(crate) fn of(step: &CaseStepPublic) -> Option<Self> {
         let (requester, provider) = (step.requester.clone(), step.provider.clone());
         let service = *Service::VARIANTS.get(usize::from(step.service))?;

@@ -24,6 +24,7 @@ use crate::Result;
 use crate::features::consultation::wire::{Entry, Event};
 use crate::features::consultation::{CaseState, CaseWriter, count_step};
 use crate::features::sealed_tally::{Label, pad};
+use crate::store::moving::moves;
 use crate::store::tables;
 
 const LABEL: Label = Label(b"tessera/tally/1\0");
@@ -31,6 +32,11 @@ const LABEL: Label = Label(b"tessera/tally/1\0");
 const TALLY_BYTES: usize = 1_000;
 
 tables! {
+    /// Series and node: the counts of critical findings that a site's earlier node has sent to the regulators.
+    pub(crate) INHERITED_FINDINGS: Table<(Series, NodeId), ((Series, NodeId), Findings)> {
+        number: 541, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("regulators add up the nodes"),
+    }
     /// The counts of critical findings that the regulators were last sent.
     SENT_TALLIES: Table<(), Sent> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"sent-tallies"), format: Frozen, indexes: [],
@@ -40,6 +46,20 @@ tables! {
     FINDINGS_SINCE_RESTORES: Table<(), Totals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"findings-since-restores"), format: Frozen,
         indexes: [], owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+}
+
+moves! {
+    find [INHERITED_FINDINGS, SENT_TALLIES] |packer, site: &SiteId| {
+        packer.scan(&INHERITED_FINDINGS, |(key, _)| (&key.0.0.requester, key.clone()))?;
+        let sent = SENT_TALLIES.get(packer.store, &())?.unwrap_or_default();
+        for (series, (findings, _)) in sent.into_iter().filter(|((group, _), _)| group.requester == *site) {
+            let key = (series, packer.ledger.node());
+            packer.give(&INHERITED_FINDINGS, &key, &(key.clone(), findings));
+        }
+    }
+    adopt INHERITED_FINDINGS |to| {
+        to.merge(&INHERITED_FINDINGS, |it, present| it.1.merge(present.1, u64::max))?;
     }
 }
 
@@ -153,9 +173,12 @@ impl CaseFigures {
             let total = totals.entry((Group { expert: None, ..group }, 0)).or_default();
             total.merge(Findings::of(&counts), u64::saturating_add);
         }
+        for (((group, _), _), sent) in INHERITED_FINDINGS.select(&self.store, |it| it.0.1 != self.ledger.node())? {
+            totals.entry((group, 0)).and_modify(|it| it.merge(sent, u64::saturating_sub));
+        }
         // Read second, so that a finding which is raised meanwhile cannot count in two series.
         let later: Totals = FINDINGS_SINCE_RESTORES.get(&self.store, &())?.unwrap_or_default();
-        for (series, findings) in later {
+        for (series, findings) in later.into_iter().filter(|((it, _), _)| self.config.is_own(&it.requester)) {
             totals.entry((series.0.clone(), 0)).or_default().merge(findings, u64::saturating_sub);
             totals.insert(series, findings);
         }

@@ -11,6 +11,7 @@ use tessera_consensus::SiteId;
 use super::CaseImages;
 use crate::features::consultation::log::book::{ExpertKey, Reader, expert_key};
 use crate::features::consultation::{Case, Warning};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result, lock};
 
@@ -27,6 +28,12 @@ tables! {
     IMAGES_SENT: Table<Reader, ()> {
         number: 310, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Impersonal, deletion: With(|case: &Case| case.readers()),
+    }
+}
+
+moves! {
+    find [IMAGES_SENT] |packer, reader: &Reader| {
+        packer.take(&IMAGES_SENT, reader)?;
     }
 }
 

@@ -13,6 +13,7 @@ use tessera_storage::engine::Batch;
 use crate::delivery::{Blocks, Deliveries, InTable, Outcome, Place, Policy, Queue};
 use crate::features::consultation::wire::EntryId;
 use crate::features::consultation::{Case, CaseBook};
+use crate::store::moving::{Unfinished, moves};
 use crate::store::{Table, tables};
 use crate::{DAY_MS, Result};
 
@@ -33,6 +34,15 @@ tables! {
         number: Prefix::Filings, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Recovered("Queued again when the report returns from the expert's site"),
         correction: Impersonal, deletion: When("the report is filed, withdrawn or void"),
+    }
+}
+
+moves! {
+    find [FILINGS] |packer, _: &Unfinished| {
+        packer.each(&FILINGS, |packer, it| {
+            let case = super::book::CONSULTATIONS.get(packer.store, &it.case)?;
+            if case.is_some_and(|it| it.owner() == Some(packer.site)) { packer.take(&FILINGS, &it) } else { Ok(()) }
+        })?;
     }
 }
 

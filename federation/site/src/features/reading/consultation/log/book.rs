@@ -38,13 +38,13 @@ tables! {
         deletion: With(|id: &ConsultationId| [id]),
     }
     /// Case: that it is open, or needs attention.
-    ACTIVE_CONSULTATIONS: Table<ConsultationId, ConsultationId> {
+    pub(super) ACTIVE_CONSULTATIONS: Table<ConsultationId, ConsultationId> {
         number: Prefix::ActiveConsultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
         indexes: [], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
         deletion: With(|id: &ConsultationId| [id]),
     }
     /// Case: the alerts that its readers at this node's other sites have not seen.
-    SIBLING_NEWS: Table<ConsultationId, SiblingNews> {
+    pub(super) SIBLING_NEWS: Table<ConsultationId, SiblingNews> {
         number: Prefix::SiblingNews, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Impersonal, deletion: With(|id: &ConsultationId| [id]),
     }

@@ -114,6 +114,17 @@ fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, ex
     }
 }
 
+impl Case {
+    pub(super) fn is_active_at(&self, config: &SiteConfig) -> bool {
+        let (state, is_here) = (&self.state, |person: &Person| config.is_own(&person.site));
+        (self.is_own() && state.is_open)
+            || !self.record.news.is_empty()
+            || !self.record.sibling_news.is_empty()
+            || state.assignments.iter().any(|it| it.has_access && is_here(&it.offer.expert))
+            || state.critical.iter().any(|it| it.told.is_none() && (self.is_own() || is_here(&it.by)))
+    }
+}
+
 impl CaseWriter {
     pub(crate) fn entry(&self, by: Option<Person>, event: Event) -> Entry {
         let at = self.clock.now();
@@ -185,7 +196,7 @@ impl CaseWriter {
         }
         self.count_outcomes(&mut batch, &case)?;
         self.queue_disputes(&mut batch, before.as_deref(), &case);
-        let is_active = self.is_active(&case);
+        let is_active = case.is_active_at(&self.config);
         self.book.put(&mut batch, &case, is_active);
         let ticket =
             if drafts.is_empty() { self.store.submit(batch)? } else { self.commands.enqueue(drafts, batch)? };
@@ -199,15 +210,6 @@ impl CaseWriter {
             self.changes.local_change();
         }
         Ok((case, ticket))
-    }
-
-    fn is_active(&self, case: &Case) -> bool {
-        let (state, is_here) = (&case.state, |person: &Person| self.config.is_own(&person.site));
-        (case.is_own() && state.is_open)
-            || !case.record.news.is_empty()
-            || !case.record.sibling_news.is_empty()
-            || state.assignments.iter().any(|it| it.has_access && is_here(&it.offer.expert))
-            || state.critical.iter().any(|it| it.told.is_none() && (case.is_own() || is_here(&it.by)))
     }
 
     /// Adds the new entries to the figures, and returns the owner's commands for the ledger.

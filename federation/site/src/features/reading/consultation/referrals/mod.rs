@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
+use tessera_consensus::SiteId;
 use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
@@ -31,6 +32,7 @@ use crate::features::assessment::Standards;
 use crate::features::audit::Action;
 use crate::features::messages::{Failure, Parties};
 use crate::ports::Runtime;
+use crate::store::moving::moves;
 use crate::store::{Cursor, Ordered, Page, Paging, tables};
 use crate::{Caller, Result, message};
 
@@ -63,6 +65,15 @@ tables! {
         number: Prefix::RecentReferrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
         owner: Referral, restore: Recovered("Follows the referrals that return"), correction: Impersonal,
         deletion: With(|referral: &Referral| [referral.id()]),
+    }
+}
+
+moves! {
+    find [REFERRALS] |packer, site: &SiteId| {
+        packer.each(&REFERRALS, |packer, it| match it.side_of(site) {
+            Some(side) => packer.sharing(packer.config.is_own(it.site(side.other())), |packer| packer.owner(&it)),
+            None => Ok(()),
+        })?;
     }
 }
 

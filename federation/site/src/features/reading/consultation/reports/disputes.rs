@@ -17,6 +17,7 @@ use crate::features::consultation::log::party_view::PartyView;
 use crate::features::consultation::steps::appraisals::COMMENT_CHARS_MAX;
 use crate::features::consultation::wire::{Entry, Person};
 use crate::features::consultation::{AssignmentState, Case, CaseState, CaseWriter, ConsultationError, File, invalid};
+use crate::store::moving::{Unfinished, moves};
 use crate::store::tables;
 use crate::{Caller, Result, message};
 
@@ -26,6 +27,12 @@ tables! {
         number: Prefix::Disputes, scope: Node, key: By(text), format: Frozen, indexes: [],
         owner: Case, restore: Recovered("Queued again when the case's log returns"), correction: Kept,
         deletion: When("its hold is placed"),
+    }
+}
+
+moves! {
+    find [DISPUTES] |packer, _: &Unfinished| {
+        packer.scan(&DISPUTES, |it| (&it.site, it.hold.clone()))?;
     }
 }
 

@@ -7,6 +7,7 @@ use super::{CaseReports, FINDINGS_CHARS_MAX};
 use crate::features::consultation::log::book::Reader;
 use crate::features::consultation::wire::Text;
 use crate::features::consultation::{Case, ConsultationError, invalid};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -20,6 +21,13 @@ tables! {
     DRAFT_CHANGES: Table<Reader, u32> {
         number: Prefix::DraftChanges, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Impersonal, deletion: With(|case: &Case| case.readers()),
+    }
+}
+
+moves! {
+    find [REPORT_DRAFTS, DRAFT_CHANGES] |packer, reader: &Reader| {
+        packer.take(&REPORT_DRAFTS, reader)?;
+        packer.take(&DRAFT_CHANGES, reader)?;
     }
 }
 

@@ -11,6 +11,7 @@ use crate::catalogue::{ObjectRecord, evidence};
 use crate::features::audit::Action;
 use crate::features::consultation::Case;
 use crate::features::consultation::log::writer::Change;
+use crate::store::moving::{EvidenceOf, moves};
 use crate::store::tables;
 use crate::{Caller, Result, message};
 
@@ -22,6 +23,23 @@ tables! {
     EVIDENCE_READERS: Table<ConsultationId, Readers> {
         number: Prefix::EvidenceReaders, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Kept, deletion: With(|id: &ConsultationId| [id]),
+    }
+}
+
+moves! {
+    find [EVIDENCE_READERS] |packer, case: &Case| {
+        packer.take(&EVIDENCE_READERS, &case.id())?;
+        let readers = EVIDENCE_READERS.get(packer.store, &case.id())?.unwrap_or_default();
+        for (study, copy) in case.evidence() {
+            if readers.get(&copy).is_none_or(|sites| sites.contains(packer.site)) {
+                packer.owner(&EvidenceOf(study))?;
+            }
+        }
+    }
+    adopt EVIDENCE_READERS |to| {
+        to.merge(&EVIDENCE_READERS, |all, present| {
+            present.into_iter().for_each(|(copy, sites)| all.entry(copy).or_default().extend(sites));
+        })?;
     }
 }
 

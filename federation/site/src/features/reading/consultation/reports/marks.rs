@@ -12,6 +12,7 @@ use crate::features::consultation::log::key_images::{KEY_IMAGES_MAX, SeenImage};
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::wire::{Person, Source};
 use crate::features::consultation::{Assignment, Case, ConsultationError, checked, invalid, required};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -27,6 +28,13 @@ tables! {
         number: Prefix::ReadingMarks, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Checked,
         deletion: With(|case: &Case| case.readers().map(|(id, it)| (id, Some(it))).chain([(case.id(), None)])),
+    }
+}
+
+moves! {
+    find [READING_MARKS] |packer, reader: &(ConsultationId, ExpertKey)| {
+        packer.take(&READING_MARKS, &(reader.0, Some(reader.1.clone())))?;
+        packer.copy(&READING_MARKS, &(reader.0, None))?;
     }
 }
 

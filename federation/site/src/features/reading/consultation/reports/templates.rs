@@ -10,6 +10,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::log::book::expert_key;
 use crate::features::consultation::wire::Text;
 use crate::features::consultation::{ConsultationError, checked, invalid, required};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result, message};
 
@@ -22,6 +23,18 @@ tables! {
     REPORT_TEMPLATES: Table<(SiteId, Option<String>), Vec<Template>> {
         number: Prefix::ReportTemplates, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Account, restore: Backup, correction: Impersonal, deletion: When("a reader removes a template"),
+    }
+}
+
+moves! {
+    find [REPORT_TEMPLATES] |packer, site: &SiteId| {
+        packer.take(&REPORT_TEMPLATES, &(site.clone(), None))?;
+    }
+    find [REPORT_TEMPLATES] |packer, user: &(SiteId, String)| {
+        packer.take(&REPORT_TEMPLATES, &(user.0.clone(), Some(user.1.clone())))?;
+    }
+    adopt REPORT_TEMPLATES |to| {
+        to.unite(&REPORT_TEMPLATES, |it| it.name.clone())?;
     }
 }
 

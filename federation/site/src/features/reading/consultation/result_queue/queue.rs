@@ -16,6 +16,8 @@ use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::consultation::wire::{Entry, EntryId, Event};
 use crate::features::consultation::{CaseBook, CaseState, Remark, ReportStatus};
 use crate::features::provenance::Ground;
+use crate::features::recognition::Prompt;
+use crate::store::moving::{Unfinished, moves};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, lock, message};
 
@@ -40,6 +42,15 @@ tables! {
     RESULT_ADDRESSEES: Table<[u8; 16], BTreeMap<String, Addressee>> {
         number: Prefix::ResultAddressees, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
         owner: Case, restore: Backup, correction: Kept, deletion: With(|case: &ConsultationId| [*case.as_bytes()]),
+    }
+}
+
+moves! {
+    find [QUEUED_RESULTS] |packer, _: &Unfinished| {
+        packer.scan(&QUEUED_RESULTS, |it| (&it.site, it.id.clone()))?;
+    }
+    find [RESULT_ADDRESSEES] |packer, prompt: &Prompt| {
+        packer.take(&RESULT_ADDRESSEES, prompt.id.as_bytes())?;
     }
 }
 

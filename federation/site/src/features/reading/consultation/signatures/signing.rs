@@ -18,7 +18,7 @@ use tessera_pki::{Signature, Verified, timestamp};
 use tessera_storage::engine::Batch;
 
 use super::wire::{self, Envelope};
-use super::{ReportSignature, SignatureKind, digest, statement, verify};
+use super::{ReportSignature, SignatureKind, digest, statement};
 use crate::delivery::{Blocks, Deliveries, InTable, Outcome, Place, Policy, Queue};
 use crate::features::audit::Action;
 use crate::features::consultation::cases::ENTRIES_MAX;
@@ -26,6 +26,7 @@ use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::wire::{Digest, Event, Person};
 use crate::features::consultation::{Case, CaseState, ConsultationError, IssuedReport, MINUTE_MS, Signing};
 use crate::ports::{PeerError, PeerReply};
+use crate::store::moving::{Unfinished, moves};
 use crate::store::tables;
 use crate::store::wakeups::Audience;
 use crate::{Caller, DAY_MS, Result, message};
@@ -49,6 +50,12 @@ tables! {
         number: Prefix::Signings, scope: Node, key: By(encoded), format: Frozen, indexes: [],
         owner: Case, restore: Recovered("Queued again when the case returns"), correction: Impersonal,
         deletion: With(|case: &Case| case.state.reports.iter().filter_map(|it| Some((case.id(), it.version?)))),
+    }
+}
+
+moves! {
+    find [SIGNINGS] |packer, _: &Unfinished| {
+        packer.scan(&SIGNINGS, |it| (&it.signer.site, (it.case, it.version)))?;
     }
 }
 
@@ -328,7 +335,12 @@ impl Signing {
     }
 
     fn verify_own(&self, job: &Job, signature: &Signature, content: &str) -> Result<Verified, &'static str> {
-        verify(signature, content, self.signature_trust().anchors(&job.signer.site, &job.signer.user), self.clock.now())
+        self.verify(
+            signature,
+            content,
+            self.signature_trust().anchors(&job.signer.site, &job.signer.user),
+            self.clock.now(),
+        )
     }
 
     /// Adds a signature to the log. Returns whether it fits.

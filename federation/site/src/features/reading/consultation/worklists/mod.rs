@@ -114,6 +114,10 @@ pub(super) fn append(store: &Store, batch: &mut Batch, key: &ExpertKey, case: Co
     Ok(())
 }
 
+pub(super) fn clear(store: &Store, batch: &mut Batch, key: &ExpertKey) {
+    CONSULTATION_LIST_LENGTHS.delete(store, batch, key);
+}
+
 impl Case {
     /// Whether the caller acts for the requesting site.
     pub fn is_requested_by(&self, caller: &Caller) -> bool {

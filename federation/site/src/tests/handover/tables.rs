@@ -1,0 +1,76 @@
+//! Every table either moves with its site, or has a reason to stay.
+
+use std::collections::BTreeSet;
+
+use crate::store::moving::{FOLLOWING, Rule, rules};
+use crate::store::schema;
+
+const STAYING: &[(&str, &str)] = &[
+    (
+        "derived again at the new node",
+        "ACTIVE_CONSULTATIONS BUILT_INDEXES CASE_OUTCOMES CONSULTATION_LISTS CONSULTATION_LIST_LENGTHS \
+         CROSSWALK_INDEX INDEX_BUILDS ORDERED_ENTRIES OUTCOME_TOTALS RESEARCH_TALLIES",
+    ),
+    (
+        "the new node journals what it imports",
+        "JOURNAL_SEEDED KNOWN_FILES LAST_PIECE LATEST_RESTORE PIECES_READ RESTRICTIONS UNAPPLIED UNFILED \
+         UNPUBLISHED UNSUBMITTED",
+    ),
+    (
+        "the evidence of what this node did",
+        "ACCESSES_INDEXED_SINCE AUDIT_DIGEST AUDIT_EXPORT AUDIT_GAPS AUDIT_INDEX AUDIT_INDEX_PROGRESS \
+         DEIDENTIFIED_DISCLOSURES DELETION_PLANS DISCLOSED_PATIENTS DISCLOSURES DISCLOSURE_GROUNDS \
+         DISCLOSURE_INDEX LOOKUPS LOOKUP_HEAD PENDING_AUDIT_RECORDS PENDING_RECEIPTS PLANNED_ITEMS \
+         RETURNED_DISCLOSURES SIGNED_RECEIPTS STAGED_AUDIT_RECORDS STUDY_ACCESSES VIEWED_PATIENTS \
+         VIEWED_PATIENTS_NOTED",
+    ),
+    (
+        "the export waits until they are settled",
+        "CARRIED_DENIALS FORMER_FEDERATIONS PENDING_REGISTRATIONS PENDING_UNLINKS",
+    ),
+    (
+        "working copies are fetched again",
+        "COPY_GROUNDS COPY_IDS COPY_KEYS COPY_ORIGINS COPY_RECALLS COPY_SIBLINGS COPY_VIEWERS RECEIVED_DISCLOSURES \
+         TRANSFERS UNREGISTERED_COPIES",
+    ),
+    (
+        "they belong to this node's devices, programs and sign-ins",
+        "BULK_EXPORTS COMMITMENTS COMMITMENT_OBJECTS DEVICES EXTERNAL_ACCOUNTS HL7_KEPT HL7_KEPT_MESSAGES \
+         HL7_RECEIPTS HL7_RECEIPT_COUNT HL7_RECEIPT_RING LAUNCH_TOKENS NOTICES PATIENT_EVENTS ROW_VERSIONS \
+         ROW_VERSION_COUNT ROW_VERSION_RING SMS_NOTICES TOKENS VISIT_EVENTS",
+    ),
+    (
+        "their IDs and pseudonyms depend on this node's key",
+        "COURSES DEIDENTIFIED_COPIES DEIDENTIFIED_ORIGINS ENROLMENTS LAB_RESULTS LOST_DELIVERIES RECORDING_PARTS \
+         RELEASED_DEVICES RESEARCH_PROJECTS SOLVED_CASES TEACHING_ATTEMPTS TEACHING_CASES",
+    ),
+    (
+        "counted from the ledger, or sent again every day",
+        "ACTIVITY_TOTALS MONTHLY_ACTIVITY MONTHLY_INDICATORS MONTHLY_REPORTS MONTHLY_REPORT_TABLES MONTHLY_VOLUMES \
+         QUALITY_REPORTS RECEIVED_TALLIES REGISTER_CELLS REGISTER_HEAD REGISTER_PERIODS REGULATOR_INDICATORS \
+         REGULATOR_VOLUMES REPORTED_COUNTS REPORTED_REFERRALS SENT_ROWS STATISTICS_MARKS",
+    ),
+    (
+        "the node's own state",
+        "ADDED_COUNTS ARRIVALS ASSESSMENT_SCAN AWAITED_SITES BUDGETS CLOCK_FLOOR DEPARTURES EARLIER_CASES_COUNTED \
+         ENFORCED_AFTER EXPIRED_DELIVERIES FALSE_TIME_LOSSES FEDERATION FINDINGS_SINCE_RESTORES IDENTITY_SCAN \
+         IS_LEVEL_3 KEYS_EVALUATED KEYS_SPENT LAST_HEARD MISSING_REGISTRATIONS MONTHLY_KEYS \
+         OLDER_DISCLOSURES_WATCHED OWED_ANSWERS OWN_ENTRY_BACKFILL OWN_ENTRY_SCAN RECEIVED_BLINDING_KEYS \
+         RECEIVED_MESSAGES REMAPPINGS RETURNED_LOGS REWOUND_IN SENSITIVITY_SCAN SET_ASIDE SHARES_EVALUATED \
+         STAGED_PAGES VOTER",
+    ),
+];
+
+#[test]
+fn every_table_moves_or_has_a_reason_to_stay() {
+    let by_rule =
+        rules().iter().flat_map(|it| if let Rule::Find(tables, _) = it { tables.to_vec() } else { Vec::new() });
+    let moving = BTreeSet::from_iter(by_rule.chain(FOLLOWING.split(' ')));
+    let staying = BTreeSet::from_iter(STAYING.iter().flat_map(|(_, names)| names.split(' ')));
+    let declared = BTreeSet::from_iter(schema::all().iter().map(|it| it.schema().name));
+    assert_eq!(declared.len(), schema::all().len(), "an export names a record's table");
+    assert_eq!(&declared ^ &(&moving ^ &staying), BTreeSet::new(), "declare `moves!`, or add the table to STAYING");
+    for table in schema::all().iter().filter(|it| FOLLOWING.split(' ').any(|name| name == it.schema().name)) {
+        assert_eq!(table.own_deletion(), None, "{} has no owner to follow", table.schema().name);
+    }
+}
