@@ -34,7 +34,7 @@ stage() {
     font 3 fonts-dejavu-core dejavu/DejaVuSans.ttf
     font 4 fonts-hanazono hanazono/HanaMinA.ttf
     font 5 fonts-hanazono hanazono/HanaMinB.ttf
-    install -m 644 packaging/prometheus-alerts.yml "$files/share/tessera/"
+    install -m 644 packaging/prometheus-alerts.yml packaging/nginx.conf "$files/share/tessera/"
     install packaging/create-user.sh "$files/share/tessera/"
     mkdir -p "$files"/share/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d,doc/tessera}
     "$program" completions bash >"$files/share/bash-completion/completions/tessera"

@@ -83,7 +83,7 @@ package() { # file
     esac
     offline view
     offline demo
-    for file in bash-completion/completions/tessera tessera/prometheus-alerts.yml tessera/console/index.html; do
+    for file in bash-completion/completions/tessera tessera/{prometheus-alerts.yml,nginx.conf} tessera/console/index.html; do
         [ -s "$prefix/share/$file" ] || fail "the package lacks share/$file"
     done
     "$prefix/bin/tessera-connector" --help >/dev/null || fail "the connector does not start"

@@ -133,6 +133,7 @@ small_tools() {
     have dciodvfy || missing+=(dicom3tools)
     have curl || missing+=(curl)
     have tinyproxy || missing+=(tinyproxy-bin)
+    [ -x /usr/sbin/nginx ] || missing+=(nginx-light)
     have faketime || missing+=(faketime)
     [ -x /bin/kill ] || [ -x /usr/bin/kill ] || missing+=(procps)
     [ ${#missing[@]} = 0 ] && return 0

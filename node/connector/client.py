@@ -3,8 +3,9 @@
 import json
 import re
 import ssl
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from pathlib import Path
 
 from messages import Problem, Refused, from_node, text
 from settings import Settings, read_text
@@ -18,26 +19,70 @@ REPORT_BYTES_MAX = 16 << 20
 ROW_STATUSES = (400, 409, 413, 422, 500, 503)
 
 
+class Trust:
+    """The authorities and pinned certificates in a PEM or DER file, or else the system's authorities."""
+
+    def __init__(self, file: Path | None) -> None:
+        self.pins: list[bytes] = []
+        try:
+            if file:
+                data = file.read_bytes()
+                blocks = re.findall(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", data)
+                self.pins = [ssl.PEM_cert_to_DER_cert(block.decode()) for block in blocks] or [data]
+            self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT) if file else ssl.create_default_context()
+            for pin in self.pins:
+                self.tls.load_verify_locations(cadata=pin)
+                self.tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        except (OSError, ValueError) as error:
+            raise Problem(f"cannot read {file}: {error}", f"无法读取 {file}：{error}") from None
+
+    def connect(self, host: str) -> HTTPSConnection:
+        """Only a pinned certificate need not name the host."""
+        connection = HTTPSConnection(host, context=self.tls, timeout=TIMEOUT_SECONDS)
+        try:
+            connection.connect()
+        except ssl.SSLCertVerificationError:
+            self.tls.check_hostname = False
+            connection.connect()
+            if connection.sock.getpeercert(binary_form=True) not in self.pins:
+                connection.close()
+                raise
+        finally:
+            self.tls.check_hostname = True
+        return connection
+
+
 class Client:
     def __init__(self, settings: Settings) -> None:
         self.url, file = settings.url, settings.token_file
         self.token = read_text(file).strip()
         if not re.fullmatch(r"[!-~]+", self.token):
             raise Problem(f"{file} must hold only the token", f"{file} 中应只包含令牌")
-        try:
-            self.tls = ssl.create_default_context(cafile=settings.ca_file) if self.url.scheme == "https" else None
-        except OSError as error:
-            raise Problem(f"cannot read {settings.ca_file}: {error}", f"无法读取 {settings.ca_file}：{error}") from None
+        self.ca_file = settings.ca_file
+        self.trust = Trust(self.ca_file) if self.url.scheme == "https" else None
+
+    def connect(self) -> HTTPConnection:
+        if not self.trust:
+            return HTTPConnection(self.url.netloc, timeout=TIMEOUT_SECONDS)
+        if self.ca_file:
+            # A half-written file leaves the previous certificates in use.
+            with suppress(Problem):
+                self.trust = Trust(self.ca_file)
+        return self.trust.connect(self.url.netloc)
 
     def post(self, kind: str, body: bytes) -> tuple[int, bytes]:
         host = self.url.netloc
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json"}
         try:
-            with closing(HTTPSConnection(host, context=self.tls) if self.tls else HTTPConnection(host)) as connection:
-                connection.timeout = TIMEOUT_SECONDS
+            with closing(self.connect()) as connection:
                 connection.request("POST", f"{self.url.path.rstrip('/')}/api/v1/intake/{kind}", body, headers)
                 response = connection.getresponse()
                 return response.status, response.read(ANSWER_BYTES_MAX)
+        except ssl.SSLCertVerificationError as error:
+            raise Problem(
+                f"cannot reach the node at {host}: {error}; put its present, unexpired certificate in node.ca_file",
+                f"无法连接节点 {host}：{error}；请把节点现用且未过期的证书放入 node.ca_file",
+            ) from None
         except (OSError, HTTPException) as error:
             raise Problem(f"cannot reach the node at {host}: {error}", f"无法连接节点 {host}：{error}") from None
 

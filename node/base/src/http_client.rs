@@ -18,7 +18,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use tokio::time::timeout;
-use tokio_rustls::rustls::RootCertStore;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::tls;
 
@@ -29,23 +29,22 @@ pub struct HttpClient {
 }
 
 impl HttpClient {
-    /// Trusts the authorities in `ca_file`, or else the system's. Errors name `ca_key`, the file's configuration key.
+    /// Trusts the certificates in `ca_file`, or else the system's. Errors name `ca_key`, the file's configuration key.
     pub fn new(directory: &Path, ca_file: Option<&Path>, ca_key: &'static str) -> anyhow::Result<Self> {
-        let named = |file: &Path| format!("{ca_key} {}", directory.join(file).display());
-        Self::trusting(tls::roots(directory, ca_file, named)?, ca_key)
+        Ok(Self::trusting(tls::client_config(directory, ca_file, ca_key, None)?, ca_key))
     }
 
     /// For `http` URLs only: it trusts no certificate.
     pub fn plain() -> anyhow::Result<Self> {
-        Self::trusting(RootCertStore::empty(), "a CA file")
+        Ok(Self::trusting(tls::client(RootCertStore::empty())?.with_no_client_auth(), "ca_file"))
     }
 
-    fn trusting(roots: RootCertStore, ca_key: &'static str) -> anyhow::Result<Self> {
+    fn trusting(config: ClientConfig, ca_key: &'static str) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
-        let connector = HttpsConnector::from((tcp, tls::client(roots)?.with_no_client_auth()));
-        Ok(Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector), ca_key })
+        let connector = HttpsConnector::from((tcp, config));
+        Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector), ca_key }
     }
 
     /// The request has an absolute URL, which errors do not repeat. Dropping the response closes the connection.
@@ -54,9 +53,7 @@ impl HttpClient {
         let response = self.client.request(request.map(Full::from));
         // DNS and TCP errors have a type of their own, so a bare I/O error comes from the TLS handshake.
         let explained = response.map_err(|error| match error.source().and_then(|it| it.downcast_ref::<io::Error>()) {
-            Some(cause) if error.is_connect() => {
-                anyhow::anyhow!("TLS failed (a private certificate authority needs {}): {cause}", self.ca_key)
-            }
+            Some(cause) if error.is_connect() => anyhow::Error::msg(tls::failure(cause, self.ca_key)),
             _ => error.into(),
         });
         explained.boxed()

@@ -21,6 +21,7 @@ pub mod setup_link;
 pub mod tables;
 pub mod time;
 pub mod tls;
+pub mod trust;
 pub mod warnings;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,35 +1,57 @@
 //! Reads certificates and keys, and configures TLS servers and clients with them.
 
+#[cfg(test)]
+mod tests;
+mod verifier;
+pub(crate) mod watched;
+
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
+use tessera_site::features::consultation::signatures::summarise;
+use tessera_site::message;
+use tessera_site::text::Message;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::client::{WantsClientCert, verify_server_name};
+use tokio_rustls::rustls::client::{Resumption, WantsClientCert, verify_server_name};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::server::ParsedCertificate;
-use tokio_rustls::rustls::{ClientConfig, ConfigBuilder, RootCertStore, ServerConfig};
+use tokio_rustls::rustls::server::{NoServerSessionStorage, ParsedCertificate};
+use tokio_rustls::rustls::{CertificateError, ClientConfig, ConfigBuilder, Error, RootCertStore, ServerConfig};
 
+use self::verifier::Verifier;
+use self::watched::Files;
 use crate::config::HttpConfig;
 
-/// Editors on Windows put a byte order mark before the first line.
+/// Editors on Windows put a byte order mark before the first line, and PowerShell writes UTF-16.
 fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     let bytes = std::fs::read(path)?;
+    if let Some(wide) = bytes.strip_prefix(b"\xFF\xFE") {
+        return Ok(wide.iter().step_by(2).copied().collect());
+    }
     Ok(bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(&bytes).to_vec())
 }
 
+/// Reads PEM, or one certificate in DER.
 pub fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let pem = read(path)?;
-    let chain = CertificateDer::pem_slice_iter(&pem).collect::<Result<Vec<_>, _>>()?;
-    ensure!(!chain.is_empty(), "no certificate in PEM format found; convert a DER or PFX file with openssl");
+    let bytes = read(path)?;
+    if summarise(&bytes).is_ok() {
+        return Ok(vec![bytes.into()]);
+    }
+    let chain = CertificateDer::pem_slice_iter(&bytes).collect::<Result<Vec<_>, _>>().ok();
+    let chain = chain.context("a certificate in the file is damaged; copy it again")?;
+    ensure!(!chain.is_empty(), "no certificate in PEM format or DER found; convert a PFX or P7B file with openssl");
     Ok(chain)
 }
 
-/// The certificates of a PEM file, and nothing else of it.
+/// The certificates of a file, and nothing else of it.
 pub fn certificates_as_pem(path: &Path) -> anyhow::Result<String> {
     let (begin, end, bytes) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----", read(path)?);
+    if summarise(&bytes).is_ok() {
+        let lines = String::from_iter(bytes.chunks(48).map(|it| data_encoding::BASE64.encode(it) + "\n"));
+        return Ok(format!("{begin}\n{lines}{end}\n"));
+    }
     let text = String::from_utf8_lossy(&bytes);
     let sections = text.split(begin).skip(1).filter_map(|rest| rest.split_once(end));
     Ok(sections.flat_map(|(body, _)| [begin, body, end, "\n"]).collect())
@@ -81,6 +103,67 @@ pub fn client(roots: RootCertStore) -> anyhow::Result<ConfigBuilder<ClientConfig
     Ok(builder.with_safe_default_protocol_versions()?.with_root_certificates(roots))
 }
 
+/// A client that trusts the authorities and the pinned servers in `ca_file`, or else the system's authorities.
+/// `identity` is its own chain and key. All three files are reloaded. Errors name `ca_key`, the first one's setting.
+pub fn client_config(
+    directory: &Path,
+    ca_file: Option<&Path>,
+    ca_key: &str,
+    identity: Option<(&Path, &Path)>,
+) -> anyhow::Result<ClientConfig> {
+    let named = |file: &Path| directory.join(file).display().to_string();
+    let builder = match ca_file {
+        Some(file) => {
+            let trusted =
+                Files::new(directory, file, None).watch().with_context(|| format!("{ca_key} {}", named(file)))?;
+            let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+            builder
+                .with_safe_default_protocol_versions()?
+                .dangerous()
+                .with_custom_certificate_verifier(Verifier::new(trusted))
+        }
+        None => client(roots(directory, None, named)?)?,
+    };
+    let own =
+        identity.map(|(chain, key)| Files::new(directory, chain, Some(key)).watch().with_context(|| named(chain)));
+    let mut config = match own.transpose()? {
+        Some(own) => builder.with_client_cert_resolver(own),
+        None => builder.with_no_client_auth(),
+    };
+    // A resumed session skips the certificates, and so would outlive a reload.
+    config.resumption = Resumption::disabled();
+    Ok(config)
+}
+
+/// A client's failed handshake, with its remedy.
+pub fn failure(error: &std::io::Error, ca_key: &str) -> Message {
+    use CertificateError::{
+        BadSignature, Expired, ExpiredContext, NotValidForName, NotValidForNameContext, NotValidYet, NotValidYetContext,
+    };
+    let fault = match error.get_ref() {
+        Some(inner) => match (inner.downcast_ref::<std::io::Error>(), inner.downcast_ref::<Error>()) {
+            (Some(wrapped), _) => return failure(wrapped, ca_key),
+            (_, Some(Error::InvalidCertificate(fault))) => Some(fault),
+            _ => None,
+        },
+        None => None,
+    };
+    let advice = match fault {
+        Some(Expired | ExpiredContext { .. } | NotValidYet | NotValidYetContext { .. }) => {
+            message!("check this machine's clock, and have the server's certificate renewed")
+        }
+        Some(NotValidForName | NotValidForNameContext { .. }) => {
+            message!("use a host name that the server's certificate lists, or put that very certificate in {ca_key}")
+        }
+        Some(BadSignature) => {
+            message!("put the server's present certificate in {ca_key}; an RSA key needs at least 2048 bits")
+        }
+        Some(_) => message!("put the server's own certificate, or its authority's, in {ca_key}"),
+        None => message!("check that the port offers TLS 1.2 or 1.3, and whether it needs a client certificate"),
+    };
+    message!("TLS failed ({advice}): {error}")
+}
+
 /// `None` if HTTPS is not configured. Relative paths start at the node's directory.
 pub fn acceptor(config: &HttpConfig, directory: &Path) -> anyhow::Result<Option<TlsAcceptor>> {
     let (Some(certificate), Some(key)) = (&config.tls_certificate, &config.tls_key) else { return Ok(None) };
@@ -89,13 +172,30 @@ pub fn acceptor(config: &HttpConfig, directory: &Path) -> anyhow::Result<Option<
 
 /// `section` is the part of the configuration that names the files.
 pub fn acceptor_of(section: &str, certificate: &Path, key: &Path) -> anyhow::Result<TlsAcceptor> {
-    let chain =
-        certificates(certificate).with_context(|| format!("[{section}] tls_certificate {}", certificate.display()))?;
-    let key = private_key(key).with_context(|| format!("[{section}] tls_key {}", key.display()))?;
-    let server = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()?
-        .with_no_client_auth()
-        .with_single_cert(chain, key)
-        .with_context(|| format!("[{section}] tls_key does not fit the first certificate in tls_certificate"))?;
+    mutual_acceptor(section, certificate, key, None)
+}
+
+/// With `clients`, it admits only the certificates that this file pins or vouches for. All three files are reloaded.
+pub fn mutual_acceptor(
+    section: &str,
+    certificate: &Path,
+    key: &Path,
+    clients: Option<&Path>,
+) -> anyhow::Result<TlsAcceptor> {
+    let watch = |setting: &str, file: &Path, key: Option<&Path>| {
+        let files = Files::new(Path::new(""), file, key);
+        // The set-up asks whether a restart would succeed, so the content in use does not count.
+        files.load().and_then(|_| files.watch()).with_context(|| format!("[{section}] {setting} {}", file.display()))
+    };
+    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()?;
+    let builder = match clients {
+        Some(file) => builder.with_client_cert_verifier(Verifier::new(watch("tls_client_ca", file, None)?)),
+        None => builder.with_no_client_auth(),
+    };
+    let mut server = builder.with_cert_resolver(watch("tls_certificate", certificate, Some(key))?);
+    if clients.is_some() {
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+    }
     Ok(Arc::new(server).into())
 }

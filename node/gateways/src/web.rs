@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn_with_state, map_request_with_state};
 use tessera_base::{accounts_marker, tls};
 use tessera_services::Node;
 
 use crate::http::auth::{Authenticator, Gate};
+use crate::http::proxy::{Proxies, resolve_client};
 use crate::http::{Limits, router, serve_within};
 use crate::monitoring::{Endpoints, count_request};
 use crate::oidc::Oidc;
@@ -37,6 +38,8 @@ pub async fn start(node: &Arc<Node>, monitoring: &Endpoints) -> anyhow::Result<(
     let counting = from_fn_with_state(monitoring.traffic.clone(), count_request);
     let viewer = config.viewer.clone().or_else(crate::web_files::viewer);
     let routes = router(&gate, api, viewer).layer(counting).merge(monitoring.health_routes());
+    let trusted = node.config.trust.iter().flat_map(|it| &it.proxies).map(|it| it.to_canonical()).collect();
+    let routes = routes.layer(map_request_with_state(Proxies { trusted, is_tls: tls.is_some() }, resolve_client));
     tokio::spawn(serve_within(node.http_capacity.clone(), listener, routes, Limits::default(), tls));
     Ok(())
 }

@@ -1,19 +1,16 @@
 //! The accepted hashes and signature algorithms.
 
-use rasn::prelude::*;
 use rasn_pkix::{AlgorithmIdentifier, SubjectPublicKeyInfo};
 use ring::{digest, signature as rsa};
-use sm2::dsa::signature::Verifier;
 use sm3::{Digest, Sm3};
 
-use crate::asn1::{Arcs, decode, whole_bytes};
+use crate::asn1::{Arcs, whole_bytes};
+use crate::sm2_value::{self, SM2_CURVE};
 use crate::{Fault, Result, require};
 
 const RSA_KEY: Arcs = &[1, 2, 840, 113_549, 1, 1, 1];
-const SM2_CURVE: Arcs = &[1, 2, 156, 10197, 1, 301];
-/// The default signer's identifier of GB/T 35276.
-const SM2_ID: &str = "1234567812345678";
-const SCALAR_BYTES: usize = 32;
+const EC_KEY: Arcs = &[1, 2, 840, 10045, 2, 1];
+const SM3_WITHOUT_KEY: Arcs = &[1, 2, 156, 10197, 1, 401, 1];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hash {
@@ -38,6 +35,9 @@ impl Hash {
     }
 
     pub fn parse(identifier: &AlgorithmIdentifier) -> Result<Self> {
+        if identifier.algorithm == *SM3_WITHOUT_KEY {
+            return Ok(Self::Sm3);
+        }
         let all = [Self::Sha256, Self::Sha384, Self::Sha512, Self::Sm3];
         all.into_iter().find(|it| identifier.algorithm == *it.oid()).ok_or(Fault::Unsupported)
     }
@@ -65,6 +65,7 @@ impl Algorithm {
             [1, 2, 840, 113_549, 1, 1, 12] => Hash::Sha384,
             [1, 2, 840, 113_549, 1, 1, 13] => Hash::Sha512,
             [1, 2, 156, 10197, 1, 501] | [1, 2, 156, 10197, 1, 301, 1] | SM2_CURVE => Hash::Sm3,
+            EC_KEY if hash == Some(Hash::Sm3) => Hash::Sm3,
             RSA_KEY => hash.filter(|it| *it != Hash::Sm3).ok_or(Fault::Unsupported)?,
             _ => return Err(Fault::Unsupported),
         };
@@ -72,41 +73,14 @@ impl Algorithm {
     }
 
     pub(crate) fn verify(self, key: &SubjectPublicKeyInfo, message: &[u8], signature: &[u8]) -> Result<()> {
-        let (kind, key) = (&key.algorithm, whole_bytes(&key.subject_public_key)?);
         let scheme = match self.0 {
             Hash::Sha256 => &rsa::RSA_PKCS1_2048_8192_SHA256,
             Hash::Sha384 => &rsa::RSA_PKCS1_2048_8192_SHA384,
             Hash::Sha512 => &rsa::RSA_PKCS1_2048_8192_SHA512,
-            Hash::Sm3 => {
-                let curve = kind.parameters.as_ref().and_then(|it| decode::<ObjectIdentifier>(it.as_bytes()).ok());
-                require(curve.is_some_and(|it| it == *SM2_CURVE), Fault::Unsupported)?;
-                let key = sm2::dsa::VerifyingKey::from_sec1_bytes(SM2_ID, key).map_err(|_| Fault::Malformed)?;
-                let signature = sm2::dsa::Signature::from_slice(&sm2_scalars(signature)?);
-                return signature.and_then(|it| key.verify(message, &it)).map_err(|_| Fault::Mismatch);
-            }
+            Hash::Sm3 => return sm2_value::verify(key, message, signature).map(drop),
         };
+        let (kind, key) = (&key.algorithm, whole_bytes(&key.subject_public_key)?);
         require(kind.algorithm == *RSA_KEY, Fault::Unsupported)?;
         rsa::UnparsedPublicKey::new(scheme, key).verify(message, signature).map_err(|_| Fault::Mismatch)
     }
-}
-
-/// Its integers are read as bytes, which tolerates a missing sign byte.
-#[derive(AsnType, Decode)]
-struct Sm2Signature {
-    #[rasn(tag(universal, 2))]
-    r: OctetString,
-    #[rasn(tag(universal, 2))]
-    s: OctetString,
-}
-
-/// The two numbers of an SM2 signature, each padded to its full length.
-fn sm2_scalars(signature: &[u8]) -> Result<Vec<u8>> {
-    let mut scalars = Vec::new();
-    let Sm2Signature { r, s } = decode(signature)?;
-    for number in [&r[..], &s[..]] {
-        let digits = number.strip_prefix(&[0]).unwrap_or(number);
-        scalars.extend(std::iter::repeat_n(0, SCALAR_BYTES.checked_sub(digits.len()).ok_or(Fault::Malformed)?));
-        scalars.extend_from_slice(digits);
-    }
-    Ok(scalars)
 }

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 
 use rasn::ber::de::{Decoder, DecoderOptions};
-use rasn::prelude::{BmpString, Decode, OctetString};
-use rasn_pkix::{BasicConstraints, ExtKeyUsageSyntax, KeyUsage, Name, TbsCertificate};
+use rasn::prelude::{Any, BmpString, Decode, OctetString};
+use rasn_pkix::{BasicConstraints, ExtKeyUsageSyntax, KeyUsage, Name, SubjectPublicKeyInfo, TbsCertificate, Validity};
 
 use crate::asn1::{Arcs, Extensions, Signed, decode, is_among, unix_seconds, whole_bytes};
 use crate::{Algorithm, Fault, Result, require};
@@ -148,4 +148,32 @@ pub fn parse_root(pem: &str) -> Result<Vec<u8>> {
     let encoded = encoded.map_err(|_| Fault::Malformed)?;
     Certificate::parse(&encoded)?.require_authority(0)?;
     Ok(encoded)
+}
+
+/// What any certificate states, whatever its version, algorithm and extensions.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Summary {
+    pub name: String,
+    /// In Unix seconds.
+    pub validity: RangeInclusive<i64>,
+    /// The encoded `SubjectPublicKeyInfo`, and the key in it.
+    pub key_info: Vec<u8>,
+    pub key: Vec<u8>,
+}
+
+/// Verifies nothing.
+pub fn summarise(encoded: &[u8]) -> Result<Summary> {
+    const VERSION_TAG: u8 = 0xa0;
+    let mut fields: Vec<Any> = decode(decode::<Signed>(encoded)?.body.as_bytes())?;
+    fields.retain(|it| !it.as_bytes().starts_with(&[VERSION_TAG]));
+    let [_, _, _, validity, subject, key_info, ..] = &fields[..] else { return Err(Fault::Malformed) };
+    let (validity, key): (Validity, SubjectPublicKeyInfo) =
+        (decode(validity.as_bytes())?, decode(key_info.as_bytes())?);
+    Ok(Summary {
+        name: decode::<Name>(subject.as_bytes()).ok().and_then(|it| common_name(&it)).unwrap_or_default(),
+        validity: unix_seconds(validity.not_before)..=unix_seconds(validity.not_after),
+        key_info: key_info.as_bytes().to_vec(),
+        key: whole_bytes(&key.subject_public_key)?.to_vec(),
+    })
 }

@@ -95,6 +95,12 @@ impl SignedData {
         decode(value.as_bytes())
     }
 
+    /// A valid SM2 signature's value in DER, however the container encodes it.
+    pub fn sm2_value(&self, content: &[u8]) -> Option<Vec<u8>> {
+        let message = self.signed_attributes.as_deref().unwrap_or(content);
+        crate::sm2_value::verify(&self.signer.body.subject_public_key_info, message, &self.signature).ok()
+    }
+
     /// Checks the signature against the signer's key, whoever certified that.
     pub fn verify(&self, content: &[u8]) -> Result<()> {
         require(self.content.as_ref().is_none_or(|it| it == content), Fault::Mismatch)?;

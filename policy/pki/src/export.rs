@@ -18,7 +18,7 @@ impl Verified {
             ("signature.p7s", Some(signature.container.clone())),
             ("valid-at.txt", Some(format!("{}\n", self.valid_at).into_bytes())),
             ("sm2-attributes.der", data.as_ref().and_then(|it| it.signed_attributes.clone())),
-            ("sm2-value.der", data.map(|it| it.signature)),
+            ("sm2-value.der", data.and_then(|it| it.sm2_value(&self.content))),
             ("timestamp-root.pem", stamp.map(|it| pem(&it.root))),
             ("verify.sh", Some(include_bytes!("verify.sh").to_vec())),
         ];

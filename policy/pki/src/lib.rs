@@ -7,12 +7,14 @@ mod certificate;
 mod cms;
 mod export;
 mod revocation;
+mod sm2_value;
 #[cfg(test)]
 mod tests;
 pub mod timestamp;
 
 pub use algorithm::Algorithm;
-pub use certificate::{identify, parse_root};
+pub use certificate::{Summary, identify, parse_root, summarise};
+pub use revocation::RevocationList;
 
 use algorithm::Hash;
 use certificate::{Certificate, Purpose};
@@ -82,6 +84,18 @@ pub struct Verified {
 }
 
 impl Verified {
+    /// Applies lists that did not come with the signature. A revocation after [`Self::valid_at`] does not undo it.
+    pub fn checked_against(mut self, lists: &[std::sync::Arc<RevocationList>]) -> Result<Self> {
+        for list in lists {
+            let chain = self.chain.iter().map(|it| Certificate::parse(it)).collect::<Result<Vec<_>>>()?;
+            self.is_revocation_checked |= list.check(&chain, self.valid_at)?;
+            if let Some(stamp) = &self.stamp {
+                list.check(&stamp.chain, stamp.time).map_err(|_| Fault::BadTimestamp)?;
+            }
+        }
+        Ok(self)
+    }
+
     /// The roots that it rests on.
     pub fn roots(&self) -> Vec<Vec<u8>> {
         self.chain.last().into_iter().chain(self.stamp.as_ref().map(|it| &it.root)).cloned().collect()

@@ -17,6 +17,7 @@ pub(crate) struct Stamp {
     pub time: i64,
     pub algorithm: Algorithm,
     pub root: Vec<u8>,
+    pub chain: Vec<Certificate>,
 }
 
 /// Asks for a token over a signature, with that signature's hash. It has no nonce: a replayed token proves as much.
@@ -46,7 +47,7 @@ pub(crate) fn verify(token: &[u8], stamped: &Signature, roots: &[Certificate]) -
     require(Extensions::new(info.extensions.as_ref())?.are_understood(&[]), Fault::Unsupported)?;
     let (hash, time) = (Hash::parse(&info.message_imprint.hash_algorithm)?, info.gen_time.timestamp());
     require(info.message_imprint.hashed_message[..] == hash.of(&stamped.container), Fault::Mismatch)?;
-    let mut chain = data.signer.chain(Purpose::Timestamps, &data.certificates, roots, time)?;
+    let chain = data.signer.chain(Purpose::Timestamps, &data.certificates, roots, time)?;
     revocation::check(&Vec::from_iter(stamped.revocation_lists.iter().chain(&data.lists)), &chain, time)?;
-    Ok(Stamp { time, algorithm: data.algorithm, root: chain.pop().ok_or(Fault::ForeignRoot)?.encoded })
+    Ok(Stamp { time, algorithm: data.algorithm, root: chain.last().ok_or(Fault::ForeignRoot)?.encoded.clone(), chain })
 }

@@ -35,6 +35,7 @@ pub struct QualityServices {
 impl QualityServices {
     pub(super) fn new(base: &Base, registrations: &Arc<Registrations>, users: &UserServices) -> Self {
         let standards = Arc::new(Standards {
+            revocation_lists: Default::default(),
             config: base.config.clone(),
             documents: base.documents.clone(),
             clock: base.clock.clone(),

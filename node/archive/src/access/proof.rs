@@ -172,12 +172,18 @@ impl Access {
         })
     }
 
-    /// Checks that a proof still holds. A gateway calls this before each chunk that it sends and after each wait for
-    /// its client, and aborts the transfer on an error. Blocks for the disk.
-    pub fn recheck(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
+    /// Checks that the caller's token or session still holds.
+    pub fn recheck_credential(&self) -> Result<(), CopyUnavailable> {
         if self.credential.as_ref().is_some_and(|is_valid| !is_valid()) {
             return Err(CopyUnavailable::Closed(Closed::AccountEnded));
         }
+        Ok(())
+    }
+
+    /// Checks that a proof still holds. A gateway calls this before each chunk that it sends and after each wait for
+    /// its client, and aborts the transfer on an error. Blocks for the disk.
+    pub fn recheck(&self, proof: &StudyAccess) -> Result<(), CopyUnavailable> {
+        self.recheck_credential()?;
         let (opened, purpose) = match &proof.source {
             Source::Own(patient) => return availability(self.federated.own_closed(&proof.study_uid, patient)),
             Source::Copy(opened, purpose) => (opened, purpose),

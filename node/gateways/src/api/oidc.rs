@@ -1,5 +1,7 @@
 //! The two addresses that a browser visits during an OpenID Connect sign-in. Both answer with redirects.
 
+use std::sync::Arc;
+
 use axum::Extension;
 use axum::extract::{Query, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
@@ -21,13 +23,13 @@ use crate::oidc::{Login, Oidc, OidcError};
 const CONSOLE: &str = "/console/#/";
 const LOGGED_CHARS_MAX: usize = 500;
 
-fn configured(backend: &Backend) -> Result<&Oidc> {
+fn configured(backend: &Backend) -> Result<&Arc<Oidc>> {
     // Which external users were disabled is lost with the accounts.
     if backend.authenticator.has_lost_accounts() {
         return Err(AuthError::AccountsLost.into());
     }
     let missing = || Problem::new(StatusCode::NOT_FOUND, "oidc.not_configured", "this node has no [oidc] section");
-    backend.oidc.as_deref().ok_or_else(missing)
+    backend.oidc.as_ref().ok_or_else(missing)
 }
 
 fn parameters<T: DeserializeOwned>(uri: &Uri) -> Result<T> {
@@ -104,7 +106,7 @@ pub async fn finish_oidc(
         }
     };
     let (service, address) = (&backend.node.site.users.sign_in, address.to_string());
-    let user = match user {
+    let (user, standing) = match user {
         Ok(user) => user,
         Err(error) => {
             service.record_external_failure(error.code(), &address).await;
@@ -119,7 +121,10 @@ pub async fn finish_oidc(
         session
     });
     Ok(match session.await.map_err(anyhow::Error::from)? {
-        Ok(session) => enter(&backend, &headers, &session, &login).await,
+        Ok(session) => {
+            tokio::spawn(standing.watch(oidc.clone(), backend.node.clone(), session.clone()));
+            enter(&backend, &headers, &session, &login).await
+        }
         Err(error) => failure(error.code(), &login.route),
     })
 }

@@ -41,7 +41,9 @@ pub async fn export_dispute(context: Context, path: Segment) -> Result<Response>
     let EvidenceFiles { number, documents, images } = context.operations.dispute_files(&id).await?;
     let archive = context.access.archive().clone();
     let write = move |sink: &mut Sink| write_checked_zip(&archive, &documents, &images, sink);
-    let body = EXPORTS.body(turn, || Ok(()), write).await.map_err(failed)?;
+    let access = context.access.clone();
+    let judge = move || access.recheck_credential().map_err(crate::http::StreamError::Closed);
+    let body = EXPORTS.body(turn, judge, write).await.map_err(failed)?;
     let disposition = format!("attachment; filename=\"{number}.zip\"");
     Ok(([(header::CONTENT_TYPE, "application/zip"), (header::CONTENT_DISPOSITION, disposition.as_str())], body)
         .into_response())

@@ -36,11 +36,16 @@ pub struct Admission {
 
 fn issuer(node: &Node, client: &CdsClientConfig) -> anyhow::Result<Issuer> {
     let file = node.home.root().join(&client.jwks_file);
-    let keys = std::fs::read_to_string(&file).map_err(anyhow::Error::from).and_then(|text| jwks::parse(&text));
-    let keys = keys.with_context(|| format!("[[cds.client]] jwks_file {}", file.display()))?;
+    let read = move || {
+        let keys = std::fs::read_to_string(&file).map_err(anyhow::Error::from).and_then(|text| jwks::parse(&text));
+        keys.with_context(|| format!("[[cds.client]] jwks_file {}", file.display()))
+    };
     let site = client.site.as_ref().unwrap_or(&node.config.default_site().id).clone();
     let caller = Caller { site, user: client.user_name(), role: Role::Service, title: None, is_confined: true };
-    Ok(Issuer::new(client.issuer.clone(), keys, caller))
+    let issuer = Issuer::new(client.issuer.clone(), read()?, caller);
+    let keys = issuer.keys.clone();
+    node.trust.also_reload(move || read().map(|new| *tessera_base::locked(&keys) = new));
+    Ok(issuer)
 }
 
 impl From<JwtError> for Problem {

@@ -1,7 +1,7 @@
 //! Verifies the JWTs of CDS clients (RFC 7519), and accepts each only once.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use data_encoding::BASE64URL_NOPAD;
 use serde_json::Value;
@@ -25,7 +25,7 @@ pub enum JwtError {
     Unsupported,
     #[error("the JWT's iss is unknown; the node's operator lists it under [[cds.client]]")]
     UnknownIssuer,
-    #[error("the JWT's kid is not in the issuer's jwks_file; the node's operator adds the key and restarts the node")]
+    #[error("the JWT's kid is not in the issuer's jwks_file; the node's operator adds the key")]
     UnknownKey,
     #[error("the JWT's signature does not match its key")]
     Signature,
@@ -81,14 +81,14 @@ impl UsedIds {
 
 pub struct Issuer {
     name: String,
-    keys: Keys,
+    pub keys: Arc<Mutex<Keys>>,
     caller: Caller,
     used: Mutex<UsedIds>,
 }
 
 impl Issuer {
     pub fn new(name: String, keys: Keys, caller: Caller) -> Self {
-        Self { name, keys, caller, used: Mutex::default() }
+        Self { name, keys: Arc::new(Mutex::new(keys)), caller, used: Mutex::default() }
     }
 }
 
@@ -140,7 +140,8 @@ impl Verifier {
             return Err(JwtError::Unsupported);
         }
         let issuer = self.issuers.iter().find(|issuer| issuer.name == name).ok_or(JwtError::UnknownIssuer)?;
-        let key = issuer.keys.get(text(&header, "kid")?).ok_or(JwtError::UnknownKey)?;
+        let keys = tessera_base::locked(&issuer.keys);
+        let key = keys.get(text(&header, "kid")?).ok_or(JwtError::UnknownKey)?;
         if !key.verifies(algorithm, signed.as_bytes(), &decode(signature)?) {
             return Err(JwtError::Signature);
         }

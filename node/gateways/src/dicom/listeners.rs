@@ -8,16 +8,13 @@ use futures::FutureExt;
 use futures::future::join_all;
 use tessera_archive::sink::ArchiveSink;
 use tessera_base::config::DicomConfig;
-use tessera_base::tls::{certificates, private_key};
+use tessera_base::tls::mutual_acceptor;
 use tessera_dicom::identifiers::AeTitle;
 use tessera_dicom::sink::StoreSink;
 use tessera_services::Node;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::server::WebPkiClientVerifier;
-use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
 use super::scp::{self, ScpConfig};
@@ -59,25 +56,6 @@ pub async fn start(
 fn acceptor(config: &DicomConfig, directory: &Path) -> anyhow::Result<TlsAcceptor> {
     let files = config.tls_certificate.as_ref().zip(config.tls_key.as_ref());
     let (certificate, key) = files.context("[dicom] tls_listen needs tls_certificate and tls_key")?;
-    let (certificate, key) = (directory.join(certificate), directory.join(key));
-    let chain =
-        certificates(&certificate).with_context(|| format!("[dicom] tls_certificate {}", certificate.display()))?;
-    let key = private_key(&key).with_context(|| format!("[dicom] tls_key {}", key.display()))?;
-    let provider = Arc::new(ring::default_provider());
-    let clients = match config.tls_client_ca.as_ref().map(|path| directory.join(path)) {
-        None => WebPkiClientVerifier::no_client_auth(),
-        Some(path) => {
-            let (mut roots, named) = (RootCertStore::empty(), || format!("[dicom] tls_client_ca {}", path.display()));
-            for authority in certificates(&path).with_context(named)? {
-                roots.add(authority).with_context(named)?;
-            }
-            WebPkiClientVerifier::builder_with_provider(roots.into(), provider.clone()).build().with_context(named)?
-        }
-    };
-    let server = ServerConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()?
-        .with_client_cert_verifier(clients)
-        .with_single_cert(chain, key)
-        .context("[dicom] tls_key does not fit the first certificate in tls_certificate")?;
-    Ok(Arc::new(server).into())
+    let clients = config.tls_client_ca.as_ref().map(|path| directory.join(path));
+    mutual_acceptor("dicom", &directory.join(certificate), &directory.join(key), clients.as_deref())
 }

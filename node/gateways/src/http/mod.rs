@@ -18,6 +18,7 @@ mod https_only;
 mod negotiation;
 pub mod origin;
 pub mod problem;
+pub(crate) mod proxy;
 mod public;
 mod server;
 mod stream;

@@ -14,7 +14,7 @@ use axum::Router;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::{HeaderValue, Method, StatusCode, header};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::middleware::{Next, from_fn, from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
@@ -27,8 +27,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
-use super::origin;
 use super::problem::Problem;
+use super::{origin, proxy};
 
 /// Bytes of a request's body: a form.
 const BODY_BYTES_MAX: usize = 64 << 10;
@@ -86,7 +86,7 @@ impl Default for Limits {
     }
 }
 
-/// The address that a request's connection comes from.
+/// The address that a request's connection comes from, or the client that a trusted proxy names.
 #[derive(Clone, Copy)]
 pub struct ClientAddress(pub IpAddr);
 
@@ -106,6 +106,7 @@ pub(crate) async fn serve_within(
     if let Err(error) = socket2::SockRef::from(&listener).listen(BACKLOG) {
         tracing::debug!(%error, "failed to enlarge the HTTP backlog");
     }
+    let routes = routes.layer(map_response(proxy::forbid_buffering));
     let brief = Limits { request_patience: RESERVED_PATIENCE, ..limits };
     let reserved = routes.clone().layer(from_fn(only_alarms)).layer(from_fn_with_state(brief, whole_request));
     let turned_away = TurnedAway::from("HTTP");

@@ -7,6 +7,7 @@ mod id_token;
 mod mapping_tests;
 mod pending;
 mod provider;
+mod revalidation;
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -16,6 +17,7 @@ use tessera_base::config::RoleMap;
 use tessera_site::features::accounts::ExternalUser;
 
 pub use pending::{LIFETIME_S, Login};
+pub use revalidation::Standing;
 
 use tessera_base::config::{OidcConfig, SiteConfig};
 use tessera_base::locked;
@@ -26,7 +28,7 @@ use self::pending::PendingLogins;
 use self::provider::{Provider, Verified};
 
 /// The causes are for the node's log. Browsers get only the code.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum OidcError {
     #[error("cannot reach the identity provider: {0}")]
     Unavailable(String),
@@ -85,10 +87,11 @@ impl Oidc {
         locked(&self.pending).take(browser, state, monotonic()).ok_or(OidcError::InvalidState)
     }
 
-    /// Redeems the provider's code for the user's identity.
-    pub async fn finish(&self, login: &Login, code: String) -> Result<ExternalUser, OidcError> {
+    /// Redeems the provider's code for the user's identity, and the means to check it again.
+    pub async fn finish(&self, login: &Login, code: String) -> Result<(ExternalUser, Standing), OidcError> {
         let verified = self.provider.redeem(login, code).await?;
-        let claims = self.claims(&verified).await?;
+        let info = self.provider.user_info(&verified).await;
+        let claims = self.claims(&verified, &info)?;
         let grant = self.roles.grant(|claim| claims.values(claim));
         if grant.is_none() {
             let found: Vec<_> = self.roles.claims().into_iter().map(|path| (path, claims.values(path))).collect();
@@ -97,27 +100,29 @@ impl Oidc {
         let ago_ms = verified.auth_time.map(|time| clocks().wall.since(time));
         // The authentication methods of RFC 8176. Only the ID token describes this sign-in.
         let has_second_factor = Claims::new(verified.claims.clone()).values("amr").iter().any(|it| it == "mfa");
-        Ok(ExternalUser {
+        let user = ExternalUser {
             issuer: self.config.issuer.clone(),
-            subject: verified.subject,
+            subject: verified.subject.clone(),
             name: claims.text(&self.config.user_name_claim),
             display_name: claims.text(&self.config.display_name_claim),
             grant,
             has_second_factor,
             authenticated_ago_ms: ago_ms.or(login.prompts.then_some(0)),
-        })
+        };
+        Ok((user, Standing::new(self, verified, info)))
     }
 
     /// The ID token's claims, and the userinfo endpoint's if the token lacks any.
-    async fn claims(&self, verified: &Verified) -> Result<Claims, OidcError> {
+    fn claims(&self, verified: &Verified, info: &Result<serde_json::Value, OidcError>) -> Result<Claims, OidcError> {
         let mut claims = Claims::new(verified.claims.clone());
         let has_required =
             claims.has(&self.config.user_name_claim) && self.roles.claims().iter().all(|path| claims.has(path));
         if !(has_required && claims.has(&self.config.display_name_claim)) {
-            match self.provider.user_info(verified).await {
-                Ok(more) => claims.fall_back_to(more),
+            match info {
+                Ok(more) => claims.fall_back_to(more.clone()),
                 Err(error) if has_required => tracing::debug!(%error, "cannot read a user's display name"),
-                Err(error) => return Err(error),
+                Err(OidcError::Denied(cause)) => return Err(OidcError::InvalidResponse(cause.clone())),
+                Err(error) => return Err(error.clone()),
             }
         }
         Ok(claims)

@@ -1,7 +1,7 @@
 //! Requests to the provider. Its metadata and keys are read for each one, so rotated keys apply at once.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use data_encoding::BASE64;
@@ -13,7 +13,7 @@ use openidconnect::core::{
 use openidconnect::url::Url;
 use openidconnect::{
     AccessToken, AuthType, ClientId, ClientSecret, CsrfToken, DiscoveryError, EndpointMaybeSet, EndpointNotSet,
-    EndpointSet, HttpRequest, IssuerUrl, RedirectUrl, Scope, UserInfoUrl,
+    EndpointSet, HttpRequest, HttpResponse, IssuerUrl, RedirectUrl, Scope,
 };
 use serde_json::Value;
 use tessera_base::config::{OidcConfig, is_protected};
@@ -43,8 +43,32 @@ pub struct Verified {
     pub subject: String,
     pub auth_time: Option<UnixMillis>,
     pub claims: Value,
-    access_token: AccessToken,
-    user_info_url: Option<UserInfoUrl>,
+    pub tokens: Tokens,
+}
+
+/// What the provider can be asked with. They stay in memory.
+pub struct Tokens {
+    client: Box<Client>,
+    access: AccessToken,
+    access_ends: Option<Instant>,
+    pub refresh: Option<String>,
+}
+
+impl Tokens {
+    /// Takes the token endpoint's answer. A refresh token stays unless the provider rotates it.
+    pub fn update(&mut self, answer: &Value, asked_at: Instant) {
+        let lifetime = &answer["expires_in"];
+        let seconds = lifetime.as_u64().or_else(|| lifetime.as_str()?.parse().ok());
+        self.access = AccessToken::new(answer["access_token"].as_str().unwrap_or_default().to_owned());
+        // Providers round the time of issue down.
+        self.access_ends = seconds.and_then(|it| asked_at.checked_add(Duration::from_secs(it.saturating_sub(1))));
+        let rotated = answer["refresh_token"].as_str().filter(|it| !it.is_empty());
+        self.refresh = rotated.map(str::to_owned).or(self.refresh.take());
+    }
+
+    pub fn has_access_expired(&self) -> bool {
+        self.access_ends.is_some_and(|it| it <= Instant::now())
+    }
 }
 
 fn invalid(error: impl Into<anyhow::Error>) -> OidcError {
@@ -107,16 +131,11 @@ impl Provider {
     }
 
     /// RFC 6749 section 4.1.3. The library's own request fails on a malformed field or claim that is never used.
-    fn token_request(&self, client: &Client, login: &Login, code: &str) -> anyhow::Result<HttpRequest> {
+    fn token_request(&self, client: &Client, grant: &[(&str, &str)]) -> anyhow::Result<HttpRequest> {
         let mut request = hyper::Request::post(client.token_uri().context("it has no token endpoint")?.url().as_str())
             .header(header::ACCEPT, "application/json")
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
-        let mut fields = vec![
-            ("grant_type", "authorization_code"),
-            ("code", code),
-            ("code_verifier", login.verifier.secret().as_str()),
-            ("redirect_uri", self.redirect.as_str()),
-        ];
+        let mut fields = grant.to_vec();
         let (id, secret) = (self.client_id.as_str(), self.secret.as_ref().map(|it| it.secret().as_str()));
         if let (AuthType::BasicAuth, Some(secret)) = (client.auth_type(), secret) {
             let pair = [id, secret].map(|it| form_urlencoded::byte_serialize(it.as_bytes()).collect::<String>());
@@ -132,35 +151,57 @@ impl Provider {
 
     pub async fn redeem(&self, login: &Login, code: String) -> Result<Verified, OidcError> {
         let (client, algorithms) = self.discover().await?;
-        let request = self.token_request(&client, login, &code).map_err(invalid)?;
+        let grant = [
+            ("grant_type", "authorization_code"),
+            ("code", code.as_str()),
+            ("code_verifier", login.verifier.secret().as_str()),
+            ("redirect_uri", self.redirect.as_str()),
+        ];
+        let (request, asked_at) = (self.token_request(&client, &grant).map_err(invalid)?, Instant::now());
         let response = self.http.send(request).await?;
         let tokens: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        let [token, access_token, error, cause] = ["id_token", "access_token", "error", "error_description"]
-            .map(|name| tokens[name].as_str().unwrap_or_default());
+        let [token, error, cause] =
+            ["id_token", "error", "error_description"].map(|name| tokens[name].as_str().unwrap_or_default());
         let failure = format!("the token request gave no ID token: {} {error} {cause}", response.status());
         require(response.status().is_success() && !token.is_empty(), &failure)?;
         let verifier = Verifier { rules: client.id_token_verifier(), algorithms, secret: self.secret.clone() };
         let (claims, payload) = verifier.verify(token, &login.nonce).map_err(invalid)?;
         require(!claims.subject().is_empty(), "the ID token has no subject")?;
         require(claims.authorized_party().is_none_or(|it| *it == self.client_id), "the ID token is another client's")?;
+        let mut kept = Tokens {
+            client: Box::new(client.clone()),
+            access: AccessToken::new(String::new()),
+            access_ends: None,
+            refresh: None,
+        };
+        kept.update(&tokens, asked_at);
         Ok(Verified {
             subject: claims.subject().as_str().to_owned(),
             auth_time: claims.auth_time().map(|time| UnixMillis(time.timestamp_millis().try_into().unwrap_or(0))),
             claims: payload,
-            access_token: AccessToken::new(access_token.to_owned()),
-            user_info_url: client.user_info_url().cloned(),
+            tokens: kept,
         })
+    }
+
+    /// RFC 6749 section 6.
+    pub async fn refresh(&self, tokens: &Tokens, token: &str) -> Result<HttpResponse, OidcError> {
+        let grant = [("grant_type", "refresh_token"), ("refresh_token", token)];
+        self.http.send(self.token_request(&tokens.client, &grant).map_err(invalid)?).await
     }
 
     /// The userinfo endpoint's claims, or null if the provider has no such endpoint.
     pub async fn user_info(&self, verified: &Verified) -> Result<Value, OidcError> {
-        let Some(url) = &verified.user_info_url else { return Ok(Value::Null) };
+        let Some(url) = verified.tokens.client.user_info_url() else { return Ok(Value::Null) };
         // The library's own request panics on an access token that is no valid header value.
         let request = hyper::Request::get(url.as_str())
             .header(header::ACCEPT, "application/json")
-            .header(header::AUTHORIZATION, format!("Bearer {}", verified.access_token.secret()));
+            .header(header::AUTHORIZATION, format!("Bearer {}", verified.tokens.access.secret()));
         let response = self.http.send(request.body(Vec::new()).map_err(invalid)?).await?;
-        require(response.status().is_success(), &format!("userinfo has status {}", response.status()))?;
+        let failure = format!("userinfo has status {}", response.status());
+        if matches!(response.status().as_u16(), 400 | 401 | 403) {
+            return Err(OidcError::Denied(failure));
+        }
+        require(response.status().is_success(), &failure)?;
         let claims: Value = serde_json::from_slice(response.body()).context("userinfo is not JSON").map_err(invalid)?;
         require(claims["sub"] == verified.subject, "userinfo is about another subject")?;
         Ok(claims)

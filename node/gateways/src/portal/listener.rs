@@ -17,10 +17,10 @@ use tessera_services::Node;
 use tessera_site::features::film::FilmError;
 use tokio_rustls::TlsAcceptor;
 
-use super::rates::client_address;
 use super::routes::{self, Client};
 use super::workload::Workload;
 use super::{Portal, PortalError, archive, page, viewer};
+use crate::http::proxy::client_address;
 use crate::http::{ClientAddress, Limits, PublicImages, Viewer, serve};
 
 /// One address, and so a proxy, can use half of them.

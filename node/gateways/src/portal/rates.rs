@@ -5,7 +5,6 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use axum::http::HeaderMap;
 use hashlink::LruCache;
 use tessera_base::locked;
 
@@ -38,19 +37,6 @@ impl<K: Eq + Hash> Rate<K> {
     }
 }
 
-/// The nearest address that is no trusted proxy. Those before it in `X-Forwarded-For` are the client's own claim.
-pub fn client_address(peer: IpAddr, headers: &HeaderMap, trusted: &[IpAddr]) -> IpAddr {
-    let lines = headers.get_all("x-forwarded-for").iter().rev();
-    let mut hops = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
-    let mut address = peer.to_canonical();
-    while trusted.contains(&address)
-        && let Some(hop) = hops.next().and_then(|hop| hop.trim().parse::<IpAddr>().ok())
-    {
-        address = hop.to_canonical();
-    }
-    address
-}
-
 /// An IPv6 subscriber has a whole /64.
 pub fn subscriber(address: IpAddr) -> IpAddr {
     match address {
@@ -61,7 +47,10 @@ pub fn subscriber(address: IpAddr) -> IpAddr {
 
 #[cfg(test)]
 mod tests {
+    use axum::http::HeaderMap;
+
     use super::*;
+    use crate::http::proxy::client_address;
 
     #[test]
     fn a_burst_is_admitted_and_then_one_request_in_each_interval() {

@@ -19,6 +19,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
 
+const CA_KEY: &str = "[audit_export] ca_file";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// For one message, and for the server to read what is still in transit.
 const SEND_TIMEOUT: Duration = Duration::from_secs(60);
@@ -46,18 +47,8 @@ pub struct Server {
 impl Server {
     pub fn new(config: &AuditExportConfig, directory: &Path) -> anyhow::Result<Self> {
         let (name, port) = config.server()?;
-        let named = |key: &str, file: &Path| format!("[audit_export] {key} {}", directory.join(file).display());
-        let builder = tls::client(tls::roots(directory, config.ca_file.as_deref(), |file| named("ca_file", file))?)?;
-        let client = match config.tls_certificate.as_ref().zip(config.tls_key.as_ref()) {
-            Some((chain, key)) => {
-                let chain =
-                    tls::certificates(&directory.join(chain)).with_context(|| named("tls_certificate", chain))?;
-                let key = tls::private_key(&directory.join(key)).with_context(|| named("tls_key", key))?;
-                let hint = "[audit_export] tls_certificate must begin with an X.509 v3 certificate that fits tls_key";
-                builder.with_client_auth_cert(chain, key).context(hint)?
-            }
-            None => builder.with_no_client_auth(),
-        };
+        let identity = config.tls_certificate.as_deref().zip(config.tls_key.as_deref());
+        let client = tls::client_config(directory, config.ca_file.as_deref(), CA_KEY, identity)?;
         Ok(Self { name, port, tls: Arc::new(client).into() })
     }
 
@@ -81,9 +72,7 @@ impl Server {
     async fn connect(&self) -> anyhow::Result<TlsStream<TcpStream>> {
         let host = self.name.to_str().into_owned();
         let stream = TcpStream::connect((host, self.port)).await.context("cannot connect")?;
-        let hint = "TLS failed (the server's certificate must name its host, and a private certificate authority needs \
-                    [audit_export] ca_file)";
-        self.tls.connect(self.name.clone(), stream).await.context(hint)
+        self.tls.connect(self.name.clone(), stream).await.map_err(|it| anyhow!(tls::failure(&it, CA_KEY)))
     }
 }
 

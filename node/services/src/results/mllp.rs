@@ -97,7 +97,7 @@ impl Client {
         tcp.set_nodelay(true)?;
         let Some(tls) = &self.tls else { return Ok(Either::Left(tcp)) };
         let secured = tls.connect(self.host.clone(), tcp).await;
-        Ok(Either::Right(secured.context("TLS failed (a private certificate authority needs ca_file)")?))
+        Ok(Either::Right(secured.map_err(|it| anyhow::Error::msg(tessera_base::tls::failure(&it, "ca_file")))?))
     }
 }
 

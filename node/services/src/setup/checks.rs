@@ -64,7 +64,7 @@ async fn connect(address: &str) -> anyhow::Result<()> {
 
 /// Trusts the certificates in `ca_file`, or else the system's.
 async fn get(node: &Node, url: &str, ca_file: Option<&Path>) -> anyhow::Result<()> {
-    let client = HttpClient::new(node.home.root(), ca_file, "its certificate in the chain")?;
+    let client = HttpClient::new(node.home.root(), ca_file, "/etc/ssl/certs")?;
     let request = hyper::Request::get(url).body(Vec::new())?;
     let status = timeout(ANSWER_TIME, client.send(request)).await??.status();
     anyhow::ensure!(status.is_success(), "HTTP {status}");
@@ -101,11 +101,15 @@ async fn reach_peer(peer: PeerShown) -> SetupCheck {
 async fn https(node: &Node) -> Vec<SetupCheck> {
     let http = &node.config.http;
     let (Some(own), Some(origin)) = (http.tls_certificate.as_deref(), http.origin()) else {
-        return vec![check(Condition::HttpsOn, http.guarded_by_others)];
+        let has_proxy = node.config.trust.as_ref().is_some_and(|it| !it.proxies.is_empty());
+        return vec![check(Condition::HttpsOn, http.guarded_by_others || has_proxy)];
     };
     let url = format!("{origin}/healthz");
     let is_trusted = get(node, &url, None).await.is_ok();
     let outcome = if is_trusted { Ok(()) } else { get(node, &url, Some(own)).await };
+    // A pin ignores names, and browsers do not.
+    let host = origin.trim_start_matches("https://").rsplit_once(':').map_or("", |it| it.0).trim_matches(['[', ']']);
+    let outcome = outcome.and_then(|()| tessera_base::tls::check_host(&node.home.root().join(own), host));
     vec![tested(Condition::HttpsAnswers, &origin, outcome), check(Condition::CertificateTrusted, is_trusted)]
 }
 

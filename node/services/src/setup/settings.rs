@@ -47,7 +47,8 @@ pub fn change(node: &Node, change: SettingsChange) -> Result<Vec<Message>> {
 pub fn change_https(node: &Node, change: HttpsChange) -> Result<Vec<Message>> {
     let HttpsChange { host, certificate, key, self_signed } = change;
     let mut http = stored(node)?.http;
-    if http.guarded_by_others && http.tls_key.is_none() {
+    let has_proxy = node.config.trust.as_ref().is_some_and(|it| !it.proxies.is_empty());
+    if (http.guarded_by_others || has_proxy) && http.tls_key.is_none() {
         return Err(refused("setup.behind_proxy", "a proxy guards this node; set HTTPS up there"));
     }
     let host = Endpoint::new(host.trim(), 1).filter(Endpoint::is_dialable);

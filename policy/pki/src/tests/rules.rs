@@ -194,3 +194,50 @@ fn names_and_times_are_read_in_their_older_forms() {
         assert_eq!(decode::<Time>(&ber(0x17, &[text.into()])).map(asn1::unix_seconds), Ok(seconds));
     }
 }
+
+#[test]
+fn every_sm2_encoding_verifies_and_only_for_its_text() {
+    let authority = Authority::new("sm2");
+    let whole = authority.sign("authority sign li@a --no-attributes").container;
+    let outer: rasn_cms::ContentInfo = decode(&whole).unwrap();
+    let mut data = fields(outer.content.as_bytes());
+    let mut signer = fields(decode::<SetOf<Any>>(&data[4]).unwrap().to_vec()[0].as_bytes());
+    let value = SignedData::parse(&whole).unwrap().signature;
+    let numbers = |width: usize| {
+        let padded = fields(&value).into_iter().map(|it| [&[0; 64][..], &it[2..]].concat());
+        Vec::from_iter(padded.map(|it| it[it.len() - width..].to_vec()))
+    };
+    let sequence = |width| ber(0x30, &Vec::from_iter(numbers(width).into_iter().map(|it| ber(2, &[it]))));
+    for (case, encoded, expected) in [
+        ("concatenated", numbers(32).concat(), None),
+        ("with sign bytes", numbers(33).concat(), None),
+        ("hardware fields", numbers(64).concat(), None),
+        ("no sign bytes", sequence(32), None),
+        ("surplus zeros", sequence(35), None),
+        ("fixed buffer", [value.clone(), vec![0; 2]].concat(), None),
+        ("trailing data", [value.clone(), vec![1]].concat(), Some(Malformed)),
+        ("swapped", numbers(32).into_iter().rev().flatten().collect(), Some(Mismatch)),
+        ("zeros", vec![0; 64], Some(Mismatch)),
+    ] {
+        signer[4] = ber(4, &[encoded]);
+        data[4] = ber(0x31, &[ber(0x30, &signer)]);
+        let container = ber(0x30, &[der(&outer.content_type), ber(0xa0, &[ber(0x30, &data)])]);
+        let signed = Signature { container, ..Signature::default() };
+        let [right, wrong] = [REPORT, CHANGED].map(|it| signed.verify(it, &authority.roots(), IN_2026));
+        assert_eq!(right.map(|it| openssl_accepts(&it)), expected.map_or(Ok(true), Err), "{case}");
+        assert!(wrong.is_err(), "{case}");
+    }
+}
+
+#[test]
+fn a_separate_list_refuses_only_what_was_signed_after_the_revocation() {
+    let [own, foreign] = ["rsa"; 2].map(Authority::new);
+    let lists = [&own, &foreign].map(|it| it.run("authority revoke li@a; authority crl li@a", b""));
+    let lists = lists.map(|it| std::sync::Arc::new(RevocationList::parse(&it).unwrap()));
+    let signed = own.sign("authority sign li@a").verify(REPORT, &own.roots(), IN_2026).unwrap();
+    assert_eq!(summarise(&signed.chain[0]).unwrap().name, "李医生");
+    for (list, valid_at, expected) in [(0, 0, Ok(true)), (0, i64::MAX, Err(Revoked)), (1, i64::MAX, Ok(false))] {
+        let checked = Verified { valid_at, ..signed.clone() }.checked_against(&lists[list..=list]);
+        assert_eq!(checked.map(|it| it.is_revocation_checked), expected, "{list} {valid_at}");
+    }
+}

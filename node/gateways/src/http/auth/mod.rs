@@ -144,6 +144,10 @@ async fn admit(
         let access = service.access.while_valid(authenticator.token_check(request.headers()));
         service = Arc::new(Service { access, ..gate.service().clone() });
     }
+    if let (Some(Identity { session: Some(session), launch: None, .. }), Some(it)) = (&identity, &gate.authenticator) {
+        let access = service.access.while_valid(it.site.users.sign_in.stream_check(session));
+        service = Arc::new(Service { access, ..gate.service().clone() });
+    }
     if let (Some(launch), Some(authenticator)) = (launch, gate.authenticator.clone()) {
         let headers = request.headers().clone();
         let access = service.access.while_valid(move || authenticator.launched(&launch.id, &headers).is_some());

@@ -174,7 +174,10 @@ async fn connect(peer: &Peer) -> Result<(Wire, IpAddr), ScuError> {
     let failed = |cause| ScuError::Tls { title: peer.called.clone(), cause };
     let name = ServerName::try_from(peer.host.clone()).map_err(|error| failed(error.to_string()))?;
     let wire = timeout(CONNECT_TIMEOUT, Wire::connect_tls(stream, connector, name)).await;
-    Ok((wire.map_err(timed_out)?.map_err(|error| failed(error.to_string()))?, ip))
+    Ok((
+        wire.map_err(timed_out)?.map_err(|error| failed(tessera_base::tls::failure(&error, "--tls-ca").carried()))?,
+        ip,
+    ))
 }
 
 fn association_request(peer: &Peer, proposals: &[Proposal]) -> AssociationRQ {

@@ -148,6 +148,17 @@ impl SignIn {
         self.resume(session, Activity::User)
     }
 
+    /// Ends a session for which the provider no longer vouches, and its user's launches and downloads.
+    pub async fn end_external(&self, session: &SignedIn, cause: Message) {
+        {
+            let mut sessions = lock(&self.accounts.sessions);
+            sessions.end(&session.key);
+            *sessions.sign_outs.entry(session.account_key()).or_default() += 1;
+        }
+        let caller = session.account.principal.caller();
+        self.accounts.audit.log_change(&caller, Action::SignOut, Concerning::Nobody, cause).await;
+    }
+
     /// Records a sign-in that failed before the provider had named anybody.
     pub async fn record_external_failure(&self, code: &str, address: &str) {
         self.record_failure(None, message!("{code} from {address}")).await;

@@ -92,6 +92,11 @@ impl Trust {
         }
     }
 
+    /// In DER.
+    pub fn roots(&self) -> &[Vec<u8>] {
+        &self.roots
+    }
+
     /// A line for each root, which an approver compares with what the authority publishes.
     pub fn describe_roots(&self) -> String {
         let roots = self.roots.iter().filter_map(|it| tessera_pki::identify(it).ok());

@@ -14,6 +14,7 @@ use tessera_clinical::settings::Settings;
 use tessera_clinical::{Day, LineError};
 use tessera_consensus::{Hash, SiteId};
 use tessera_federation::wire::v2::Subject;
+use tessera_pki::RevocationList;
 
 use super::AssessmentError;
 use crate::clock::Clock;
@@ -38,6 +39,7 @@ pub struct Standards {
     pub(crate) documents: Arc<Documents>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) loaded: Mutex<BTreeMap<Subject, Loaded>>,
+    pub(crate) revocation_lists: Mutex<Vec<Arc<RevocationList>>>,
 }
 
 impl Standards {
@@ -77,6 +79,11 @@ impl Standards {
 
     pub fn signature_trust(&self) -> Result<Arc<Versioned<Arc<Trust>>>> {
         self.load(PolicyDocument::SignatureTrust, &self.config.default_site().id, |it| Trust::parse(it).map(Arc::new))
+    }
+
+    /// Every signature is checked against these lists, besides those that it encloses.
+    pub fn set_revocation_lists(&self, lists: Vec<Arc<RevocationList>>) {
+        *lock(&self.revocation_lists) = lists;
     }
 
     /// In the federation's time zone.

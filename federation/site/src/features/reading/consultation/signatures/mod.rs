@@ -30,6 +30,7 @@ use crate::store::{Store, tables};
 pub use crate::features::policy::trust::Trust;
 pub use signing::{SignReply, SignRequest, Signer};
 pub(crate) use signing::{Signings, signings};
+pub use tessera_pki::{RevocationList, Summary, summarise};
 
 pub(crate) use wire::{ENVELOPE_BYTES_MAX, Envelope};
 
@@ -77,17 +78,6 @@ fn digest(bytes: &[u8]) -> Digest {
     *blake3::hash(bytes).as_bytes()
 }
 
-/// `fingerprints` are those of the signer's certificates. An error is a fault's code.
-fn verify(
-    signature: &Signature,
-    statement: &str,
-    (roots, fingerprints): (&[Vec<u8>], &[String]),
-    received: UnixMillis,
-) -> Result<Verified, &'static str> {
-    let it = signature.verify(statement.as_bytes(), roots, (received.0 / 1000) as i64).map_err(|it| it.code())?;
-    if fingerprints.contains(&it.fingerprint) { Ok(it) } else { Err("wrong-signer") }
-}
-
 impl IssuedReport {
     fn is_signer_of(&self, entry: &Entry) -> bool {
         self.signer.as_ref().zip(entry.by.as_ref()).is_some_and(|(signer, by)| signer.is(&by.site, &by.user))
@@ -131,6 +121,20 @@ pub(crate) struct Signing {
 }
 
 impl Signing {
+    /// `fingerprints` are those of the signer's certificates. An error is a fault's code.
+    fn verify(
+        &self,
+        signature: &Signature,
+        statement: &str,
+        (roots, fingerprints): (&[Vec<u8>], &[String]),
+        received: UnixMillis,
+    ) -> Result<Verified, &'static str> {
+        let lists = crate::lock(&self.standards.revocation_lists).clone();
+        let it = signature.verify(statement.as_bytes(), roots, (received.0 / 1000) as i64);
+        let it = it.and_then(|it| it.checked_against(&lists)).map_err(|it| it.code())?;
+        if fingerprints.contains(&it.fingerprint) { Ok(it) } else { Err("wrong-signer") }
+    }
+
     /// How a report is signed, as this node verifies it now. `None` for one without a signer.
     pub fn signature(&self, case: &Case, report: &IssuedReport) -> Result<Option<ReportSignature>> {
         let (Some(version), Some(signer)) = (report.version, &report.signer) else { return Ok(None) };
@@ -145,7 +149,7 @@ impl Signing {
                 None => continue,
             };
             let statement = statement::find(case, report, &envelope.statement).ok_or("mismatch");
-            match statement.and_then(|it| verify(&envelope.signature(), &it, anchors, received)) {
+            match statement.and_then(|it| self.verify(&envelope.signature(), &it, anchors, received)) {
                 Ok(it) => {
                     if known.is_none() {
                         let kept = Accepted { envelope: hash, roots: it.roots(), fingerprint: it.fingerprint.clone() };

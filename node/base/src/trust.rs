@@ -1,0 +1,156 @@
+//! The certificate files and revocation lists that a configuration names: their reloading and their end dates.
+
+mod revocation;
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use tessera_site::features::consultation::signatures::{Summary, summarise};
+use tessera_site::finding::Finding;
+use tessera_site::message;
+
+pub use self::revocation::Revocations;
+use crate::config::Config;
+use crate::home::Home;
+use crate::tls::watched::{self, Files, Watched};
+use crate::{locked, say};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Kind {
+    /// Of a chain that this node presents.
+    Own,
+    /// An authority, or a pinned peer.
+    Trusted,
+    SignatureRoot,
+    RevocationList,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct EndDate {
+    pub kind: Kind,
+    /// Such as `[http] tls_certificate`.
+    pub setting: String,
+    /// A path, or a URL without its query.
+    pub source: String,
+    /// The common name of a certificate's subject, or of a list's issuer.
+    pub name: String,
+    pub ends_ms: u64,
+}
+
+fn millis(seconds: i64) -> u64 {
+    u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000)
+}
+
+impl EndDate {
+    fn of(kind: Kind, setting: &str, source: String, it: &Summary) -> Self {
+        Self { kind, setting: setting.to_owned(), source, name: it.name.clone(), ends_ms: millis(*it.validity.end()) }
+    }
+
+    pub fn of_signature_root(certificate: &[u8]) -> Option<Self> {
+        Some(Self::of(Kind::SignatureRoot, "signature-trust", String::new(), &summarise(certificate).ok()?))
+    }
+}
+
+/// Certificate files, each with the setting that names it.
+pub struct Inventory {
+    directory: PathBuf,
+    files: Vec<(String, Files)>,
+}
+
+impl Inventory {
+    pub fn empty(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), files: Vec::new() }
+    }
+
+    pub fn of(config: &Config, directory: &Path) -> Self {
+        let mut all = Self::empty(directory);
+        all.add("[http] tls_certificate", &config.http.tls_certificate, &config.http.tls_key);
+        if config.dicom.tls_listen.is_some() {
+            all.add("[dicom] tls_certificate", &config.dicom.tls_certificate, &config.dicom.tls_key);
+            all.add("[dicom] tls_client_ca", &config.dicom.tls_client_ca, &None);
+        }
+        config.portal.iter().for_each(|it| all.add("[portal] tls_certificate", &it.tls_certificate, &it.tls_key));
+        config.hl7.iter().for_each(|it| all.add("[hl7] tls_certificate", &it.tls_certificate, &it.tls_key));
+        config.alerts.iter().for_each(|it| all.add("[alerts] webhook_ca_file", &it.webhook_ca_file, &None));
+        config.oidc.iter().for_each(|it| all.add("[oidc] ca_file", &it.ca_file, &None));
+        config.signature.iter().for_each(|it| all.add("[signature] ca_file", &it.ca_file, &None));
+        config.off_site.iter().for_each(|it| all.add("[[off_site]] ca_file", &it.ca_file, &None));
+        for it in &config.results {
+            all.add("[[results]] ca_file", &it.ca_file, &None);
+            all.add("[[results]] tls_certificate", &it.tls_certificate, &it.tls_key);
+        }
+        if let Some(it) = &config.audit_export {
+            all.add("[audit_export] ca_file", &it.ca_file, &None);
+            all.add("[audit_export] tls_certificate", &it.tls_certificate, &it.tls_key);
+        }
+        if let Some(it) = &config.consultation {
+            all.add("[consultation] webhook_ca_file", &it.webhook_ca_file, &None);
+            all.add("[consultation] sms_ca_file", &it.sms_ca_file, &None);
+        }
+        if let Some(it) = &config.trust {
+            all.add("[trust] revocation_issuers_file", &it.revocation_issuers_file, &None);
+            all.add("[trust] revocation_ca_file", &it.revocation_ca_file, &None);
+        }
+        all
+    }
+
+    /// With a key, the certificates are this node's own.
+    pub fn add(&mut self, setting: &str, certificates: &Option<PathBuf>, key: &Option<PathBuf>) {
+        let files = certificates.as_ref().map(|it| Files::new(&self.directory, it, key.as_deref()));
+        self.files.extend(files.map(|it| (setting.to_owned(), it)));
+    }
+
+    /// Of what this process uses, or else of what the files hold. It blocks.
+    pub fn end_dates(&self) -> Vec<EndDate> {
+        let mut all = Vec::new();
+        for (setting, files) in &self.files {
+            let Ok(watched) = files.watch() else { continue };
+            let (kind, source) =
+                (if files.key.is_some() { Kind::Own } else { Kind::Trusted }, files.certificates.display());
+            all.extend(watched.current().summaries.iter().map(|it| EndDate::of(kind, setting, source.to_string(), it)));
+        }
+        all
+    }
+
+    fn watch(&self) -> (Vec<Arc<Watched>>, Vec<Finding>) {
+        let (mut usable, mut findings) = (Vec::new(), Vec::new());
+        for (setting, files) in &self.files {
+            match files.watch() {
+                Ok(it) => usable.push(it),
+                Err(error) => {
+                    let (file, cause) = (files.certificates.display(), say::coded(&error));
+                    let text = message!("replace the unusable certificate file {file} of {setting}: {cause}");
+                    findings.push(Finding::error("certificate.unusable", text));
+                }
+            }
+        }
+        (usable, findings)
+    }
+}
+
+/// Keeps the last good content of files whose clients exist only during a call.
+#[derive(Default)]
+pub struct Reloader(Mutex<Vec<Arc<Watched>>>);
+
+impl Reloader {
+    /// It blocks. The configuration's unusable files are left to [`check_files`].
+    pub fn reload(&self, configured: &Inventory, devices: &Inventory) -> Vec<Finding> {
+        let (mut usable, mut findings) = devices.watch();
+        usable.extend(configured.watch().0);
+        *locked(&self.0) = usable;
+        findings.extend(watched::reload_all().into_iter().map(|it| Finding::warning("certificate.not_reloaded", it)));
+        findings
+    }
+}
+
+/// The configured files of which nothing can be used.
+pub fn check_files(config: &Config, home: &Home) -> Vec<Finding> {
+    Inventory::of(config, home.root()).watch().1
+}
+
+/// Of every configured certificate and revocation list, also for a stopped node. It blocks.
+pub fn end_dates(config: &Config, directory: &Path) -> Vec<EndDate> {
+    [Inventory::of(config, directory).end_dates(), Revocations::open(config, directory).end_dates()].concat()
+}
