@@ -51,7 +51,8 @@ fn print(HandoverReport { contents: it, taken_accounts, taken_studies, .. }: &Ha
     }
     for uid in taken_studies {
         tell(&message!(
-            "Another site here has the study {uid}, so it is left out: check `tessera quarantine list` before the release"
+            "Another site here has the study {uid}, so it is left out: check `tessera quarantine list` \
+             before the release"
         ));
     }
 }

@@ -98,8 +98,7 @@ impl Context {
         self.site().base.store.sync().await?;
         let done = tokio::task::spawn_blocking(move || (step(&node.site.handover(), &node, &caller), running));
         let (done, _running) = done.await?;
-        self.site().users.audit.sync().await?;
-        self.site().base.store.sync().await?;
+        self.site().handover().sync().await?;
         Ok(done?)
     }
 }

@@ -58,8 +58,9 @@ moves! {
     }
     adopt CROSSWALK |to| {
         let (index, record) = (CROSSWALK_INDEX.index(to.store), CROSSWALK.name_hash(to.store, &to.record.name));
+        let issuers = Issuers::of(to.config)?.with_former(crate::catalogue::numberings::all(&**to.store.engine())?);
         for fields in to.value(&CROSSWALK)? {
-            let row = Row::parse(fields, &Issuers::of(to.config)?)?;
+            let row = Row::parse(fields, &issuers)?;
             terms(&row.parsed).iter().for_each(|term| index.add(&mut to.batch, term, record.into()));
         }
         to.merge(&CROSSWALK, |new, mut all| {

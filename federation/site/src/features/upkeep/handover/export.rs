@@ -200,7 +200,9 @@ impl Handover {
         let Writer { pages, contents, .. } = writer;
         let issuer = normalised(&self.config.site_or_default(site.as_str()).issuer);
         let ledger_size = self.ledger.replica().certified_size().0;
-        let manifest = Manifest { site: site.clone(), fence, ledger_size, key, pages, contents, issuer, issuers };
+        let former = self.former_issuers(site)?;
+        let manifest =
+            Manifest { site: site.clone(), fence, ledger_size, key, pages, contents, issuer, former, issuers };
         folder::write_signed((&self.ledger, signing), folder, MANIFEST, &manifest).map(|()| contents)
     }
 

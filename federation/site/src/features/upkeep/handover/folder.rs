@@ -16,6 +16,7 @@ use zeroize::Zeroizing;
 
 use super::{Contents, Digest, Folder, Handover, refused};
 use crate::catalogue::handover::{Object, Study};
+use crate::catalogue::numberings::FormerIssuer;
 use crate::ledger::Ledger;
 use crate::store::Vault;
 use crate::store::moving::Record;
@@ -50,6 +51,7 @@ pub(super) struct Manifest {
     pub contents: Contents,
     /// The site's default issuer.
     pub issuer: String,
+    pub former: Vec<FormerIssuer>,
     /// The issuers of its patient IDs, and whether each is shared rather than scoped to the site.
     pub issuers: BTreeMap<String, bool>,
 }

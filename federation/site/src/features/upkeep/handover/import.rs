@@ -43,7 +43,8 @@ impl Handover {
             || self.ledger.replica().size().0 < manifest.ledger_size
         {
             return Err(refused(message!(
-                "the folder is not for a move of {site} to this node: check `tessera site list`, and this node's connection"
+                "the folder is not for a move of {site} to this node: check `tessera site list`, \
+                 and this node's connection"
             )));
         }
         let (is_complete, taken_accounts, taken_studies) = Default::default();
@@ -82,10 +83,15 @@ impl Handover {
     }
 
     /// Patient IDs must mean the same on both nodes, or studies would part from their patients and their opt-outs.
-    fn check_issuers(&self, Manifest { site, issuer, issuers, .. }: &Manifest) -> Result<()> {
+    fn check_issuers(&self, Manifest { site, issuer, former, issuers, .. }: &Manifest) -> Result<()> {
         if !self.config.is_own(site) || normalised(&self.config.site_or_default(site.as_str()).issuer) != *issuer {
             return Err(refused(message!(
                 "tessera.toml needs a [[site]] with the id {site} and the issuer {issuer}: set it, and restart the node"
+            )));
+        }
+        if self.former_issuers(site)? != *former {
+            return Err(refused(message!(
+                "copy the old node's [[former_issuer]] tables for {site}, and restart the node"
             )));
         }
         match issuers.iter().find(|(issuer, is_unscoped)| self.is_unscoped(site, issuer) != **is_unscoped) {
@@ -93,7 +99,8 @@ impl Handover {
                 "the old node shares the issuer {issuer}: add it to dicom.shared_issuers, and restart the node"
             ))),
             Some((issuer, false)) => Err(refused(message!(
-                "the issuer {issuer} means other patients at this node: remove it from tessera.toml, or use another node"
+                "the issuer {issuer} means other patients at this node: remove it from tessera.toml, \
+                 or use another node"
             ))),
             None => Ok(()),
         }

@@ -139,10 +139,16 @@ impl Handover {
     pub fn require_arrived(&self, site: &SiteId) -> Result<()> {
         match self.store.is_arriving(&self.ledger, site)? {
             true => Err(refused(message!(
-                "the site {site} has moved to this node, and shares nothing until its data is here: run `tessera site import`"
+                "the site {site} has moved to this node, and shares nothing until its data is here: run \
+                 `tessera site import`"
             ))),
             false => Ok(()),
         }
+    }
+
+    /// Makes the steps so far durable, with their audit records.
+    pub async fn sync(&self) -> Result<()> {
+        self.audit.sync().await
     }
 
     /// The moves that are not finished on this node.

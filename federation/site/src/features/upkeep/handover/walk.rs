@@ -14,6 +14,7 @@ use tessera_storage::engine::Batch;
 use super::{Handover, SET_ASIDE};
 use crate::Result;
 use crate::catalogue::handover::{Object, Study, read_evidence, read_study, read_unfiled};
+use crate::catalogue::numberings::{self, FormerIssuer};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::features::patients::{CROSSWALK, Row, Statement};
 use crate::store::moving::{AllPatients, EvidenceOf, Packer, Record, Walk};
@@ -69,6 +70,10 @@ impl Handover {
             walk.flush(vec![record], removal)?;
         }
         Ok(walk.issuers.take())
+    }
+
+    pub(super) fn former_issuers(&self, site: &SiteId) -> Result<Vec<FormerIssuer>> {
+        Ok(numberings::all(self.catalogue.view())?.into_iter().filter(|it| it.site == site.as_str()).collect())
     }
 
     pub(super) fn is_unscoped(&self, site: &SiteId, issuer: &str) -> bool {
@@ -142,7 +147,8 @@ impl SiteWalk<'_> {
         let is_default = normalised(&config.site_or_default(self.site.as_str()).issuer) == issuer.as_str();
         config.sites.len() == 1
             || identities.issuers.is_scoped_to(self.site.as_str(), issuer)
-            || (is_default && !self.is_common_issuer(issuer))
+            || ((is_default || identities.issuers.former_site(issuer) == Some(self.site.as_str()))
+                && !self.is_common_issuer(issuer))
     }
 
     fn rows(&self, packer: &mut Packer<'_>, patient: &Identifier) -> Result<()> {
