@@ -6,7 +6,7 @@ use clap::Subcommand;
 
 use super::{Dir, Status};
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub enum SiteCommand {
     /// List the sites with their nodes, standings and custodians
     List(Status),

@@ -138,6 +138,10 @@ fn a_study_that_was_registered_after_the_fence_is_a_gap_until_the_new_node_regis
     world.vote_for(&change, &[CLINIC, B]);
     world.queue_votes(&change, &[A]);
     for (node, expected) in [(CLINIC, (0, 1)), (A, (1, 0))] {
+        if node == A {
+            let reason = "the old node's disk was lost";
+            world[A].handover().open_without_data(&world[A].caller(), &site_id("clinic"), reason).unwrap();
+        }
         world[node].store_at("clinic", image(STUDY, 1), 1);
         world.register(node);
         let found = world[B].person(&patient(1)).found;
