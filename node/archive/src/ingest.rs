@@ -193,7 +193,7 @@ impl Archive {
         check_announced(announced, &facts)?;
         receipt.sop_class = facts.sop_class.as_str().to_owned();
         receipt.sop_instance = facts.sop_instance.as_str().to_owned();
-        let description = self.describe_at(&receipt.site, &facts)?;
+        let description = self.describe_at(&receipt.site, &facts).map_err(ArchiveError::from)?;
         if self.is_returned(&description)? {
             return Ok(None);
         }

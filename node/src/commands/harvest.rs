@@ -56,15 +56,18 @@ async fn replace(options: cli::ReplacePacs) -> anyhow::Result<()> {
             done.withdrawn.iter().for_each(|uid| say!("{uid}  {}", localised(&withdrawn)));
         });
         (next, switched, kept, left) = (done.next, switched + done.switched, kept + done.kept, left + done.left.len());
-        summary =
-            localised(&message!("{switched} studies were handed over to {new}, and {kept} are kept on this node"));
+        summary = localised(&message!(
+            "{switched} studies were handed over to {new}, and \
+             {kept} are kept on this node"
+        ));
         progress.set_message(summary.clone());
     }
     progress.finish_and_clear();
     say!("{summary}");
     if left > 0 {
         bail!(message!(
-            "{left} studies still need {old}: do not switch it off. Have them migrated again and repeat this \
+            "{left} studies still need {old}: do not switch it off. \
+             Have them migrated again and repeat this \
              command, or add `--retrieve`. If that fails, `tessera status` says why"
         ));
     }

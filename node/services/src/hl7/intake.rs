@@ -120,7 +120,8 @@ impl Intake<'_> {
         gateway.site.handover().require_arrived(&sender.caller.site).map_err(internal)?;
         let received_ms = gateway.kept.get(&self.id).map_or_else(now_ms, |it| it.received_ms);
         if self.arrival.retried.is_some() && gateway.predates_numbering(sender, received_ms).map_err(fault_of)? {
-            let text = "it has the former HIS's patient IDs; give its sender the former issuer, or discard it";
+            let text = "it has the former HIS's patient IDs; give its sender the \
+                        former issuer, or discard it";
             return Err(Fault::new(Condition::DataType, "PID-3", text));
         }
         let applied = Translation::apply(self.gateway, sender, self.header, reading?, received_ms).await?;

@@ -17,7 +17,7 @@ fn contract_id(call: &ContractCall) -> Result<ContractId> {
     call.contract.parse().map_err(|_| Error::refused(message!("invalid contract ID {}", call.contract)))
 }
 
-fn purpose_text(number: u8) -> Message {
+fn purpose_text(number: u16) -> Message {
     let Ok(purpose) = Purpose::try_from(number) else { return Message::verbatim(number) };
     Message::from(match purpose {
         Purpose::Treatment => "treating patients",
