@@ -163,3 +163,17 @@ groups:
         annotations:
           summary: "The node has {{ $labels.kind }} warnings"
           description: "`tessera status` shows them."
+      - alert: TesseraCheckError
+        expr: tessera_findings{level="error"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The node reports the error {{ $labels.code }}"
+          description: "`tessera doctor` names the cause and the remedy."
+      - alert: TesseraCheckWarning
+        expr: tessera_findings{level="warning"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The warning {{ $labels.code }} has lasted for an hour"
+          description: "`tessera doctor` names the cause and the remedy."

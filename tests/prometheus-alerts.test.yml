@@ -18,6 +18,10 @@ tests:
       - {series: 'tessera_disk_reserve_bytes{instance="good",volume="images"}', values: 10x90}
       - {series: 'tessera_disk_size_bytes{instance="bad",volume="ledger"}', values: 1000x90}
       - {series: 'tessera_disk_size_bytes{instance="good",volume="images"}', values: 1000x90}
+      - {series: 'tessera_findings{instance="bad",code="machine.cloned",level="error"}', values: 1x90}
+      - {series: 'tessera_findings{instance="good",code="network",level="error"}', values: 0x87 1x2}
+      - {series: 'tessera_findings{instance="bad",code="backup.never",level="warning"}', values: 1x90}
+      - {series: 'tessera_findings{instance="good",code="quarantine",level="warning"}', values: 0x40 1x49}
       - {series: 'tessera_warnings{instance="bad",kind="damage"}', values: 1x90}
       - {series: 'tessera_warnings{instance="bad",kind="results"}', values: 1x90}
       - {series: 'tessera_warnings{instance="good",kind="results"}', values: 0x87 1x2}
@@ -87,3 +91,5 @@ tests:
           - {labels: '{instance="bad",alertname="TesseraLookupsRefused"}', value: 1}
           - {labels: '{instance="bad",alertname="TesseraKeyFileFailing"}', value: 1}
           - {labels: '{instance="bad",alertname="TesseraOffSiteBehind"}', value: 1}
+          - {labels: '{instance="bad",alertname="TesseraCheckError"}', value: 1}
+          - {labels: '{instance="bad",alertname="TesseraCheckWarning"}', value: 1}

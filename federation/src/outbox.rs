@@ -32,9 +32,11 @@ use tessera_storage::engine::{Batch, Engine, EngineError, Table, Ticket};
 use crate::machine;
 
 mod answer;
+mod other_writer;
 mod taken;
 
 pub use answer::{Answer, SubmitOutcome};
+pub use other_writer::OtherWriter;
 use taken::Taken;
 
 /// The engine's table.
@@ -159,6 +161,7 @@ struct State {
     /// out twice a second. No more than one call hands out of each lane.
     signatures: [BTreeMap<u64, Signature>; 2],
     entropy: u32,
+    watch: other_writer::Watch,
 }
 
 impl State {
@@ -206,7 +209,8 @@ impl Outbox {
         };
         let begin = |held: &Held| Progress { told: held.first, ..Progress::default() };
         let progress = [begin(&places.urgent), begin(&places.bulk)];
-        let state = State { places, progress, unsynced: Vec::new(), signatures: Default::default(), entropy };
+        let watch = other_writer::Watch::open(&*engine, federation, &places)?;
+        let state = State { places, progress, unsynced: Vec::new(), signatures: Default::default(), entropy, watch };
         let room = [URGENT_COMMANDS_MAX, OUTBOX_COMMANDS_MAX];
         let outbox = Self { engine, federation, node, key, state: Mutex::new(state), room };
         outbox.begin_incarnation(&mut outbox.state(), Incarnation(0))?;
@@ -367,7 +371,9 @@ impl Outbox {
     pub fn settle(&self, replica: &Replica) -> Result<Vec<Settled>, OutboxError> {
         let mut state = self.state();
         self.delete_told(&mut state)?;
-        if let Some(newest) = self.ledger_is_ahead(&state, replica)? {
+        let ahead = self.ledger_is_ahead(&state, replica)?;
+        self.watch(&mut state, replica, ahead.is_some())?;
+        if let Some(newest) = ahead {
             self.begin_incarnation(&mut state, newest)?;
         }
         let certified = replica.certified_size();
@@ -438,6 +444,7 @@ impl Outbox {
         let mut places = state.places;
         places.incarnation = Incarnation(newest.max(places.incarnation).0.saturating_add(stride));
         let mut batch = Batch::new();
+        other_writer::put_bases(&mut batch, self.federation, (places.incarnation, state.progress.map(|it| it.told)));
         batch.put(OUTBOX, places_key(self.federation), encode(&places));
         let ticket = self.engine.submit(batch)?;
         state.places = places;

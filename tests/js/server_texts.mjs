@@ -7,14 +7,14 @@ const within = (folder, names) => names.split(' ').map(name => `${folder}/${name
 
 /** The prefixes of the paths whose messages can reach a page. So can those of any function that is named for warnings. */
 const SOURCES = [
-  ...within('federation/site/src', 'features/ error.rs clock.rs supervisor.rs patient_keys/mod.rs submission/pacing.rs catalogue/copies.rs catalogue/quarantine.rs'),
+  ...within('federation/site/src', 'features/ site/duties.rs error.rs clock.rs supervisor.rs patient_keys/mod.rs submission/pacing.rs catalogue/copies.rs catalogue/quarantine.rs'),
   ...within('federation/src', 'history/problem.rs machine/rejections.rs'),
   ...within('node/api/src', 'error.rs history.rs site_errors.rs'),
   ...within('node/archive/src', 'access/error.rs describe.rs ingest.rs releasing.rs reports.rs review.rs scrubbing upload.rs cold/ aside.rs flags.rs missed.rs messages.rs'),
   ...within('node/gateways/src', 'api/ http/dicomweb/stow/ portal/workload.rs'),
   ...within('node/hl7/src', 'adt.rs charset.rs event.rs fault.rs laboratory.rs message.rs order.rs patient.rs report.rs'),
-  ...within('node/member/src', 'backup/jobs.rs backup/schedule.rs backup/report.rs off_site/status.rs member/sites.rs member/status.rs member/convictions.rs member/relays.rs member/voters.rs member/seat.rs member/following.rs backup/create.rs backup/drill.rs off_site/s3.rs member/membership.rs member/adapters/network.rs'),
-  ...within('node/services/src', 'devices/ dimse/scu/error.rs harvest/ hl7/ node/ operations/ results/ setup/ film.rs transfers.rs'),
+  ...within('node/member/src', 'backup/jobs.rs backup/schedule.rs backup/report.rs off_site/status.rs member/sites.rs member/status.rs member/convictions.rs member/relays.rs member/copied.rs member/voters.rs member/seat.rs member/following.rs backup/create.rs backup/drill.rs off_site/s3.rs member/membership.rs member/adapters/network.rs'),
+  ...within('node/services/src', 'checks/ devices/ dimse/scu/error.rs harvest/ hl7/ node/ operations/ results/ setup/ film.rs transfers.rs'),
   ...within('node', 'dicom/src/wrap/ services/src/captures/ services/src/media/sheets.rs'),
   ...within('node/src', 'doctor commands/status.rs'),
   ...within('node/table/src', 'error.rs date.rs'),

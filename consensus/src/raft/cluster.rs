@@ -378,6 +378,11 @@ impl<Rt: AsyncRuntime, T: Transport> Core<Rt, T> {
         self.log.waits_for_room()
     }
 
+    /// Whether this node refuses its leader, who says that it once confirmed more than its log holds.
+    pub fn is_rolled_back(&self) -> bool {
+        self.book.is_rolled_back()
+    }
+
     pub fn status(&self) -> CoreStatus {
         // First: it may wait for a batch, and Raft waits for whoever looks at its metrics.
         let size = self.replica.size();

@@ -210,6 +210,9 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
         let probe = match verdict {
             Verdict::Refuse(why) => {
                 tracing::warn!(leader = %sender, %why, "refused entries from the leader");
+                if matches!(why, admission::AdmissionError::RolledBack { .. }) {
+                    self.book.set_rolled_back(true);
+                }
                 return Ok(AppendReply::Refused(why.notice()));
             }
             Verdict::Take => None,
@@ -234,6 +237,7 @@ impl<Rt: AsyncRuntime> Inbound<Rt> {
         let response = self.raft.append_entries(request).await.map_err(stopped)?;
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
             self.book.told(leader, append.everyone);
+            self.book.set_rolled_back(false);
         }
         Ok(match response {
             AppendEntriesResponse::Success => probe.unwrap_or(AppendReply::Success),

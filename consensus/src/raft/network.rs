@@ -84,6 +84,8 @@ struct Pages {
     everyone: Option<(LeaderId, Option<u64>)>,
     /// This node's own disk answers nothing: it is no leader for anybody.
     is_stuck: bool,
+    /// The leader says that this node confirmed entries which its log lacks.
+    is_rolled_back: bool,
     confirmed: BTreeMap<RaftId, (Vote, LogId)>,
     clock_refusals: BTreeMap<RaftId, String>,
     seen: BTreeMap<RaftId, UnixMillis>,
@@ -111,6 +113,14 @@ impl PeerBook {
     /// A leader says so.
     pub fn told(&self, by: LeaderId, everyone: Option<u64>) {
         self.lock().everyone = Some((by, everyone));
+    }
+
+    pub(super) fn is_rolled_back(&self) -> bool {
+        self.lock().is_rolled_back
+    }
+
+    pub(super) fn set_rolled_back(&self, is_rolled_back: bool) {
+        self.lock().is_rolled_back = is_rolled_back;
     }
 
     /// Whether this node's disk answers nothing at present.

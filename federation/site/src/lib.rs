@@ -14,6 +14,7 @@ mod copy_port;
 pub mod delivery;
 mod error;
 pub mod features;
+pub mod finding;
 pub mod ledger;
 pub mod patient_keys;
 pub mod ports;

@@ -10,7 +10,7 @@ use tessera_consensus::replica::Replica;
 use tessera_consensus::wire::v1::{Leaf, Submission};
 use tessera_consensus::{Hash, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis};
 use tessera_federation::machine::rejections::TAG_TAKEN;
-use tessera_federation::outbox::{Draft, MATTER_BYTES_MAX, Outbox, OutboxError, Settled};
+use tessera_federation::outbox::{Draft, MATTER_BYTES_MAX, OtherWriter, Outbox, OutboxError, Settled};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{CONSENT, ConsentPublic, REVOCATION, RevocationPublic, Tag, TagAlgorithm, VERSION};
 use tessera_policy::ConsentId;
@@ -486,6 +486,36 @@ impl Model {
         let wrongly: Vec<_> = self.scene.matters().into_iter().filter(|(_, outcome)| outcome.is_err()).collect();
         assert!(wrongly.is_empty(), "told as rejected: {wrongly:?}");
     }
+}
+
+#[test]
+fn a_rollback_and_a_clone_are_noticed_but_a_restart_is_not() {
+    let write = |scene: &mut Scene, number| {
+        scene.enqueue(consent(number));
+        scene.drain();
+        scene.disk.flush_all();
+        scene.outbox.other_writer()
+    };
+    let mut scene = scene();
+    for number in 1..4 {
+        scene.crash(0);
+        assert_eq!(write(&mut scene, number), None);
+    }
+    // Of a running machine, so the lost entry has the incarnation that is on the disk.
+    let snapshot = scene.disk.image();
+    write(&mut scene, 4);
+    scene.live_on(MemoryEngine::restore(&snapshot));
+    assert_eq!(write(&mut scene, 5), Some(OtherWriter::Earlier));
+    scene.crash(0);
+    assert_eq!(write(&mut scene, 6), None);
+
+    let snapshot = scene.disk.image();
+    let disk = MemoryEngine::restore(&snapshot);
+    let clone = open(&scene.world, &disk, 7);
+    clone.enqueue(vec![consent(7)], Batch::new()).expect("enqueues");
+    disk.flush_all();
+    scene.deliver(&clone.pending(UnixMillis(0), Lane::Bulk, 1).expect("pending"));
+    assert_eq!(write(&mut scene, 8), Some(OtherWriter::Concurrent));
 }
 
 /// The numbers that lie in the outbox, read from its table without handing anything out.

@@ -81,6 +81,9 @@ pub struct StatusDone {
     #[serde(default)]
     #[schema(value_type = Vec<crate::message::MessageSchema>)]
     pub coded_warnings: Vec<Message>,
+    /// The same, with codes and severities.
+    #[serde(default)]
+    pub findings: Vec<crate::checks::HealthFinding>,
 }
 
 impl StatusDone {

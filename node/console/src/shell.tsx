@@ -11,6 +11,7 @@ import { Watermark } from './components/watermark';
 import { type TextKey, useText } from './i18n';
 import { Account } from './pages/account';
 import { Devices } from './pages/admin/devices';
+import { HealthNotice } from './pages/admin/findings';
 import { Health } from './pages/admin/health';
 import { Hl7Feed } from './pages/admin/hl7';
 import { Members } from './pages/admin/members';
@@ -176,6 +177,7 @@ export function Shell() {
       <Boundary resetOn={route}><CriticalBanner hasWatermark={page.showsPatients} /></Boundary>
       <main className="stack">
         <Failure error={signOut.error} />
+        {may('administration') && page.id !== 'health' && <Boundary><HealthNotice /></Boundary>}
         <h1>{t(page.id)}</h1>
         {/* Each route gets a new element, so nothing of one patient's page can remain on another's. */}
         <div key={named ? route : page.id} className="route"><Boundary><page.View /></Boundary></div>

@@ -3,6 +3,7 @@
 pub mod algorithms;
 pub mod audit_export;
 pub mod captures;
+mod checks;
 pub mod devices;
 pub mod dimse;
 pub mod film;
@@ -17,6 +18,8 @@ mod setup;
 pub mod signer;
 pub mod sms;
 pub mod transfers;
+pub mod trust;
 pub mod webhook;
 
-pub use node::{Context, Node, configured_controls, operations};
+pub use checks::StartupCheck;
+pub use node::{Context, Node, check_from_outside, configured_controls, operations};

@@ -76,7 +76,12 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
                 remove_totp: options.remove_totp,
                 unlock: options.unlock,
             };
+            let affects_duties = change.disabled == Some(true) || change.roles.is_some();
             show(&call(&options.dir, api::users::change_user(options.name, change)).await?);
+            // The change is made even if this fails, as it does at a node of an earlier release.
+            if affects_duties && let Ok(vacant) = call(&options.dir, api::checks::vacant_duties()).await {
+                vacant.findings.iter().for_each(|it| say!("{}", crate::locale::localised(&it.text)));
+            }
         }
         cli::User::List { dir, json: as_json } => {
             let users: Vec<User> = call(&dir, api::users::list_users()).await?;

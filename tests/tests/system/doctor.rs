@@ -1,6 +1,6 @@
 //! `tessera doctor` names what keeps a node from working: before its first start, while it runs, and when the others are gone.
 //!
-//! Real ports and processes. How each check judges is tried in `node/src/doctor.rs`.
+//! Real ports and processes. How each check judges is tried in `node/services/src/checks/`.
 
 use std::fs::{self, Permissions};
 use std::net::TcpListener;

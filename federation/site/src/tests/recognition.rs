@@ -212,6 +212,15 @@ fn a_decision_is_made_without_the_core_survives_a_crash_and_counts_once() {
 }
 
 #[test]
+fn a_check_says_within_seconds_that_the_replica_is_stale() {
+    let world = World::with_assessed_study();
+    let is_stale = || check(&world, B, "CT-CHEST").gaps.iter().any(|it| matches!(it, CheckGap::Stale));
+    assert!(!is_stale());
+    world.executor.advance(16_000);
+    assert!(is_stale());
+}
+
+#[test]
 fn an_incomplete_study_is_not_accepted_but_a_reported_acceptance_is_recorded_at_once() {
     let world = World::with_assessed_study();
     world.grant(A, &patient(1));

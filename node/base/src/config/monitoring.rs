@@ -1,8 +1,9 @@
-//! The `[monitoring]` and `[audit_export]` sections. The doc comments of their fields are user documentation.
+//! The `[monitoring]`, `[alerts]` and `[audit_export]` sections. The doc comments of their fields are user documentation.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use openidconnect::url::Url;
 use serde::{Deserialize, Serialize};
 use tokio_rustls::rustls::pki_types::ServerName;
 
@@ -17,6 +18,31 @@ pub struct MonitoringConfig {
     /// File with a bearer token of at least 16 characters that `/metrics` then requires, at both addresses. It opens
     /// nothing else. A relative path starts at the node's directory.
     pub token_file: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct AlertsConfig {
+    /// URL that gets a POST when a finding about the node's health appears, worsens or clears. It gets no patient data.
+    pub webhook: String,
+    /// File with the secret that signs each request, as for `[consultation]`.
+    pub webhook_secret_file: Option<PathBuf>,
+    /// PEM file with the certificate authorities to trust for the webhook. If unset, the system's.
+    pub webhook_ca_file: Option<PathBuf>,
+    /// How long a finding must last before it is posted. It is cleared once it has been gone five times as long.
+    #[serde(default = "default_delay_seconds")]
+    pub delay_seconds: u32,
+}
+
+fn default_delay_seconds() -> u32 {
+    60
+}
+
+impl AlertsConfig {
+    pub fn url(&self) -> Result<Url, ConfigError> {
+        super::consultation::parse_webhook("alerts.webhook", &self.webhook)
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -1,6 +1,8 @@
 //! Collects the metrics. A label holds a word of this program or a node's name, never anything from a patient, a user
 //! or a request.
 
+use std::collections::BTreeMap;
+
 use tessera_api::status::{LookupBudgetShown, StatusDone};
 use tessera_base::exposition::Exposition;
 use tessera_member::Member;
@@ -21,6 +23,7 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     let checks = health::checks(member, is_stopping).map(|check| (check.name, u8::from(check.passes)));
     out.by("check", "ready", "Whether a readiness check passes.", checks);
     out.by("kind", "warnings", "Warnings that the status shows.", warnings);
+    findings(&mut out, &status);
     let panics = member.site.supervisor.panics().iter().map(|panics| panics.count).sum::<u64>();
     out.counter("worker_crashes_total", "Crashes of background tasks.", panics);
     federation(&mut out, &status);
@@ -38,6 +41,18 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     tessera_services::transfers::write_metrics(&node.site.transfer_queue, &mut out);
     node.hl7.write_metrics(member.site.orders.open_count(), &mut out);
     Ok(out.0)
+}
+
+fn findings(out: &mut Exposition, status: &StatusDone) {
+    // One series always exists, so that a healthy node differs from one that is not scraped.
+    let mut counts = BTreeMap::from([(("check.failed", "error"), 0_usize)]);
+    for finding in &status.findings {
+        *counts.entry((finding.code.as_str(), finding.severity.into())).or_default() += 1;
+    }
+    out.family("gauge", "findings", "Findings of the node's checks.");
+    for ((code, level), count) in counts {
+        out.sample("findings", &[("code", code), ("level", level)], count);
+    }
 }
 
 fn federation(out: &mut Exposition, status: &StatusDone) {

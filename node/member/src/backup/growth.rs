@@ -41,7 +41,7 @@ impl Samples {
 }
 
 /// Of the file system at a path.
-pub(super) fn used_and_free(path: &Path) -> anyhow::Result<(u64, u64)> {
+pub fn used_and_free(path: &Path) -> anyhow::Result<(u64, u64)> {
     let disk = rustix::fs::statvfs(path)?;
     let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
     Ok((bytes(disk.f_blocks.saturating_sub(disk.f_bfree)), bytes(disk.f_bavail)))

@@ -19,10 +19,11 @@ use crate::member::{Member, epochs};
 
 pub(crate) const PACKS: &str = "archive/pixels/packs";
 /// Transient files, and those that describe this directory and not its data.
-const SKIPPED: [&str; 16] = [
+const SKIPPED: [&str; 17] = [
     tessera_base::fallback::FAILURE,
     tessera_base::fallback::WORKING,
     tessera_base::setup_link::FILE,
+    "alerts.json",
     "backup-jobs.json",
     "disk-use.json",
     "drill",

@@ -14,7 +14,7 @@
 //!
 //! A node that is alone in its federation keeps its seat: what was put back is then all there is.
 //!
-//! Not noticed: a file system or virtual machine set back as a whole with the node in it. The leader's memory stops
+//! Not noticed here: a file system or virtual machine set back as a whole with the node in it. The leader's memory stops
 //! such a node from confirming what it lost (`consensus`, `raft::admission`).
 
 use std::os::unix::fs::MetadataExt;
@@ -34,7 +34,7 @@ use tessera_storage::engine::{Batch, Engine, wait_durable};
 use crate::member::Member;
 
 /// The file that is never copied: a small one that lives as long as the seat.
-const ANCHOR: &str = "watermark";
+pub(super) const ANCHOR: &str = "watermark";
 
 /// The certifier's memory of what it signed. It is made before the anchor: where that is, this was.
 pub const GUARD: &str = "guard";

@@ -39,6 +39,7 @@ enum Obstacle {
     Paused,
     Clock,
     NoLeader,
+    RolledBack,
 }
 
 impl Obstacle {
@@ -63,6 +64,7 @@ impl Obstacle {
             Self::Stopped => "its Raft instance has stopped".into(),
             Self::Paused => "its ledger updates are paused, usually by a full disk".into(),
             Self::Clock => "its clock is wrong".into(),
+            Self::RolledBack => "its machine was rolled back to an earlier state".into(),
             Self::NoLeader => "it does not hear the leader".into(),
         }
     }
@@ -82,7 +84,12 @@ pub struct Voters(Mutex<BTreeMap<NodeId, Voter>>);
 /// A voter's answer to a probe. It begins with what earlier releases answer.
 pub fn own_report(member: &Member, status: CoreStatus) -> Vec<u8> {
     let report: Report = (status, member.ledger_pause().is_some(), !is_clock_trusted(member));
-    encode(&report)
+    // An earlier release cannot read the longer answer, and so does not count this node either.
+    if member.is_core_rolled_back() { encode(&(report, true)) } else { encode(&report) }
+}
+
+fn reports_rollback(bytes: &[u8]) -> bool {
+    decode("core status", bytes, REPORT_BYTES_MAX).is_ok_and(|(_, is_rolled_back): (Report, bool)| is_rolled_back)
 }
 
 fn parse_report(bytes: &[u8]) -> Option<Report> {
@@ -155,7 +162,10 @@ impl Voters {
 }
 
 fn can_vote(member: &Member) -> bool {
-    member.core().is_some() && member.ledger_pause().is_none() && is_clock_trusted(member)
+    member.core().is_some()
+        && !member.is_core_rolled_back()
+        && member.ledger_pause().is_none()
+        && is_clock_trusted(member)
 }
 
 pub async fn watch(member: Arc<Member>) -> anyhow::Result<()> {
@@ -187,7 +197,11 @@ async fn watch_epoch(member: &Member) -> anyhow::Result<()> {
 }
 
 async fn probe(member: &Member, transport: &GrpcTransport, other: CoreNode) -> (CoreNode, Option<Obstacle>) {
-    let report = transport.probe(&other, PROBE_TIMEOUT).await.ok().and_then(|bytes| parse_report(&bytes));
+    let answer = transport.probe(&other, PROBE_TIMEOUT).await.ok();
+    if answer.as_deref().is_some_and(reports_rollback) {
+        return (other, Some(Obstacle::RolledBack));
+    }
+    let report = answer.and_then(|bytes| parse_report(&bytes));
     let is_connected = report.is_none() && member.peers().is_ok_and(|peers| peers.connected().contains(&other.node));
     let is_leader_known = member.core().is_some_and(|core| core.leader().is_some());
     (other, Obstacle::of(report.as_ref(), is_connected, is_leader_known))

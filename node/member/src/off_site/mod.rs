@@ -24,5 +24,5 @@ pub use check::sample_evicted;
 pub use location::{open, open_at};
 pub use s3::read_secret_key;
 pub use state::{expect_copy, is_resending, record_rebuild, record_restore, release, request_check, resend};
-pub use status::{coded_warnings, status, warnings, write_metrics};
+pub use status::{coded_warnings, copied_ms, status, warnings, write_metrics};
 pub use worker::run;

@@ -18,6 +18,11 @@ pub fn status(member: &Member) -> Vec<OffSiteStatus> {
     member.config.off_site.iter().map(|config| status_of(member, config)).collect()
 }
 
+/// The time up to which a copy is complete. It needs no running node.
+pub fn copied_ms(home: &tessera_base::home::Home, config: &OffSiteConfig) -> Option<u64> {
+    Some(Folder::of(home, &config.name).load()).filter(|state| state.location == config.location())?.copied_ms
+}
+
 fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
     let (home, folder, location) = (&member.home, Folder::of(&member.home, &config.name), config.location());
     let state = Some(folder.load()).filter(|state| state.location == location).unwrap_or_default();

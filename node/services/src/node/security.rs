@@ -11,7 +11,7 @@ use tessera_policy::Uid;
 use tessera_site::Caller;
 use tessera_site::features::accounts::{self, ExportDecision};
 
-use super::Context;
+use super::{Context, Node};
 
 const IDLE_MINUTES_MAX: u32 = 30;
 
@@ -63,15 +63,15 @@ fn shown(export: accounts::BulkExport, caller: &Caller) -> BulkExport {
     }
 }
 
-impl SecurityApi for Context {
-    fn security_controls(&self) -> Result<SecurityControls> {
-        let (site, config) = (self.site(), &self.node.config);
-        let (gaps, mut items) = (site.users.tokens.account_gaps(&self.caller)?, configured_controls(config));
+impl Node {
+    pub(super) fn controls(&self, caller: &Caller) -> tessera_site::Result<Vec<ControlFinding>> {
+        let (site, config) = (&self.site, &self.config);
+        let (gaps, mut items) = (site.users.tokens.account_gaps(caller)?, configured_controls(config));
         for item in items.iter_mut().filter(|it| it.is_met) {
             match item.control {
-                SecurityControl::AuditCopy => item.is_met = self.node.audit_export.is_working(),
+                SecurityControl::AuditCopy => item.is_met = self.audit_export.is_working(),
                 SecurityControl::OffSite => {
-                    let copies = tessera_member::off_site::status(&self.node.member).into_iter();
+                    let copies = tessera_member::off_site::status(&self.member).into_iter();
                     *item = unmet_by(item.control, copies.filter(|it| !is_working(it)).map(|it| it.name).collect());
                 }
                 _ => {}
@@ -84,7 +84,13 @@ impl SecurityApi for Context {
             unmet_by(SecurityControl::Tokens, gaps.powerful_tokens),
             met_if(SecurityControl::AuditDigest, config.is_level_3() && site.base.ledger.has_protocol_3()?),
         ]);
-        Ok(SecurityControls { items })
+        Ok(items)
+    }
+}
+
+impl SecurityApi for Context {
+    fn security_controls(&self) -> Result<SecurityControls> {
+        Ok(SecurityControls { items: self.node.controls(&self.caller)? })
     }
 
     fn list_bulk_exports(&self) -> Result<Vec<BulkExport>> {

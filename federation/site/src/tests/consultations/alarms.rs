@@ -45,6 +45,21 @@ fn the_alarm_and_the_sms_outlast_a_restart_and_end_with_the_acknowledgement() {
 }
 
 #[test]
+fn an_overdue_finding_is_counted_at_both_ends_but_not_for_another_township() {
+    let alliance = Alliance::new();
+    raise(&alliance, &assigned(&alliance));
+    let counts = || {
+        [(CLINIC, CLINIC), (C, C), (CLINIC, B)].map(|(node, site)| {
+            let caller = crate::Caller { is_confined: true, ..alliance[site].caller() };
+            alliance[node].overdue_critical_findings(&caller).len()
+        })
+    };
+    assert_eq!(counts(), [0; 3]);
+    alliance.pass(10);
+    assert_eq!(counts(), [1, 1, 0]);
+}
+
+#[test]
 fn the_readers_node_sends_the_sms_if_the_requester_is_unreachable() {
     let alliance = Alliance::new();
     let id = assigned(&alliance);

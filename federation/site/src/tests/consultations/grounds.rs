@@ -190,6 +190,26 @@ fn a_withdrawn_report_leaves_the_copy_and_is_marked_on_both_sides() {
 }
 
 #[test]
+fn a_duty_is_vacant_while_its_account_is_disabled_or_lacks_the_role() {
+    let alliance = Alliance::new();
+    let (node, caller) = (&alliance[B], alliance[B].caller());
+    let (doctor, officer) = (tessera_policy::Role::Radiologist, tessera_policy::Role::SecurityOfficer);
+    for (role, is_disabled, expected) in [
+        (doctor, true, &["duty.roster"][..]),
+        (officer, false, &["duty.roster"]),
+        (officer, true, &["duty.office", "duty.roster"]),
+        (doctor, false, &[]),
+    ] {
+        let change =
+            AccountChange { is_disabled: Some(is_disabled), roles: Some([role].into()), ..AccountChange::default() };
+        ok(node.users.accounts.change(&caller, "resident", change));
+        let vacant = node.vacant_duties(&caller).unwrap().into_iter();
+        let codes = vacant.filter(|it| it.message.as_str().contains("resident")).map(|it| it.code);
+        assert_eq!(Vec::from_iter(codes), expected);
+    }
+}
+
+#[test]
 fn a_disabled_experts_case_goes_to_another() {
     let alliance = Alliance::new();
     let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();

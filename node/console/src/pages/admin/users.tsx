@@ -1,4 +1,5 @@
 // The site's accounts.
+import { useQuery } from '@tanstack/react-query';
 import { Button, Checkbox, Form, Input, Select, Tag } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
@@ -7,6 +8,7 @@ import { usePeople } from '../../components/people';
 import { PagedTable, usePages } from '../../components/table';
 import { useText } from '../../i18n';
 import { AccountImport } from './account_import';
+import { Findings } from './findings';
 
 type User = Schema['User'];
 
@@ -16,13 +18,15 @@ export function Users() {
   const [edited, setEdited] = useState<User | 'new'>();
   const onClose = () => setEdited(undefined);
   const people = usePeople();
-  const onSaved = () => Promise.all([pages.query.refetch(), people.refetch()]).then(onClose);
+  const duties = useQuery({ queryKey: ['vacant-duties'], queryFn: () => call(api.GET('/vacant-duties')) });
+  const onSaved = () => Promise.all([pages.query.refetch(), duties.refetch(), people.refetch()]).then(onClose);
   return (
     <>
       <div className="row">
         <Button type="primary" onClick={() => setEdited('new')}>{t('addUser')}</Button>
         <AccountImport />
       </div>
+      <Findings findings={duties.data?.findings} />
       <PagedTable
         pages={pages}
         keyOf={row => row.name}

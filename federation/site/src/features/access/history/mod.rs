@@ -11,6 +11,7 @@ pub(crate) mod prompt;
 pub(crate) mod recognitions;
 mod studies;
 
+pub(crate) use concealed::is_cut_off;
 pub use studies::{History, HistoryEntry, LinkPath, PatientHistory};
 
 pub use crate::features::audit::{ChainCheck, Lookup, LookupError, LookupLog, LookupReport, Occasion};

@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::{ANSWER_TIME, Check, Finding, found};
+use super::{ANSWER_TIME, Check, Verdict, found};
 
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(HANDSHAKE_TIMEOUT_MS);
 /// What both ends of a libp2p connection send first (multistream-select).
@@ -74,7 +74,7 @@ fn shared_port(own: SocketAddr, listeners: &[SocketAddr]) -> Option<Check> {
              find them with `ss -ltnp 'sport = :{}'`, and give each node its own port",
             own.port()
         );
-        found("port", Finding::Wrong, says)
+        found("port", Verdict::Wrong, says)
     })
 }
 
@@ -92,7 +92,7 @@ fn addresses(config: &Config, others: &[PeerShown]) -> Vec<Check> {
                     core nodes, and restart them";
         faults.push(says.into());
     }
-    faults.into_iter().map(|says| found("address", Finding::Wrong, says)).collect()
+    faults.into_iter().map(|says| found("address", Verdict::Wrong, says)).collect()
 }
 
 /// The shortest of three TCP handshakes, each of which takes one round trip.
@@ -114,7 +114,7 @@ fn distance(name: &str, round_trip: Duration, setting_ms: u64) -> Option<Check> 
             "a round trip to the core node {name} takes {ms} ms, but [core] round_trip_ms is {setting_ms}: raise it \
              at every core node, or the core may lose its leader"
         );
-        found("network", Finding::Attention, says)
+        found("network", Verdict::Attention, says)
     })
 }
 
@@ -171,7 +171,7 @@ mod tests {
         assert!(checks(&config, &[]).await.is_empty());
         let _second = listen(address.port());
         let found = checks(&config, &[]).await;
-        assert!(found[0].finding == Finding::Wrong && found[0].says.as_str().contains("shared by 2"), "{found:?}");
+        assert!(found[0].verdict == Verdict::Wrong && found[0].says.as_str().contains("shared by 2"), "{found:?}");
     }
 
     #[test]

@@ -1,34 +1,23 @@
 //! Lists the controls of the level-3 security profile that are not met.
 
-use std::path::Path;
-
-use tessera_api::client::call;
-use tessera_api::security::{ControlFinding, SecurityControl, security_controls};
-use tessera_base::config::Config;
-use tessera_services::configured_controls;
+use tessera_api::security::{ControlFinding, SecurityControl};
 use tessera_site::message;
 use tessera_site::text::Message;
-use tokio::time::timeout;
 
-use super::{Check, Finding, NAMED_MAX, STATUS_TIME, found};
+use super::{Check, NAMED_MAX, Verdict, found};
 
 const CHECK: &str = "security";
 
-pub async fn checks(config: &Config, socket: &Path) -> Vec<Check> {
-    if !config.is_level_3() {
-        return Vec::new();
-    }
-    let mut checks = Vec::new();
-    let controls = match timeout(STATUS_TIME, call(socket, security_controls(), |_| {})).await {
-        Ok(Ok(controls)) => controls.items,
-        _ => {
-            checks.push(found(CHECK, Finding::Attention, "accounts and tokens are checked only while the node runs"));
-            configured_controls(config)
-        }
-    };
-    checks.extend(controls.iter().filter(|it| !it.is_met).map(unmet));
+/// `configured`: the controls that the configuration decides.
+pub fn while_stopped(configured: &[ControlFinding]) -> Vec<Check> {
+    let partial = found(CHECK, Verdict::Attention, "accounts and tokens are checked only while the node runs");
+    [partial].into_iter().chain(configured.iter().filter(|it| !it.is_met).map(unmet)).collect()
+}
+
+pub fn checks(controls: &[ControlFinding]) -> Vec<Check> {
+    let mut checks = Vec::from_iter(controls.iter().filter(|it| !it.is_met).map(unmet));
     if checks.is_empty() {
-        checks.push(found(CHECK, Finding::Good, "every control of the level-3 profile is met"));
+        checks.push(found(CHECK, Verdict::Good, "every control of the level-3 profile is met"));
     }
     checks
 }
@@ -39,7 +28,7 @@ fn unmet(ControlFinding { control, names, .. }: &ControlFinding) -> Check {
         1..=NAMED_MAX => message!(" ({})", Message::verbatim(names.join(", "))),
         count => message!(" ({} and {} more)", names[..NAMED_MAX].join(", "), count - NAMED_MAX),
     };
-    found(CHECK, Finding::Wrong, message!("{control}{listed}: {}", remedy(*control)))
+    found(CHECK, Verdict::Wrong, message!("{control}{listed}: {}", remedy(*control)))
 }
 
 fn remedy(control: SecurityControl) -> &'static str {

@@ -1,0 +1,58 @@
+//! Diagnoses a machine that was copied, cloned or rolled back.
+
+use tessera_base::time::now_ms;
+use tessera_federation::outbox::OtherWriter;
+use tessera_site::finding::Finding;
+use tessera_site::message;
+
+use super::epochs::directory;
+use super::seat::ANCHOR;
+use crate::member::Member;
+
+/// For so long after a restore, entries that the directory lacks are expected. The restore has its own warnings.
+const RESTORE_EXPLAINS_MS: u64 = 86_400_000;
+
+impl Member {
+    pub(super) fn is_core_rolled_back(&self) -> bool {
+        self.core().is_some_and(|core| core.is_rolled_back())
+    }
+
+    /// Why this core node does not vote.
+    pub fn seat_finding(&self) -> anyhow::Result<Option<Finding>> {
+        let promote = message!(
+            "once it has caught up, run `tessera promote {}` here and at the other core nodes. If the core certifies \
+             nothing, use `tessera recovery`",
+            self.peer_name(&self.node)
+        );
+        // The operator gives the seat up. On the leader's word alone, a dishonest leader could unseat everybody.
+        if self.is_core_rolled_back() {
+            let anchor = directory(&self.home, self.replica.federation(), self.replica.core()?.epoch()).join(ANCHOR);
+            let says = "this core node lacks entries that it confirmed to the leader, so its machine was rolled back \
+                        and it cannot vote";
+            let remedy = message!("stop the node, delete {} and start it; {promote}", anchor.display());
+            return Ok(Some(Finding::error("core.rolled_back", says).remedy(remedy)));
+        }
+        let finding = self.coded_seat_warning()?.map(|says| Finding::warning("core.seat", says));
+        Ok(finding.map(|it| match self.seat_lost() {
+            Some(_) => it.remedy(message!("make sure that no other copy of this node runs; {promote}")),
+            None => it,
+        }))
+    }
+
+    /// Whether another copy of this node has written to the ledger. It lasts until the node restarts.
+    pub fn other_writer_finding(&self) -> Option<Finding> {
+        let base = &self.site.base;
+        if base.commands.outbox().other_writer()? == OtherWriter::Concurrent {
+            let remedy = "shut down the copy for good, resend the images that it received, and restart this node. If \
+                          you know of no copy, have the core suspend this node";
+            let says = "another machine is writing to the ledger with this node's identity";
+            return Some(Finding::error("machine.cloned", says).remedy(remedy));
+        }
+        let is_restored = base.store.restored().is_some_and(|it| now_ms().abs_diff(it.at.0) < RESTORE_EXPLAINS_MS);
+        let says = "the ledger has entries of this node that it does not remember, so this machine was rolled back or \
+                    a copy of it has run";
+        let remedy = "shut down any copy, resend the images and repeat the changes that are missing here, and restart \
+                      this node";
+        (!is_restored).then(|| Finding::warning("machine.rolled_back", says).remedy(remedy))
+    }
+}
