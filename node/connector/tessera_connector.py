@@ -42,6 +42,7 @@ def preview(settings: Settings, limit: int) -> bool:
         for row in islice(views.read(settings, view, start, with_undated=True), max(limit, 1)):
             key = views.key_of(view, row)
             try:
+                views.check_intact(row)
                 if seen.setdefault(key, row) != row:
                     raise duplicated()
                 body = views.body_of(view, row)
@@ -61,6 +62,7 @@ def send_batch(state: State, client: Client, view: View, now: float) -> int:
         key, row, copies = due
         tried += 1
         try:
+            views.check_intact(row)
             if copies > 1:
                 raise duplicated()
             for warning in client.send(view.kind, views.body_of(view, row)):

@@ -1,6 +1,7 @@
 """The connector between a real PostgreSQL and a stand-in for the node: `connector_cases.py DATABASE_PORT HTTP_PORT`."""
 
 import json
+import os
 import queue
 import subprocess
 import sys
@@ -14,6 +15,8 @@ from pathlib import Path
 import his_database
 
 PORT, HTTP_PORT = map(int, sys.argv[1:3])
+# Otherwise `time.sleep` fails under faketime, and the connector ends after its first pass.
+os.environ["FAKETIME_DONT_FAKE_MONOTONIC"] = "0"
 
 
 class Node(BaseHTTPRequestHandler):
@@ -153,6 +156,36 @@ class Cases(unittest.TestCase):
         view = "view = 'p'\ncolumns = { changed = 'at', patient_id = 'id', patient_name = 'name' }"
         self.file.write_text(f"{head}encoding = 'GBK'\n[patients]\n{view}")
         self.sends(["测试喆"], 1, "0: name has a damaged character")
+
+    def patients(self, rows, born="NULL"):
+        self.db.execute(f"DROP TABLE IF EXISTS p; CREATE TABLE p (id, name, at) AS SELECT *, current_date FROM {rows}")
+        self.db.execute("GRANT SELECT ON p TO reader")
+        columns = f"changed = 'at', patient_id = 'id', patient_name = 'name', birth_date = \"{born}\""
+        self.file.write_text(f"{self.text.split('[patients]')[0]}[patients]\nview = 'p'\ncolumns = {{ {columns} }}")
+        self.file.with_suffix(".state").unlink(missing_ok=True)
+
+    def test_identifiers_are_exact_or_refused(self):
+        for kind, good, bad in [
+            ("float8", "202612310000123", "20261231000000123"),
+            ("float4", "1001", "20261231"),
+            ("numeric(22, 2)", "20261231000000123", None),
+            ("char(20)", "007", "2.02612e+016"),
+            ("text", "住007", "?007"),
+            ("bytea", "007", "00\\0007"),
+        ]:
+            other = f", ('{bad}', 'bad')" if bad else ""
+            self.patients(f"(VALUES ('{good}'::{kind}, 'good'){other}) v")
+            rows = self.sends(["good"], *((1, "id may have lost digits") if bad else ()))
+            self.assertEqual(rows[0]["patient"]["id"], good)
+
+    def test_an_unreadable_row_is_named_and_stops_no_other(self):
+        # The first fails in the database, and the second in the fetch.
+        for kind, bad in [("date", "1950-00-00"), ("time", "24:00:00")]:
+            born = f"CAST(CASE name WHEN '7' THEN '{bad}' END AS {kind})"
+            self.patients("(SELECT 'P' || n, n::text FROM generate_series(1, 12) n) v", born)
+            self.sends([str(number) for number in range(1, 13) if number != 7], 1, "P7: the driver cannot read")
+            self.db.execute("UPDATE p SET name = 'corrected' WHERE id = 'P7'")
+            self.sends(["corrected"])
 
     def test_preview_and_configuration(self):
         self.db.execute("INSERT INTO 患者 VALUES ('007', '测试', 2, '1980-01-01')")

@@ -39,6 +39,13 @@ operations! {
         async fn check_setup(body: SetupTest) -> Vec<SetupCheck>;
     }
 
+    /// The templates of text messages.
+    pub trait SmsApi {
+        /// Send a trial of one kind of text message.
+        #[http(Post "/setup/sms-trials", Administration)]
+        async fn try_sms_kind(body: SmsKindTrial) -> ();
+    }
+
     /// Founding a federation, joining one and admitting others.
     pub trait FoundingApi {
         /// Write a ticket for the founder of a new federation.
@@ -78,7 +85,18 @@ pub struct SmsTrial {
     pub phone: String,
 }
 
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct SmsKindTrial {
+    /// A mainland mobile number.
+    pub phone: String,
+    pub kind: SmsKind,
+}
+
 states! {
+    /// A critical finding, a waiting emergency, a report that is ready or corrected, or an invited expert's code.
+    SmsKind { Critical, Emergency, Ready, Corrected, Code }
     SetupStep { Federation, Https, Devices, His, Accounts, Recognition, Contracts, Portal, Backups }
     /// What a check tests.
     SetupCondition {

@@ -22,6 +22,7 @@ mod portal;
 mod results;
 mod role_map;
 mod signature;
+mod sms;
 mod text;
 mod tiers;
 mod transfers;
@@ -53,6 +54,7 @@ pub use self::portal::PortalConfig;
 pub use self::results::ResultsConfig;
 pub use self::role_map::RoleMap;
 pub use self::signature::SignatureConfig;
+pub use self::sms::SmsConfig;
 pub use self::tiers::TiersConfig;
 pub use self::transfers::TransfersConfig;
 pub use self::trust::TrustConfig;
@@ -127,6 +129,8 @@ pub struct Config {
     pub hl7: Option<Hl7Config>,
     /// Alerts about remote consultations. The section is optional.
     pub consultation: Option<ConsultationConfig>,
+    /// A request for each kind of text message, for a gateway that takes only approved templates. The section is optional.
+    pub sms: Option<SmsConfig>,
     /// The hospital's servers for certificate signatures on reports. The section is optional.
     pub signature: Option<SignatureConfig>,
     /// The systems that are sent reports, critical findings and recognition decisions. The sections are optional.
@@ -587,6 +591,7 @@ impl Config {
         }
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
         self.consultation.as_ref().map(ConsultationConfig::sms_gateway).transpose()?;
+        self.sms.iter().try_for_each(|it| it.validate(self.consultation.as_ref()))?;
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
         self.alerts.as_ref().map(AlertsConfig::url).transpose()?;

@@ -18,6 +18,7 @@ pub mod runtimes;
 pub mod say;
 pub mod sensitivity_copy;
 pub mod setup_link;
+pub mod shares;
 pub mod tables;
 pub mod time;
 pub mod tls;

@@ -19,7 +19,7 @@ use tessera_base::config::{
     SiteConfig,
 };
 use tessera_base::home::{Home, Secrets, hand_out, replace, write_new};
-use tessera_base::say::say;
+use tessera_base::say::{localised, say, tell};
 use tessera_base::time::now_ms;
 use tessera_base::{rng, setup_link, tls};
 use tessera_consensus::UnixMillis;
@@ -149,6 +149,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         connections: None,
         alerts: None,
         trust: None,
+        sms: None,
         transfers: None,
         portal: None,
         backup: None,
@@ -200,30 +201,36 @@ pub fn ticket(options: arguments::Ticket) -> anyhow::Result<()> {
     };
     ensure!(
         role != Role::Core || config.core.listen.is_some(),
-        "a core node needs [core] listen in {}: the address where the other core nodes connect",
-        home.config().display()
+        message!(
+            "a core node needs [core] listen in {}: the address where the other core nodes connect",
+            home.config().display()
+        )
     );
     config.check_announced(role)?;
     let ticket = ticket_of(&config, &home.load_secrets()?, role)?;
     // A ticket may be made again, and is of no use to others before it is in a genesis.
     hand_out(&options.out, &ticket.to_bytes(), true)?;
-    say!("Ticket of {:?} as {role:?} in {}", ticket.node_id(), options.out.display());
+    tell!("Ticket of {:?} as {role:?} in {}", ticket.node_id(), options.out.display());
     print_addresses(&ticket.join, &home);
     Ok(())
+}
+
+fn tell(message: Message) {
+    say!("{}", localised(&message));
 }
 
 fn print_addresses(join: &JoinCommand, home: &Home) {
     let shown = |address: &String| Endpoint::parse(address).map_or_else(|_| address.clone(), |at| at.to_string());
     let addresses: Vec<String> = join.peer_addresses.iter().chain(&join.core_address).map(shown).collect();
-    if !addresses.is_empty() {
-        say!("Other nodes will connect to {}; allow that in your firewall.", addresses.join(" and "));
+    if let Some(all) = addresses.into_iter().map(Message::verbatim).reduce(|one, other| message!("{one} and {other}")) {
+        tell(message!("Other nodes will connect to {all}; allow that in your firewall."));
     }
     if join.peer_addresses.is_empty() && join.role != Role::Observer {
-        say!(
+        tell(message!(
             "This node has no peer address, so it reaches only nodes that have one. To accept connections, set listen \
              and announce under [peer] in {}.",
             home.config().display()
-        );
+        ));
     }
 }
 
@@ -239,12 +246,12 @@ pub fn found(options: arguments::Found) -> anyhow::Result<()> {
     let genesis = genesis_with(options.index_keys, options.name, tickets, options.freshness_limit_ms, records_kept_ms)?;
     // Another one in its place would be another federation, with nodes in both.
     hand_out(&options.out, &genesis.to_bytes(), false)?;
-    say!("Federation {}", genesis.federation_id());
+    tell!("Federation {}", genesis.federation_id());
     print_members(&genesis);
     for note in notes {
         say!("Note: {note}");
     }
-    say!(
+    tell!(
         "Send {} to every node's operator; each compares this federation ID after `tessera join`.",
         options.out.display()
     );
@@ -323,27 +330,25 @@ fn print_members(genesis: &Genesis) {
     for SignedJoin { join, .. } in &genesis.joins {
         let role = format!("{:?}", join.role).to_lowercase();
         let sites: Vec<String> = join.sites.iter().map(|site| format!("{} ({})", site.id, site.legal_name)).collect();
-        say!("  {:<8} {:<16} acts for {}", role, join.name, sites.join(", "));
+        let [role, sites] = [role.into(), message!("acts for {}", sites.join(", "))].map(|it| localised(&it));
+        say!("  {role:<8} {:<16} {sites}", join.name);
     }
 }
 
 pub fn join(options: arguments::Join) -> anyhow::Result<()> {
-    join_localised(options, Message::to_string)
-}
-
-/// [`join`] in the operator's language.
-pub fn join_localised(options: arguments::Join, localised: fn(&Message) -> String) -> anyhow::Result<()> {
-    let tell = |message: Message| say!("{}", localised(&message));
     let home = Home::new(&options.dir.dir);
     let secrets = home.load_secrets()?;
     let bytes = std::fs::read(&options.genesis).with_context(|| options.genesis.display().to_string())?;
     let genesis = Genesis::from_bytes(&bytes)
-        .with_context(|| format!("{}: not a valid genesis file or invitation", options.genesis.display()))?;
+        .with_context(|| message!("{}: not a valid genesis file or invitation", options.genesis.display()))?;
     let role = if options.observer { Role::Observer } else { Role::Member };
     let left = installed(&home).ok().filter(|(_, old)| *old != genesis && home.ledger(old.federation_id()).exists());
     let (own, invited) = enter(&home, &secrets, &genesis, role, options.anew)?;
-    let joined_as = format!("{:?}", own.join.role);
-    tell(message!("Joined {} as {joined_as}", genesis.name));
+    tell(match own.join.role {
+        Role::Core => message!("Joined {} as Core", genesis.name),
+        Role::Member => message!("Joined {} as Member", genesis.name),
+        Role::Observer => message!("Joined {} as Observer", genesis.name),
+    });
     tell(message!("Federation {}", genesis.federation_id()));
     print_members(&genesis);
     tell("Before you start the node, compare this federation ID with the founder's and check the names above.".into());
@@ -419,10 +424,10 @@ pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
          `join`)"
     );
     hand_out(&options.out, &genesis.to_bytes(), true)?;
-    say!("Invitation to {} in {}", genesis.name, options.out.display());
-    say!("Federation {}", genesis.federation_id());
-    say!("The other hospital runs: tessera join {}", options.out.display());
-    say!("Read the federation ID out to its operator, then approve the ticket you receive: tessera approve FILE");
+    tell!("Invitation to {} in {}", genesis.name, options.out.display());
+    tell!("Federation {}", genesis.federation_id());
+    tell!("The other hospital runs: tessera join {}", options.out.display());
+    tell!("Read the federation ID out to its operator, then approve the ticket you receive: tessera approve FILE");
     Ok(())
 }
 

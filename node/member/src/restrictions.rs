@@ -5,13 +5,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io};
 
 use anyhow::Context;
 use tessera_base::home::{Home, remove_if_there, replace, sync_entry_of};
 use tessera_base::locked;
+use tessera_base::shares;
 use tessera_site::Site;
 use tessera_site::store::JournalFiles;
 use tessera_storage::engine::{Batch, wait_durable};
@@ -117,12 +118,10 @@ impl Mirror {
 
     /// Copies what is missing, and returns whether the directory has all files. It blocks for a moment at most.
     pub fn update(self: &Arc<Self>) -> bool {
-        // Each thread holds a reference, and those on a share that hangs never end.
-        const REFERENCES_MAX: usize = 16;
-        if !self.is_current() && self.directory().is_some() && Arc::strong_count(self) < REFERENCES_MAX {
-            let (this, (done, finished)) = (self.clone(), mpsc::channel());
-            std::thread::spawn(move || done.send(this.copy()));
-            if let Ok(Err(error)) = finished.recv_timeout(MIRROR_WAIT) {
+        if let Some(directory) = self.directory().filter(|_| !self.is_current()) {
+            let this = self.clone();
+            if let Err(error) | Ok(Err(error)) = shares::run(&directory.join(FOLDER), MIRROR_WAIT, move |_| this.copy())
+            {
                 tracing::debug!(%error, "failed to copy restrictions to the backup directory; will retry");
             }
         }

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use qrcode::QrCode;
 use qrcode::render::svg;
 use tessera_api::film::{ExpertLink, ExpertState, IssuedLink, LinkKind, LinkState, PortalLink, PortalStatus};
+use tessera_api::setup::SmsKind;
 use tessera_api::{Error, Result};
 use tessera_base::config::PortalConfig;
 use tessera_base::time::rfc3339;
@@ -19,29 +20,24 @@ use tessera_site::ports::Runtime;
 use tessera_site::text::Message;
 use tessera_site::{Site, SiteError, in_english, message};
 
-use crate::sms::SmsGateway;
-
-const READY_TEXT: &str = "您在{site}的检查报告已出，请扫描影像档案凭证上的二维码查看。";
-const CORRECTED_TEXT: &str = "您在{site}的检查报告已更正或撤回，请扫描影像档案凭证上的二维码，以最新内容为准。";
-const CODE_TEXT: &str = "{site}的患者邀请您查看影像，验证码{code}，请勿转告他人。";
+use crate::sms::{SmsGateway, Variables};
 
 struct Texts {
     gateway: SmsGateway,
-    config: PortalConfig,
     failure: Arc<Recurring>,
     runtime: Arc<dyn Runtime>,
 }
 
 impl TextGateway for Texts {
     fn send<'a>(&'a self, phone: &'a str, hospital: &'a str, text: Text) -> BoxFuture<'a, bool> {
-        let (template, default, code) = match text {
-            Text::ReportReady => (&self.config.sms_ready_text, READY_TEXT, String::new()),
-            Text::ReportCorrected => (&self.config.sms_corrected_text, CORRECTED_TEXT, String::new()),
-            Text::ExpertCode(code) => (&self.config.sms_code_text, CODE_TEXT, code),
+        let (kind, code) = match text {
+            Text::ReportReady => (SmsKind::Ready, String::new()),
+            Text::ReportCorrected => (SmsKind::Corrected, String::new()),
+            Text::ExpertCode(code) => (SmsKind::Code, code),
         };
-        let text = template.as_deref().unwrap_or(default).replace("{code}", &code).replace("{site}", hospital);
         Box::pin(async move {
-            let Err(error) = self.gateway.send_text(phone, &text).await else { return true };
+            let variables = Variables { site: hospital, reader: "", code: &code };
+            let Err(error) = self.gateway.send_kind(kind, phone, variables).await else { return true };
             tracing::warn!("failed to send a text message of the portal: {error:#}");
             let warning = "a text message to a patient or an invited expert failed; check the SMS gateway";
             self.failure.set(warning.to_owned(), self.runtime.monotonic().0);
@@ -78,9 +74,11 @@ impl Desk {
 
     /// Does nothing while the portal is off.
     pub fn start_texts(&self, gateway: SmsGateway) {
-        let Some(config) = self.config.clone() else { return };
+        if self.config.is_none() {
+            return;
+        }
         let (failure, runtime) = (self.text_failure.clone(), self.site.base.ports.runtime.clone());
-        self.service.start_texts(&self.site.supervisor, Arc::new(Texts { gateway, config, failure, runtime }));
+        self.service.start_texts(&self.site.supervisor, Arc::new(Texts { gateway, failure, runtime }));
     }
 
     pub fn status(&self) -> PortalStatus {

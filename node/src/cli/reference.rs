@@ -25,7 +25,7 @@ address = "10.0.0.5"
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
     [hl7]\nsender = [{ application = '' }]\n\
     [portal]\nlisten = '127.0.0.1:8081'\npublic_url = ''\n\
-    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[signature]\nurl = ''\n\
+    [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[sms]\n[signature]\nurl = ''\n\
     [connections]\n[trust]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
     [[former_issuer]]\nsite = ''\nissuer = ''\nlast_day = ''\n\
     [[results]]\nname = ''\n[monitoring]\n[alerts]\nwebhook = ''\n[audit_export]\naddress = ''\n";

@@ -64,6 +64,7 @@ const API: &[(&str, &str)] = &[
         "administrator",
         "GET /status, GET /members, GET /deliveries, POST /proposals/{id}/approval, GET /quarantine, POST /quarantine/decisions, \
          GET /users, POST /users, PATCH /users/{name}, GET /tokens, POST /tokens, DELETE /tokens/{id}, \
+         POST /tokens/{id}/renewal, \
          GET /vacant-duties, POST /user-imports, GET /user-imports/template, PUT /quality-reports/committee, \
          GET /results, POST /results/{id}/retry, DELETE /results/{id}, \
          POST /backlog-allowances, POST /regulator-scopes, POST /directory/imports, \
@@ -85,8 +86,9 @@ const API: &[(&str, &str)] = &[
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
-         POST /setup/sms, \
+         POST /setup/sms, POST /setup/sms-trials, \
          POST /setup/inspection, POST /setup/founding, POST /setup/joining, GET /invitation, POST /admissions, \
+         GET /expiries, POST /contracts/{id}/renewal, \
          GET /contracts, POST /contracts, POST /contracts/{id}/agreement, DELETE /contracts/{id}",
     ),
     (

@@ -145,6 +145,20 @@ fn an_sms_gateway_is_saved_and_tried() {
 }
 
 #[test]
+fn a_refused_kind_of_text_is_a_finding_until_its_own_trial_passes() {
+    let (scratch, (url, requests)) = (Scratch::new(), crate::consultation::webhook());
+    let mut hospital = Hospital::new(&scratch, ALLIANCE[A]);
+    hospital.save(json!({"consultation.sms_url": url, "sms.emergency_body": r#"{"to":"{phone}","id":"SMS_2"}"#}));
+    // The gateway refuses its first request.
+    for (kind, is_sent, warns) in [("emergency", false, true), ("critical", true, true), ("emergency", true, false)] {
+        let reply = hospital.post("/setup/sms-trials", json!({"phone": "13800000000", "kind": kind}));
+        let (_, body) = requests.recv_timeout(tessera_tests::WORK_DEADLINE).expect("a request");
+        assert_eq!((reply.status == 200, body["id"] == "SMS_2"), (is_sent, kind == "emergency"));
+        assert_eq!(hospital.get("/status")["findings"].to_string().contains("sms.refused"), warns);
+    }
+}
+
+#[test]
 fn settings_are_tried_audited_and_taken_back_if_the_node_cannot_start() {
     let scratch = Scratch::new();
     let mut hospital = Hospital::new(&scratch, ALLIANCE[A]);

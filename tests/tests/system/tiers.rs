@@ -99,6 +99,31 @@ fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_re
 }
 
 #[test]
+fn a_copy_that_hangs_is_a_finding_and_the_other_serves_the_images() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.configure(&[("compaction_interval_ms", "100")]);
+    node.replace_section("tiers", EVICT);
+    let [header, _] = ["one", "two"].map(|name| {
+        let folder = scratch.folder(name);
+        append_config(&node, &format!("\n[[off_site]]\nname = '{name}'\ndirectory = {folder:?}\ninterval_ms = 200\n"));
+        folder.join("tessera-off-site.json")
+    });
+    node.start();
+    let samples = [large_object(&scratch.path().join("1.dcm"), 1, 5, "P1", "SITEA")];
+    node.send(&samples);
+    await_eviction(&node);
+    node.await_status("the first copy", |status| !status["off_site"][0]["copied_at"].is_null());
+    node.kill();
+    // Opening a FIFO blocks until it has a writer.
+    fs::remove_file(&header).expect("removed");
+    assert!(std::process::Command::new("mkfifo").arg(&header).status().expect("mkfifo").success());
+    node.start();
+    assert_readable(&node, &scratch, "from the second copy", &samples);
+    node.await_status("the finding", |status| status["findings"].to_string().contains("folder.hanging"));
+}
+
+#[test]
 fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study() {
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, ALLIANCE[A]);

@@ -43,6 +43,7 @@ export const SETUP_TEXT = {
   setupSms: ['SMS for critical findings', '危急值短信'],
   setupSmsHelp: ["The case's mobile number gets a message that names no patient. This needs no HIS.", '向会诊的危急值联系手机发送短信，内容不含患者信息。没有 HIS 也可使用。'],
   setupSmsPhone: ['Your mobile number', '接收测试短信的手机号'],
+  setupSmsKinds: ['Kinds to try', '测试的短信种类'],
   setupSmsTry: ['Send a trial message', '发送测试短信'],
   setupSmsSent: ['The gateway has taken the message. Check that it arrives.', '短信网关已受理，请确认手机是否收到。'],
   setupPortalOff: ['Turn the portal off', '关闭云胶片'],

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tessera_archive::pin::Pin;
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::Home;
+use tessera_base::shares::{self, LONG};
 use tessera_base::time::now_ms;
 use tessera_storage::pixels::{Inventory, OBJECTS, PixelStore, SiteKey};
 use tessera_storage::rocks::ReadOnlyTable;
@@ -73,14 +74,16 @@ pub fn run(
 ) -> anyhow::Result<Created> {
     let federation = installed(home)?.1.federation_id();
     ensure!(
-        !source::resolve(&target.directory)?.starts_with(source::resolve(home.root())?),
+        !shares::run(&target.directory, LONG, source::resolve)??.starts_with(source::resolve(home.root())?),
         "{} is inside the node's directory: choose one on another disk",
         target.directory.display()
     );
     let passphrase = target.passphrase_file.as_deref().map(Passphrase::read).transpose()?;
-    let _pin = Pin::wait(&home.pixels())?;
+    let pin = Pin::wait(&home.pixels())?;
     let repository = Repository::open_for_backup(&target.directory, site_key, passphrase.as_ref())?;
-    let shares_disk = home.pixels().metadata()?.dev() == repository.root().metadata()?.dev();
+    // After a failure it is dropped before the repository, whose lock file may hang when it is closed.
+    let _pin = pin;
+    let shares_disk = home.pixels().metadata()?.dev() == shares::run(repository.root(), LONG, Path::metadata)??.dev();
     let reserve_bytes = if shares_disk { config.archive.free_bytes_min.saturating_mul(2) } else { 0 };
     let created_ms = now_ms();
     PixelStore::check_key(&home.pixels(), SiteKey::new(*site_key))?;
@@ -100,6 +103,8 @@ pub fn run(
     let pruned = target.keep.filter(|_| key_problem.is_none()).map_or(Ok(0), |keep| pruning::prune(&repository, keep));
     let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
     let (encrypted, problems) = (repository.is_encrypted(), key_problem.into_iter().chain(report.problems()).collect());
+    // A backup that waits for the pin must find the repository unlocked.
+    drop(repository);
     Ok(Created { name, encrypted, files, bytes, written_bytes, pruned, prune_failure, evicted_bytes, problems })
 }
 
@@ -215,7 +220,7 @@ fn salvage(source: Option<&SourceFile>, offset: u64, bytes: usize) -> Vec<u8> {
 
 /// A backup on the node's own disk must not stop its ingest.
 fn check_room(repository: &Repository, reserve_bytes: u64) -> anyhow::Result<()> {
-    let disk = rustix::fs::statvfs(repository.root())?;
+    let disk = shares::run(repository.root(), LONG, |root| rustix::fs::statvfs(root))??;
     ensure!(
         disk.f_bavail.saturating_mul(disk.f_frsize) >= reserve_bytes,
         "{} is on the node's own disk, which has less than {reserve_bytes} bytes free: back up to another disk",

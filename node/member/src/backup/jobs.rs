@@ -10,6 +10,7 @@ use tessera_api::storage::{BackupJob, BackupJobKind, BackupJobOutcome as Outcome
 use tessera_api::{Error, Kind};
 use tessera_base::config::BackupConfig;
 use tessera_base::home::replace;
+use tessera_base::shares::{self, SHORT};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::{locked, say};
 use tokio::task::spawn_blocking;
@@ -56,7 +57,7 @@ impl Jobs {
     pub fn summary(&self) -> BackupSummary {
         let (state, configured) = (schedule::state(&self.member.home), self.member.config.backup.as_ref());
         let directory = configured.map(|it| &it.to).or(state.directory.as_ref());
-        let names = directory.map(|it| names_in(&it.join("snapshots"))).transpose();
+        let names = directory.map(|it| shares::run(it, SHORT, |it| names_in(&it.join("snapshots")))?).transpose();
         let last_success = state.last_success.filter(|_| state.directory.as_ref() == directory);
         BackupSummary {
             is_scheduled: configured.is_some(),

@@ -21,8 +21,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_base::encryption::one_time_key;
 use tessera_base::home::{replace, sync_entry_of};
+use tessera_base::shares::{self, LONG};
 use tessera_base::time::rfc3339;
 use tessera_consensus::wire::{decode, encode};
+use tessera_site::message;
 use zeroize::Zeroizing;
 
 use super::snapshot::{Chunk, ChunkId, Snapshot};
@@ -61,6 +63,7 @@ impl Header {
     }
 }
 
+#[derive(Clone)]
 pub struct Passphrase(Zeroizing<String>);
 
 impl Passphrase {
@@ -68,15 +71,17 @@ impl Passphrase {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let mut text = Zeroizing::new(String::new());
         let read = fs::File::open(path).and_then(|file| file.take(PASSPHRASE_BYTES_MAX + 1).read_to_string(&mut text));
-        let bytes = read.with_context(|| format!("cannot read the passphrase file {} as UTF-8", path.display()))?;
+        let bytes = read.with_context(|| message!("cannot read the passphrase file {} as UTF-8", path.display()))?;
         let passphrase = text.trim_start_matches('\u{feff}').trim();
         ensure!(
             bytes as u64 <= PASSPHRASE_BYTES_MAX
                 && passphrase.chars().count() >= PASSPHRASE_CHARS_MIN
                 && !passphrase.contains(['\n', '\r', '\0']),
-            "{} must hold one line of at least {PASSPHRASE_CHARS_MIN} characters and at most {PASSPHRASE_BYTES_MAX} \
+            message!(
+                "{} must hold one line of at least {PASSPHRASE_CHARS_MIN} characters and at most {PASSPHRASE_BYTES_MAX} \
              bytes, saved as UTF-8",
-            path.display()
+                path.display()
+            )
         );
         Ok(Self(Zeroizing::new(passphrase.to_owned())))
     }
@@ -142,7 +147,7 @@ pub(crate) fn names_in(directory: &Path) -> anyhow::Result<BTreeSet<String>> {
 pub(crate) fn create_directory(path: &Path) -> anyhow::Result<()> {
     match fs::DirBuilder::new().mode(0o700).create(path) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
-        Err(error) => Err(error).with_context(|| format!("cannot create the directory {}", path.display())),
+        Err(error) => Err(error).with_context(|| message!("cannot create the directory {}", path.display())),
         Ok(()) => Ok(sync_entry_of(path)?),
     }
 }
@@ -152,9 +157,16 @@ pub(super) fn is_empty_but_for(directory: &Path, allowed: &[&str]) -> anyhow::Re
     Ok(names_in(directory)?.iter().all(|name| name == "lost+found" || allowed.contains(&name.as_str())))
 }
 
+/// Whether a directory holds backups or an off-site copy. It hangs if a share does.
+pub fn holds_repository(root: &Path) -> bool {
+    [HEADER, OFF_SITE_HEADER, SNAPSHOTS].iter().any(|name| fs::File::open(root.join(name)).is_ok())
+}
+
 fn lock(root: &Path, file: fs::File, operation: FlockOperation) -> anyhow::Result<fs::File> {
     match flock(&file, operation) {
-        Err(Errno::WOULDBLOCK) => bail!("{} is in use by another backup or restore; retry later", root.display()),
+        Err(Errno::WOULDBLOCK) => {
+            bail!(message!("{} is in use by another backup or restore; retry later", root.display()))
+        }
         // Some network file systems have no locks.
         _ => Ok(file),
     }
@@ -167,6 +179,11 @@ impl Repository {
 
     /// Opens the repository for reading, which also works on read-only media.
     pub fn open(root: &Path, passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
+        let passphrase = passphrase.cloned();
+        shares::run(root, LONG, move |root| Self::open_shared(root, passphrase.as_ref()))?
+    }
+
+    fn open_shared(root: &Path, passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
         let file = fs::File::open(root.join(LOCK)).ok();
         let held = file.map(|file| lock(root, file, FlockOperation::NonBlockingLockShared)).transpose()?;
         Ok(Self::with_header(root, passphrase, held)?.0)
@@ -174,11 +191,16 @@ impl Repository {
 
     /// Opens the repository for writing, and creates it if `root` is missing or empty.
     pub fn open_for_backup(root: &Path, site_key: &[u8; 32], passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
+        let (site_key, passphrase) = (Zeroizing::new(*site_key), passphrase.cloned());
+        shares::run(root, LONG, move |root| Self::open_exclusive(root, &site_key, passphrase.as_ref()))?
+    }
+
+    fn open_exclusive(root: &Path, site_key: &[u8; 32], passphrase: Option<&Passphrase>) -> anyhow::Result<Self> {
+        shares::check_mounted(root)?;
         create_directory(root)?;
         ensure!(
             Self::exists(root) || is_empty_but_for(root, &[LOCK, &format!("{HEADER}.new")])?,
-            "{} is not empty and has no {HEADER}: choose an empty directory",
-            root.display()
+            message!("{} is not empty and has no {HEADER}: choose an empty directory", root.display())
         );
         let file = fs::File::options().append(true).create(true).open(root.join(LOCK));
         let held = lock(root, file.with_context(at(root))?, FlockOperation::NonBlockingLockExclusive)?;
@@ -192,11 +214,13 @@ impl Repository {
             replace(&root.join(HEADER), &serde_json::to_vec_pretty(&header)?, 0o600)?;
         }
         let (repository, header) = Self::with_header(root, passphrase, Some(held))?;
-        ensure!(header.owner == owner, "{} holds another node's backups: give each node its own", root.display());
+        ensure!(
+            header.owner == owner,
+            message!("{} holds another node's backups: give each node its own", root.display())
+        );
         ensure!(
             passphrase.is_none() || repository.is_encrypted(),
-            "{} holds unencrypted backups: choose an empty directory for encrypted ones",
-            root.display()
+            message!("{} holds unencrypted backups: choose an empty directory for encrypted ones", root.display())
         );
         [CHUNKS, SNAPSHOTS].iter().try_for_each(|name| create_directory(&root.join(name)))?;
         Ok(repository)
@@ -208,15 +232,18 @@ impl Repository {
         held: Option<fs::File>,
     ) -> anyhow::Result<(Self, Header)> {
         let path = root.join(HEADER);
-        ensure!(!root.join(OFF_SITE_HEADER).exists(), "{} is an off-site copy: add --sheet", root.display());
-        let json = fs::read(&path).with_context(|| format!("no backup found: cannot read {}", path.display()))?;
+        ensure!(!root.join(OFF_SITE_HEADER).exists(), message!("{} is an off-site copy: add --sheet", root.display()));
+        let json = fs::read(&path).with_context(|| message!("no backup found: cannot read {}", path.display()))?;
         let header = serde_json::from_slice::<Header>(&json).ok().filter(|it| it.checksum == it.expected_checksum());
-        let header = header.with_context(|| format!("the backup is damaged: {} is corrupt", path.display()))?;
-        ensure!(header.version == VERSION, "{} was written by a newer release: upgrade Tessera", path.display());
+        let header = header.with_context(|| message!("the backup is damaged: {} is corrupt", path.display()))?;
+        ensure!(
+            header.version == VERSION,
+            message!("{} was written by a newer release: upgrade Tessera", path.display())
+        );
         let unlock = |encryption: &Encryption| {
             let passphrase = passphrase.context("the backup is encrypted: add --passphrase-file")?;
             let keys = Keys::derive(passphrase, &encryption.salt)?;
-            ensure!(keys.check() == encryption.passphrase_check, "wrong passphrase for {}", root.display());
+            ensure!(keys.check() == encryption.passphrase_check, message!("wrong passphrase for {}", root.display()));
             Ok(keys)
         };
         let keys = header.encryption.as_ref().map(unlock).transpose()?;
@@ -278,7 +305,9 @@ impl Repository {
     }
 
     pub fn has(&self, chunk: &Chunk) -> bool {
-        self.root.join(self.chunk_name(&chunk.id)).metadata().is_ok_and(|found| found.len() == self.stored_bytes(chunk))
+        let (name, bytes) = (self.chunk_name(&chunk.id), self.stored_bytes(chunk));
+        let has = move |root: &Path| root.join(name).metadata().is_ok_and(|found| found.len() == bytes);
+        shares::run(&self.root, LONG, has).unwrap_or(false)
     }
 
     /// Stores the chunk's `content`, which is overwritten in the process.
@@ -328,7 +357,7 @@ impl Repository {
             return Ok(self.manifests()?.into_iter().filter(|name| super::manifest::is_complete(name)).collect());
         }
         let is_name = |name: &String| name.len() == 23 && name.as_bytes()[..6].iter().all(u8::is_ascii_digit);
-        Ok(names_in(&self.root.join(SNAPSHOTS))?.into_iter().filter(is_name).collect())
+        Ok(self.store.list(SNAPSHOTS)?.into_iter().filter(is_name).collect())
     }
 
     pub fn read_snapshot(&self, name: &str) -> anyhow::Result<Snapshot> {
@@ -342,9 +371,11 @@ impl Repository {
 
     /// Completes a backup, and returns its name: a serial number, which no wrong clock can reorder, and its UTC time.
     pub fn write_snapshot(&self, snapshot: &Snapshot) -> anyhow::Result<String> {
-        for group in names_in(&self.root.join(CHUNKS))? {
+        for group in self.store.list(CHUNKS)? {
             let group = self.root.join(CHUNKS).join(group);
-            fs::File::open(&group).and_then(|group| group.sync_all()).with_context(at(&group))?;
+            shares::run(&self.root, LONG, move |_| {
+                fs::File::open(&group).and_then(|group| group.sync_all()).with_context(at(&group))
+            })??;
         }
         let last: u32 = self.snapshots()?.last().map_or(Ok(0), |name| name[..6].parse())?;
         let name = format!("{:06}-{}", last + 1, rfc3339(snapshot.created_ms).replace(['-', ':'], ""));
@@ -362,15 +393,17 @@ impl Repository {
             needed.extend(self.read_snapshot(name)?.files.iter().flat_map(|file| &file.chunks).map(|chunk| chunk.id));
         }
         for name in &old {
-            tessera_base::home::remove_if_there(&self.root.join(SNAPSHOTS).join(name))?;
+            self.store.delete(&format!("{SNAPSHOTS}/{name}"))?;
         }
-        for group in names_in(&self.root.join(CHUNKS))? {
-            let group = self.root.join(CHUNKS).join(group);
-            for name in if group.is_dir() { names_in(&group)? } else { BTreeSet::new() } {
+        for group in self.store.list(CHUNKS)? {
+            let folder = self.root.join(CHUNKS).join(&group);
+            let list = move |_: &Path| if folder.is_dir() { names_in(&folder) } else { Ok(BTreeSet::new()) };
+            for name in shares::run(&self.root, LONG, list)?? {
                 let (stem, mut id) = (name.split('.').next().unwrap_or_default(), [0; 32]);
                 // A name with an extension is a draft that an interrupted backup left.
                 if hex::decode_to_slice(stem, &mut id).is_ok() && (stem != name || !needed.contains(&id)) {
-                    fs::remove_file(group.join(&name)).with_context(at(&group))?;
+                    let file = self.root.join(CHUNKS).join(&group).join(&name);
+                    shares::run(&self.root, LONG, move |_| fs::remove_file(&file).with_context(at(&file)))??;
                 }
             }
         }

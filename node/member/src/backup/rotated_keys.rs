@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use tessera_base::home::Home;
+use tessera_base::shares::{self, LONG, SHORT};
 use tessera_site::message;
 
 use super::repository::Repository;
@@ -18,12 +19,15 @@ fn install(home: &Home, files: impl IntoIterator<Item = Vec<u8>>) -> anyhow::Res
 
 pub(super) fn deposit(home: &Home, directory: &Path) -> Option<()> {
     let (own, genesis) = installed(home).ok()?;
-    rotation_file::deposit(home, (genesis.federation_id(), own.node_id()), directory)
+    let (home, owner) = (home.clone(), (genesis.federation_id(), own.node_id()));
+    shares::run(directory, LONG, move |it| rotation_file::deposit(&home, owner, it)).ok()?
 }
 
 /// Whether the last regular backup's directory lacks the file of the last rotation.
 pub fn is_undeposited(home: &Home) -> bool {
-    read(home.root()).is_some_and(|own| super::schedule::state(home).directory.and_then(|it| read(&it)) != Some(own))
+    read(home.root()).is_some_and(|own| {
+        super::schedule::state(home).directory.and_then(|it| shares::run(&it, SHORT, read).ok()?) != Some(own)
+    })
 }
 
 fn in_snapshot(repository: &Repository, name: &str) -> anyhow::Result<Vec<u8>> {

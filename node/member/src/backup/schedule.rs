@@ -11,6 +11,7 @@ use tessera_archive::pin::Pin;
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::{Home, replace};
 use tessera_base::say;
+use tessera_base::shares::{self, LONG};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
@@ -137,7 +138,7 @@ pub fn back_up_now(member: &Member) -> anyhow::Result<Created> {
 fn back_up(member: &Member, configured: &BackupConfig, was_used: bool) -> anyhow::Result<Created> {
     // Starting again in an empty mount point would fill the system's disk.
     anyhow::ensure!(
-        !was_used || Repository::exists(&configured.to),
+        !was_used || shares::run(&configured.to, LONG, Repository::exists)?,
         "the earlier backups in {} are gone. Check that its disk is mounted, or run `tessera backup` to start again",
         configured.to.display()
     );

@@ -1,14 +1,18 @@
 //! The port through which a repository reaches its storage, and its implementation for a directory.
 
 use std::fs;
-use std::io::{ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use tessera_base::home::sync_entry_of;
+use tessera_base::shares::{self, LONG, SHORT};
 
-use super::repository::{create_directory, names_in};
+use super::repository::{create_directory, holds_repository, names_in};
 
 /// Objects under names of `/`-separated segments. A name is never reused for other content, so a store needs neither
 /// locks nor conditional writes. All methods block.
@@ -24,56 +28,127 @@ pub trait Store: Send + Sync {
 }
 
 const DRAFT: &str = ".draft";
+/// The timeout applies to each piece of a read, so that a slow share is not taken for one that hangs.
+const PIECE_BYTES: u64 = 1 << 20;
+/// A write is abandoned if it is slower, in bytes per second.
+const WRITE_RATE_MIN: u64 = 64_000;
 
-/// A store in a directory, which must exist.
+/// A store in a directory, which must exist. Every call has a timeout.
+#[derive(Clone)]
 pub struct Directory {
     root: PathBuf,
+    read_timeout: Duration,
+    held_repository: Arc<AtomicBool>,
 }
 
 impl Directory {
     pub fn new(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into() }
+        Self { root: root.into(), read_timeout: LONG, held_repository: Arc::default() }
     }
 
-    fn check_present(&self) -> anyhow::Result<()> {
-        ensure!(self.root.is_dir(), "{} is not a directory: check that its disk is mounted", self.root.display());
-        Ok(())
+    /// For a copy from which users read evicted images.
+    pub(crate) fn with_short_timeout(self) -> Self {
+        Self { read_timeout: SHORT, ..self }
     }
+
+    /// The mount point that a share leaves behind must neither be filled nor pass for an empty store.
+    fn check_present(&self) -> anyhow::Result<()> {
+        if holds_repository(&self.root) {
+            self.held_repository.store(true, Ordering::SeqCst);
+            return Ok(());
+        }
+        ensure!(self.root.is_dir(), "{} is not a directory: check that its disk is mounted", self.root.display());
+        ensure!(!self.held_repository.load(Ordering::SeqCst), "the data in {} has disappeared", self.root.display());
+        Ok(shares::check_mounted(&self.root)?)
+    }
+
+    fn call<T: Send + 'static>(
+        &self,
+        name: &str,
+        timeout: Duration,
+        work: impl FnOnce(&Path, &str) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let (this, name) = (self.clone(), name.to_owned());
+        shares::run(&self.root, timeout, move |root| {
+            this.check_present()?;
+            let done = work(root, &name)?;
+            this.check_present().map(|()| done)
+        })?
+    }
+}
+
+fn write(root: &Path, name: &str, content: &[u8]) -> anyhow::Result<()> {
+    name.match_indices('/').try_for_each(|(end, _)| create_directory(&root.join(&name[..end])))?;
+    let path = root.join(name);
+    // Two threads may store the same content at once.
+    let draft = root.join(format!("{name}.{:08x}{DRAFT}", rand::random::<u32>()));
+    let written = fs::File::options().write(true).create_new(true).mode(0o600).open(&draft).and_then(|mut file| {
+        file.write_all(content)?;
+        file.sync_data()?;
+        fs::rename(&draft, &path)
+    });
+    written.inspect_err(|_| drop(fs::remove_file(&draft))).with_context(|| failed("write", &path))?;
+    Ok(sync_entry_of(&path)?)
+}
+
+/// Appends the next piece. The file does not stay open, because closing it can hang too.
+fn read_piece(path: &Path, mut content: Vec<u8>) -> io::Result<Vec<u8>> {
+    let mut file = fs::File::open(path)?;
+    content.try_reserve_exact((file.metadata()?.len() as usize).saturating_sub(content.len()))?;
+    file.seek(SeekFrom::Start(content.len() as u64))?;
+    file.take(PIECE_BYTES).read_to_end(&mut content)?;
+    Ok(content)
 }
 
 impl Store for Directory {
     fn put(&self, name: &str, content: &[u8]) -> anyhow::Result<()> {
-        name.match_indices('/').try_for_each(|(end, _)| create_directory(&self.root.join(&name[..end])))?;
-        let path = self.root.join(name);
-        // Two threads may store the same content at once.
-        let draft = self.root.join(format!("{name}.{:08x}{DRAFT}", rand::random::<u32>()));
-        let written = fs::File::options().write(true).create_new(true).mode(0o600).open(&draft).and_then(|mut file| {
-            file.write_all(content)?;
-            file.sync_data()?;
-            fs::rename(&draft, &path)
-        });
-        written.inspect_err(|_| drop(fs::remove_file(&draft))).with_context(|| failed("write", &path))?;
-        Ok(sync_entry_of(&path)?)
+        let (timeout, content) = (LONG + Duration::from_secs(content.len() as u64 / WRITE_RATE_MIN), content.to_vec());
+        self.call(name, timeout, move |root, name| write(root, name, &content))
     }
 
     fn get(&self, name: &str) -> anyhow::Result<Option<Vec<u8>>> {
-        let path = self.root.join(name);
-        match fs::read(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => self.check_present().map(|()| None),
-            read => read.map(Some).with_context(|| failed("read", &path)),
+        let mut content = Vec::new();
+        loop {
+            let end = content.len() + PIECE_BYTES as usize;
+            let read =
+                self.call(name, self.read_timeout, move |root, name| match read_piece(&root.join(name), content) {
+                    Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+                    read => read.map(Some).with_context(|| failed("read", &root.join(name))),
+                });
+            match read? {
+                Some(longer) if longer.len() == end => content = longer,
+                whole => return Ok(whole),
+            }
         }
     }
 
     fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
-        self.check_present()?;
-        Ok(names_in(&self.root.join(folder))?.into_iter().filter(|name| !name.ends_with(DRAFT)).collect())
+        let names = self.call(folder, LONG, |root, folder| names_in(&root.join(folder)))?;
+        Ok(names.into_iter().filter(|name| !name.ends_with(DRAFT)).collect())
     }
 
     fn delete(&self, name: &str) -> anyhow::Result<()> {
-        Ok(tessera_base::home::remove_if_there(&self.root.join(name))?)
+        self.call(name, LONG, |root, name| Ok(tessera_base::home::remove_if_there(&root.join(name))?))
     }
 }
 
 fn failed(verb: &str, path: &Path) -> String {
     format!("cannot {verb} {}", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_share_that_was_unmounted_is_neither_filled_nor_empty() {
+        let point = tempfile::tempdir().expect("a folder");
+        let (store, content) = (Directory::new(point.path()), vec![7; 2 * PIECE_BYTES as usize]);
+        store.put("snapshots/a", &content).expect("stored");
+        assert!(store.get("snapshots/a").expect("read") == Some(content));
+        fs::remove_dir_all(point.path().join("snapshots")).expect("removed");
+        assert!(store.put("chunks/b", b"b").is_err() && store.delete("snapshots/a").is_err());
+        assert!(store.get("snapshots/a").is_err() && store.list("snapshots").is_err());
+        assert!(names_in(point.path()).expect("listed").is_empty());
+    }
 }

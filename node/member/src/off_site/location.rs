@@ -15,7 +15,7 @@ use crate::member::Member;
 
 fn store_at(home: &Home, config: &OffSiteConfig) -> anyhow::Result<Box<dyn Store>> {
     Ok(match Location::of(home, config)? {
-        Location::Directory(root) => Box::new(Directory::new(root)),
+        Location::Directory(root) => Box::new(Directory::new(root).with_short_timeout()),
         Location::S3(bucket) => {
             Box::new(S3::new(&bucket, HttpClient::new(home.root(), config.ca_file.as_deref(), "off_site.ca_file")?)?)
         }

@@ -1,5 +1,7 @@
 //! The store in an S3 bucket. It uses only PUT, GET, DELETE and listings, which every compatible service has.
 
+mod listing;
+
 use std::path::Path;
 use std::sync::{Arc, LazyLock, mpsc};
 use std::time::Duration;
@@ -8,7 +10,7 @@ use anyhow::{Context, anyhow, ensure};
 use object_store::aws::{AmazonS3, AmazonS3Builder, AwsCredential};
 use object_store::client::{self, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService};
 use object_store::path::Path as Key;
-use object_store::{ClientOptions, ObjectStore, ObjectStoreExt, RetryConfig, StaticCredentialProvider};
+use object_store::{ClientOptions, ObjectStoreExt, RetryConfig, StaticCredentialProvider};
 use serde::{Deserialize, Serialize};
 use tessera_base::config::OffSiteConfig;
 use tessera_base::http_client::HttpClient;
@@ -78,7 +80,7 @@ impl S3 {
             .with_region(region)
             .with_disable_bulk_delete(true)
             .with_retry(RetryConfig { max_retries: 3, retry_timeout: SILENCE_MAX / 2, ..RetryConfig::default() })
-            .with_http_connector(Transport(http));
+            .with_http_connector(Transport(http, bucket.clone()));
         Ok(Self { client: Arc::new(client.build()?), prefix })
     }
 
@@ -130,11 +132,7 @@ impl Store for S3 {
     }
 
     fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
-        let found = self.call(folder, |client, key| async move { client.list_with_delimiter(Some(&key)).await })?;
-        let mut names: Vec<_> =
-            found.objects.iter().filter_map(|it| it.location.filename()).map(String::from).collect();
-        names.sort();
-        Ok(names)
+        listing::all(self, folder)
     }
 
     fn delete(&self, name: &str) -> anyhow::Result<()> {
@@ -148,7 +146,7 @@ impl Store for S3 {
 }
 
 #[derive(Clone)]
-struct Transport(HttpClient);
+struct Transport(HttpClient, Bucket);
 
 impl std::fmt::Debug for Transport {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -164,10 +162,18 @@ impl HttpConnector for Transport {
 
 #[async_trait::async_trait]
 impl HttpService for Transport {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_listing = request.uri().query().is_some_and(|query| query.contains("list-type=2"));
+        listing::add_marker(&mut request, &self.1)
+            .map_err(|error| HttpError::new_boxed(HttpErrorKind::Unknown, error.into()))?;
         let upload = Duration::from_secs(request.body().content_length() as u64 / UPLOAD_RATE_MIN);
         match self.0.exchange(request, RESPONSE_BYTES_MAX, SILENCE_MAX + upload).await {
-            Ok(response) => Ok(response.map(Into::into)),
+            Ok(mut response) => {
+                if is_listing && let Some(page) = listing::Page::of(response.body()) {
+                    response.extensions_mut().insert(page);
+                }
+                Ok(response.map(Into::into))
+            }
             // Every request may be repeated, because names are immutable.
             Err(error) => Err(HttpError::new_boxed(HttpErrorKind::Request, format!("{error:#}").into())),
         }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use tessera_base::shares::{self, LONG};
 use tessera_base::time::now_ms;
 use tessera_base::{locked, say};
 use tokio::task::JoinSet;
@@ -115,11 +116,13 @@ impl Task {
     fn begin(&self, may_take_over: bool) -> anyhow::Result<Copier<'_>> {
         let (member, target, was_used) = (&self.member, &*self.target, self.target.state().was_used);
         if let Some(directory) = target.config.directory.as_ref().filter(|_| !was_used) {
-            let is_inside = resolve(directory)?.starts_with(resolve(member.home.root())?);
+            let is_inside = shares::run(directory, LONG, resolve)??.starts_with(resolve(member.home.root())?);
             ensure!(!is_inside, "{} is inside the node's directory: choose another place", directory.display());
-            let is_shared = Repository::exists(directory) || member.config.backup.iter().any(|it| it.to == *directory);
+            let is_shared = shares::run(directory, LONG, Repository::exists)?
+                || member.config.backup.iter().any(|it| it.to == *directory);
             ensure!(!is_shared, "{} is for backups: give the copy its own directory", directory.display());
-            create_directory(directory)?;
+            shares::run(directory, LONG, shares::check_mounted)??;
+            shares::run(directory, LONG, create_directory)??;
         }
         let repository = location::repository(member, &target.config)?;
         if !repository.is_initialised()? {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use tessera_api::captures::{CaptureKind, StoredCapture, WaitingCapture};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::shares::{self, LONG};
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
 use tessera_dicom::wrap::FILE_BYTES_MAX;
@@ -92,7 +93,16 @@ impl Version {
 impl Waiting {
     /// Blocks for the disk.
     pub fn read(&self) -> Result<Vec<u8>> {
-        self.file.read(FILE_BYTES_MAX)
+        self.in_folder(|it| it.file.read(FILE_BYTES_MAX))
+    }
+
+    fn in_folder<T: Send + 'static>(&self, work: impl FnOnce(Self) -> Result<T> + Send + 'static) -> Result<T> {
+        let (this, path) = (self.clone(), &self.file.path);
+        shares::run(path.parent().unwrap_or(path), LONG, move |_| work(this)).map_err(unusable)?
+    }
+
+    fn remove(self) -> Result<()> {
+        self.instructions.as_ref().map_or(Ok(()), Version::remove).and_then(|()| self.file.remove()).map_err(unusable)
     }
 
     /// Instructions that are older than the file may be for an earlier patient's file of the same name.
@@ -128,16 +138,20 @@ fn list(folder: &Path) -> io::Result<Vec<Waiting>> {
 }
 
 impl Captures {
-    /// The oldest first.
+    /// The oldest first. A folder that fails is a finding, and an error here unless another has files.
     async fn in_folders(&self, site: &SiteId) -> Result<Vec<Waiting>> {
-        let mut all = Vec::<Waiting>::new();
+        let (mut all, mut failure) = (Vec::<Waiting>::new(), None);
         for folder in self.archive.config().watched_folder.clone() {
             if folder.site == site.as_str() {
-                all.extend(spawn_blocking(move || list(&folder.path)).await?.map_err(unusable)?);
+                let listing = move || shares::probe(&folder.path).and_then(|()| shares::run(&folder.path, LONG, list)?);
+                match spawn_blocking(listing).await? {
+                    Ok(files) => all.extend(files),
+                    Err(error) => failure = Some(unusable(error)),
+                }
             }
         }
         all.sort_by_key(|it| it.file.modified);
-        Ok(all)
+        failure.filter(|_| all.is_empty()).map_or(Ok(all), Err)
     }
 
     pub async fn waiting(&self, site: &SiteId) -> Result<Vec<WaitingCapture>> {
@@ -166,14 +180,13 @@ impl Captures {
         let source = it.clone();
         let file = spawn_blocking(move || source.read()).await??;
         let stored = self.store(caller, new, file).await?;
-        let remove = move || it.instructions.as_ref().map_or(Ok(()), Version::remove).and_then(|()| it.file.remove());
-        spawn_blocking(remove).await?.map_err(unusable)?;
+        spawn_blocking(move || it.in_folder(Waiting::remove)).await??;
         Ok(stored)
     }
 
     async fn follow(self: &Arc<Self>, site: &SiteId, it: Waiting, by: Version) -> Result<StoredCapture> {
         let (caller, source) = (Caller::operator(site.clone(), "watched-folder", Role::Service), it.clone());
-        let new = spawn_blocking(move || source.instructed(&by)).await??;
+        let new = spawn_blocking(move || source.in_folder(move |it| it.instructed(&by))).await??;
         self.store_waiting(&Caller { is_confined: true, ..caller }, new, it).await
     }
 

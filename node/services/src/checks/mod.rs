@@ -3,6 +3,8 @@
 
 pub(crate) mod alerts;
 pub(crate) mod backups;
+pub(crate) mod certificates;
+mod folders;
 pub(crate) mod hl7;
 pub(crate) mod index_keys;
 pub(crate) mod machine;
@@ -42,7 +44,7 @@ const STARTUP_CHECKS: [StartupCheck; 3] = [
 
 /// Checks that may block and need no running node.
 const FILE_CHECKS: &[(&str, FileCheck)] =
-    &[("certificate", tessera_base::trust::check_files), ("backup", backups::findings)];
+    &[("certificate", tessera_base::trust::check_files), ("backup", backups::findings), ("folder", folders::findings)];
 
 /// The slow checks that are the same whether or not the node runs.
 pub(crate) fn file_probes(config: &Config, home: &Home, gateways: &'static [StartupCheck]) -> Vec<Probe> {

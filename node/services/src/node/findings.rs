@@ -72,6 +72,7 @@ impl Node {
         all.warn("records.figures", || operations.figure_limit_warnings());
         all.warn("records.unreadable", || operations.coded_unreadable_warning());
         all.warn("identity", || operations.coded_identity_warning());
+        all.check("identity", || Ok(self.site.renumbering_findings()?));
         all.warn("access", || operations.coded_access_warnings());
         all.warn("recognition", || operations.coded_recognition_warnings());
         all.warn("consultation", || Ok(operations.coded_consultation_warnings(caller)));
@@ -87,6 +88,8 @@ impl Node {
         all.warn("limit.receipts", || Ok(self.hl7.receipt_warning()));
         all.check("certificate", || Ok(self.trust.findings()));
         all.check("handover", || Ok(self.site.handover().findings()?));
+        all.check("sms", || Ok(crate::sms::findings(&self.config, self.home.root())));
+        all.check("peer_review", || Ok(self.site.exchange.peer_review.findings()?));
         all.warn("worker", || Ok(operations.coded_worker_warnings()));
         all.warn("audit_export", || self.audit_export.coded_warning(&self.member));
     }

@@ -15,12 +15,13 @@ const KEYS: &str = "peer.listen peer.announce peer.proxy peer.relays peer.carrie
     hl7.sender.patient_id_field hl7.sender.resident_id_field hl7.sender.visit_field hl7.sender.accession_field \
     results.name results.mllp results.webhook results.character_set \
     consultation.sms_url consultation.sms_body consultation.sms_text consultation.sms_success \
-    consultation.sms_duty_phone consultation.sms_secret_file \
+    consultation.sms_duty_phone consultation.sms_secret_file consultation.sms_emergency_text \
+    sms.critical_body sms.emergency_body sms.ready_body sms.corrected_body sms.code_body sms.name_chars_max \
     portal.listen portal.public_url portal.trusted_proxies portal.tls_certificate portal.tls_key \
     backup.to backup.at backup.keep backup.passphrase_file";
 /// The beginnings of the keys that a shared node's first site may change. The others could send another site's
 /// messages, results, film links or backups elsewhere.
-const HOST_KEYS: [&str; 2] = ["consultation.sms_", "dicom."];
+const HOST_KEYS: [&str; 3] = ["consultation.sms_", "sms.", "dicom."];
 /// Sections that repeat.
 const LISTS: [&str; 2] = ["hl7.sender", "results"];
 

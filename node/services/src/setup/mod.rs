@@ -12,7 +12,7 @@ use std::fmt::Display;
 use tessera_api::progress::Reporter;
 use tessera_api::setup::{
     FirstAccount, HttpsChange, Restarting, SettingsChange, SetupApi, SetupCheck, SetupOverview, SetupStep, SetupTest,
-    SmsTrial,
+    SmsApi, SmsKind, SmsKindTrial, SmsTrial,
 };
 use tessera_api::users::{User, UserApi};
 use tessera_api::{Error, Kind, Result};
@@ -24,7 +24,7 @@ use tessera_site::text::Message;
 
 use crate::node::{Context, Node};
 use crate::operations::settle;
-use crate::sms::SmsGateway;
+use crate::sms::{SmsGateway, Variables};
 
 fn refused(code: &'static str, cause: impl Display) -> Error {
     Error::new(Kind::Refused, code, message!("{cause:#}"))
@@ -52,6 +52,25 @@ impl Context {
         settle(pending, tokio::task::spawn_blocking(move || change(&node)).await?, Vec::clone).await?;
         self.node.restart.cancel();
         Ok(Restarting { origin: settings::stored(&self.node)?.http.origin() })
+    }
+
+    async fn send_trial(&self, kind: SmsKind, phone: &str) -> Result<()> {
+        self.require_host()?;
+        let phone = mobile_number(phone);
+        let phone = phone.ok_or_else(|| refused("setup.invalid_setting", "not a mobile number").with_field("phone"))?;
+        let gateway = SmsGateway::new(&self.node.config, self.node.home.root())?;
+        let gateway = gateway.ok_or_else(|| refused("setup.sms_failed", "no gateway is configured"))?;
+        // Gateways limit the length of variables, so those of the trial are as long as real ones.
+        let longest = self.node.config.site.iter().map(|it| it.legal_name.chars().count()).max().unwrap_or(0);
+        let name = String::from_iter("测试医院".chars().cycle().take(longest.max(4)));
+        let variables = Variables { site: &name, reader: &name, code: "12345678" };
+        gateway.send_kind(kind, &phone, variables).await.map_err(|error| refused("setup.sms_failed", error))
+    }
+}
+
+impl SmsApi for Context {
+    async fn try_sms_kind(&self, body: SmsKindTrial) -> Result<()> {
+        self.send_trial(body.kind, &body.phone).await
     }
 }
 
@@ -104,13 +123,7 @@ impl SetupApi for Context {
     }
 
     async fn try_sms(&self, body: SmsTrial) -> Result<()> {
-        self.require_host()?;
-        let phone = mobile_number(&body.phone);
-        let phone = phone.ok_or_else(|| refused("setup.invalid_setting", "not a mobile number").with_field("phone"))?;
-        let gateway = SmsGateway::new(&self.node.config, self.node.home.root())?;
-        let gateway = gateway.ok_or_else(|| refused("setup.sms_failed", "no gateway is configured"))?;
-        // Gateways pass only approved wording, so the trial differs only in the hospitals' names.
-        gateway.send(&phone, "测试医院", "测试医院").await.map_err(|error| refused("setup.sms_failed", error))
+        self.send_trial(SmsKind::Critical, &body.phone).await
     }
 
     async fn set_up_https(&self, body: HttpsChange) -> Result<Restarting> {

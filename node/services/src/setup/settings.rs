@@ -8,6 +8,7 @@ use tessera_api::{Error, Kind, Result};
 use tessera_base::config::address::Endpoint;
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::{remove_if_there, write_new};
+use tessera_base::shares::{self, SHORT};
 use tessera_base::{fallback, tls};
 use tessera_member::backup::repository::{Passphrase, Repository};
 use tessera_member::backup::source::resolve;
@@ -95,8 +96,7 @@ fn save(node: &Node, mut change: SettingsChange) -> Result<Vec<Message>> {
     let entry = change.entry.map(|index| format!(" #{}", index.saturating_add(1))).unwrap_or_default();
     let set = change.values.0.iter().map(|(key, value)| {
         // A URL's query and a gateway's request may hold a secret.
-        let value =
-            if key == "consultation.sms_body" { "…".to_owned() } else { document::toml_value(value).to_string() };
+        let value = if key.ends_with("_body") { "…".to_owned() } else { document::toml_value(value).to_string() };
         format!("{key}{entry} = {}", value.split('?').next().unwrap_or_default())
     });
     Ok(set.chain(change.unset.iter().map(|key| format!("{key}{entry} = -"))).map(Message::verbatim).collect())
@@ -163,7 +163,7 @@ fn try_certificates(node: &Node, config: &Config) -> anyhow::Result<()> {
 }
 
 fn try_backup(node: &Node, backup: &BackupConfig) -> anyhow::Result<()> {
-    let is_inside = resolve(&backup.to)?.starts_with(resolve(node.home.root())?);
+    let is_inside = shares::run(&backup.to, SHORT, resolve)??.starts_with(resolve(node.home.root())?);
     anyhow::ensure!(!is_inside, "it is inside the node's directory");
     let passphrase = backup.passphrase_file.as_deref().map(Passphrase::read).transpose()?;
     Repository::open_for_backup(&backup.to, &node.member.secrets.site, passphrase.as_ref()).map(drop)

@@ -1,12 +1,16 @@
-// The SMS gateway for critical findings, and a trial message.
-import { Input } from 'antd';
+// The SMS gateway with a template and a trial for each kind of message.
+import { Checkbox, Input } from 'antd';
 import { useState } from 'react';
 import { api, call } from '../../api/client';
-import { Notice } from '../../components/feedback';
+import { Failure, Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
 import { useText } from '../../i18n';
 import { type Setting, SettingsForm } from './settings';
 import { useSetup } from './state';
+
+const KINDS = ['critical', 'emergency', 'ready', 'corrected', 'code'] as const;
+type Kind = (typeof KINDS)[number];
+type Trial = { phone: string; kinds: Kind[] };
 
 const SMS: Setting[] = [
   { key: 'consultation.sms_url' },
@@ -14,17 +18,22 @@ const SMS: Setting[] = [
   { key: 'consultation.sms_duty_phone' },
   { key: 'consultation.sms_body', kind: 'verbatim' },
   { key: 'consultation.sms_text', kind: 'verbatim' },
+  { key: 'consultation.sms_emergency_text', kind: 'verbatim' },
   { key: 'consultation.sms_success', kind: 'verbatim' },
+  ...KINDS.map((kind): Setting => ({ key: `sms.${kind}_body`, kind: 'verbatim' })),
+  { key: 'sms.name_chars_max', kind: 'number' },
 ];
 
 export function SmsGateway() {
-  const { t } = useText();
+  const { t, term } = useText();
   const isOn = 'consultation.sms_url' in useSetup().overview.values;
-  const [isSent, setSent] = useState(false);
-  async function send(body: { phone: string }) {
-    setSent(false);
-    await call(api.POST('/setup/sms', { body }));
-    setSent(true);
+  const [outcomes, setOutcomes] = useState<{ kind: Kind; error: Error | null }[]>([]);
+  async function send({ phone, kinds }: Trial) {
+    setOutcomes([]);
+    for (const kind of kinds) {
+      const error = await call(api.POST('/setup/sms-trials', { body: { phone, kind } })).then(() => null, (cause: Error) => cause);
+      setOutcomes(before => [...before, { kind, error }]);
+    }
   }
   return (
     <>
@@ -32,11 +41,19 @@ export function SmsGateway() {
       <p className="muted">{t('setupSmsHelp')}</p>
       <SettingsForm settings={SMS} />
       {isOn && (
-        <ActionForm submit="setupSmsTry" action={send}>
+        <ActionForm<Trial> submit="setupSmsTry" action={send} initial={{ kinds: [...KINDS] }}>
           <div className="settings-grid"><Field name="phone" label="setupSmsPhone" required><Input type="tel" /></Field></div>
+          <Field name="kinds" label="setupSmsKinds">
+            <Checkbox.Group options={KINDS.map(value => ({ value, label: term('smsKind', value) }))} />
+          </Field>
         </ActionForm>
       )}
-      {isSent && <Notice type="success" title={t('setupSmsSent')} />}
+      {outcomes.map(({ kind, error }) => (
+        <div key={kind}>
+          <strong>{term('smsKind', kind)}</strong>
+          {error ? <Failure error={error} /> : <Notice type="success" title={t('setupSmsSent')} />}
+        </div>
+      ))}
     </>
   );
 }

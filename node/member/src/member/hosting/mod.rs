@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use tessera_api::partners::{GrantCall, PartnerShown};
 use tessera_base::home::replace;
 use tessera_base::locked;
+use tessera_base::shares::{self, LONG, SHORT};
 use tessera_base::time::now_ms;
 use tessera_consensus::NodeId;
 use tessera_consensus::kernel::{self, NodeRecord};
@@ -35,6 +36,7 @@ const GRANTS: &str = "partners.json";
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 /// An owner behind a relay is briefly disconnected whenever its copy exhausts a circuit.
 const RECONNECT_GRACE: Duration = Duration::from_secs(10);
+const STATUS_WAIT: Duration = Duration::from_secs(2);
 const IDENTITY_BYTES_MAX: u64 = 64 * 1024;
 
 #[derive(Default)]
@@ -73,6 +75,21 @@ fn holding(member: &Member, Grant { directory, .. }: &Grant) -> Arc<Holding> {
     locked(&member.hosting.holdings).entry(directory.clone()).or_insert_with(open).clone()
 }
 
+/// Takes no lock, so that nothing waits behind a folder that hangs.
+fn check_present(grant: &Grant, timeout: Duration) -> std::io::Result<()> {
+    shares::run(&grant.directory, timeout, |root| Holding::new(root.to_owned()).check_present())?
+}
+
+fn with_holding<T: Send + 'static>(
+    member: &Member,
+    grant: &Grant,
+    work: impl FnOnce(&Holding) -> std::io::Result<T> + Send + 'static,
+) -> std::io::Result<T> {
+    check_present(grant, SHORT)?;
+    let holding = holding(member, grant);
+    shares::run(&grant.directory, LONG, move |_| work(&holding))?
+}
+
 /// The other active member with this name.
 pub(crate) fn peer_named(member: &Member, name: &str) -> anyhow::Result<(NodeId, NodeRecord)> {
     let mut named = active_peers(member)?.into_iter().filter(|(_, record)| record.join.join.name == name);
@@ -92,7 +109,7 @@ fn take_grant(member: &Member, grants: &mut Grants, name: &str) -> anyhow::Resul
 
 pub fn list(member: &Member) -> anyhow::Result<Vec<PartnerShown>> {
     let shown = |grant: Grant| PartnerShown {
-        used_bytes: holding(member, &grant).used_bytes().ok(),
+        used_bytes: with_holding(member, &grant, Holding::used_bytes).ok(),
         node: grant.name,
         directory: grant.directory,
         quota_bytes: grant.quota_bytes,
@@ -101,7 +118,8 @@ pub fn list(member: &Member) -> anyhow::Result<Vec<PartnerShown>> {
 }
 
 fn folder_for(member: &Member, owner: &NodeId, below: &Path) -> anyhow::Result<PathBuf> {
-    let below = below.canonicalize().with_context(|| format!("cannot use the directory {}", below.display()))?;
+    let resolved = shares::run(below, SHORT, |it| shares::check_mounted(it).and_then(|()| it.canonicalize()))?;
+    let below = resolved.with_context(|| format!("cannot use the directory {}", below.display()))?;
     ensure!(
         !below.starts_with(member.home.root().canonicalize()?),
         "choose a directory outside the node's own, or its backups would include the partner's data"
@@ -116,7 +134,7 @@ pub fn grant(member: &Member, call: &GrantCall) -> anyhow::Result<()> {
     let before = grants.remove(&owner.to_string()).map(|grant| grant.directory);
     let given = call.directory.as_deref().map(|below| folder_for(member, &owner, below)).transpose()?;
     if let Some(new) = given.as_ref().filter(|new| !new.exists()) {
-        if let Some(old) = before.as_ref().filter(|old| old.exists()) {
+        if let Some(old) = before.as_ref().filter(|old| shares::run(old, SHORT, Path::exists).unwrap_or(true)) {
             anyhow::bail!("the data is in {}: move that folder to {} first", old.display(), new.display());
         }
         holdings.remove(new);
@@ -158,7 +176,7 @@ pub fn approve(member: &Member, name: &str) -> anyhow::Result<String> {
         "{name} is still connected, and a restore would connect in its place: retry a minute after it has stopped"
     );
     let holding = holding(member, &grant);
-    holding.check_present().with_context(|| format!("cannot read {}", grant.directory.display()))?;
+    check_present(&grant, SHORT).with_context(|| format!("cannot read {}", grant.directory.display()))?;
     let admitted = [Some(&record.keys), record.earlier.last().map(|earlier| &earlier.keys)];
     let mut deposits = admitted.iter().flatten().map(|keys| holding.path(&identity_name(&keys.transport)));
     let deposit = deposits.find(|path| path.metadata().is_ok_and(|it| it.len() <= IDENTITY_BYTES_MAX));
@@ -186,7 +204,8 @@ pub(super) async fn answer(member: Arc<Member>, owner: NodeId, request: StorageR
         // On a shared disk, partners are refused before this hospital's own images are.
         let reserve_bytes = member.config.archive.free_bytes_min.saturating_mul(2);
         let limits = Limits { quota_bytes: grant.quota_bytes, reserve_bytes };
-        anyhow::Ok(holding(&member, &grant).answer(&request, &limits, deletion_time_ms(&member))?)
+        let now_ms = deletion_time_ms(&member);
+        anyhow::Ok(with_holding(&member, &grant, move |it| it.answer(&request, &limits, now_ms))?)
     });
     answered.await.unwrap_or_else(|panic| Err(panic.into())).unwrap_or_else(|error| {
         tracing::warn!(?owner, error = format!("{error:#}"), "failed to answer a partner's storage request");
@@ -196,7 +215,7 @@ pub(super) async fn answer(member: Arc<Member>, owner: NodeId, request: StorageR
 
 pub fn coded_warnings(member: &Member) -> Vec<Message> {
     let warning = |grant: &Grant| {
-        let error = holding(member, grant).check_present().err()?;
+        let error = check_present(grant, STATUS_WAIT).err()?;
         Some(message!(
             "the off-site copy of {} is unavailable: cannot read {}: {error}",
             grant.name,
@@ -215,7 +234,8 @@ pub async fn expire(member: Arc<Member>) -> anyhow::Result<()> {
         let round = move || {
             // The status reports grants that cannot be read.
             for grant in grants(&member).unwrap_or_default().values() {
-                if let Err(error) = holding(&member, grant).expire(member.site.base.clock.lower_bound().0) {
+                let passed_ms = member.site.base.clock.lower_bound().0;
+                if let Err(error) = with_holding(&member, grant, move |it| it.expire(passed_ms)) {
                     tracing::warn!(owner = grant.name, %error, "failed to remove a partner's deleted objects");
                 }
             }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use tessera_api::setup::SmsKind;
 use tessera_base::say;
 use tessera_base::time::rfc3339;
 use tessera_site::features::consultation::{Notice, NoticeKind};
@@ -32,11 +33,8 @@ async fn post(webhook: &Webhook, notice: Arc<Notice>) -> Result<(), String> {
 async fn summon(operations: &Operations, gateway: &SmsGateway, notice: Arc<Notice>) -> Result<(), String> {
     let Some(it) = operations.consultations().summons(&notice).map_err(|it| it.to_string())? else { return Ok(()) };
     let (site, reader) = (operations.site_name(&it.requester), operations.site_name(&it.reader));
-    let sent = match notice.kind.seeks_reader() {
-        true => gateway.for_emergencies().send(&it.phone, &site, &reader).await,
-        false => gateway.send(&it.phone, &site, &reader).await,
-    };
-    sent.map_err(|error| describe(&notice, &error))
+    let kind = if notice.kind.seeks_reader() { SmsKind::Emergency } else { SmsKind::Critical };
+    gateway.summon(kind, &it.phone, &site, &reader).await.map_err(|error| describe(&notice, &error))
 }
 
 fn describe(notice: &Notice, error: &anyhow::Error) -> String {
