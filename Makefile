@@ -173,6 +173,8 @@ soak: ## Simulate federations under faults for 8 hours (ARGS="--campaign 30m --c
 	$(CARGO_FRESH) build --locked --profile soak -p tessera-simnet
 	$(CARGO_TARGET_DIR)/soak/tessera-simnet --busy-day 1
 	$(CARGO_TARGET_DIR)/soak/tessera-simnet --backfill 100
+	$(CARGO_TARGET_DIR)/soak/tessera-simnet --faults false-time --seeds 64
+	$(CARGO_TARGET_DIR)/soak/tessera-simnet --faults site-move --seeds 64
 	@$(call campaign,$(CARGO_TARGET_DIR)/soak/tessera-simnet --seeds 200 --twice)
 	MIMALLOC_ALLOW_LARGE_OS_PAGES=1 $(CARGO_TARGET_DIR)/soak/tessera-simnet $(if $(filter --campaign% --seeds%,$(ARGS)),,--campaign 8h) $(ARGS)
 

@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
+use tessera_simnet::drill::Drill;
 use tessera_simnet::mutation::Mutation;
 use tessera_simnet::network::{Line, Lines};
 use tessera_simnet::plan::{Plan, Size};
 use tessera_simnet::scenario::{Scenario, Span, size};
-use tessera_simnet::world::{Report, run, run_capacity};
+use tessera_simnet::world::{Report, run, run_capacity, run_drill};
 
 /// Hospitals that follow, where nothing else is said.
 const MEMBERS: u16 = 4;
@@ -98,6 +99,10 @@ enum Faults {
     OldCopies,
     /// Like first-page, under load over high-latency links.
     WideArea,
+    /// The core reboots with a false time, which is corrected or rewound; eight seeds cover the variants.
+    FalseTime,
+    /// A site moves or retires under partitions and crashes; sixteen seeds cover the variants.
+    SiteMove,
     /// No faults.
     None,
 }
@@ -137,7 +142,12 @@ pub struct Plans {
 impl Arguments {
     /// The function that runs a plan.
     pub fn runner(&self) -> fn(&Plan) -> Report {
-        if self.capacity { run_capacity } else { run }
+        match self.faults {
+            Faults::FalseTime => |plan| run_drill(Drill::FalseTime, plan),
+            Faults::SiteMove => |plan| run_drill(Drill::SiteMove, plan),
+            _ if self.capacity => run_capacity,
+            _ => run,
+        }
     }
 
     /// Reads the scenario; says why when there can be no run.
@@ -220,6 +230,8 @@ impl Plans {
             (None, Faults::LyingCore) => Plan::lying_core(seed),
             (None, Faults::OldCopies) => Plan::old_copies(seed),
             (None, Faults::WideArea) => Plan::wide_area(seed),
+            (None, Faults::FalseTime) => Drill::FalseTime.plan(seed),
+            (None, Faults::SiteMove) => Drill::SiteMove.plan(seed),
             (None, Faults::None) => Plan { faults: Vec::new(), ..swarm() },
         };
         let lines = self.lines.map_or(plan.lines, Profile::lines);

@@ -147,7 +147,9 @@ impl Driver {
             None => return Ok(None),
         };
         let history = history::look_up(&self.replica, &keys)?;
-        let at_holder = |study: &&FoundStudy| study.details.site == holder.site && study.place.certified;
+        let is_villager = self.services().is_some_and(|it| it.is_villager(order.patient));
+        let held_by = if is_villager { crate::drill::township() } else { holder.site.clone() };
+        let at_holder = |study: &&FoundStudy| study.details.site == held_by && study.place.certified;
         let study = match order.lie {
             Some(Lie::Withdrawn) => {
                 history.studies.iter().filter(at_holder).rfind(|study| study.withdrawn.is_some()).cloned()
@@ -182,7 +184,7 @@ impl Driver {
             site: site.clone(),
             user: UserAssertion::new(policy_site(&site), user, Role::Physician, None),
             study: StudyRef {
-                site: holder.site.clone(),
+                site: held_by,
                 record: study.details.record,
                 revision: study.details.revision,
                 study_uid: shown.study_uid,

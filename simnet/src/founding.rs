@@ -18,6 +18,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{ContractPublic, DomainGenesis, OprfBudget, OprfParameters, RECORDS_KEPT_MS};
 use tessera_policy::{Identifier, Issuer, Purpose};
 
+use crate::drill::{SiteMove, township};
 use crate::network::Host;
 use crate::plan::{Fault, Plan, Size, Timed, Who, stream};
 
@@ -47,7 +48,7 @@ pub struct Identity {
 impl Identity {
     /// Where the node's experts work: its second site if it is shared. All of its studies are the first site's.
     pub fn reading_site(&self) -> &SiteId {
-        self.join.join.sites.last().map_or(&self.site, |it| &it.id)
+        self.join.join.sites.last().filter(|it| it.id != township()).map_or(&self.site, |it| &it.id)
     }
 }
 
@@ -68,6 +69,10 @@ pub struct Founding {
 impl Founding {
     /// Core hospitals and members.
     pub fn new(plan: &Plan) -> Self {
+        Self::found(plan, None)
+    }
+
+    fn found(plan: &Plan, moving: Option<SiteMove>) -> Self {
         let Plan { size, freshness_limit_ms, .. } = *plan;
         let mut rng = stream(plan.seed, "founding");
         let mut sealing = Vec::new();
@@ -75,7 +80,7 @@ impl Founding {
             .hosts()
             .map(|host| {
                 let is_shared = plan.ladder.as_ref().is_some_and(|it| it.is_shared(host));
-                let (identity, key) = identity_with(host, role_of(size, host), is_shared, &mut rng);
+                let (identity, key) = identity_with(host, role_of(size, host), is_shared, moving, &mut rng);
                 sealing.push((identity.node, key.public()));
                 identity
             })
@@ -95,7 +100,8 @@ impl Founding {
         };
         let is_new = |host: &Host| {
             let comes_later = |timed: &Timed| timed.fault == Fault::Admitted { who: Who::Host(*host) };
-            !size.is_core(*host) && plan.faults.iter().any(comes_later)
+            let is_townships = moving.is_some_and(|it| it.is_own_node(*host));
+            is_townships || !size.is_core(*host) && plan.faults.iter().any(comes_later)
         };
         let newcomers: BTreeSet<Host> = size.hosts().filter(is_new).collect();
         let founders = identities.iter().filter(|identity| !newcomers.contains(&identity.host));
@@ -109,13 +115,13 @@ impl Founding {
         };
         let keys = OprfKeys::from_seeds(YEAR, &seeds);
         let all: Vec<u16> = (0..size.patients()).collect();
-        let patients = keys_of(all.into_iter().map(identifier), &keys, &domain, &mut rng);
+        let patients = keys_of(all.into_iter().map(identifier), YEAR, &keys, &domain, &mut rng);
         Self { identities, newcomers, genesis, domain, size, evaluator: keys, patients }
     }
 
     /// The same with the [`regulator`] among the founders, and without index keys if the script shares them.
-    pub(crate) fn with_regulator(plan: &Plan) -> Self {
-        let mut founding = Self::new(plan);
+    pub(crate) fn with_regulator(plan: &Plan, moving: Option<SiteMove>) -> Self {
+        let mut founding = Self::found(plan, moving);
         founding.genesis.joins.push(regulator(plan).0.join);
         if plan.script.shared_keys.is_some() {
             (founding.domain.oprf, founding.domain.oprf_shares) = (OprfParameters::shared(BUDGET), Vec::new());
@@ -170,12 +176,19 @@ fn seed_bytes(rng: &mut dyn CryptoRng) -> [u8; 32] {
 }
 
 pub(crate) fn identity(host: Host, role: Role, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
-    identity_with(host, role, false, rng)
+    identity_with(host, role, false, None, rng)
 }
 
-fn identity_with(host: Host, role: Role, is_shared: bool, rng: &mut ChaCha8Rng) -> (Identity, SealingKey) {
+fn identity_with(
+    host: Host,
+    role: Role,
+    is_shared: bool,
+    moving: Option<SiteMove>,
+    rng: &mut ChaCha8Rng,
+) -> (Identity, SealingKey) {
     let name = format!("hospital-{}", host.0);
-    let site: SiteId = name.parse().expect("a site's name");
+    let is_townships = moving.is_some_and(|it| it.is_own_node(host));
+    let site: SiteId = if is_townships { township() } else { name.parse().expect("a site's name") };
     let mut signing = || SigningKey::from_seed(seed_bytes(rng));
     let (command, checkpoint, transport) = (signing(), signing(), signing());
     let sealing = SealingKey::from_seed(&seed_bytes(rng));
@@ -183,6 +196,9 @@ fn identity_with(host: Host, role: Role, is_shared: bool, rng: &mut ChaCha8Rng) 
     if is_shared {
         let id = format!("{name}-county").parse().expect("a site's name");
         sites.push(SiteDeclaration { id, legal_name: format!("Simulated county {}", host.0) });
+    }
+    if moving.is_some_and(|it| it.from == host) {
+        sites.push(SiteDeclaration { id: township(), legal_name: "Simulated township".into() });
     }
     let join = JoinCommand {
         version: VERSION,
@@ -232,15 +248,16 @@ pub fn numbers_of(patient: u16) -> Vec<Identifier> {
 
 pub(crate) fn keys_of(
     numbers: impl Iterator<Item = Identifier>,
+    year: u16,
     keys: &OprfKeys,
     genesis: &DomainGenesis,
     rng: &mut ChaCha8Rng,
 ) -> Vec<IdentifierKey> {
-    let asks: Vec<KeyAsk> = numbers.map(|identifier| KeyAsk { identifier, year: YEAR }).collect();
+    let asks: Vec<KeyAsk> = numbers.map(|identifier| KeyAsk { identifier, year }).collect();
     let mut all = Vec::new();
     for some in asks.chunks(KEYS_AT_A_TIME) {
         let (request, blinding) = blind(some.to_vec(), rng).expect("a small batch");
-        let reply = keys.evaluate(&request, YEAR, rng).expect("a request of our own");
+        let reply = keys.evaluate(&request, year, rng).expect("a request of our own");
         all.extend(blinding.finalize(&reply, genesis).expect("a reply of our own"));
     }
     all

@@ -5,6 +5,7 @@
 //! everywhere. A seed replays exactly: the same seed gives the same hash over all events.
 //!
 //! - A run: [`world`], from a [`plan`] or a [`scenario`]; [`campaign`] runs many, and [`shrink`] reduces a failing one
+//! - Operators' procedures under faults: [`drill`]
 //! - The machine: [`runtime`], [`disk`], [`clock`], [`network`], [`gossip`], assembled by [`node`]
 //! - The process: [`driver`] carries out the sans-IO protocols, with [`serving`], [`fetching`] and [`transport`] for
 //!   images; the private module `services` runs `tessera_site` on it
@@ -21,6 +22,7 @@ pub mod clock;
 pub mod commons;
 pub mod daytime;
 pub mod disk;
+pub mod drill;
 pub mod driver;
 pub mod fetching;
 pub mod flooding;

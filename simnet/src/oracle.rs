@@ -84,6 +84,8 @@ struct Seen {
     evaluated: BTreeMap<(Host, Host), (u64, u64)>,
     /// The core's nodes may have different entries now; what is certified must be the same all the same.
     divided: bool,
+    /// The epoch in which the core may certify a false time, and how far ahead that is.
+    false_time: Option<(Epoch, u64)>,
     /// The first certificate that anybody had.
     first: Option<Certificate>,
 }

@@ -136,10 +136,13 @@ fn refused(code: RefusalCode, why: &str) -> Ruling {
 impl Driver {
     pub fn identity(&self) -> Identity {
         let me = self.founding.identity(self.host);
+        let declared = || me.join.join.sites.iter().map(|it| it.id.clone()).collect();
         Identity {
             federation: self.replica.federation(),
             node: me.node,
-            sites: me.join.join.sites.iter().map(|it| it.id.clone()).collect(),
+            sites: self
+                .services()
+                .map_or_else(declared, |it| it.site.base.config.sites.iter().map(|it| it.id.clone()).collect()),
             command_key: self.command_key.clone(),
         }
     }
@@ -357,7 +360,7 @@ impl Driver {
             disclosure_is_durable: served.disclosure.as_ref().is_some_and(|(.., durable)| *durable),
             withdrawn,
             closed_here: served.closed_here,
-            certified: self.replica.certificate().map_or(UnixMillis(0), |newest| newest.time()),
+            certified: self.replica.certificate().map_or(UnixMillis(0), |newest| self.oracle.true_date(&newest)),
         });
     }
 

@@ -17,6 +17,7 @@ use tessera_policy::Rules;
 
 use crate::clock::{now_us, true_time};
 use crate::commons::Commons;
+use crate::drill::Drill;
 use crate::founding::Founding;
 use crate::journal::{Journal, Promise, Record};
 use crate::linear::clients::Asked;
@@ -32,9 +33,12 @@ use crate::truth::Truth;
 
 mod changing;
 mod conclusion;
+mod drills;
+mod false_time;
 mod key_steps;
 mod membership;
 mod operators;
+mod site_move;
 mod situations;
 
 /// How often the scenario looks.
@@ -68,21 +72,26 @@ impl Report {
 
 /// Runs `plan` from beginning to end on simulated time. Every node runs the shipped site services.
 pub fn run(plan: &Plan) -> Report {
-    simulate(plan, true)
+    simulate(plan, true, None)
+}
+
+/// Runs a drill on its own [plan](Drill::plan).
+pub fn run_drill(drill: Drill, plan: &Plan) -> Report {
+    simulate(plan, true, Some(drill))
 }
 
 /// Runs `plan` with a load generator in place of the site services. It is faster and smaller, for measuring the ledger
 /// with hundreds of sites, and says nothing about the workflows.
 pub fn run_capacity(plan: &Plan) -> Report {
-    simulate(plan, false)
+    simulate(plan, false, None)
 }
 
-fn simulate(plan: &Plan, has_services: bool) -> Report {
+fn simulate(plan: &Plan, has_services: bool, drill: Option<Drill>) -> Report {
     let journal = Journal::default();
     let mut runtime = SimRuntime::with_seed(plan.seed);
     let _remembering = Remembering::begin();
     let (simulated_ms, asked, measured) = runtime.block_on(async {
-        let mut world = World::new(plan.clone(), journal.clone(), has_services);
+        let mut world = World::new(plan.clone(), journal.clone(), has_services, drill);
         world.live().await;
         world.sample();
         world.end();
@@ -236,8 +245,10 @@ struct World {
 }
 
 impl World {
-    fn new(plan: Plan, journal: Journal, has_services: bool) -> Self {
-        let founding = Arc::new(if has_services { Founding::with_regulator(&plan) } else { Founding::new(&plan) });
+    fn new(plan: Plan, journal: Journal, has_services: bool, drill: Option<Drill>) -> Self {
+        let moving = drill.and_then(|it| it.site_move(plan.seed));
+        let founding =
+            Arc::new(if has_services { Founding::with_regulator(&plan, moving) } else { Founding::new(&plan) });
         let newcomers = founding.newcomers.clone();
         let network = Network::new(plan.seed, plan.size, plan.lines.clone(), newcomers, journal.clone());
         let commons = Commons::new(founding.genesis.clone()).expect("our own genesis");
@@ -255,7 +266,7 @@ impl World {
             rules: Arc::new(Rules::federation_default().expect("the shipped rules")),
             plan: plan.clone(),
         };
-        let witness = has_services.then(|| Arc::new(Witness::new(&plan, founding.clone(), truth.clone())));
+        let witness = has_services.then(|| Arc::new(Witness::new(&plan, founding.clone(), truth.clone(), drill)));
         let node = |host| (host, Node::with_services(host, surroundings.clone(), witness.clone()));
         let nodes = plan.size.hosts().map(node).collect();
         let people = People::new(doors, truth, journal.clone());
@@ -299,6 +310,7 @@ impl World {
         if self.plan.script.shared_keys.is_some_and(|it| it.crashes) {
             self.agenda.put_in(0, Act::CrashAtKeyStep(0));
         }
+        self.drill().await;
         let mut calm = true;
         while let Some(((at_us, _), act)) = self.agenda.acts.pop_first() {
             self.sleep_until(at_us).await;

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use tessera_simnet::drill::Drill;
 use tessera_simnet::journal::Promise;
 use tessera_simnet::mutation::{Mutation, TRIALS, find_breach};
 use tessera_simnet::network::Host;
 use tessera_simnet::plan::{Fault, Plan, Size, Timed, Who, kinds};
-use tessera_simnet::world::{Report, run, run_capacity};
+use tessera_simnet::world::{Report, run, run_capacity, run_drill};
 
 /// As in the program: a run spends much of its time allocating.
 #[global_allocator]
@@ -185,4 +186,48 @@ fn faults_in_the_world_are_found() {
         .map(|(mutation, _, promise)| format!("{mutation:?} must break {promise}"))
         .collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+fn drill_meets(drill: Drill, seed: u64, events: &[&str]) {
+    let report = run_drill(drill, &drill.plan(seed));
+    must_pass(&report);
+    for event in events.iter().chain(&["fault: partition"]) {
+        assert!(report.record.counters.contains_key(event), "seed {seed} has not met: {event}");
+    }
+}
+
+#[test]
+fn drill_of_a_false_year_that_is_held_confirmed_and_rewound() {
+    let events = [
+        "false time held",
+        "false time certified",
+        "time rewound",
+        "falsely dated grant ended",
+        "revocation outlasts the false time",
+        "earlier grant still opens",
+    ];
+    drill_meets(Drill::FalseTime, 1, &events);
+}
+
+#[test]
+fn drill_of_a_site_that_moves_to_its_own_node() {
+    let events = [
+        "township's node admitted",
+        "study arrives behind the fence",
+        "refused behind the fence",
+        "history read during the move",
+        "site released",
+        "moved case completed",
+        "denial outlasts the move",
+    ];
+    drill_meets(Drill::SiteMove, 2, &events);
+}
+
+#[test]
+fn drill_of_a_site_that_retires_to_another_node() {
+    drill_meets(
+        Drill::SiteMove,
+        3,
+        &["site imported", "site retired", "moved studies fetched", "denial outlasts the move"],
+    );
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tessera_consensus::certify;
 use tessera_consensus::checkpoint::SigningGuard;
 use tessera_consensus::raft::state_machine::begin_epoch;
-use tessera_consensus::recovery::{Decision, Knowledge, SignedStatement, end_epoch};
+use tessera_consensus::recovery::{Decision, Knowledge, SignedStatement, end_epoch, rewind};
 use tessera_consensus::replica::Replica;
 use tessera_consensus::replica::recovering::BeginError;
 use tessera_consensus::{NodeId, UnixMillis};
@@ -68,16 +68,30 @@ impl Node {
         if taken_back { Ok(()) } else { Err("what differs was certified here".into()) }
     }
 
-    /// Ends the epoch for this node. An operator with an old certificate at hand is one of the faults to be found.
-    pub fn state(&mut self, next: Vec<NodeId>, now: UnixMillis) -> Result<SignedStatement, Failed> {
-        let replica = self.ledger_at_rest()?;
+    fn signer(&self, replica: &Replica) -> certify::Identity {
         let identity = self.surroundings.founding.identity(self.host);
-        let signer = certify::Identity {
+        certify::Identity {
             node: identity.node,
             federation: replica.federation(),
             name: identity.signer.clone(),
             checkpoint_key: identity.checkpoint.clone(),
-        };
+        }
+    }
+
+    /// Makes this node's statement ask for a return to its time.
+    pub(crate) fn rewind(&mut self, statement: SignedStatement) -> Result<SignedStatement, Failed> {
+        let replica = self.ledger_at_rest()?;
+        if replica.may_rewind()? {
+            Ok(rewind(&self.signer(&replica), statement))
+        } else {
+            Err("it may not rewind".into())
+        }
+    }
+
+    /// Ends the epoch for this node. An operator with an old certificate at hand is one of the faults to be found.
+    pub fn state(&mut self, next: Vec<NodeId>, now: UnixMillis) -> Result<SignedStatement, Failed> {
+        let replica = self.ledger_at_rest()?;
+        let signer = self.signer(&replica);
         let certified = replica.certificate().ok_or("nothing was certified")?;
         let certified = self.surroundings.oracle.stated(certified);
         let engine = self.guard_engine();
@@ -96,8 +110,8 @@ impl Node {
             let engine = self.guard_engine();
             let guard = Self::guard_record(&*engine)?;
             // Whoever made a statement has ended it already.
-            if let Ok(ended) = guard.begin_epoch(&decided.base, decided.next.epoch()) {
-                self.keep_guard(&*engine, &ended)?;
+            if decision.recovery.rewinds() || guard.begin_epoch(&decided.base, decided.next.epoch()).is_ok() {
+                self.keep_guard(&*engine, &decision.recovery.guard_for(&decided, guard))?;
             }
         }
         let epoch = match begin_epoch(&replica, decision) {

@@ -30,6 +30,8 @@ impl Oracle {
         // A clock may be a little ahead at midnight.
         let days = true_time().plus_ms(60_000).0 / DAY_MS - EPOCH.0 / DAY_MS + 1;
         let mut seen = lock(&self.seen);
+        // A false day has its own budget.
+        let days = days + u64::from(seen.false_time.is_some());
         let (all, daily_max) = seen.evaluated.entry((host, of)).or_default();
         (*all, *daily_max) = (*all + elements, daily.max(*daily_max));
         let most = days * *daily_max;

@@ -7,6 +7,7 @@ use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
 use tessera_consensus::clock::CLOCK_SKEW_MS_MAX;
 use tessera_consensus::kernel::convictions::{Conviction, convictions};
 use tessera_consensus::replica::ReplicaError;
+use tessera_consensus::{Epoch, UnixMillis};
 use tessera_storage::engine::View;
 
 use super::{Entry, NodeEnd, Oracle, Seen};
@@ -18,13 +19,28 @@ use crate::runtime::lock;
 use crate::truth::Truth;
 
 impl Oracle {
+    /// Until the epoch ends, certificates may be this far ahead.
+    pub(crate) fn allow_false_time(&self, ahead_ms: u64) {
+        let seen = &mut *lock(&self.seen);
+        seen.false_time = Some((seen.epoch, ahead_ms));
+    }
+
+    /// A certificate's date, less the allowed error if it has that.
+    pub(crate) fn true_date(&self, certificate: &Certificate) -> UnixMillis {
+        let is_false = |(epoch, ahead_ms): &(Epoch, u64)| {
+            certificate.checkpoint().epoch == *epoch && certificate.time().since(true_time()) > ahead_ms / 2
+        };
+        let ahead_ms = lock(&self.seen).false_time.filter(is_false).map_or(0, |(_, ahead_ms)| ahead_ms);
+        UnixMillis(certificate.time().0 - ahead_ms)
+    }
+
     /// `host` believes this certificate and keeps it.
     pub fn certified(&self, host: Host, certificate: &Certificate) {
-        let checkpoint = certificate.checkpoint();
+        let (checkpoint, date) = (certificate.checkpoint(), self.true_date(certificate));
         let seen = &mut *lock(&self.seen);
         seen.agrees(host, checkpoint, &self.journal);
         seen.first.get_or_insert_with(|| certificate.clone());
-        let ahead_ms = certificate.time().since(true_time());
+        let ahead_ms = date.since(true_time());
         if ahead_ms > CLOCK_SKEW_MS_MAX {
             let what = format!("{host} believes a certificate that is dated {ahead_ms} ms ahead");
             self.journal.breach(Promise::NothingForged, what);
@@ -82,7 +98,7 @@ impl Truth {
 
 #[cfg(test)]
 mod tests {
-    use tessera_consensus::{Epoch, FederationId, Hash, LedgerSize};
+    use tessera_consensus::{FederationId, Hash, LedgerSize};
 
     use super::*;
     use crate::journal::Journal;

@@ -53,10 +53,12 @@ impl OutcomeCheck {
     fn check_key(&self, study: &str) -> Result<()> {
         let Some(site) = self.site.get().and_then(Weak::upgrade) else { return Ok(()) };
         let Some(registration) = site.registration.registrations.get(study)? else { return Ok(()) };
-        let used = site.base.keys.cached(&registration.identifier, YEAR)?;
-        let is_true =
-            used.zip(self.witness.key(&registration.identifier)).map(|(a, b)| a.secret_bytes() == b.secret_bytes());
-        if is_true != Some(true) {
+        let mut are_true = Vec::new();
+        for (year, key) in self.witness.yearly_keys(&registration.identifier) {
+            let used = site.base.keys.cached(&registration.identifier, year)?;
+            are_true.extend(used.map(|it| it.secret_bytes() == key.secret_bytes()));
+        }
+        if are_true.is_empty() || are_true.contains(&false) {
             let what = format!("{} registers study {study} under a key by which nobody else finds it", self.host);
             self.world.journal.breach(Promise::NothingLost, what);
         }
@@ -156,8 +158,11 @@ impl Services {
                 continue;
             }
             self.world.journal.event("read while others are cut off", &[&self.host.bytes()]);
-            let key = base.keys.cached(&registration.identifier, YEAR)?;
-            let found = history::look_up(base.ledger.replica(), key.as_slice())?.studies;
+            let mut keys = Vec::new();
+            for year in YEAR..=YEAR + u16::from(self.witness.certifies_false_time()) {
+                keys.extend(base.keys.cached(&registration.identifier, year)?);
+            }
+            let found = history::look_up(base.ledger.replica(), &keys)?.studies;
             if !found.iter().any(|found| found.place.tag == registration.tag) {
                 self.breach(Promise::CutOffNotShutDown, format!("does not find its study {study}"));
             }
@@ -227,7 +232,8 @@ impl Services {
 
     /// Setting the wall clock back restarts an open study's quiet period, and that time is part of its manifest.
     fn has_clock_been_set_back(&self) -> bool {
-        self.world.plan.faults.iter().any(|timed| matches!(timed.fault, Fault::ClockJump { .. }))
+        self.witness.false_time.is_some()
+            || self.world.plan.faults.iter().any(|timed| matches!(timed.fault, Fault::ClockJump { .. }))
     }
 
     /// A study must have exactly one current record, with all its objects, which the patient's identifier leads to.

@@ -73,7 +73,7 @@ pub(super) fn assertion(site: &SiteId, user: &str) -> UserAssertion {
     UserAssertion::new(policy_site(site), UserId::parse(user).expect("a user"), Role::Radiologist, None)
 }
 
-fn roster(titles: [&str; 3], hospital: &str) -> String {
+pub(super) fn roster(titles: [&str; 3], hospital: &str) -> String {
     let row = |(user, title)| format!("{user},Sample {user},{title},{hospital},permanent,permanent,chest,4\n");
     std::iter::once(ROSTER_HEADER.to_owned()).chain(EXPERTS.into_iter().zip(titles).map(row)).collect()
 }

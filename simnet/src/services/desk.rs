@@ -36,7 +36,7 @@ impl Services {
         });
     }
 
-    async fn carry_out(&self, errand: &Errand) -> Result<Option<Done>> {
+    pub async fn carry_out(&self, errand: &Errand) -> Result<Option<Done>> {
         match errand {
             Errand::HandOut { patient, to, .. } => self.issue_code(*patient, *to).await.map(Some),
             Errand::Grant { patient, to, slip, .. } => self.grant(*patient, *to, slip.as_ref()).await.map(Some),

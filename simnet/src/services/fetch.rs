@@ -10,6 +10,7 @@ use tessera_site::{Result, SiteError};
 use super::witness::presented_id;
 use super::{Request, Services};
 use crate::fetching::{Fetched, Order};
+use crate::network::Host;
 
 impl Services {
     pub fn fetch(self: &Arc<Self>, order: Order, answer: oneshot::Sender<Fetched>) {
@@ -32,7 +33,14 @@ impl Services {
         });
     }
 
-    async fn fetch_newest(&self, order: Order) -> Result<Fetched> {
+    /// Asks a node without this site's own checks.
+    pub async fn ask_directly(&self, patient: u16, holder: Host) -> Fetched {
+        let (answer, answered) = oneshot::channel();
+        self.mailbox.post(Request::DishonestFetch { order: Order { patient, holder, lie: None }, answer });
+        answered.await.unwrap_or(Fetched::NotNow)
+    }
+
+    pub async fn fetch_newest(&self, order: Order) -> Result<Fetched> {
         let (caller, patient) = (self.caller(), presented_id(order.patient).reveal_command_form());
         let holder = &self.world.founding.identity(order.holder).site;
         let history = self.site.history.of(&caller, &patient).await?;

@@ -13,6 +13,7 @@
 //! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `index_keys`: a dealer that cheats, and that resharing keeps the key
+//! - `township`, `handover`: a second site of a node, and the steps that carry it to another
 //! - `restores`: what must outlast a restore from backup
 //! - `regulator`, `oversight_checks`: an observer that counts what hospitals seal to it, and accuses no honest one
 //! - `witness`, `casebook`: what the run has seen from outside the nodes
@@ -33,6 +34,7 @@ mod devices;
 mod fetch;
 mod filing;
 mod films;
+mod handover;
 mod harvest;
 mod index_keys;
 mod merge_checks;
@@ -54,6 +56,7 @@ mod reviews;
 mod runtime;
 mod shared_node;
 mod steps;
+mod township;
 mod transfer_checks;
 mod witness;
 mod workload;
@@ -107,6 +110,13 @@ const QUIET_PERIOD_MS: u64 = 200;
 const DAY_MS: u64 = 86_400_000;
 /// For this long everybody is quick, so that contracts and policies are soon in force in a slow plan too.
 const SETUP_US: u64 = 60_000_000;
+
+/// The outcome of one attempt at a drill's step. The error says what it still waits for.
+pub(crate) type Tried<T = ()> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
+
+pub(crate) fn require(holds: bool, otherwise: impl Into<String>) -> Tried {
+    if holds { Ok(()) } else { Err(otherwise.into().into()) }
+}
 
 /// What a site's task needs from the driver.
 pub(crate) enum Request {
@@ -230,7 +240,8 @@ impl Services {
         let (host, world) = (identity.host, Arc::new(process.world.clone()));
         let (mutation, Storage { catalogue, store }) = (world.plan.mutation, storage);
         let mut rng = stream(world.plan.seed, &format!("site of {host}, run {run}"));
-        let config = site_config(identity);
+        let mut config = site_config(identity);
+        handover::configure(&mut config, host, witness);
         catalogue.upgrade(&[(identity.site.clone(), config.default_site().issuer.clone())])?;
         for prefix in forgotten_at_start(mutation) {
             let mut batch = Batch::new();
@@ -348,7 +359,7 @@ impl Services {
         pause * self.slowness().min(LOOK_SLOWNESS_MAX)
     }
 
-    fn caller(&self) -> Caller {
+    pub fn caller(&self) -> Caller {
         Caller::operator(self.site.base.config.default_site().id.clone(), "physician-1", Role::Physician)
     }
 

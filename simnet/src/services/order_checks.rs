@@ -19,6 +19,7 @@ use super::orders::examination;
 use super::recorded::{self, Recorded, Step, Tally};
 use super::workload::{is_erased_after, studies_after};
 use super::{Services, patient_of};
+use crate::drill::township;
 use crate::founding::has_old_number;
 use crate::journal::Promise;
 use crate::network::Host;
@@ -112,7 +113,7 @@ impl Services {
             Some(all) => all,
             None => {
                 let (replica, key) = (self.site.base.ledger.replica(), &self.witness.regulator_key);
-                let all = recorded::read(replica, &self.world.founding, key)?;
+                let all = recorded::read(replica, &self.world.founding, key, &self.township_tags()?)?;
                 all.iter().for_each(|(host, recorded)| self.check_attempted(*host, recorded));
                 self.witness.recorded.get_or_init(|| all)
             }
@@ -193,7 +194,8 @@ impl Services {
         }
         let received =
             self.own_studies(self.steps_done()?).map(|(study, _)| study).chain(self.pinned_studies(self.host));
-        let received = Assessed::of(received);
+        let moved = self.township_studies().into_iter().filter(|_| caller.site == township());
+        let received = Assessed::of(received.chain(moved));
         let shown = Assessed::shown(&indicators, &caller.site);
         if shown != received {
             self.breach(Promise::OneHistory, format!("counts {shown:?}, and has received {received:?}"));
@@ -220,7 +222,7 @@ impl Services {
     }
 
     fn check_regulator(&self, indicators: &Indicators, all: &BTreeMap<Host, Recorded>) -> Result<()> {
-        for (host, recorded) in all {
+        for (host, recorded) in all.iter().filter(|(host, _)| self.world.founding.identity(**host).site != township()) {
             let (truth, published) = (&self.world.truth, Assessed::of(self.published_studies(*host)?));
             let site = &self.world.founding.identity(*host).site;
             let breach = |what| self.breach(Promise::OneHistory, format!("for {host}, its regulator counts {what}"));
@@ -235,6 +237,10 @@ impl Services {
             if shown != published && !truth.is_expelled(*host) {
                 breach(format!("{shown:?}, and the workload makes {published:?}"));
             }
+        }
+        let (shown, made) = (Assessed::shown(indicators, &township()), self.township_studies());
+        if shown != Assessed::of(made.iter().copied()) {
+            self.breach(Promise::OneHistory, format!("its regulator counts {shown:?} of the township's {made:?}"));
         }
         Ok(())
     }

@@ -75,7 +75,8 @@ impl Services {
 
     /// Waits for the next errand. Returns `false` at once if the hospital's workload is done.
     pub(super) async fn pause_at_work(&self, rng: &mut ChaCha8Rng) -> bool {
-        let is_at_work = self.is_at_work();
+        // A false time deletes orders and messages as expired, which their checks would count as lost.
+        let is_at_work = self.is_at_work() && !self.witness.certifies_false_time();
         if is_at_work {
             let longest = self.world.plan.pause_ms_max.max(LONGEST_PAUSE_MS_MIN);
             NodeRuntime::sleep(Duration::from_millis(rng.random_range(longest / 8..longest))).await;

@@ -10,7 +10,7 @@ use tessera_federation::blind::envelope::Envelope;
 use tessera_federation::blind::{SealingKey, StudyKey, open_sealed};
 use tessera_federation::machine::recognition::newest_assessment;
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{STUDY, StudyPublic};
+use tessera_federation::wire::v1::{STUDY, StudyPublic, Tag};
 use tessera_federation::wire::v2::{
     DecisionStatistics, PromptStep, RECOGNITION_STEP, StepPublic, StepStatistics, TwoPartBody,
 };
@@ -105,8 +105,13 @@ fn open_step(body: &CommandBody, sealed: &[u8], regulator: &SealingKey) -> Optio
     Some((public.prompt, Some(step)))
 }
 
-/// Reads the entries that took effect, for every hospital.
-pub(super) fn read(replica: &Replica, founding: &Founding, regulator: &SealingKey) -> Result<BTreeMap<Host, Recorded>> {
+/// Reads the entries that took effect, for every hospital. The `excepted` studies are those of a second site.
+pub(super) fn read(
+    replica: &Replica,
+    founding: &Founding,
+    regulator: &SealingKey,
+    excepted: &[Tag],
+) -> Result<BTreeMap<Host, Recorded>> {
     let mut all: BTreeMap<_, _> = founding.size.hosts().map(|host| (host, Recorded::default())).collect();
     for index in (0..replica.size().0).map(LedgerIndex) {
         let entry = replica.entry(index)?.expect("the oracle has read every entry");
@@ -123,7 +128,8 @@ pub(super) fn read(replica: &Replica, founding: &Founding, regulator: &SealingKe
         } else if body.kind == STUDY {
             let (state, tag) = (replica.view(), StudyPublic::from_bytes(&body.public)?.tag);
             let is_current = machine::tag(state, &tag)?.is_some_and(|it| it.ended.or(it.withdrawn).is_none());
-            recorded.assessed += u64::from(is_current && newest_assessment(state, &tag)?.is_some());
+            recorded.assessed +=
+                u64::from(is_current && !excepted.contains(&tag) && newest_assessment(state, &tag)?.is_some());
         }
     }
     all.values_mut().for_each(|recorded| recorded.steps.sort());

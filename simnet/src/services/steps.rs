@@ -12,7 +12,7 @@ use tessera_policy::{ConsentDecision, Purpose};
 use tessera_site::features::consent::{GrantConsent, IssueCode};
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::submission::CommandContext;
-use tessera_site::{Result, catalogue};
+use tessera_site::{Caller, Result, catalogue};
 use tessera_storage::engine::Batch;
 
 use super::Services;
@@ -35,6 +35,7 @@ const LOOK: Duration = Duration::from_millis(2);
 pub(super) struct Progress {
     steps_done: BTreeMap<Host, usize>,
     pub deciding: BTreeSet<Host>,
+    pub township: super::township::Township,
     pub handouts: Vec<Handout>,
     /// The merges whose undoing was acknowledged.
     pub undone: BTreeSet<Person>,
@@ -75,7 +76,11 @@ impl Services {
 
     /// Without a workload, no staff are there to do it.
     async fn activate_protocol(&self) {
-        while self.world.plan.commands == 0 && !self.site.base.ledger.has_protocol_3().unwrap_or(false) {
+        let is_done = || match self.witness.site_move {
+            Some(_) => self.witness.progress().township.case.is_some(),
+            None => self.site.base.ledger.has_protocol_3().unwrap_or(false),
+        };
+        while self.world.plan.commands == 0 && !is_done() {
             self.govern(false).await.unwrap_or_else(|error| self.judge(&error));
             NodeRuntime::sleep(RETRY_PAUSE).await;
         }
@@ -125,7 +130,7 @@ impl Services {
             Action::Erase { study } => self.erase(person.study(study)).await,
             Action::LoadRow => self.change_row(person.patient(), false).await,
             Action::RemoveRow => self.change_row(person.patient(), true).await,
-            Action::Grant => self.grant_at_desk(person, to).await,
+            Action::Grant => self.grant_at_desk(self.caller(), person, to).await,
             Action::OptOut => {
                 self.site.consent.consents.opt_out(&self.caller(), &self.named(person), None).await.map(drop)
             }
@@ -161,7 +166,8 @@ impl Services {
 
     /// The identifier that the person presents.
     pub(super) fn named(&self, person: Person) -> String {
-        let identifier = if self.script().has_document(person) { presented_id } else { local_id };
+        let has_document = self.script().has_document(person) || self.is_villager(person.patient());
+        let identifier = if has_document { presented_id } else { local_id };
         identifier(person.patient()).reveal_command_form()
     }
 
@@ -171,8 +177,8 @@ impl Services {
         store.durable(store.submit(Batch::new())?).await
     }
 
-    async fn grant_at_desk(&self, person: Person, to: Host) -> Result<()> {
-        let (service, caller, patient, scope) = (&self.site.consent, self.caller(), self.named(person), self.scope(to));
+    pub(super) async fn grant_at_desk(&self, caller: Caller, person: Person, to: Host) -> Result<()> {
+        let (service, patient, scope) = (&self.site.consent, self.named(person), self.scope(to));
         let issued = service.codes.issue(&caller, IssueCode { patient: patient.clone(), scope: scope.clone() }).await?;
         service.consents.grant(&caller, GrantConsent { patient, scope, code: Some(issued.reveal()) }).await.map(drop)
     }

@@ -23,6 +23,7 @@ use super::recorded::Recorded;
 use super::steps::Progress;
 use super::{TABLES, pacs};
 use crate::clock::true_time;
+use crate::drill::{Course, Drill, FalseTime, SiteMove, VILLAGERS};
 use crate::founding::{self, Founding, Identity, PATIENT_PREFIX, has_old_number, identifier, old_identifier};
 use crate::hospital::Slip;
 use crate::images::Examination;
@@ -89,6 +90,10 @@ pub(crate) struct Witness {
     identifiers: Vec<Identifier>,
     /// The true key of each of them, once the index key exists.
     keys: OnceLock<BTreeMap<Identifier, IdentifierKey>>,
+    /// Their keys in the next year, which a false time may reach.
+    next_keys: BTreeMap<Identifier, IdentifierKey>,
+    pub false_time: Option<FalseTime>,
+    pub site_move: Option<SiteMove>,
     seen: Mutex<Seen>,
     casebook: Mutex<Casebook>,
     progress: Mutex<Progress>,
@@ -100,10 +105,13 @@ pub(crate) struct Witness {
 }
 
 impl Witness {
-    pub fn new(plan: &Plan, founding: Arc<Founding>, truth: Truth) -> Self {
+    pub fn new(plan: &Plan, founding: Arc<Founding>, truth: Truth, drill: Option<Drill>) -> Self {
+        let false_time = drill.and_then(|it| it.false_time(plan.seed));
+        let site_move = drill.and_then(|it| it.site_move(plan.seed));
         let patients = || 0..plan.size.patients();
         let scripted = plan.script.steps.iter().map(|it| it.person).chain(plan.script.merges().map(|it| it.survivor));
-        let scripted = BTreeSet::from_iter(scripted.map(Person::patient));
+        let scripted =
+            BTreeSet::from_iter(scripted.chain(site_move.iter().flat_map(|_| VILLAGERS)).map(Person::patient));
         let linked = patients().filter(|patient| has_old_number(*patient)).chain(scripted);
         let linked = linked.flat_map(|patient| [local_id(patient), presented_id(patient)]);
         let linked: Vec<Identifier> = linked.chain(pacs::PATIENTS.map(identifier)).collect();
@@ -111,11 +119,15 @@ impl Witness {
         let identifiers: Vec<Identifier> = patients().map(identifier).chain(linked.iter().cloned()).collect();
         let keys: OnceLock<BTreeMap<Identifier, IdentifierKey>> = OnceLock::new();
         if founding.domain.has_keys() {
-            let linked_keys = founding::keys_of(linked.into_iter(), &founding.evaluator, &founding.domain, &mut rng);
+            let linked_keys =
+                founding::keys_of(linked.into_iter(), founding::YEAR, &founding.evaluator, &founding.domain, &mut rng);
             keys.get_or_init(|| {
                 identifiers.iter().cloned().zip(founding.patients.iter().cloned().chain(linked_keys)).collect()
             });
         }
+        let again = || identifiers.iter().filter(|_| false_time.is_some()).cloned();
+        let next_keys = founding::keys_of(again(), founding::YEAR + 1, &founding.evaluator, &founding.domain, &mut rng);
+        let next_keys = again().zip(next_keys).collect();
         let sealing_keys = founding::sealing_keys(plan).into_iter().map(Arc::new).collect();
         let (regulator, regulator_key) = founding::regulator(plan);
         Self {
@@ -124,6 +136,9 @@ impl Witness {
             sealing_keys,
             identifiers,
             keys,
+            next_keys,
+            false_time,
+            site_move,
             seen: Mutex::default(),
             casebook: Mutex::default(),
             progress: Mutex::default(),
@@ -132,6 +147,10 @@ impl Witness {
             regulator_key: Arc::new(regulator_key),
             regulator_disks: Mutex::default(),
         }
+    }
+
+    pub(super) fn certifies_false_time(&self) -> bool {
+        self.false_time.is_some_and(|it| it.course != Course::Corrected)
     }
 
     pub(super) fn casebook(&self) -> MutexGuard<'_, Casebook> {
@@ -171,14 +190,19 @@ impl Witness {
         self.keys.get()?.get(identifier)
     }
 
+    /// An identifier's key in each year of the run.
+    pub(super) fn yearly_keys(&self, identifier: &Identifier) -> Vec<(u16, &IdentifierKey)> {
+        (founding::YEAR..).zip(self.key(identifier).into_iter().chain(self.next_keys.get(identifier))).collect()
+    }
+
     /// The keys of a patient's identifiers.
     pub fn keys_of(&self, patient: u16) -> Vec<IdentifierKey> {
         let identifiers = BTreeSet::from([local_id(patient), presented_id(patient)]);
-        identifiers.iter().filter_map(|identifier| Some(self.keys.get()?[identifier].clone())).collect()
+        identifiers.iter().flat_map(|identifier| self.yearly_keys(identifier)).map(|(_, key)| key.clone()).collect()
     }
 
     pub fn all_keys(&self) -> Vec<IdentifierKey> {
-        self.keys.get().into_iter().flat_map(BTreeMap::values).cloned().collect()
+        self.keys.get().into_iter().chain([&self.next_keys]).flat_map(BTreeMap::values).cloned().collect()
     }
 
     pub(super) fn issued(&self, slip: &Slip) {
@@ -195,8 +219,9 @@ impl Witness {
         }
         let sealed = Sealed::from_bytes(sealed).expect("the site's own command");
         let open = |patient: u16| {
-            let binding = Binding::tag(CONSENT, Part::Details, &public.tag);
-            Some((patient, self.key(&presented_id(patient))?.open_format::<ConsentDetails>(binding, &sealed).ok()?))
+            let binding = || Binding::tag(CONSENT, Part::Details, &public.tag);
+            let mut keys = self.yearly_keys(&presented_id(patient)).into_iter();
+            Some((patient, keys.find_map(|(_, key)| key.open_format::<ConsentDetails>(binding(), &sealed).ok())?))
         };
         let Some((patient, ConsentDetails { consent, terms, proof, .. })) =
             (0..self.founding.size.patients()).find_map(open)

@@ -134,10 +134,14 @@ impl Driver {
         served.has_own_checks = is_staff || person.is_some();
         let door = Door { patient: patient_of(self.founding.size, study), holder: self.host, requester: served.peer };
         let (truth, has_own_checks) = (self.truth.clone(), served.has_own_checks);
-        let age_ms = self.replica.certificate().map_or(u64::MAX, |newest| true_time().since(newest.time()));
+        let age_ms =
+            self.replica.certificate().map_or(u64::MAX, |newest| true_time().since(self.oracle.true_date(&newest)));
         self.ask_site(session, served, Some(before), move |services| async move {
             let is_case = request.purpose == Purpose::Consultation;
             let ruling = match person {
+                Some(person) if services.is_villager(person.patient()) => {
+                    services.rule_on_villager(&request, person).await
+                }
                 _ if is_case => services.rule_on_case(&request).await,
                 Some(person) => services.rule_on_person(&request, person, door.requester).await,
                 None => services.site.disclosure.holder.rule(&request).await,

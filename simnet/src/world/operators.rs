@@ -87,12 +87,12 @@ impl World {
         if well_since_ms.is_none_or(|since| now_ms() < since + WELL_MS) {
             return self.agenda.put_in(LOOK_MS, Act::End(Repair::BeginAnew { well_since_ms, without }));
         }
-        if let Err(error) = self.decide(without).await {
+        if let Err(error) = self.decide(without, false).await {
             self.journal.breach(Promise::Liveness, format!("the core does not begin a new epoch: {error}"));
         }
     }
 
-    async fn decide(&mut self, without: Option<Host>) -> Result<(), Failed> {
+    pub(super) async fn decide(&mut self, without: Option<Host>, rewinds: bool) -> Result<(), Failed> {
         let core: Vec<Host> = self.all_of_core().into_iter().filter(|host| Some(*host) != without).collect();
         core.iter().for_each(|host| self.node(*host).stop());
         SimRuntime::sleep(STOPPED).await;
@@ -100,7 +100,8 @@ impl World {
         let mut statements = Vec::new();
         for host in &core {
             self.node(*host).err(None);
-            statements.push(self.node(*host).state(next.clone(), true_time())?);
+            let statement = self.node(*host).state(next.clone(), true_time())?;
+            statements.push(if rewinds { self.node(*host).rewind(statement)? } else { statement });
         }
         let (decision, size) = self.put_together(&core, Recovery::new(statements))?;
         self.journal.event("new epoch", &[&size.0.to_be_bytes()]);
