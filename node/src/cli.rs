@@ -140,6 +140,8 @@ pub enum Command {
     Status(Status),
     /// Diagnose problems with keys, disk space, clock, ports, DNS and connectivity
     Doctor(Doctor),
+    /// List everything with an end date, and how to renew it
+    Expiries(Status),
     /// Replace a lost archive database; recovers the images, but not the crosswalk, lookup log or consent codes
     RebuildArchive(Dir),
     /// Back the node up, while it runs; only what is new is copied

@@ -2,6 +2,8 @@
 //!
 //! A running node makes them itself, so they are those of its status. For any other, those that need no node run here.
 
+mod bundle;
+
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
@@ -56,6 +58,9 @@ fn as_json(it: &CheckResult) -> Value {
 }
 
 pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
+    if let Some(file) = &options.bundle {
+        return bundle::write(&Home::new(&options.dir.dir), file).await;
+    }
     let checks = examine(&Home::new(&options.dir.dir)).await;
     if options.json {
         say::json(&Vec::from_iter(checks.iter().map(as_json)))?;

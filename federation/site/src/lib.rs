@@ -13,6 +13,7 @@ mod config;
 mod copy_port;
 pub mod delivery;
 mod error;
+pub mod expiry;
 pub mod features;
 pub mod finding;
 pub mod ledger;

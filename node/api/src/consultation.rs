@@ -589,6 +589,10 @@ pub struct Consultation {
     pub may_lack_results: bool,
     pub assignments: Vec<CaseAssignment>,
     pub vacancies: Vec<Vacancy>,
+    /// While there is a vacancy: a sentence for each of the requester's consultation contracts that has expired.
+    #[serde(default)]
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub expired_contracts: Vec<tessera_site::text::Message>,
     /// Oldest first.
     pub reports: Vec<CaseReport>,
     pub critical: Vec<CriticalAlert>,

@@ -22,6 +22,7 @@ pub mod directory;
 pub mod editor;
 mod error;
 pub mod examinations;
+pub mod expiries;
 pub mod false_time;
 pub mod film;
 pub mod handover;

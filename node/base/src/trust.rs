@@ -1,5 +1,6 @@
 //! The certificate files and revocation lists that a configuration names: their reloading and their end dates.
 
+mod presented;
 mod revocation;
 
 use std::path::{Path, PathBuf};
@@ -9,6 +10,7 @@ use tessera_site::features::consultation::signatures::{Summary, summarise};
 use tessera_site::finding::Finding;
 use tessera_site::message;
 
+pub use self::presented::presented;
 pub use self::revocation::Revocations;
 use crate::config::Config;
 use crate::home::Home;
@@ -23,6 +25,8 @@ pub enum Kind {
     /// An authority, or a pinned peer.
     Trusted,
     SignatureRoot,
+    /// Of the chain at a public URL, which may be a proxy's.
+    Presented,
     RevocationList,
 }
 
@@ -36,6 +40,8 @@ pub struct EndDate {
     pub source: String,
     /// The common name of a certificate's subject, or of a list's issuer.
     pub name: String,
+    /// Zero for a list.
+    pub begins_ms: u64,
     pub ends_ms: u64,
 }
 
@@ -45,7 +51,14 @@ fn millis(seconds: i64) -> u64 {
 
 impl EndDate {
     fn of(kind: Kind, setting: &str, source: String, it: &Summary) -> Self {
-        Self { kind, setting: setting.to_owned(), source, name: it.name.clone(), ends_ms: millis(*it.validity.end()) }
+        Self {
+            kind,
+            setting: setting.to_owned(),
+            source,
+            name: it.name.clone(),
+            begins_ms: millis(*it.validity.start()),
+            ends_ms: millis(*it.validity.end()),
+        }
     }
 
     pub fn of_signature_root(certificate: &[u8]) -> Option<Self> {

@@ -36,6 +36,16 @@ pub enum Contract {
         /// Contract ID, as shown by `tessera contract list`
         contract: String,
     },
+    /// Renew a contract on the same terms; each party runs this once
+    Renew {
+        #[command(flatten)]
+        dir: Dir,
+        /// Contract ID, as shown by `tessera expiries`
+        contract: String,
+        /// Days from now until it expires (1 to 3660)
+        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3660))]
+        days: u32,
+    },
     /// End a contract; any party can do so alone
     End {
         #[command(flatten)]

@@ -7,7 +7,21 @@ use super::Cli;
 /// Headings and their commands, in display order. Every visible command is in exactly one group.
 pub(super) const GROUPS: [(&str, &[&str]); 11] = [
     ("Getting started", &["demo", "init", "node"]),
-    ("Node", &["status", "doctor", "clock", "config", "hl7", "results", "guide", "rotate-keys", "rebuild-archive"]),
+    (
+        "Node",
+        &[
+            "status",
+            "doctor",
+            "expiries",
+            "clock",
+            "config",
+            "hl7",
+            "results",
+            "guide",
+            "rotate-keys",
+            "rebuild-archive",
+        ],
+    ),
     ("Backup and storage", &["backup", "restore", "off-site", "repair", "restrictions", "move", "protect-keys"]),
     ("Devices", &["ae", "send", "harvest"]),
     ("Users", &["user", "token"]),

@@ -34,6 +34,10 @@ pub struct Doctor {
     /// Exit with 1 on warnings too
     #[arg(long)]
     pub strict: bool,
+    /// Write a support file without patient data or secrets [default: tessera-support.json]
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "tessera-support.json")]
+    #[arg(conflicts_with_all = ["json", "strict"])]
+    pub bundle: Option<std::path::PathBuf>,
 }
 
 #[derive(Args)]

@@ -107,6 +107,16 @@ pub enum Token {
         #[arg(long)]
         json: bool,
     },
+    /// Renew a token. Its secret stays the same.
+    Renew {
+        #[command(flatten)]
+        dir: Dir,
+        /// Its ID or name.
+        token: String,
+        /// Days from now until it expires (1 to 3660)
+        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3660))]
+        days: u32,
+    },
     /// Revoke a token.
     Revoke {
         #[command(flatten)]

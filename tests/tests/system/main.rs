@@ -32,6 +32,7 @@ mod dimse;
 mod directory;
 mod doctor;
 mod ending;
+mod expiries;
 mod false_time;
 mod fetch;
 mod fhir;

@@ -1,4 +1,4 @@
-//! Finds the duties that no usable account can perform, and the critical findings that nobody has taken in time.
+//! Findings that span features: duties without a usable account, overdue critical findings, and renumbered patients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,34 +14,47 @@ use crate::{Caller, Result, message};
 const OFFICES: [Role; 3] = [Role::Administrator, Role::SecurityOfficer, Role::LegalOfficer];
 const NAMED_MAX: usize = 10;
 
-fn listed(names: &BTreeSet<&str>) -> Option<String> {
+pub(super) fn listed(names: &BTreeSet<&str>) -> Option<String> {
     let more = (names.len() > NAMED_MAX).then_some("…");
     (!names.is_empty()).then(|| Vec::from_iter(names.iter().copied().take(NAMED_MAX).chain(more)).join(", "))
 }
 
 /// A site that never had such an account leaves the office to the node's operator.
-fn vacant_office(accounts: &[Account], site: &SiteId, role: Role) -> Option<Finding> {
+fn vacant_office(accounts: &[Account], site: &SiteId, role: Role, was_given_up: bool) -> Option<Finding> {
     let holders = || accounts.iter().filter(|it| it.principal.site == *site && it.principal.roles.contains(&role));
-    let names = listed(&holders().map(|it| it.principal.name.as_str()).collect())?;
-    holders().all(|it| it.is_disabled).then(|| {
-        let says = match role {
-            Role::Administrator => message!("every administrator of {site} is disabled ({names})"),
-            Role::SecurityOfficer => message!("every security officer of {site} is disabled ({names})"),
-            _ => message!("every privacy officer of {site} is disabled ({names}), so approvals and reviews wait"),
-        };
-        Finding::warning("duty.office", says)
-            .remedy("give that role to a successor, on the Users page or with `tessera user set`")
-            .at(site)
-    })
+    let says = match (listed(&holders().map(|it| it.principal.name.as_str()).collect()), role) {
+        _ if holders().any(|it| !it.is_disabled) => return None,
+        (Some(names), Role::Administrator) => message!("every administrator of {site} is disabled ({names})"),
+        (Some(names), Role::SecurityOfficer) => message!("every security officer of {site} is disabled ({names})"),
+        (Some(names), _) => {
+            message!("every privacy officer of {site} is disabled ({names}), so approvals and reviews wait")
+        }
+        (None, _) if !was_given_up => return None,
+        (None, Role::Administrator) => message!("{site} no longer has an administrator"),
+        (None, Role::SecurityOfficer) => message!("{site} no longer has a security officer"),
+        (None, _) => message!("{site} no longer has a privacy officer, so approvals and reviews wait"),
+    };
+    let remedy = "give that role to a successor, on the Users page or with `tessera user set`";
+    Some(Finding::warning("duty.office", says).remedy(remedy).at(site))
 }
 
 impl Site {
+    /// What a new HIS's patient IDs have left to do. It may block.
+    pub fn renumbering_findings(&self) -> Result<Vec<Finding>> {
+        let mut all = self.identity.review.reused_patient_ids(self.quality.standards.today()?)?;
+        let now_ms = self.base.ports.runtime.monotonic().0;
+        all.extend(self.consent.records.unmatched_denials(&self.identity.identities, now_ms)?);
+        Ok(all)
+    }
+
     /// The duties at the caller's sites whose account is missing, is disabled or lacks the role.
     pub fn vacant_duties(&self, caller: &Caller) -> Result<Vec<Finding>> {
         let (accounts, standards) = (self.users.accounts.list(caller)?, &self.quality.standards);
         let mut all = Vec::new();
         for site in self.base.config.site_ids().iter().filter(|site| caller.may_see(site.as_str())) {
-            all.extend(OFFICES.into_iter().filter_map(|role| vacant_office(&accounts, site, role)));
+            for role in OFFICES {
+                all.extend(vacant_office(&accounts, site, role, self.users.accounts.was_given_up(site, role)?));
+            }
             let (roster, hosting) = (standards.roster(site)?, standards.hosting(site)?);
             if let Some(names) = self.non_doctors(site, roster.value.experts().iter().map(|it| it.user.as_str()))? {
                 let says = message!(

@@ -149,6 +149,15 @@ fn a_token_is_unattended_and_ends_by_expiry_or_revocation() {
     assert_eq!([&short, &long].map(|it| error_code(tokens.authenticate(it))), [Some("account.invalid_token"), None]);
     ok(tokens.revoke(&node.caller(), "HIS"));
     assert_eq!(error_code(tokens.authenticate(&long)), Some("account.invalid_token"));
+
+    let findings = || {
+        let all = node.expiries(&node.caller()).expect("a list");
+        Vec::from_iter(all.iter().filter_map(|it| it.finding(node.base.clock.now(), "")).map(|it| it.code))
+    };
+    assert_eq!([&short, &long].map(|it| tokens.expired(it).expect("read").is_some()), [true, false]);
+    assert_eq!(findings(), ["token.expired"]);
+    ok(tokens.extend(&node.caller(), "pacs", 1));
+    assert!(tokens.authenticate(&short).is_ok() && findings().is_empty());
 }
 
 #[test]

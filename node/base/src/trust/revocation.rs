@@ -188,6 +188,7 @@ impl Revocations {
             setting: setting.into(),
             source,
             name: it.issuer.clone(),
+            begins_ms: 0,
             ends_ms: ends_ms(&it),
         })
         .collect()

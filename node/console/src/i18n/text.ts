@@ -267,6 +267,13 @@ export const TEXT = {
 
   // Administration
   health: ['Health', '运行状态'],
+  expiries: ['End dates', '到期事项'],
+  expiryValid: ['Valid', '有效'],
+  expiryNear: ['Expires soon', '即将到期'],
+  expiryPast: ['Expired', '已到期'],
+  expiryUnknown: ['Unknown', '未知'],
+  renew: ['Renew', '续期'],
+  renewalWaits: ['The renewal takes effect once the other hospitals have renewed too.', '其他签约医院也续期后，续签即生效。'],
   healthNotice: ['Problems on this server: {count}', '服务器自检发现 {count} 个问题'],
   healthy: ['Nothing needs attention.', '节点运行正常。'],
   warnings: ['Needs attention', '需要处理'],

@@ -22,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 use super::{Context, Node, configured_controls};
 use crate::checks::alerts::{self, Alerts};
 use crate::checks::{
-    Probe, Report, StartupCheck, Verdict, backups, file_probes, found, hl7, machine, network, portal, security,
+    Probe, Report, StartupCheck, Verdict, backups, certificates, file_probes, found, hl7, machine, network, portal,
+    security,
 };
 use crate::webhook::Webhook;
 
@@ -80,6 +81,8 @@ pub async fn check_from_outside(home: &Home, runs: bool, gateways: &'static [Sta
     let (joined, mut probes) = (installed(home).ok(), file_probes(&config, home, gateways));
     let others = joined.as_ref().map(|(own, genesis)| network::others_at_founding(genesis, own));
     probes.extend(others.map(|others| network_probe(&config, move || Ok(others.clone()))));
+    let files = tessera_base::trust::Inventory::of(&config, home.root());
+    probes.extend(certificates::probes(&config, home.root(), move || files.end_dates()));
     join_all(probes.iter().map(Probe::refresh)).await;
     probes.iter().for_each(|probe| all.merge(probe.last()));
     // A running node judges its clock by the certified time instead.
@@ -114,6 +117,7 @@ impl Node {
             port_probe(&self.config),
             network_probe(&self.config, others),
         ]);
+        probes.extend(self.expiry_probes());
         for probe in self.health.probes.get_or_init(|| probes.into_iter().map(Arc::new).collect()) {
             supervisor.spawn("health checks", probe, Probe::run);
         }

@@ -3,6 +3,7 @@
 use tessera_api::contracts::{ContractApi, ContractCall, ContractShown, ContractStage, ProposeCall};
 use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
+use tessera_consensus::SiteId;
 use tessera_federation::ContractId;
 use tessera_policy::Purpose;
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
@@ -64,6 +65,23 @@ impl ContractApi for Operations {
 }
 
 impl Operations {
+    pub(crate) async fn extend_contract(&self, contract: String, days: u32) -> Result<ContractShown> {
+        let id = contract_id(&ContractCall { contract })?;
+        self.contract_answer(self.site.contracts.renew(&self.caller(), id, days).await)
+    }
+
+    /// Explains a refusal: one sentence for each of a site's contracts that has expired without renewal.
+    pub(super) fn expired_contracts(&self, site: &SiteId, purpose: Purpose, with: Option<&SiteId>) -> Vec<Message> {
+        let (now, mut all) = (self.site.base.clock.now(), self.site.contracts.unrenewed(site).unwrap_or_default());
+        all.retain(|it| it.not_after < now && it.covers(purpose) && with.is_none_or(|with| it.parties.contains(with)));
+        let sentences = all.iter().map(|it| {
+            let others = joined(it.parties.iter().filter(|it| *it != site).map(|it| self.site_name(it)), ", ");
+            let date = rfc3339(it.not_after.0);
+            message!("the contract with {others} has expired ({date}), so nothing is sent there: ask an administrator to renew it")
+        });
+        sentences.collect()
+    }
+
     fn contract_answer(&self, result: tessera_site::Result<Contract>) -> Result<ContractShown> {
         Ok(self.contract_shown(self.answer(result)?))
     }
@@ -108,6 +126,7 @@ impl Operations {
                     format!("waits for {}", joined(missing.iter().map(|site| self.site_name(site)), ", "))
                 }
                 ContractState::Uncertified => "agreed, not certified yet".into(),
+                ContractState::InForce if terms.not_after < self.site.base.clock.now() => "expired".into(),
                 ContractState::InForce => "holds".into(),
                 ContractState::Ended => "ended".into(),
             },

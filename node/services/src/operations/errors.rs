@@ -5,7 +5,7 @@ use tessera_archive::access::HolderRefused;
 use tessera_base::time::rfc3339;
 use tessera_federation::retrieve::Absent;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
-use tessera_policy::Defect;
+use tessera_policy::{Defect, Purpose};
 use tessera_site::features::assessment::AssessmentError;
 use tessera_site::features::consent::{BlockingDenial, ConsentError};
 use tessera_site::features::consultation::ConsultationError;
@@ -106,8 +106,21 @@ fn incomplete(holder: &str, missing: &[Absent], received: u32) -> Message {
 impl Operations {
     /// The error to answer with.
     pub(crate) fn failed(&self, error: SiteError) -> Error {
+        if let Some(cause) = self.expiry_behind(&error) {
+            let general = Error::from(error);
+            return Error::new(general.kind, general.code, cause);
+        }
         let text = self.describe(&error);
         self.refusal(&error).unwrap_or_else(|| Error::from(error).for_operator(text))
+    }
+
+    fn expiry_behind(&self, error: &SiteError) -> Option<Message> {
+        let (purpose, with) = match error {
+            SiteError::Consultation(ConsultationError::NoContract(with)) => (Purpose::Consultation, with),
+            SiteError::PeerReview(PeerReviewError::NoContract(with)) => (Purpose::QualityReview, with),
+            _ => return None,
+        };
+        self.expired_contracts(&self.caller().site, purpose, Some(with)).pop()
     }
 
     pub(crate) fn answer<T>(&self, result: tessera_site::Result<T>) -> Result<T> {

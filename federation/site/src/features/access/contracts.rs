@@ -26,6 +26,8 @@ use crate::{Caller, DAY_MS, Result, SiteConfig, message};
 
 /// How long an operation waits for certification.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
+/// How far ahead the clock of a party that proposed a renewal may be.
+const RENEWAL_SKEW_MS: u64 = 600_000;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "contract.", serialize_all = "snake_case")]
@@ -122,6 +124,67 @@ impl Contracts {
         }
         self.require_signable(caller, &record.terms)?;
         self.submit(caller, "agree", id, v1::CONTRACT, record.terms.to_bytes()).await
+    }
+
+    /// Signs the same terms for `days` from now, as a new contract that overlaps the old one. If a party has already
+    /// proposed that, for no longer, it agrees instead.
+    pub async fn renew(&self, caller: &Caller, id: ContractId, days: u32) -> Result<Contract> {
+        let (old, own) = self.as_party(caller, id)?;
+        if old.ended.is_some() {
+            return Err(ContractError::Ended.into());
+        }
+        let (now, contract) = (self.clock.now(), ContractId::from_bytes(self.runtime.random()));
+        let not_after = now.plus_ms(u64::from(days) * DAY_MS);
+        if not_after <= old.terms.not_after {
+            return Ok(self.describe(old));
+        }
+        let mut terms = ContractPublic { contract, not_before: now, not_after, ..old.terms.clone() };
+        let closed = self.closed_parties(&terms)?;
+        terms.parties.retain(|it| *it == own || !closed.contains(it));
+        let is_renewal = |it: &ContractPublic| {
+            (&it.parties, &it.purposes, it.freshness_limit_ms)
+                == (&terms.parties, &terms.purposes, terms.freshness_limit_ms)
+                && it.not_before <= now.plus_ms(RENEWAL_SKEW_MS)
+                && now.max(old.terms.not_after) < it.not_after
+                && it.not_after <= not_after.plus_ms(RENEWAL_SKEW_MS)
+        };
+        let known = contracts_naming(self.ledger.state(), &[own])?.into_iter();
+        let renewals = known.filter(|it| it.ended.is_none() && is_renewal(&it.terms));
+        if let Some(proposed) = renewals.max_by_key(|it| it.terms.not_after) {
+            return self.agree(caller, proposed.terms.contract).await;
+        }
+        terms.validate().map_err(ContractError::InvalidTerms)?;
+        self.require_signable(caller, &terms)?;
+        self.submit(caller, "propose", contract, v1::CONTRACT, terms.to_bytes()).await
+    }
+
+    /// A site's agreed contracts, expired ones too, that nobody has ended and that later ones do not fully replace.
+    pub fn unrenewed(&self, site: &SiteId) -> Result<Vec<ContractPublic>> {
+        let (now, mut agreed) = (self.clock.now(), contracts_naming(self.ledger.state(), std::slice::from_ref(site))?);
+        agreed.retain(|it| it.agreed.len() == it.terms.parties.len());
+        let mut all = Vec::new();
+        for ContractRecord { terms, .. } in agreed.iter().filter(|it| it.ended.is_none()) {
+            // Ending a contract does not bring back the expired one that it replaced.
+            let later = agreed.iter().filter(|it| it.ended.is_none() || terms.not_after < now).map(|it| &it.terms);
+            let later = Vec::from_iter(later.filter(|it| terms.not_after < it.not_after));
+            let continues = |party: &SiteId| {
+                let covers =
+                    |purpose: &u16| later.iter().any(|it| it.parties.contains(party) && it.purposes.contains(purpose));
+                terms.purposes.iter().all(covers)
+            };
+            let closed = self.closed_parties(terms)?;
+            let is_settled =
+                |it: &SiteId| it == site || self.config.are_siblings(site, it) || closed.contains(it) || continues(it);
+            if !terms.parties.iter().all(is_settled) {
+                all.push(terms.clone());
+            }
+        }
+        Ok(all)
+    }
+
+    fn closed_parties(&self, terms: &ContractPublic) -> Result<Vec<SiteId>> {
+        let closed = |site: &SiteId| self.ledger.is_closed(site).map(|it| it.then(|| site.clone())).transpose();
+        terms.parties.iter().filter_map(closed).collect()
     }
 
     pub async fn end(&self, caller: &Caller, id: ContractId) -> Result<Contract> {

@@ -8,6 +8,7 @@ import { formatBytes, formatTime } from '../../format';
 import { type TextKey, useText } from '../../i18n';
 import { RestoreWait } from '../storage/restore';
 import { Backlog } from './backlog';
+import { Expiries } from './expiries';
 import { Findings, useStatus } from './findings';
 import { ClockWait } from './clock';
 
@@ -52,6 +53,7 @@ function Status({ status, isCurrent }: { status: Omit<Schema['Status'], 'entries
         ]}
       />
       <Card><Descriptions items={facts.map(([key, children]) => ({ key, label: t(key), children }))} /></Card>
+      <Expiries />
       <h2>{t('peers')}</h2>
       <DataTable
         rows={status.peers}

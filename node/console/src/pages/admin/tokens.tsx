@@ -9,6 +9,7 @@ import { ActionForm, Dialog, Field } from '../../components/form';
 import { PagedTable, usePages } from '../../components/table';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { Renew } from './expiries';
 
 export function Tokens() {
   const { t, terms } = useText();
@@ -32,9 +33,12 @@ export function Tokens() {
           ['created', row => formatTime(row.created)],
           ['until', row => formatTime(row.expires)],
           ['actions', row => (
-            <Popconfirm title={t('askRevokeToken')} okText={t('confirm')} onConfirm={() => revoke.mutate(row.id)}>
-              <Button danger size="small">{t('revoke')}</Button>
-            </Popconfirm>
+            <div className="row">
+              <Renew action={body => call(api.POST('/tokens/{id}/renewal', { params: { path: { id: row.id } }, body })).then(() => pages.query.refetch())} />
+              <Popconfirm title={t('askRevokeToken')} okText={t('confirm')} onConfirm={() => revoke.mutate(row.id)}>
+                <Button danger size="small">{t('revoke')}</Button>
+              </Popconfirm>
+            </div>
           )],
         ]}
       />

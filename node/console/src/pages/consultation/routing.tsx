@@ -25,7 +25,7 @@ export function Vacancies({ of }: { of: Case }) {
       key={index}
       type="warning"
       title={t('nobodyEligible', { duty: term('duty', duty) })}
-      lines={[...(excluded.length ? describe(excluded) : [t('noRosters')]), ...reasons(refusal), t('routingRetried')].filter(Boolean)}
+      lines={[...(of.expired_contracts ?? []), ...(excluded.length ? describe(excluded) : [t('noRosters')]), ...reasons(refusal), t('routingRetried')].filter(Boolean)}
     />
   ));
 }

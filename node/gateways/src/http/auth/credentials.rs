@@ -137,6 +137,16 @@ impl Authenticator {
         lines
     }
 
+    /// Only the holder of a token's secret learns that it has expired.
+    fn token_refusal(&self, secret: &str, error: tessera_site::SiteError) -> AuthError {
+        match self.site.users.tokens.expired(secret) {
+            Ok(Some(it)) => {
+                AuthError::TokenExpired(format!("{}, {}", it.name, tessera_base::time::rfc3339(it.expires.0)))
+            }
+            _ => error.into(),
+        }
+    }
+
     /// A session comes before a token, because a proxy in front of the node may add a bearer token of its own.
     /// A launch's page has that launch's session or none.
     pub(super) fn identify(&self, method: &Method, headers: &HeaderMap) -> Result<Identity, AuthError> {
@@ -147,7 +157,12 @@ impl Authenticator {
             (Some(key), _) => key,
             (None, Some(token)) => {
                 return Ok(Identity {
-                    principal: self.site.users.tokens.authenticate(token)?,
+                    principal: self
+                        .site
+                        .users
+                        .tokens
+                        .authenticate(token)
+                        .map_err(|it| self.token_refusal(token, it))?,
                     session: None,
                     launch: None,
                 });

@@ -20,6 +20,8 @@ pub enum AuthError {
     Csrf,
     #[error(transparent)]
     Site(#[from] SiteError),
+    #[error("{}", tessera_site::message!("the token has expired ({_0}); an administrator renews it with `tessera token renew`"))]
+    TokenExpired(String),
 }
 
 impl From<AuthError> for Problem {
@@ -30,6 +32,7 @@ impl From<AuthError> for Problem {
             AuthError::AccountsLost => (StatusCode::UNAUTHORIZED, "auth.accounts_lost"),
             AuthError::Forbidden => (StatusCode::FORBIDDEN, "auth.forbidden"),
             AuthError::Csrf => (StatusCode::FORBIDDEN, "auth.csrf"),
+            AuthError::TokenExpired(_) => (StatusCode::UNAUTHORIZED, "account.invalid_token"),
             AuthError::Site(error) => return error.clone().into(),
         };
         Self::new(status, code, error.to_string())

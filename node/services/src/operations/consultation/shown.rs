@@ -294,6 +294,10 @@ impl Operations {
             may_lack_results: case.may_lack_results(),
             attachments: attachments.collect::<Result<_>>()?,
             assignments: state.assignments.iter().filter_map(|it| self.case_assignment(state, it.id)).collect(),
+            expired_contracts: match state.vacancies.is_empty() || !case.is_requested_by(caller) {
+                true => Vec::new(),
+                false => self.expired_contracts(state.owner(), tessera_policy::Purpose::Consultation, None),
+            },
             vacancies: vacancies
                 .map(|it| Vacancy {
                     duty: it.duty.into(),

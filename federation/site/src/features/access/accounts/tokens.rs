@@ -93,12 +93,7 @@ impl Tokens {
         if !self.accounts.exist() {
             return Err(AccountError::NoAccounts.into());
         }
-        if !(1..=DAYS_MAX).contains(&request.days) {
-            return Err(AccountError::InvalidDays.into());
-        }
-        if self.accounts.config.is_level_3 && !suits_token(&request.roles, u64::from(request.days) * DAY_MS) {
-            return Err(AccountError::TokenTooPowerful.into());
-        }
+        self.check_term(&request.roles, request.days)?;
         let name: String = UserId::parse(request.name.trim())?.into();
         UserId::parse(&format!("{name}{USER_SUFFIX}"))?;
         let secret = format!("{SECRET_PREFIX}{}", hex::encode(self.accounts.runtime.random::<32>()));
@@ -142,17 +137,58 @@ impl Tokens {
         Ok(all)
     }
 
-    pub async fn revoke(&self, caller: &Caller, id_or_name: &str) -> Result<Token> {
+    fn check_term(&self, roles: &BTreeSet<Role>, days: u32) -> Result<()> {
+        if !(1..=DAYS_MAX).contains(&days) {
+            return Err(AccountError::InvalidDays.into());
+        }
+        if self.accounts.config.is_level_3 && !suits_token(roles, u64::from(days) * DAY_MS) {
+            return Err(AccountError::TokenTooPowerful.into());
+        }
+        Ok(())
+    }
+
+    fn named(&self, caller: &Caller, id_or_name: &str) -> Result<Token> {
         let (all, wanted) = (self.list(caller)?, key_of(id_or_name));
         let by_name = || all.iter().find(|token| key_of(&token.name) == wanted);
         let token = all.iter().find(|token| token.id() == wanted).or_else(by_name);
-        let token = token.ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?;
-        let detail = Message::verbatim(format!("{} ({})", token.name, token.id()));
-        let mut batch = self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenRevoked, &detail)?;
-        TOKENS.delete(&self.store, &mut batch, &token.hash);
-        self.store.delete_owned(&mut batch, token)?;
-        let ticket = self.store.submit(batch)?;
-        self.accounts.audit.durable(ticket).await.map(|()| token.clone())
+        Ok(token.cloned().ok_or_else(|| AccountError::TokenNotFound(id_or_name.trim().to_owned()))?)
+    }
+
+    /// Issues a token again, with the same secret, for at least `days` from now. It may have expired.
+    pub async fn extend(&self, caller: &Caller, id_or_name: &str, days: u32) -> Result<Token> {
+        let (token, ticket) = {
+            let _writing = lock(&self.writing);
+            let (old, created) = (self.named(caller, id_or_name)?, self.clock.now());
+            self.check_term(&old.roles, days)?;
+            let token = Token { created, expires: old.expires.max(created.plus_ms(u64::from(days) * DAY_MS)), ..old };
+            let detail = message!("renewed the token {} ({}) for {days} days", token.name, token.id());
+            let mut batch =
+                self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenCreated, &detail)?;
+            TOKENS.put(&self.store, &mut batch, &token.hash, &token);
+            (token, self.store.submit(batch)?)
+        };
+        self.accounts.audit.durable(ticket).await.map(|()| token)
+    }
+
+    pub async fn revoke(&self, caller: &Caller, id_or_name: &str) -> Result<Token> {
+        let (token, ticket) = {
+            let _writing = lock(&self.writing);
+            let token = self.named(caller, id_or_name)?;
+            let detail = Message::verbatim(format!("{} ({})", token.name, token.id()));
+            let mut batch =
+                self.accounts.audit.batch(&caller.acting_for(&token.site), Action::TokenRevoked, &detail)?;
+            TOKENS.delete(&self.store, &mut batch, &token.hash);
+            self.store.delete_owned(&mut batch, &token)?;
+            (token, self.store.submit(batch)?)
+        };
+        self.accounts.audit.durable(ticket).await.map(|()| token)
+    }
+
+    /// The token with this secret, if renewing it would make it valid.
+    pub fn expired(&self, secret: &str) -> Result<Option<Token>> {
+        let (hash, config) = (hash_of(secret), &self.accounts.config);
+        let is_refused = self.valid(&hash)?.is_none();
+        Ok(TOKENS.get(&self.store, &hash)?.filter(|it| is_refused && config.is_own(&it.site)))
     }
 
     /// Revokes and returns the tokens that a false time has dated.
