@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tessera_tests::{
@@ -77,13 +78,51 @@ fn all_five_outputs_agree_while_faults_come_and_go() {
     node.run(&["doctor", "--strict"]).success();
 }
 
+/// Unlike a copy, a machine's snapshot keeps the inode of the watermark, whose path this returns.
+fn roll_back(node: &mut Node, snapshot: &Path) -> PathBuf {
+    node.kill();
+    let (files, inode) = (files_below(&node.directory.join("core")), snapshot.with_extension("inode"));
+    let watermark = files.iter().find(|it| it.ends_with("watermark")).expect("a watermark");
+    fs::rename(watermark, &inode).expect("moved");
+    put_back(snapshot, &node.directory);
+    fs::write(&inode, fs::read(watermark).expect("readable")).expect("written");
+    fs::rename(&inode, watermark).expect("moved");
+    watermark.clone()
+}
+
+#[test]
+fn a_rolled_back_core_machine_is_diagnosed_under_a_new_leader_too() {
+    let mut federation = Federation::found(&ALLIANCE[..3], &[]);
+    federation.settle();
+    let snapshots = [0, 1, 2].map(|at| {
+        let snapshot = federation.scratch.path().join(format!("snapshot-{at}"));
+        federation.nodes[at].kill();
+        copy_directory(&federation.nodes[at].directory, &snapshot);
+        federation.nodes[at].start();
+        snapshot
+    });
+    let is_diagnosed = |status: &Value| labels(&status["findings"]).contains("machine.rolled_back warning");
+    // The core nodes ask each other more often than they certify an idle ledger.
+    let mut last = federation.settle()[A].clone();
+    for _ in 0..3 {
+        last = federation.nodes[A].await_status("a certificate", |it| it["certified_at"] != last["certified_at"]);
+    }
+    assert!(!federation.settle().iter().any(is_diagnosed), "a restart is no rollback");
+    let leader = ALLIANCE.iter().position(|seat| last["leader"] == seat.name).expect("a leader");
+    roll_back(&mut federation.nodes[leader], &snapshots[leader]);
+    let is_led_anew = |it: &Value| it["leader"].is_string() && it["leader"] != last["leader"];
+    federation.nodes[(leader + 1) % 3].await_status("a new leader", is_led_anew);
+    federation.nodes[leader].start();
+    federation.nodes[leader].await_status("its diagnosis", is_diagnosed);
+}
+
 #[test]
 fn a_rolled_back_core_machine_is_diagnosed_and_its_remedy_works() {
     let mut federation = Federation::found(&ALLIANCE[..3], &[]);
     let states = federation.settle();
     let leader = ALLIANCE.iter().position(|seat| states[A]["leader"] == seat.name).expect("a leader");
     let (follower, scratch) = ((leader + 1) % 3, federation.scratch.path().to_owned());
-    let (name, snapshot, inode) = (ALLIANCE[follower].name, scratch.join("snapshot"), scratch.join("inode"));
+    let (name, snapshot) = (ALLIANCE[follower].name, scratch.join("snapshot"));
     federation.nodes[follower].kill();
     copy_directory(&federation.nodes[follower].directory, &snapshot);
     federation.nodes[follower].start();
@@ -91,15 +130,8 @@ fn a_rolled_back_core_machine_is_diagnosed_and_its_remedy_works() {
     federation.nodes[leader].send(&[phantom.of(ALLIANCE[leader].issuer)]);
     federation.settle();
 
-    // Unlike a copy, a machine's snapshot keeps the watermark's inode.
     let node = &mut federation.nodes[follower];
-    node.kill();
-    let files = files_below(&node.directory.join("core"));
-    let watermark = files.iter().find(|it| it.ends_with("watermark")).expect("a watermark");
-    fs::rename(watermark, &inode).expect("moved");
-    put_back(&snapshot, &node.directory);
-    fs::write(&inode, fs::read(watermark).expect("readable")).expect("written");
-    fs::rename(&inode, watermark).expect("moved");
+    let watermark = roll_back(node, &snapshot);
     node.start();
     node.await_status("its diagnosis", |status| labels(&status["findings"]).contains("core.rolled_back error"));
     node.run(&["doctor"]).exits_with(1).says("watermark and start it");

@@ -4,6 +4,8 @@ use std::fs;
 
 use tessera_tests::{A, ALLIANCE, D, Federation, Node, Outcome, files_below, run, warns};
 
+use crate::off_site::{add_section, await_copy};
+
 fn in_chinese(node: &Node, arguments: &[&str]) -> Outcome {
     let mut command = node.command();
     command.env("LC_ALL", "zh_CN.UTF-8").args(arguments).arg("--dir").arg(&node.directory);
@@ -77,4 +79,28 @@ fn a_backup_passes_the_upgrade_drill_and_outlasts_key_rotations() {
     federation.settle();
     let seen = federation.nodes[A].history(&studies[1].patient("SITED"));
     assert!(seen.iter().any(|it| it["study_uid"] == studies[1].study.as_str()), "{seen:#?}");
+}
+
+#[test]
+fn an_off_site_snapshot_from_before_a_rotation_gets_the_new_keys() {
+    let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
+    federation.settle();
+    let [nas, sheet] = ["nas", "sheet"].map(|it| federation.scratch.path().join(it).display().to_string());
+    let node = &mut federation.nodes[1];
+    node.kill();
+    add_section(node, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{nas}'\ninterval_ms = 200\n"));
+    node.start();
+    await_copy(node);
+    in_chinese(node, &["off-site", "sheet", "--out", &sheet]).success().says("请打印");
+    let (file, listed) = (node.directory.join("secrets.json"), node.run(&["restore", "--sheet", &sheet, "--list"]));
+    let (old, first) = (fs::read(&file).expect("keys"), listed.stdout.split(' ').next().expect("a snapshot"));
+    in_chinese(node, &["rotate-keys"]).success().says("轮换不能防范");
+    node.await_status("new keys", |_| fs::read(&file).is_ok_and(|it| it != old));
+    await_copy(node);
+    let keys = fs::read(&file).expect("keys");
+    node.kill();
+    fs::remove_dir_all(&node.directory).expect("destroyed");
+    in_chinese(node, &["restore", "--sheet", &sheet, "--backup", first]).success().says("已恢复并校验");
+    node.launch();
+    await_keys(node, &keys);
 }

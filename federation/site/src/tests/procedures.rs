@@ -1,5 +1,6 @@
 //! A new HIS's numbering, what approvers are told, and the upgrade drill's reading of all tables.
 
+use tessera_policy::ConsentId;
 use tessera_storage::engine::Batch;
 
 use super::harness::{A, World, identifier, image_of, ok, site_id};
@@ -40,6 +41,72 @@ fn a_new_his_may_reuse_patient_ids_and_order_numbers() {
     }
     ok(node.orders.apply(&node.caller(), &order("NEW")));
     assert_eq!(node.orders.open_count(), 2);
+}
+
+fn study_of(number: usize, [issuer, id, name, born]: [&str; 4]) -> Description {
+    let (patient_name, birth_date) = (name.into(), born.into());
+    Description { patient_name, birth_date, ..image_of(&format!("1.2.{number}"), issuer, id) }
+}
+
+fn opt_out(world: &World, patient: &str) -> ConsentId {
+    world.while_committing(world[A].consent.consents.opt_out(&world[A].caller(), patient, None)).unwrap().denial.consent
+}
+
+fn finding_codes(world: &World) -> Vec<&'static str> {
+    world[A].renumbering_findings().unwrap().iter().map(|it| it.code).collect()
+}
+
+#[test]
+fn a_denial_follows_its_patient_across_a_renumbering_and_a_grant_does_not() {
+    let mut world = World::new();
+    world.restart_with(A, |host| host.config.sites[0].issuer = "OLD".into());
+    world[A].store_quiet(study_of(1, ["OLD", "H-1", "张三", "19600102"]));
+    world[A].store_quiet(study_of(2, ["OLD", "H-2", "王五", "19700304"]));
+    world.register(A);
+    world.grant(A, &identifier("hospital:OLD/H-2"));
+    let [denial, nameless] = ["H-1", "H-9"].map(|it| opt_out(&world, it));
+    let former = FormerIssuer::new("hospital-a", "OLD", "2026-01-04");
+    world[A].base.catalogue.set_former_issuers(Vec::from_iter(former)).unwrap();
+    world.restart_with(A, |host| host.config.sites[0].issuer = "NEW".into());
+
+    let is_open = |number| world[A].decide(world[A].registration_of(&format!("1.2.{number}")).unwrap()).unwrap();
+    for (number, [id, name, born], has_grant, expected) in [
+        (3, ["H-3", "张三", "19600102"], true, false),
+        (4, ["H-4", "ZHANG^SAN", ""], true, false),
+        (5, ["H-5", "张三", "19990909"], true, true),
+        (6, ["H-1", "LI^SI", "19600102"], true, true),
+        (7, ["H-7", "王五", "19700304"], false, false),
+    ] {
+        world[A].store_quiet(study_of(number, ["NEW", id, name, born]));
+        world.register(A);
+        if has_grant {
+            world.grant(A, &identifier(&format!("hospital:NEW/{id}")));
+        }
+        assert_eq!(is_open(number), expected, "{id}");
+    }
+    assert!(is_open(2));
+    opt_out(&world, "H-7");
+    assert!(!is_open(2), "a new denial covers the old studies");
+    assert_eq!(finding_codes(&world), ["identity.denials_unmatched"]);
+    for it in [denial, nameless] {
+        world.revoke(A, it, None).unwrap();
+    }
+    assert!(is_open(3) && finding_codes(&world).is_empty());
+}
+
+#[test]
+fn a_burst_of_reused_patient_ids_is_a_finding() {
+    let world = World::new();
+    let today = world[A].quality.standards.today().unwrap().compact();
+    for number in 1..=10 {
+        assert!(finding_codes(&world).is_empty());
+        let id = format!("H-{number}");
+        world[A].store_quiet(study_of(number, ["HOSPITAL-A", &id, "张三", "19600102"]));
+        let other = study_of(100 + number, ["HOSPITAL-A", &id, "李四", "19700304"]);
+        world[A].store_quiet(Description { study_date: today.clone(), ..other });
+        world.register(A);
+    }
+    assert_eq!(finding_codes(&world), ["identity.renumbered"]);
 }
 
 #[test]

@@ -212,11 +212,12 @@ fn a_decision_is_made_without_the_core_survives_a_crash_and_counts_once() {
 }
 
 #[test]
-fn a_check_says_within_seconds_that_the_replica_is_stale() {
+fn a_check_calls_the_replica_stale_after_an_outage_but_not_after_an_election() {
     let world = World::with_assessed_study();
     let is_stale = || check(&world, B, "CT-CHEST").gaps.iter().any(|it| matches!(it, CheckGap::Stale));
+    world.executor.advance(60_000);
     assert!(!is_stale());
-    world.executor.advance(16_000);
+    world.executor.advance(61_000);
     assert!(is_stale());
 }
 

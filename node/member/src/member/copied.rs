@@ -39,10 +39,11 @@ impl Member {
         }))
     }
 
-    /// Whether another copy of this node has written to the ledger. It lasts until the node restarts.
+    /// Whether another copy of this node has written to the ledger or signed it. It lasts until the node restarts.
     pub fn other_writer_finding(&self) -> Option<Finding> {
         let base = &self.site.base;
-        if base.commands.outbox().other_writer()? == OtherWriter::Concurrent {
+        let has_forgotten = tessera_base::locked(&self.rollbacks).is_rolled_back.then_some(OtherWriter::Earlier);
+        if base.commands.outbox().other_writer().or(has_forgotten)? == OtherWriter::Concurrent {
             let remedy = "shut down the copy for good, resend the images that it received, and restart this node. If \
                           you know of no copy, have the core suspend this node";
             let says = "another machine is writing to the ledger with this node's identity";

@@ -57,6 +57,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::audit::raft_log_error;
 use super::batch_ends::BatchEnds;
 use super::epochs::{directory, forget_logs};
+use super::rollbacks::Rollbacks;
 use super::seat::GUARD;
 use crate::member::Member;
 
@@ -472,6 +473,7 @@ impl Driver {
         // A process that was killed may have written it just now: what is signed under it must not outlive it.
         sync_entry_of(&guard)?;
         let core = member.replica.core()?;
+        *locked(&member.rollbacks) = Rollbacks::begin(core.epoch(), record.last().map_or(0, |it| it.1));
         let own = core.member(&member.node).context("this node is not a core node")?;
         let identity = Identity {
             node: member.node,
@@ -556,6 +558,7 @@ impl Driver {
         match output {
             Output::PersistGuard { guard } => {
                 self.keep_guard(&guard).await?;
+                locked(&self.member.rollbacks).signed(guard.last().map_or(0, |it| it.1));
                 return Ok(Some(Input::GuardDurable { guard }));
             }
             Output::SendRequest { to, checkpoint, asked_at } => self.ask(to, CosignAsk { checkpoint, asked_at }),

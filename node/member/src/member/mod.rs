@@ -29,6 +29,7 @@ mod proposal_room;
 pub mod purging;
 pub mod relays;
 pub mod retention;
+mod rollbacks;
 pub mod rotation;
 pub(crate) mod rotation_file;
 #[cfg(test)]
@@ -92,6 +93,7 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub voters: voters::Voters,
+    rollbacks: Mutex<rollbacks::Rollbacks>,
     pub restrictions: Arc<crate::restrictions::Mirror>,
     hosting: hosting::Hosting,
     network: Arc<Network>,
@@ -174,6 +176,7 @@ impl Member {
         former::carry_over(&home, &site)?;
         Ok(Arc::new(Self {
             voters: voters::Voters::default(),
+            rollbacks: Mutex::default(),
             restrictions,
             hosting: hosting::Hosting::default(),
             ledger_waits: Recurring::default(),

@@ -2,7 +2,7 @@
 //!
 //! A rotation writes the present and the next signing keys to one file, which goes to the backup directory at once and
 //! into every later snapshot. A restore installs the newest such file as an unfinished rotation, so the ledger decides
-//! which set counts. The next keys are random: nothing that was copied before the rotation reveals them.
+//! which set counts. The next keys are random: the old signing keys do not reveal them, but the site key opens the file.
 
 use std::path::Path;
 

@@ -19,6 +19,7 @@ use tessera_consensus::wire::{decode, encode};
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 
+use super::rollbacks::Memory;
 use crate::member::{Member, core};
 
 const PROBE_PAUSE: Duration = Duration::from_secs(2);
@@ -84,12 +85,17 @@ pub struct Voters(Mutex<BTreeMap<NodeId, Voter>>);
 /// A voter's answer to a probe. It begins with what earlier releases answer.
 pub fn own_report(member: &Member, status: CoreStatus) -> Vec<u8> {
     let report: Report = (status, member.ledger_pause().is_some(), !is_clock_trusted(member));
-    // An earlier release cannot read the longer answer, and so does not count this node either.
-    if member.is_core_rolled_back() { encode(&(report, true)) } else { encode(&report) }
+    // An earlier release cannot read the longer answer, and does not count a node that gives it.
+    let (is_refusing, memory) = (member.is_core_rolled_back(), locked(&member.rollbacks).own.clone());
+    match is_refusing || member.ledger().has_protocol_4().unwrap_or(false) {
+        true => encode(&(report, is_refusing, memory)),
+        false => encode(&report),
+    }
 }
 
-fn reports_rollback(bytes: &[u8]) -> bool {
-    decode("core status", bytes, REPORT_BYTES_MAX).is_ok_and(|(_, is_rolled_back): (Report, bool)| is_rolled_back)
+/// A report, whether the voter refuses its leader after a rollback, and what it remembers having signed.
+fn parse_long_report(bytes: &[u8]) -> Option<(Report, bool, Option<Memory>)> {
+    decode("core status", bytes, REPORT_BYTES_MAX).ok()
 }
 
 fn parse_report(bytes: &[u8]) -> Option<Report> {
@@ -198,10 +204,14 @@ async fn watch_epoch(member: &Member) -> anyhow::Result<()> {
 
 async fn probe(member: &Member, transport: &GrpcTransport, other: CoreNode) -> (CoreNode, Option<Obstacle>) {
     let answer = transport.probe(&other, PROBE_TIMEOUT).await.ok();
-    if answer.as_deref().is_some_and(reports_rollback) {
-        return (other, Some(Obstacle::RolledBack));
-    }
-    let report = answer.and_then(|bytes| parse_report(&bytes));
+    let report = match answer.as_deref().and_then(parse_long_report) {
+        Some((_, true, _)) => return (other, Some(Obstacle::RolledBack)),
+        Some((report, _, memory)) => {
+            memory.into_iter().for_each(|it| locked(&member.rollbacks).hear(other.node, it));
+            Some(report)
+        }
+        None => answer.and_then(|bytes| parse_report(&bytes)),
+    };
     let is_connected = report.is_none() && member.peers().is_ok_and(|peers| peers.connected().contains(&other.node));
     let is_leader_known = member.core().is_some_and(|core| core.leader().is_some());
     (other, Obstacle::of(report.as_ref(), is_connected, is_leader_known))

@@ -241,3 +241,36 @@ fn a_separate_list_refuses_only_what_was_signed_after_the_revocation() {
         assert_eq!(checked.map(|it| it.is_revocation_checked), expected, "{list} {valid_at}");
     }
 }
+
+#[test]
+fn sm2_and_sm3_verify_under_their_other_identifiers() {
+    use crate::asn1::Arcs;
+    const SM3: Arcs = &[1, 2, 156, 10197, 1, 401];
+    const EC_KEY: Arcs = &[1, 2, 840, 10045, 2, 1];
+    let named = |arcs: Arcs| rasn_pkix::AlgorithmIdentifier {
+        algorithm: ObjectIdentifier::new(arcs).unwrap(),
+        parameters: None,
+    };
+    let authority = Authority::new("sm2");
+    let whole = authority.sign("authority sign li@a --no-attributes").container;
+    let outer: rasn_cms::ContentInfo = decode(&whole).unwrap();
+    let mut data = fields(outer.content.as_bytes());
+    let mut signer = fields(decode::<SetOf<Any>>(&data[4]).unwrap().to_vec()[0].as_bytes());
+    let cases: [(Arcs, Arcs, _); 3] = [
+        (&[1, 2, 156, 10197, 1, 401, 1], &[1, 2, 156, 10197, 1, 501], None),
+        (SM3, EC_KEY, None),
+        (Hash::Sha256.oid(), EC_KEY, Some(Unsupported)),
+    ];
+    for (hash, algorithm, expected) in cases {
+        (signer[2], signer[3]) = (der(&named(hash)), der(&named(algorithm)));
+        (data[1], data[4]) = (ber(0x31, &signer[2..3]), ber(0x31, &[ber(0x30, &signer)]));
+        let container = ber(0x30, &[der(&outer.content_type), ber(0xa0, &[ber(0x30, &data)])]);
+        assert_eq!(authority.fault(&Signature { container, ..Signature::default() }), expected, "{hash:?}");
+    }
+    let signed = SignedData::parse(&whole).unwrap();
+    let mut key = signed.signer.body.subject_public_key_info.clone();
+    for (kind, expected) in [(sm2_value::SM2_CURVE, None), (EC_KEY, Some(Unsupported))] {
+        key.algorithm = named(kind);
+        assert_eq!(sm2_value::verify(&key, REPORT, &signed.signature).err(), expected);
+    }
+}

@@ -207,6 +207,8 @@ fn a_duty_is_vacant_while_its_account_is_disabled_or_lacks_the_role() {
         let codes = vacant.filter(|it| it.message.as_str().contains("resident")).map(|it| it.code);
         assert_eq!(Vec::from_iter(codes), expected);
     }
+    let vacant = node.vacant_duties(&caller).unwrap();
+    assert!(vacant.iter().any(|it| it.message.as_str().ends_with("no longer has a security officer")), "{vacant:?}");
 }
 
 #[test]

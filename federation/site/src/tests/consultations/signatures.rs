@@ -194,6 +194,24 @@ fn the_receiver_refuses_a_changed_character_a_foreign_root_and_a_colleagues_cert
 }
 
 #[test]
+fn a_refreshed_revocation_list_refuses_a_signature_that_encloses_none() {
+    let alliance = Alliance::new();
+    alliance.activate_protocol_3();
+    let (authority, [expert, _]) = (approved_authority(&alliance), experts(&alliance));
+    let earlier = authority.run(&["crl", &expert], b"");
+    authority.run(&["revoke", &expert], b"");
+    let id = reported(&alliance);
+    work(&alliance, &authority, Mode::Working);
+    // The time stamp shows that it was signed after the revocation.
+    for (list, is_stamped) in [(earlier, true), (authority.run(&["crl", &expert], b""), false)] {
+        let list = tessera_pki::RevocationList::parse(&list).unwrap();
+        alliance[CLINIC].quality.standards.set_revocation_lists(vec![Arc::new(list)]);
+        let expected = if is_stamped { (Timestamped, String::new()) } else { (Refused, "revoked".to_owned()) };
+        assert_eq!(seen(&alliance, "doctor", &id), expected);
+    }
+}
+
+#[test]
 fn no_signature_enters_a_log_before_protocol_3() {
     let alliance = Alliance::new();
     let (authority, id) = (approved_authority(&alliance), reported(&alliance));

@@ -166,6 +166,21 @@ fn a_delivered_report_is_withdrawn_from_the_patient_who_got_it() {
 }
 
 #[test]
+fn a_withdrawal_for_the_former_his_neither_holds_nor_withdraws_a_later_result() {
+    let (mut scene, his, case) = reported("HOSPITAL-A");
+    assert_eq!(deliver(&scene, A, &his), "Report X P1");
+    let finding = Step::Critical { code: String::new(), text: "主动脉夹层".into() };
+    happen(&scene, "withdrawal", &case.0);
+    ok(scene[B].exchange.consultations.act(&case.1, &case.0, finding));
+    scene.settle_cases();
+    scene[A].load_rows(&[ROW, &ROW.replacen("HOSPITAL-A,X", "NEW,N-7", 1)]);
+    for expected in ["CriticalFinding N-7, NoPatientId", "NoPatientId"] {
+        scene.0.restart(A);
+        assert_eq!(deliver(&scene, A, &connect(&scene, A, "NEW")), expected);
+    }
+}
+
+#[test]
 fn results_keep_their_ids_and_order_through_a_refusal_a_restart_and_a_restore() {
     let (mut scene, his, case) = reported("HOSPITAL-A");
     sign(&scene, &case, "笔误");

@@ -41,9 +41,10 @@ fn harvest(scene: &Scene, device: &str) {
 
 /// The new PACS lacks an image of study 1, has study 2 whole, lacks study 3, and has study 4 under another patient.
 fn migrated() -> (Scene, Arc<Both>) {
-    let other = |number, patient| Description {
+    let other = |number, patient: u32| Description {
         study_date: format!("202{number}0101"),
-        ..image(&format!("2.25.{number}"), patient)
+        patient_id: patient.to_string(),
+        ..image(&format!("2.25.{number}"), 1)
     };
     let first = |number| Description { study_date: "20210101".into(), ..slice(1, number) };
     let world = World::with_study();

@@ -4,14 +4,24 @@ use std::collections::BTreeSet;
 
 use tessera_consensus::SiteId;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::directory::{ACCOUNTS, Stored, key_of};
 use super::{AccountError, Accounts, Tokens, initial};
+use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// An account that has several, from before the profile, a staff list or an identity provider, acts only in the first.
 pub(super) const DUTIES: [Role; 3] = [Role::Administrator, Role::SecurityOfficer, Role::LegalOfficer];
 const TOKEN_MS_MAX: u64 = 365 * DAY_MS;
+
+tables! {
+    /// Site and role: an administrator or officer has lost that role, so the site needs a successor.
+    OFFICES_GIVEN_UP: Table<(SiteId, Role), ()> {
+        number: 555, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Node, restore: Backup,
+        correction: Impersonal, deletion: Never("a site has at most three"),
+    }
+}
 
 /// Where the caller's sites fall short of the profile. Each list is sorted, and names accounts, sites or tokens.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -37,6 +47,17 @@ pub(super) fn suits_token(roles: &BTreeSet<Role>, remaining_ms: u64) -> bool {
 }
 
 impl Accounts {
+    pub(super) fn note_given_up(&self, batch: &mut Batch, before: &Stored, after: &Stored) {
+        let is_kept = |role: &Role| after.site == before.site && after.roles.contains(role);
+        for role in DUTIES.into_iter().filter(|it| before.roles.contains(it) && !is_kept(it)) {
+            OFFICES_GIVEN_UP.put(&self.store, batch, &(before.site.clone(), role), &());
+        }
+    }
+
+    pub(crate) fn was_given_up(&self, site: &SiteId, role: Role) -> Result<bool> {
+        OFFICES_GIVEN_UP.contains(&self.store, &(site.clone(), role))
+    }
+
     pub fn is_level_3(&self) -> bool {
         self.config.is_level_3
     }

@@ -29,7 +29,9 @@ fn subject(part: u8, account: &Stored) -> Vec<u8> {
 impl Accounts {
     /// Submits a batch with an account and its journal entries. The caller holds the writer lock.
     pub(super) fn submit(&self, mut batch: Batch, key: &str, account: &Stored) -> Result<Ticket> {
-        self.journal(&mut batch, self.get(key)?.as_ref(), account);
+        let before = self.get(key)?;
+        self.journal(&mut batch, before.as_ref(), account);
+        before.iter().for_each(|before| self.note_given_up(&mut batch, before, account));
         ACCOUNTS.put(&self.store, &mut batch, key, account);
         self.store.submit(batch)
     }

@@ -19,6 +19,7 @@ mod grant;
 mod list;
 mod recorder;
 mod records;
+mod renumbered;
 mod replay;
 mod revoke;
 mod terms;
@@ -29,6 +30,8 @@ use std::sync::Arc;
 
 pub(crate) use carried::{Carrier, void_codes, withdrawn_before};
 pub use code_text::CodeError;
+#[cfg(test)]
+pub(crate) use codes::CODES;
 pub use codes::{Codes, IssueCode, IssuedCode};
 pub use deadlines::{Deadlines, RevocationTimes};
 pub use denials::AccessAfterLifting;

@@ -12,6 +12,7 @@ use tessera_federation::wire::v1::ConsentDetails;
 use tessera_policy::{ConsentId, ConsentTerms, Identifier, Purpose};
 use tessera_storage::engine::Batch;
 
+use super::renumbered::DeniedPatients;
 use super::terms::is_denial;
 use crate::features::former::CARRIED_DENIALS;
 use crate::ledger::Ledger;
@@ -47,7 +48,10 @@ tables! {
 
 moves! {
     find [CONSENTS, LOCAL_REVOCATIONS] |packer, found: &FoundConsent| {
-        packer.copy(&LOCAL_REVOCATIONS, &found.details.consent)?;
+        // A refused attempt on another site's denial leaves a record too, which that site's node would carry out.
+        if found.details.author == *packer.site || !is_denial(&found.details.terms) {
+            packer.copy(&LOCAL_REVOCATIONS, &found.details.consent)?;
+        }
         if found.details.author == *packer.site {
             packer.sharing(false, |packer| packer.take(&CONSENTS, &found.details.consent))?;
         }
@@ -108,6 +112,7 @@ pub struct ConsentRecords {
     ledger: Arc<Ledger>,
     size_at_start: LedgerSize,
     updating: Mutex<()>,
+    pub(super) denied: Mutex<DeniedPatients>,
 }
 
 /// Notes the patient of a code or a grant, if it is for research.
@@ -120,7 +125,13 @@ pub(crate) fn note_consent(store: &Store, patient: &Identifier, terms: &ConsentT
 
 impl ConsentRecords {
     pub(crate) fn new(store: Arc<Store>, ledger: Arc<Ledger>) -> Self {
-        Self { size_at_start: ledger.replica().size(), store, ledger, updating: Mutex::default() }
+        Self {
+            size_at_start: ledger.replica().size(),
+            store,
+            ledger,
+            updating: Mutex::default(),
+            denied: Mutex::default(),
+        }
     }
 
     /// The identifier under which this node recorded a consent.

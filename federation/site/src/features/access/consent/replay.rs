@@ -9,13 +9,14 @@ use super::Recorder;
 use super::recorder::revocation_draft;
 use super::records::{CONSENTS, PendingConsent, PendingState};
 use super::terms::is_denial;
-use crate::Result;
 use crate::store::journal::wire::Kind;
+use crate::{Result, lock};
 
 impl Recorder {
     pub(super) fn journal(&self, batch: &mut Batch, PendingConsent { identifier, details, .. }: &PendingConsent) {
         if is_denial(&details.terms) {
             self.store.restrict(batch, Kind::Denial, details.consent.as_bytes(), &(identifier, details));
+            lock(&self.records.denied).recent.insert(identifier.clone());
         }
     }
 
@@ -39,6 +40,7 @@ impl Recorder {
     fn restore_denial(&self, (identifier, details): (Identifier, ConsentDetails), state: PendingState) -> Result<()> {
         let (_updating, mut batch, consent) = (self.records.lock(), Batch::new(), details.consent);
         CONSENTS.put(&self.store, &mut batch, &consent, &identifier);
+        lock(&self.records.denied).recent.insert(identifier.clone());
         if machine::consent(self.ledger.state(), &consent)?.is_some() || self.records.was_ever_lifted(&consent)? {
             self.records.delete_pending(&mut batch, &consent);
         } else {

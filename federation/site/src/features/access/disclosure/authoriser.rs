@@ -363,6 +363,7 @@ impl Authoriser {
         let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, &held.under), Vec::new());
         while let Some(identifier) = inquiry.next() {
             let keys = self.keys_for(&identifier, need).await?;
+            let renumbered = self.consents.renumbered(&self.identities, &self.runtime, &identifier).await?;
             // Before the ledger is read, because a denial stops being pending once the ledger has it.
             pending.extend(self.consents.pending_denials_under([&identifier])?);
             let mut history = history::look_up(self.ledger.replica(), &keys)?;
@@ -376,7 +377,9 @@ impl Authoriser {
             if !is_emergency && FormerPatient::of(&self.keys.store, &identifier)?.is_held(&self.keys.store)? {
                 history.problems.push(Problem { site: None, index: None, cause: Cause::Unread(Unread::BodyMissing) });
             }
-            inquiry.take(history, self.links.related(&identifier)?).map_err(DisclosureError::ConsentsUnreadable)?;
+            let mut related = self.links.related(&identifier)?;
+            related.extend(renumbered.into_iter().map(|it| (it, false)));
+            inquiry.take(history, related).map_err(DisclosureError::ConsentsUnreadable)?;
         }
         let (identifiers, mut found) = inquiry.finish().map_err(DisclosureError::ConsentsUnreadable)?;
         let certified = self.ledger.replica().certified_size();

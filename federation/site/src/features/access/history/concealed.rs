@@ -16,7 +16,7 @@ use crate::{Caller, Result};
 /// A working core certifies several times within this.
 const CUT_OFF_MS: u64 = 15_000;
 
-pub(crate) fn is_cut_off(freshness_ms: Option<u64>) -> bool {
+pub(super) fn is_cut_off(freshness_ms: Option<u64>) -> bool {
     freshness_ms.is_none_or(|age_ms| age_ms > CUT_OFF_MS)
 }
 

@@ -11,7 +11,6 @@ pub(crate) mod prompt;
 pub(crate) mod recognitions;
 mod studies;
 
-pub(crate) use concealed::is_cut_off;
 pub use studies::{History, HistoryEntry, LinkPath, PatientHistory};
 
 pub use crate::features::audit::{ChainCheck, Lookup, LookupError, LookupLog, LookupReport, Occasion};

@@ -3,22 +3,29 @@
 //! A study is marked when it is registered or its rows change. The list evaluates each mark again and drops those that
 //! no longer apply.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tessera_clinical::Day;
 use tessera_policy::{Defect, Disagreement, Identifier, Resolution, UnlinkedReason};
 
 use super::{CrosswalkLoader, Reconciler};
 use crate::catalogue::corrections::{self, LoggedDecision};
 use crate::catalogue::{self, Catalogue, Description, StudyRecord, holds};
 use crate::features::patients::{IDENTITY_REVIEW, Identities, PatientInput, may_be_borrowed};
+use crate::finding::Finding;
 use crate::ledger::AccessChanges;
 use crate::ports::{Images, Runtime};
 use crate::store::Store;
-use crate::{Caller, Result, SiteConfig};
+use crate::{Caller, Result, SiteConfig, message};
 
 /// Items that one request returns.
 const LISTED_MAX: usize = 10_000;
+/// So many of a site's patient IDs with another person within so many days are no typing errors.
+const REUSED_MIN: usize = 10;
+const REUSED_DAYS: i32 = 3;
+/// Marks that one status looks at.
+const SAMPLED_MAX: usize = 2_000;
 
 /// The first items of a list.
 #[derive(Debug)]
@@ -112,6 +119,30 @@ impl IdentityReview {
             conflicts,
             invalid_identifiers: !self.identities.rows.defective(1)?.is_empty(),
         })
+    }
+
+    /// The sites whose HIS seems to have given old patient IDs to other people. It may block.
+    pub(crate) fn reused_patient_ids(&self, today: Day) -> Result<Vec<Finding>> {
+        let mut reused = BTreeMap::<String, BTreeSet<Identifier>>::new();
+        for study in self.marked_studies().take(SAMPLED_MAX) {
+            let study = study?;
+            let of_site = reused.entry(study.site.clone()).or_default();
+            if of_site.len() < REUSED_MIN && Day::parse(&study.description.study_date) > Some(today.plus(-REUSED_DAYS))
+            {
+                let local = self.identities.resolve(&study)?.local;
+                let fields = self.identities.conflict_with(&study, &self.identities.group_of(&study, &local)?)?;
+                of_site.extend(fields.is_some_and(|it| it.len() > 1).then_some(local));
+            }
+        }
+        reused.retain(|_, it| it.len() >= REUSED_MIN);
+        let finding = |site: String| -> Result<Finding> {
+            let says = message!(
+                "many recent studies of {site} have another person's patient ID: if its HIS was replaced or has \
+                 renumbered the patients, follow `tessera guide replace-his` now"
+            );
+            Ok(Finding::warning("identity.renumbered", says).at(&site.parse()?))
+        };
+        reused.into_keys().map(finding).collect()
     }
 
     fn find_issues(&self, limit: usize) -> Result<Vec<IdentityIssue>> {

@@ -51,6 +51,10 @@ impl Issuers {
         Self { former, ..self }
     }
 
+    pub fn has_former(&self) -> bool {
+        !self.former.is_empty()
+    }
+
     /// The site that had this issuer before its patients were numbered anew.
     pub fn former_site(&self, issuer: &Issuer) -> Option<&str> {
         self.former.iter().find(|it| it.issuer == issuer.as_str()).map(|it| it.site.as_str())

@@ -21,13 +21,15 @@ use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, Recognitio
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
 use crate::features::completeness::{Completeness, IncompleteSite};
-use crate::features::history::{Gap, Person, Persons, is_cut_off};
+use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::features::persons::Awaited;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError};
 
+/// Far more than a heartbeat, the permitted clock skew and an election on a slow link take together.
+const STALE_MS: u64 = 120_000;
 pub(super) const ORDER_CHARS_MAX: usize = 1_000;
 /// How long a check waits for the patient's keys and for pruned entries.
 const LOOKUP_WAIT: Duration = Duration::from_secs(5);
@@ -426,8 +428,7 @@ impl OrderChecks {
     }
 
     pub(super) fn is_fresh(&self) -> bool {
-        let age_ms = self.clock.freshness_ms();
-        !is_cut_off(age_ms) && age_ms <= Some(self.ledger.domain().freshness_limit_ms)
+        self.clock.freshness_ms().is_some_and(|age| age <= STALE_MS.min(self.ledger.domain().freshness_limit_ms))
     }
 
     /// Whether other sites may register studies under this identifier.

@@ -60,10 +60,19 @@ fn patient_of(case: &Case) -> PatientRecord {
 impl Results {
     /// A withdrawal goes to the ID that got the report, which is somebody else's once the destination has another issuer.
     pub(super) fn prepare(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
-        Ok(match self.compose(to, result)? {
-            Prepared::Ready(out) if !has_issuer_of(to, &out.to) => Prepared::Held(Cause::NoPatientId),
-            prepared => prepared,
-        })
+        let out = match self.compose(to, result)? {
+            Prepared::Ready(out) => out,
+            other => return Ok(other),
+        };
+        // A later result has overtaken it and changed the addressee. That result must not be withdrawn.
+        let is_overtaken = self.queue.stranded(result)?.is_some_and(|it| it != out.to);
+        if !is_overtaken && has_issuer_of(to, &out.to) {
+            return Ok(Prepared::Ready(out));
+        }
+        if result.kind == ResultKind::Withdrawal {
+            self.queue.strand(result, &out.to)?;
+        }
+        Ok(Prepared::Held(Cause::NoPatientId))
     }
 
     fn compose(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
@@ -253,6 +262,7 @@ impl Results {
         let (patient, accession) = (patient_of(case), case.state.study().accession.clone());
         let filed = LocalPatient::of(&patient.issuer, &patient.patient_id);
         self.orders.input.filed_as(to.site.as_str(), &filed).filter(|it| self.is_known_at(to, it))?;
+        let patient = PatientRecord { issuer: to.issuer.clone(), ..patient };
         Some(Addressee { patient, accession, ..Addressee::default() })
     }
 

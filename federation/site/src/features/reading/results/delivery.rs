@@ -39,7 +39,7 @@ impl Results {
             Some(_) if self.follows_moved(&result)? => Some(Cause::Moved.into()),
             Some(to) => self.send(to, &result).await?,
         };
-        let Some(failure) = failure else {
+        let Some(mut failure) = failure else {
             lock(&self.queue.failures).remove(&result.id);
             return Ok(Outcome::Done);
         };
@@ -48,6 +48,10 @@ impl Results {
             Cause::Unacknowledged => (Blocks::Key, Some(UNACKNOWLEDGED_PAUSE)),
             // A moved study's results hold up neither their withdrawal nor the new patient's case.
             Cause::Moved => (Blocks::Nothing, None),
+            Cause::NoPatientId if self.queue.stranded(&result)?.is_some() => {
+                failure.detail = "the former HIS got the withdrawn report; tell the doctor, and discard this".into();
+                (Blocks::Nothing, None)
+            }
             _ => (Blocks::Key, None),
         };
         let error = Some(format!("{}: {:?}", result.destination, failure.cause));

@@ -9,7 +9,9 @@ use tessera_storage::engine::Batch;
 
 use super::{PERSON, Probe, Sample, Scene};
 use crate::catalogue::{self, LocalPatient};
-use crate::features::accounts::{Credentials, ExportDecision, ExportKind, ExternalUser, Grant, NewToken};
+use crate::features::accounts::{
+    AccountChange, Credentials, ExportDecision, ExportKind, ExternalUser, Grant, NewToken,
+};
 use crate::features::audit::{Action, Concerning, DISCLOSURE_GROUNDS};
 use crate::features::consent::GrantScope;
 use crate::features::disclosure::Grounds;
@@ -58,6 +60,9 @@ fn staff(scene: &mut Scene) -> Vec<Probe> {
     ready(users.accounts.admit_list_export(&doctor, ExportKind::AuditTrail, "")).unwrap_err();
     let refusal = ExportDecision { reason: "no need".into(), ..ExportDecision::default() };
     ok(users.accounts.decide_export(&officer, &users.accounts.bulk_exports(operator).unwrap()[0].id, refusal));
+    scene.account(A, "zhao", Role::Administrator, None);
+    let demotion = AccountChange { roles: Some([Role::Physician].into()), ..AccountChange::default() };
+    ok(users.accounts.change(operator, "zhao", demotion));
     ok(users.audit.set_export_cursor(1));
     Vec::new()
 }

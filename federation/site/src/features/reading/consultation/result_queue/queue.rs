@@ -253,6 +253,18 @@ impl ResultQueue {
         self.store.submit(batch).map(drop)
     }
 
+    /// The addressee of a withdrawal that was meant for a former HIS. It is kept under the result's ID.
+    pub(crate) fn stranded(&self, result: &Queued) -> Result<Option<Addressee>> {
+        Ok(self.addressees(result.key())?.remove(&result.id))
+    }
+
+    pub(crate) fn strand(&self, result: &Queued, addressee: &Addressee) -> Result<()> {
+        if self.stranded(result)?.is_none() {
+            self.remember(&Queued { destination: result.id.clone(), ..result.clone() }, addressee)?;
+        }
+        Ok(())
+    }
+
     /// Returns whether the addressee is new.
     pub(crate) fn remember(&self, result: &Queued, addressee: &Addressee) -> Result<bool> {
         let _addressing = lock(&self.addressing);
