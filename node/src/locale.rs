@@ -1,4 +1,4 @@
-//! The language of `tessera status`, `tessera doctor` and `tessera oversight verify`.
+//! The language of the commands' output.
 
 use tessera_base::say;
 pub use tessera_base::say::localised;

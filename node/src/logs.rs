@@ -34,7 +34,7 @@ pub fn init(format: LogFormat) {
 /// Writes the error with which the program ends, whatever the filter is.
 pub fn fatal(format: LogFormat, error: &anyhow::Error) {
     match format {
-        LogFormat::Text => say::error(&format!("tessera: {}", say::whole(error))),
+        LogFormat::Text => say::error(&format!("tessera: {}", say::localised(&say::coded(error)))),
         LogFormat::Json => write_error("tessera", say::whole(error)),
     }
 }

@@ -51,7 +51,7 @@ const stringsIn = file => [...file.matchAll(TOKEN)].filter(it => it[2]);
 /** The format strings of `message!` and `cause!`, except those that only join their parameters or that `wording` completes. */
 export const templatesIn = file =>
   stringsIn(file)
-    .filter(it => /\b(message|cause)!\(\s*$/.test(file.slice(Math.max(0, it.index - 60), it.index)))
+    .filter(it => /\b(message|cause|tell)!\(\s*$/.test(file.slice(Math.max(0, it.index - 60), it.index)))
     .filter(it => !/^[^;]*\bwording\(/.test(file.slice(it.index + it[0].length)))
     .map(it => unescaped(it[2]))
     .filter(text => /\p{L}/u.test(shapeOf(text)));

@@ -23,6 +23,14 @@ macro_rules! say_line {
 }
 pub use say_line as say;
 
+/// Like [`say!`], for a text of the catalogue, in the terminal's language.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! tell_line {
+    ($($text:tt)*) => { $crate::say_line!("{}", $crate::say::localised(&::tessera_site::message!($($text)*))) };
+}
+pub use tell_line as tell;
+
 /// Writes one line, which it stays whatever it is made of. Ends the program when nobody reads any more, or when the
 /// output can't take it (a full disk).
 pub fn line(text: std::fmt::Arguments<'_>) {

@@ -6,7 +6,7 @@ use tessera_api::sensitivity::{
     Classification, ClassifiedStudy, SensitiveMark, SensitivityOverride, SensitivityRule, SensitivityRules, Visibility,
 };
 use tessera_api::{self as api};
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 
 use super::{call, json};
 use crate::cli::{self, BreakGlass, Class, Listing, NewRule, Overriding, Sensitive};
@@ -21,7 +21,7 @@ pub(super) fn print_all<T: Serialize>(
         return json(items);
     }
     if items.is_empty() {
-        say!("{none}");
+        tell!("{none}");
     }
     items.iter().for_each(print);
     Ok(())

@@ -6,13 +6,14 @@ use tessera_api::{self as api, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_member::backup::create::{self, Created, Target};
 use tessera_member::backup::repository::{Passphrase, Repository};
 use tessera_member::backup::restore::{Backup, Restored};
 use tessera_member::backup::source::{Checkpointing, lock_stopped};
 use tessera_member::backup::{drill, report, schedule};
+use tessera_site::message;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
@@ -57,29 +58,29 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let created = outcome?;
     let verdict = match created.problems.is_empty() {
         true => Ok(()),
-        false => Err(anyhow::anyhow!(
+        false => Err(anyhow::anyhow!(message!(
             "{}. On the running node, `tessera status` names the studies and `tessera repair` heals them",
             created.problems.join("; ")
-        )),
+        ))),
     };
     if options.json {
         return super::json(&created).and(verdict);
     }
     let Created { name, files, bytes, written_bytes, pruned, encrypted, prune_failure, evicted_bytes, .. } = created;
     let (bytes, written) = (HumanBytes(bytes), HumanBytes(written_bytes));
-    say!("Backup {name} in {}: {files} files, {bytes}, of which {written} are new.", target.directory.display());
+    tell!("Backup {name} in {}: {files} files, {bytes}, of which {written} are new.", target.directory.display());
     prune_failure.iter().for_each(|why| say::error(why));
     if evicted_bytes > 0 {
-        say!("It does not contain {} of evicted images, which are in the off-site copies.", HumanBytes(evicted_bytes));
+        tell!("It does not contain {} of evicted images, which are in the off-site copies.", HumanBytes(evicted_bytes));
     }
     if pruned > 0 {
-        say!("Deleted {pruned} older backups.");
+        tell!("Deleted {pruned} older backups.");
     }
     match &secrets.key_file {
         Some(key_file) => {
-            say!("Restoring it needs the key file {}, which it does not contain.", key_file.path().display())
+            tell!("Restoring it needs the key file {}, which it does not contain.", key_file.path().display())
         }
-        None if !encrypted => say!("It is not encrypted and contains the node's keys: restrict access to it."),
+        None if !encrypted => tell!("It is not encrypted and contains the node's keys: restrict access to it."),
         None => {}
     }
     verdict
@@ -109,7 +110,7 @@ pub async fn restore(options: cli::Restore) -> anyhow::Result<()> {
 fn list(repository: &Repository) -> anyhow::Result<()> {
     for name in repository.snapshots()? {
         match repository.read_snapshot(&name) {
-            Ok(it) => say!("{name}  {}  {} files, {}", it.node_name, it.files.len(), HumanBytes(it.bytes())),
+            Ok(it) => tell!("{name}  {}  {} files, {}", it.node_name, it.files.len(), HumanBytes(it.bytes())),
             Err(error) => say!("{name}  {}", say::whole(&error)),
         }
     }
@@ -122,7 +123,7 @@ pub(super) fn find(repository: &Repository, wanted: Option<&str>) -> anyhow::Res
         |name: &str, it: &str| name.trim_start_matches('0').starts_with(&format!("{}-", it.trim_start_matches('0')));
     let is_wanted = |name: &String| wanted.is_none_or(|it| name == it || has_number(name, it));
     let Some(name) = repository.snapshots()?.into_iter().rfind(is_wanted) else {
-        bail!("{} has no such backup: --list shows the complete ones", repository.root().display());
+        bail!(message!("{} has no such backup: --list shows the complete ones", repository.root().display()));
     };
     Ok(name)
 }
@@ -131,7 +132,7 @@ fn choose<'r>(repository: &'r Repository, wanted: Option<&str>) -> anyhow::Resul
     let name = find(repository, wanted)?;
     let snapshot = repository.read_snapshot(&name).context("the backup is damaged; choose another with --backup")?;
     let (node, time) = (&snapshot.node_name, rfc3339(snapshot.created_ms));
-    say!("Backup {name} of {node}, taken at {time}: {}", HumanBytes(snapshot.bytes()));
+    tell!("Backup {name} of {node}, taken at {time}: {}", HumanBytes(snapshot.bytes()));
     Ok(Backup { repository, snapshot, progress: progress() })
 }
 
@@ -142,12 +143,14 @@ fn verify(backup: Backup) -> anyhow::Result<()> {
     damaged.iter().for_each(|damage| say::error(damage));
     ensure!(
         damaged.is_empty(),
-        "{} files of the backup are damaged. If the node still works, delete them and back up again",
-        damaged.len()
+        message!(
+            "{} files of the backup are damaged. If the node still works, delete them and back up again",
+            damaged.len()
+        )
     );
     let lacking = lacking?;
-    ensure!(lacking.is_empty(), "{}. --drill names the studies", lacking.join("; "));
-    say!("Every file matches its checksum.");
+    ensure!(lacking.is_empty(), message!("{}. --drill names the studies", lacking.join("; ")));
+    tell!("Every file matches its checksum.");
     Ok(())
 }
 
@@ -160,10 +163,12 @@ pub(super) fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result
     drop(backup);
     ensure!(
         drilled.damaged_studies.is_empty(),
-        "these studies were already damaged when they were backed up; send them to the node again: {}",
-        drilled.damaged_studies.join(", ")
+        message!(
+            "these studies were already damaged when they were backed up; send them to the node again: {}",
+            drilled.damaged_studies.join(", ")
+        )
     );
-    say!(
+    tell!(
         "Drill passed in {:.0} s: restored and read {} studies, {} objects and {} ledger entries.",
         began.elapsed().as_secs_f64(),
         drilled.studies,
@@ -171,7 +176,7 @@ pub(super) fn practise(backup: Backup, options: &cli::Restore) -> anyhow::Result
         drilled.ledger_entries
     );
     if drilled.evicted_objects > 0 {
-        say!("{} evicted objects are in the off-site copies, and were not read.", drilled.evicted_objects);
+        tell!("{} evicted objects are in the off-site copies, and were not read.", drilled.evicted_objects);
     }
     Ok(())
 }
@@ -194,19 +199,19 @@ pub(super) fn restore_into(backup: Backup, options: &cli::Restore) -> anyhow::Re
     }
     skipped.iter().for_each(|damage| say::error(&format!("skipped: {damage}")));
     if !skipped.is_empty() {
-        say!("Reading all images to find the affected studies. Send these to the node again:");
+        tell!("Reading all images to find the affected studies. Send these to the node again:");
         drill::read_back(&home)?.damaged_studies.iter().for_each(|study| say!("  {study}"));
     }
     if let Ok(config) = tessera_base::config::Config::read(&home.config()) {
         let sites = Vec::from_iter(config.site.iter().map(|it| it.id.as_str())).join(", ");
-        say!("The backup has these sites: {sites}. Add any later one again, and check its hosting.");
+        tell!("The backup has these sites: {sites}. Add any later one again, and check its hosting.");
     }
-    say!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
+    tell!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
     say!("  tessera node --dir {shown}");
-    say!("{}", tessera_member::restrictions::AFTER_RESTORE);
+    tell!("{}", tessera_member::restrictions::AFTER_RESTORE);
     if has_lost_seat {
-        say!("This core node starts as a member. If the core still certifies, run `tessera promote` for it.");
-        say!("Otherwise recover the core, beginning with `tessera recovery survey` on each restored core node.");
+        tell!("This core node starts as a member. If the core still certifies, run `tessera promote` for it.");
+        tell!("Otherwise recover the core, beginning with `tessera recovery survey` on each restored core node.");
     }
     Ok(())
 }

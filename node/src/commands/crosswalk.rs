@@ -7,8 +7,9 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use tessera_api::identity::CrosswalkCall;
 use tessera_api::{self as api};
 use tessera_base::say;
-use tessera_base::say::say;
-use tessera_table::crosswalk::{self, Export, Options, Report};
+use tessera_base::say::tell;
+use tessera_site::message;
+use tessera_table::crosswalk::{self, Class, Export, Options, Report};
 
 use super::call;
 use crate::cli;
@@ -46,7 +47,7 @@ pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
     print_findings(&mut report);
     match options.json {
         true => say::json(&report.to_wire())?,
-        false => say!("{}", report.summary(options.remove, is_dry_run)),
+        false => print_summary(&report, options.remove, is_dry_run),
     }
     verdict(&options, &report)
 }
@@ -55,6 +56,24 @@ fn read(options: &cli::Crosswalk) -> anyhow::Result<Export> {
     let bar = progress_bar(0, "{spinner} reading line {human_pos}");
     bar.enable_steady_tick(Duration::from_millis(200));
     crosswalk::read_file(&options.file, &options.into(), |line| bar.set_position(line))
+}
+
+fn print_summary(report: &Report, remove: bool, is_dry_run: bool) {
+    let (totals, count) = (&report.totals, |class| report.of(class).count());
+    let (rows, refused) = (totals.rows, count(Class::Refused));
+    let note = if is_dry_run { " (dry run: nothing was changed)" } else { "" };
+    match remove {
+        true => tell!("{rows} rows, {} removed, {refused} not removed{note}", totals.removed),
+        false => tell!(
+            "{rows} rows, {} new, {} patients linked, {refused} rejected, {} contradicted, {} warnings, {} \
+             without studies{note}",
+            totals.new,
+            totals.linked_patients,
+            count(Class::Contradicted),
+            count(Class::Warning),
+            totals.without_studies
+        ),
+    }
 }
 
 fn print_findings(report: &mut Report) {
@@ -77,7 +96,7 @@ async fn send(options: &cli::Crosswalk, export: &Export, dry_run: bool) -> anyho
             Err(error) => {
                 bar.finish_and_clear();
                 print_findings(&mut report);
-                return Err(error.context(format!("stopped after {sent} of {total} rows; run the command again")));
+                return Err(error.context(message!("stopped after {sent} of {total} rows; run the command again")));
             }
         });
         sent += part.len();
@@ -95,19 +114,23 @@ fn progress_bar(length: usize, template: &str) -> ProgressBar {
 /// Decides the exit code.
 fn verdict(options: &cli::Crosswalk, report: &Report) -> anyhow::Result<()> {
     let (file, faults, damaged) = (options.file.display(), report.faults(), report.damaged_by_excel());
-    ensure!(report.totals.rows > 0, "{file} has no usable row: it has a header but no data; export it again");
+    ensure!(report.totals.rows > 0, message!("{file} has no usable row: it has a header but no data; export it again"));
     ensure!(
         !options.strict || faults == 0,
-        "{faults} rows of {file} are refused or contradicted; correct them, or omit --strict to apply the others"
+        message!(
+            "{faults} rows of {file} are refused or contradicted; correct them, or omit --strict to apply the others"
+        )
     );
     if options.remove {
-        ensure!(report.totals.removed > 0, "no row of {file} was removed; see the causes above");
+        ensure!(report.totals.removed > 0, message!("no row of {file} was removed; see the causes above"));
         return Ok(());
     }
     ensure!(
         damaged == 0,
-        "Excel has destroyed digits in {damaged} rows of {file}; export it again with those columns formatted as text"
+        message!(
+            "Excel has destroyed digits in {damaged} rows of {file}; export it again with those columns formatted as text"
+        )
     );
-    ensure!(report.totals.usable > 0, "{file} has no usable row; correct the rows listed above");
+    ensure!(report.totals.usable > 0, message!("{file} has no usable row; correct the rows listed above"));
     Ok(())
 }

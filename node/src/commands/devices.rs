@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone, TlsFiles};
 use tessera_api::{self as api, client};
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 
 use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, Ae, AeNamed};
@@ -20,16 +20,16 @@ pub async fn ae(command: Ae) -> anyhow::Result<()> {
             }
             devices.iter().for_each(show);
             if devices.is_empty() {
-                say!("no devices; register one with `tessera ae add`");
+                tell!("no devices; register one with `tessera ae add`");
             }
         }
         Ae::Remove(AeNamed { dir, title }) => {
             call(&dir, api::devices::remove_device(title.clone())).await?;
-            say!("removed {title}");
+            tell!("removed {title}");
         }
         Ae::Echo(AeNamed { dir, title }) => {
             let done: EchoDone = call(&dir, api::devices::echo_device(title.clone())).await?;
-            say!("{title} answered in {} ms", done.elapsed_ms);
+            tell!("{title} answered in {} ms", done.elapsed_ms);
         }
     }
     Ok(())

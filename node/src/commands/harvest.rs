@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tessera_api::harvest::{ChangeHarvest, Harvest, HarvestChange, HarvestGap, HarvestState, StartHarvest};
 use tessera_api::{self as api};
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_site::message;
 use tessera_site::text::Message;
 
@@ -97,7 +97,7 @@ async fn status(options: cli::Status) -> anyhow::Result<()> {
         return json(&harvests);
     }
     if harvests.is_empty() {
-        say!("no PACS is harvested; see `tessera harvest start --help`");
+        tell!("no PACS is harvested; see `tessera harvest start --help`");
     }
     harvests.iter().for_each(print);
     Ok(())
@@ -119,42 +119,46 @@ pub(super) fn summary(harvest: &Harvest) -> Message {
 
 fn print_absences(Harvest { device, withdrawn, missing, missing_examples, .. }: &Harvest) {
     if *withdrawn > 0 {
-        say!("  withdrawn {withdrawn} studies that were deleted in the PACS");
+        tell!("  withdrawn {withdrawn} studies that were deleted in the PACS");
     }
     if *missing > 0 {
-        say!("  missing   {missing} studies are no longer in the PACS, such as {}", missing_examples.join(", "));
-        say!("            if it has lost them, restore it and run `tessera harvest rescan {device}`");
-        say!("            if they were wrong, run `tessera harvest withdraw-missing {device}`");
-        say!("            if it has only freed space, run `tessera harvest keep-missing {device}`");
+        tell!("  missing   {missing} studies are no longer in the PACS, such as {}", missing_examples.join(", "));
+        tell!("            if it has lost them, restore it and run `tessera harvest rescan {device}`");
+        tell!("            if they were wrong, run `tessera harvest withdraw-missing {device}`");
+        tell!("            if it has only freed space, run `tessera harvest keep-missing {device}`");
     }
 }
 
 fn print(harvest: &Harvest) {
     let Harvest { already_held, outside, unusable, unreadable, queries, rate, gap_count, .. } = harvest;
-    say!("{}", summary(harvest));
-    harvest.error.iter().for_each(|error| say!("  error     {error}"));
-    say!("  skipped   {already_held} studies already held here, {outside} from other hospitals");
-    say!("  queries   {queries}, at most {rate} a second, hours {}", harvest.hours.as_deref().unwrap_or("all"));
+    tell!("{}", summary(harvest));
+    harvest.error.iter().for_each(|error| tell!("  error     {error}"));
+    tell!("  skipped   {already_held} studies already held here, {outside} from other hospitals");
+    tell!("  queries   {queries}, at most {rate} a second, hours {}", harvest.hours.as_deref().unwrap_or("all"));
     let [listed, polled] = [&harvest.listed_at, &harvest.polled_at].map(|time| time.as_deref().unwrap_or("not yet"));
-    say!("  listed    all dates {listed}, recent studies {polled}");
+    tell!("  listed    all dates {listed}, recent studies {polled}");
     print_absences(harvest);
     if !harvest.incomplete.is_empty() {
         let (count, all) = (harvest.incomplete.len(), &harvest.incomplete);
-        say!("  partial   {count} studies are incomplete, such as {}", all[..count.min(EXAMPLES_MAX)].join(", "));
-        say!("            repair their files or counts in the PACS, then run `tessera harvest rescan`");
+        tell!("  partial   {count} studies are incomplete, such as {}", all[..count.min(EXAMPLES_MAX)].join(", "));
+        tell!("            repair their files or counts in the PACS, then run `tessera harvest rescan`");
     }
     if unusable + unreadable > 0 {
-        say!(
+        tell!(
             "  unusable  {unusable} studies have an invalid UID, too many objects or no series; {unreadable} unreadable matches"
         );
     }
     for HarvestGap { dates, times, example } in &harvest.gaps {
-        let part = if dates.is_empty() { "without a date or time".into() } else { format!("of {dates} {times}") };
-        let like = if example.is_empty() { String::new() } else { format!(", like {example},") };
-        say!("  gap       studies {}{like} may be missing", part.trim_end());
+        let part = if dates.is_empty() {
+            "without a date or time".into()
+        } else {
+            message!("of {}", format!("{dates} {times}").trim_end())
+        };
+        let like = if example.is_empty() { Message::default() } else { message!(", like {example},") };
+        tell!("  gap       studies {}{like} may be missing", part);
     }
     if *gap_count > 0 {
-        say!(
+        tell!(
             "  {gap_count} gaps: the PACS caps or refuses these queries; raise its limit, then run `tessera harvest rescan`"
         );
     }

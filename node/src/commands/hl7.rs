@@ -4,7 +4,8 @@ use anyhow::ensure;
 use tessera_api as api;
 use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
+use tessera_site::message;
 
 use super::access::print_all;
 use super::{call, json};
@@ -29,7 +30,7 @@ pub async fn run(command: Hl7) -> anyhow::Result<()> {
         Hl7::Discard { dir, ids, all } => {
             for id in chosen(&dir, ids, all).await? {
                 call(&dir, api::hl7::discard_hl7_message(id.clone())).await?;
-                say!("{id}  discarded");
+                tell!("{id}  discarded");
             }
             Ok(())
         }
@@ -48,7 +49,7 @@ async fn chosen(dir: &Dir, ids: Vec<String>, all: bool) -> anyhow::Result<Vec<St
     let rejected: Vec<String> =
         kept.into_iter().filter(|it| it.state == MessageState::Rejected).map(|it| it.id).collect();
     if rejected.is_empty() {
-        say!("no rejected message is kept");
+        tell!("no rejected message is kept");
     }
     Ok(rejected)
 }
@@ -61,12 +62,12 @@ async fn retry(dir: &Dir, ids: Vec<String>) -> anyhow::Result<()> {
         remarks.iter().for_each(|remark| say!("    {remark}"));
         rejected += usize::from(!accepted);
     }
-    ensure!(rejected == 0, "{rejected} of {} messages were rejected again", ids.len());
+    ensure!(rejected == 0, message!("{rejected} of {} messages were rejected again", ids.len()));
     Ok(())
 }
 
 fn print_message(it: &Hl7Message) {
-    say!(
+    tell!(
         "{}  {:<8}  {}  {} {} from {} at {}",
         it.id,
         it.state,
@@ -91,6 +92,6 @@ fn print_order(it: &ImagingOrder) {
         it.procedure
     );
     if !it.clinician.is_empty() {
-        say!("    ordered by {}; {} priors prefetched", it.clinician, it.prefetched.len());
+        tell!("    ordered by {}; {} priors prefetched", it.clinician, it.prefetched.len());
     }
 }

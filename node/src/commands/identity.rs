@@ -5,7 +5,7 @@ use tessera_api::identity::{
 };
 use tessera_api::quality::{Report, StudyToMove};
 use tessera_api::{self as api, client};
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 
 use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
@@ -101,7 +101,7 @@ async fn list(options: IdentityList) -> anyhow::Result<()> {
         return json(&done);
     }
     for issues in done.issues.chunk_by(|one, other| one.kind == other.kind) {
-        explanation(issues[0].kind).iter().for_each(|line| say!("{line}"));
+        explanation(issues[0].kind).iter().for_each(|line| tell!("{line}"));
         for issue in issues {
             say!("  {}: {}", issue.patient, issue.detail);
             issue
@@ -118,7 +118,7 @@ async fn list(options: IdentityList) -> anyhow::Result<()> {
     let more = if done.more { "; there are more, use --limit" } else { "" };
     match options.decided {
         true => say!("{} decisions{more}", done.decisions.len()),
-        false => say!("{} identities need review{more}", done.issues.len()),
+        false => tell!("{} identities need review{more}", done.issues.len()),
     }
     Ok(())
 }

@@ -4,8 +4,9 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use tessera_base::home::{Home, KeyFile};
-use tessera_base::say::say;
+use tessera_base::say::tell;
 use tessera_member::backup::source::{lock_stopped, resolve};
+use tessera_site::message;
 
 use crate::cli;
 
@@ -19,11 +20,11 @@ pub fn run(options: &cli::ProtectKeys) -> anyhow::Result<()> {
     let key_file = options.key_file.as_deref().map(|path| open(&home, path)).transpose()?;
     home.change_key_file(secrets, key_file.clone())?;
     let Some(key_file) = key_file else {
-        say!("The node's keys are in secrets.json again. Keep the key file for as long as you keep older backups.");
+        tell!("The node's keys are in secrets.json again. Keep the key file for as long as you keep older backups.");
         return Ok(());
     };
-    say!("The node's keys are now encrypted with {}.", key_file.path().display());
-    say!("Backups do not contain that file. Keep a copy in a safe place: without it, nothing can be restored.");
+    tell!("The node's keys are now encrypted with {}.", key_file.path().display());
+    tell!("Backups do not contain that file. Keep a copy in a safe place: without it, nothing can be restored.");
     Ok(())
 }
 
@@ -32,8 +33,10 @@ fn open(home: &Home, path: &Path) -> anyhow::Result<KeyFile> {
     ensure!(path.to_str().is_some(), "the path of the key file must be valid UTF-8");
     ensure!(
         !resolve(&path)?.starts_with(resolve(home.root())?),
-        "{} is inside the node's directory, where it would protect nothing: choose another disk or directory",
-        path.display()
+        message!(
+            "{} is inside the node's directory, where it would protect nothing: choose another disk or directory",
+            path.display()
+        )
     );
     KeyFile::read_or_create(&path).context("cannot use the key file")
 }

@@ -8,7 +8,7 @@ use anyhow::Context;
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipCall, ProposalShown, Standing};
 use tessera_api::{self as api};
 use tessera_base::home::Home;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_consensus::wire::v1::SignedJoin;
 use tessera_member::backup::rotated_keys;
 use tessera_site::message;
@@ -96,13 +96,19 @@ pub async fn rotate_keys(options: cli::RotateKeys) -> anyhow::Result<()> {
         false => "the backup directory has the new keys, so its earlier backups still work",
     };
     say!("{}", localised(&advice.into()));
+    tell!(
+        "A rotation does not lock out somebody who has stolen the node's directory or a backup. In that case, have \
+         the core remove this node, and create a new one."
+    );
     Ok(())
 }
 
 pub async fn protect_index(dir: &cli::Dir) -> anyhow::Result<()> {
     change(dir, MembershipCall::ProtectIndex).await?;
-    say!("Protection begins with a new year. Earlier years stay exposed, and `tessera status` names them.");
-    say!("From then on a new patient needs at least two core nodes. Back each of them up: `tessera doctor` checks it.");
+    tell!("Protection begins with a new year. Earlier years stay exposed, and `tessera status` names them.");
+    tell!(
+        "From then on a new patient needs at least two core nodes. Back each of them up: `tessera doctor` checks it."
+    );
     Ok(())
 }
 
@@ -147,7 +153,7 @@ async fn approve_regulator(options: cli::Approve) -> anyhow::Result<()> {
         return Ok(());
     }
     if !matches!(outcome.state, api::policy::ProposalState::InForce) {
-        say!("The regulator is not admitted yet. Repeat this command once its county is approved.");
+        tell!("The regulator is not admitted yet. Repeat this command once its county is approved.");
         return Ok(());
     }
     change(&options.dir, MembershipCall::Admit { ticket }).await

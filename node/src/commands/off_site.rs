@@ -9,7 +9,7 @@ use tessera_api::off_site::OffSiteStatus;
 use tessera_base::config::{Config, OffSiteConfig};
 use tessera_base::home::{Home, write_new};
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_base::time::rfc3339;
 use tessera_member::backup::journal;
 use tessera_member::backup::repository::{Damaged, Repository};
@@ -32,7 +32,7 @@ pub async fn run(command: OffSite) -> anyhow::Result<()> {
                 return super::json(&copies);
             }
             if copies.is_empty() {
-                say!("There is no off-site copy. Add an [[off_site]] section to the configuration.");
+                tell!("There is no off-site copy. Add an [[off_site]] section to the configuration.");
             }
             copies.iter().for_each(show);
         }
@@ -40,12 +40,12 @@ pub async fn run(command: OffSite) -> anyhow::Result<()> {
         OffSite::Check(copy) => {
             let (home, _, copy) = choose(&copy)?;
             off_site::request_check(&home, &copy.name)?;
-            say!("The node reads {} back in the background. `tessera off-site status` shows the result.", copy.name);
+            tell!("The node reads {} back in the background. `tessera off-site status` shows the result.", copy.name);
         }
         OffSite::Release { copy, snapshot } => {
             let (home, _, copy) = choose(&copy)?;
             off_site::release(&home, &copy.name, &snapshot)?;
-            say!("Released {snapshot}. It will be deleted like any other old snapshot.");
+            tell!("Released {snapshot}. It will be deleted like any other old snapshot.");
         }
     }
     Ok(())
@@ -69,12 +69,12 @@ pub fn summary(copy: &OffSiteStatus) -> Message {
 
 fn show(copy: &OffSiteStatus) {
     let time = |seconds: Option<u64>| seconds.map_or("never".into(), |it| rfc3339(it * 1000));
-    say!("{}", summary(copy));
-    say!("  location   {} {}", copy.kind, copy.location);
-    say!("  complete   {}, {}", time(copy.copied_at), HumanBytes(copy.stored_bytes));
-    say!("  read back  {}, {} damaged chunks remain", time(copy.checked_at), copy.damaged_chunks);
-    copy.preserved.iter().for_each(|snapshot| say!("  preserved  {snapshot}"));
-    copy.failure.iter().for_each(|why| say!("  failed     {why}"));
+    tell!("{}", summary(copy));
+    tell!("  location   {} {}", copy.kind, copy.location);
+    tell!("  complete   {}, {}", time(copy.copied_at), HumanBytes(copy.stored_bytes));
+    tell!("  read back  {}, {} damaged chunks remain", time(copy.checked_at), copy.damaged_chunks);
+    copy.preserved.iter().for_each(|snapshot| tell!("  preserved  {snapshot}"));
+    copy.failure.iter().for_each(|why| tell!("  failed     {why}"));
 }
 
 fn choose(copy: &NamedCopy) -> anyhow::Result<(Home, Config, OffSiteConfig)> {
@@ -85,7 +85,7 @@ fn choose(copy: &NamedCopy) -> anyhow::Result<(Home, Config, OffSiteConfig)> {
     let mut named = config.off_site.iter().filter(|it| copy.name.as_ref().is_none_or(|name| *name == it.name));
     let (Some(chosen), None) = (named.next().cloned(), named.next()) else {
         let names: Vec<&str> = config.off_site.iter().map(|it| it.name.as_str()).collect();
-        bail!("choose a copy with --name: {}", names.join(", "));
+        bail!(message!("choose a copy with --name: {}", names.join(", ")));
     };
     Ok((home, config, chosen))
 }
@@ -99,14 +99,14 @@ fn write_sheet(copy: &NamedCopy, out: Option<&Path>) -> anyhow::Result<()> {
         Some(out) => {
             // It is printed from Windows, whose older editors need both.
             write_new(out, format!("\u{feff}{}", text.replace('\n', "\r\n")).as_bytes(), 0o600)?;
-            say!("Wrote {}. Print it, lock it away outside the server room, and delete the file.", out.display());
+            tell!("Wrote {}. Print it, lock it away outside the server room, and delete the file.", out.display());
         }
     }
     sheet.record_printed(&home)
 }
 
 fn read_sheet(path: &Path, options: &cli::Restore) -> anyhow::Result<Sheet> {
-    let (mut bytes, failed) = (Vec::new(), || format!("cannot read the recovery sheet {}", path.display()));
+    let (mut bytes, failed) = (Vec::new(), || message!("cannot read the recovery sheet {}", path.display()));
     std::fs::File::open(path).and_then(|it| it.take(SHEET_BYTES_MAX).read_to_end(&mut bytes)).with_context(failed)?;
     let text = tessera_table::decode_text(&bytes).ok().context("save it as plain text").with_context(failed)?;
     let mut sheet = Sheet::parse(&text).with_context(failed)?;
@@ -129,8 +129,8 @@ pub fn restore(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
     let name = backup::find(repository, options.backup.as_deref())?;
     let manifest = repository.read_manifest(&name).context("cannot read the snapshot; choose another with --backup")?;
     let (node, time) = (&manifest.node_name, rfc3339(manifest.created_ms));
-    say!("Snapshot {name} of {node}, taken at {time}: {}", HumanBytes(manifest.bytes()));
-    manifest.preserved.iter().for_each(|it| say!("The snapshot {it} may hold data that this one lacks."));
+    tell!("Snapshot {name} of {node}, taken at {time}: {}", HumanBytes(manifest.bytes()));
+    manifest.preserved.iter().for_each(|it| tell!("The snapshot {it} may hold data that this one lacks."));
     let snapshot = repository.expand(&manifest, options.verify, |error| {
         if !(options.skip_damaged_images && error.is::<Damaged>()) {
             return Err(error);
@@ -147,18 +147,17 @@ pub fn restore(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
         drop(backup);
         damage.iter().for_each(|it| say::error(it));
         ensure!(damage.is_empty(), "the copy is damaged. If the node still works, run `tessera off-site check` there");
-        say!("Every file matches its checksum.");
+        tell!("Every file matches its checksum.");
         return Ok(());
     }
     flawed.for_each(|it| say::error(&it));
     if options.drill {
         ensure!(
             manifest.missing.is_empty(),
-            "the drill failed: this copy lacks {} image packs",
-            manifest.missing.len()
+            message!("the drill failed: this copy lacks {} image packs", manifest.missing.len())
         );
         if let packs @ 1.. = off_site::sample_evicted(repository, &manifest)? {
-            say!("Read a sample of {packs} evicted image packs. Only --verify reads them all.");
+            tell!("Read a sample of {packs} evicted image packs. Only --verify reads them all.");
         }
         return backup::practise(backup, options);
     }
@@ -171,7 +170,7 @@ pub fn restore(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
     }
     restore_credentials(&home, &sheet).unwrap_or_else(|error| say::error(&say::whole(&error)));
     if let Some(directory) = &options.from {
-        say!(
+        tell!(
             "If the copy has moved, set directory = {:?} for {} in {}.",
             std::path::absolute(directory)?,
             sheet.name,
@@ -179,7 +178,7 @@ pub fn restore(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
         );
     }
     if manifest.had_key_file {
-        say!("No key file protects the restored keys. Before you start the node, run `tessera protect-keys` again.");
+        tell!("No key file protects the restored keys. Before you start the node, run `tessera protect-keys` again.");
     }
     Ok(())
 }
@@ -191,7 +190,7 @@ fn restore_credentials(home: &Home, sheet: &Sheet) -> anyhow::Result<()> {
     if copy.and_then(|it| it.secret_key_file).is_some_and(|file| !home.root().join(file).exists()) {
         let file = format!("{}.secret", sheet.name);
         tessera_base::home::replace(&home.root().join(&file), bucket.secret_key.as_bytes(), 0o600)?;
-        say!("The S3 secret key file is missing here. Set secret_key_file = \"{file}\" in the configuration.");
+        tell!("The S3 secret key file is missing here. Set secret_key_file = \"{file}\" in the configuration.");
     }
     Ok(())
 }

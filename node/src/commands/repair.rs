@@ -5,7 +5,8 @@ use tessera_api::client;
 use tessera_api::ledger::{self, RepairCall, RepairDone};
 use tessera_base::home::Home;
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::tell;
+use tessera_site::message;
 
 use crate::cli;
 
@@ -24,7 +25,10 @@ pub async fn repair(options: cli::Repair) -> anyhow::Result<()> {
     }
     let is_healed = done.damaged_packs == 0;
     ensure!(done.sources > 0 || (is_healed && !is_named), "no backup could be opened: name one with --from");
-    ensure!(is_healed, "{} packs are still damaged: try another backup, or send the studies again", done.damaged_packs);
+    ensure!(
+        is_healed,
+        message!("{} packs are still damaged: try another backup, or send the studies again", done.damaged_packs)
+    );
     Ok(())
 }
 
@@ -35,13 +39,13 @@ pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
 
 fn print(done: &RepairDone) {
     match done.healed_packs + done.damaged_packs {
-        0 => say!("No damage is known."),
+        0 => tell!("No damage is known."),
         packs => {
-            say!("Healed {} objects; {} of {packs} damaged packs are whole.", done.healed_objects, done.healed_packs)
+            tell!("Healed {} objects; {} of {packs} damaged packs are whole.", done.healed_objects, done.healed_packs)
         }
     }
-    done.damaged_studies.iter().for_each(|study| say!("Still damaged: study {study}"));
+    done.damaged_studies.iter().for_each(|study| tell!("Still damaged: study {study}"));
     if done.needs_restart {
-        say!("Restart the node to catalogue the objects that were unreadable when it started.");
+        tell!("Restart the node to catalogue the objects that were unreadable when it started.");
     }
 }

@@ -3,22 +3,26 @@
 use anyhow::ensure;
 use tessera_api::restrictions::{self as api, RestoreConfirmation, RestrictionStatus};
 use tessera_base::home::Home;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_member::restrictions::{FOLDER, import};
+use tessera_site::message;
 
 use super::{call, json};
-use crate::cli::{Listing, Restrictions};
+use crate::cli::{Dir, Listing, Restrictions};
 use crate::locale::{localised, localised_error};
 
 pub async fn run(command: Restrictions) -> anyhow::Result<()> {
     let (listing, request) = match command {
         Restrictions::Status(listing) => (listing, api::restriction_status()),
+        Restrictions::PrepareLeaving(dir) => return prepare_leaving(&dir).await.map_err(localised_error),
         Restrictions::Carried { listing, accept } => return carried(listing, accept).await.map_err(localised_error),
         Restrictions::Import { listing, from } => {
             ensure!(
                 from.join(FOLDER).is_dir(),
-                "{} has no folder `{FOLDER}`: name the node's old directory, or a backup directory",
-                from.display()
+                message!(
+                    "{} has no folder `{FOLDER}`: name the node's old directory, or a backup directory",
+                    from.display()
+                )
             );
             let home = Home::new(&listing.dir.dir);
             call(&listing.dir, api::restriction_status()).await?;
@@ -37,13 +41,24 @@ pub async fn run(command: Restrictions) -> anyhow::Result<()> {
     Ok(())
 }
 
+async fn prepare_leaving(dir: &Dir) -> anyhow::Result<()> {
+    let unreadable = call(dir, api::prepare_leaving()).await?;
+    let remedy = message!(
+        "the records of {unreadable} identifiers cannot be read yet: repeat this tomorrow, or ask for more keys with \
+         `tessera allowance --backfill`"
+    );
+    ensure!(unreadable == 0, localised(&remedy));
+    say!("{}", localised(&message!("the denials of all patients can be read: stop the node and join now")));
+    Ok(())
+}
+
 async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()> {
     let answer = call(&listing.dir, accept.map_or_else(api::carried_restrictions, api::accept_carried)).await?;
     if listing.json {
         return json(&answer);
     }
-    if answer.carried.is_empty() {
-        say!("{}", localised(&"this node has not worked in another federation".into()));
+    if answer.carried.is_empty() && answer.warnings.is_empty() {
+        say!("{}", localised(&"nothing was carried over from another federation".into()));
     }
     answer.carried.iter().chain(&answer.warnings).for_each(|line| say!("{}", localised(line)));
     Ok(())
@@ -51,41 +66,41 @@ async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()>
 
 fn print(status: &RestrictionStatus) {
     if let Some(at) = &status.restored_at {
-        say!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
+        tell!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
     }
     if status.damaged_files > 0 {
-        say!(
+        tell!(
             "Files that are damaged or another node's: {}. Restrictions of any age may be missing.",
             status.damaged_files
         );
     }
     if status.awaits_ledger {
-        say!("The node has not caught up with the ledger, which may hold further restrictions.");
+        tell!("The node has not caught up with the ledger, which may hold further restrictions.");
     }
     if !status.has_copy {
-        say!("Some restrictions have no copy in the ledger, a backup directory or off site.");
+        tell!("Some restrictions have no copy in the ledger, a backup directory or off site.");
     }
     for study in &status.lost_reports {
-        say!("The corrected report of {study} is lost, and the earlier one is withheld.");
-        say!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
+        tell!("The corrected report of {study} is lost, and the earlier one is withheld.");
+        tell!("Have its signer correct it again in the case. If it came from the RIS, have the RIS send it again.");
     }
     for referral in &status.lost_referrals {
-        say!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");
+        tell!("A referral is lost: {referral}. Have its doctor send it again, unless that is done.");
     }
     for case in &status.lost_disputes {
-        say!(
+        tell!(
             "The dispute in case {case} is lost. Its legal hold is in force, and covers all of the patient's studies."
         );
-        say!("Have a clinician record it again. If the case is lost too, request and report it again first.");
+        tell!("Have a clinician record it again. If the case is lost too, request and report it again first.");
     }
     if status.awaits_confirmation {
-        say!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
-        say!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
-        say!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
-        say!("The encounters that the HIS opened are closed. Doctors can open them again.");
+        tell!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
+        tell!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
+        tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
+        tell!("The encounters that the HIS opened are closed. Doctors can open them again.");
     } else if status.awaits_ledger {
-        say!("Confirmed. Disclosures and registration wait until the ledger is read, and films may too.");
+        tell!("Confirmed. Disclosures and registration wait until the ledger is read, and films may too.");
     } else {
-        say!("Nothing waits for a confirmation.");
+        tell!("Nothing waits for a confirmation.");
     }
 }

@@ -1,7 +1,7 @@
 //! `tessera results`: calls the running node and prints its answers.
 
 use tessera_api::results::{self, ResultCause, UndeliveredResult};
-use tessera_base::say::say;
+use tessera_base::say::tell;
 
 use super::access::print_all;
 use super::call;
@@ -16,13 +16,13 @@ pub async fn run(command: Results) -> anyhow::Result<()> {
         Results::Retry { dir, ids } => {
             for id in ids {
                 call(&dir, results::retry_result(id.clone())).await?;
-                say!("{id}  is being retried; `tessera results list` shows whether it remains");
+                tell!("{id}  is being retried; `tessera results list` shows whether it remains");
             }
         }
         Results::Discard { dir, ids } => {
             for id in ids {
                 call(&dir, results::discard_result(id.clone())).await?;
-                say!("{id}  discarded");
+                tell!("{id}  discarded");
             }
         }
     }
@@ -35,13 +35,14 @@ fn print_result(it: &UndeliveredResult) {
         ResultCause::Unreachable | ResultCause::Unacknowledged | ResultCause::Unreadable => it.detail.as_str(),
         ResultCause::InDoubt => "it may be another patient's; see `tessera identity` and the recognition alerts",
         ResultCause::Moved => "the study has moved to another patient; tell the doctor, and discard it",
+        ResultCause::NoPatientId if !it.detail.is_empty() => it.detail.as_str(),
         ResultCause::NoPatientId => "the patient has no single ID under the destination's issuer; check the crosswalk",
         ResultCause::Restored => "the restore is not confirmed; see `tessera restrictions status`",
         ResultCause::NoDestination => "no [[results]] section has this name; add it again, or discard the result",
     };
-    say!("{}  {}  {} of {} for {}  {}", it.id, it.since, it.kind, it.about, it.destination, it.accession);
-    say!("    {}: {why}", it.cause);
+    tell!("{}  {}  {} of {} for {}  {}", it.id, it.since, it.kind, it.about, it.destination, it.accession);
+    tell!("    {}: {why}", it.cause);
     if let Some(doctor) = &it.doctor {
-        say!("    doctor: {doctor}");
+        tell!("    doctor: {doctor}");
     }
 }

@@ -7,7 +7,7 @@ use tessera_api::users::{ApiToken, NewApiToken, NewUser, User, UserChange};
 use tessera_api::{self as api};
 use tessera_base::password::random_password;
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 
 use super::{call, json};
 use crate::cli;
@@ -62,8 +62,8 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
                 say!("password: {password}");
             }
             if before.is_empty() {
-                say!("This is the first account: the console and DICOMweb now require credentials.");
-                say!("Give each program that uses DICOMweb a token: tessera token add NAME");
+                tell!("This is the first account: the console and DICOMweb now require credentials.");
+                tell!("Give each program that uses DICOMweb a token: tessera token add NAME");
             }
         }
         cli::User::Set(options) => {
@@ -90,7 +90,7 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
             }
             users.iter().for_each(show);
             if users.is_empty() {
-                say!("no accounts; create one with `tessera user add`");
+                tell!("no accounts; create one with `tessera user add`");
             }
         }
     }
@@ -115,9 +115,10 @@ pub async fn token(command: cli::Token) -> anyhow::Result<()> {
                 say!("{id}  {name:<20} {site:<16} {:<24} until {expires}{launch}", roles.join(","));
             }
         }
+        cli::Token::Renew { dir, token, days } => super::expiries::renew_token(&dir, token, days).await?,
         cli::Token::Revoke { dir, token } => {
             let token: ApiToken = call(&dir, api::users::revoke_token(token.clone())).await?;
-            say!("revoked {} ({})", token.name, token.id);
+            tell!("revoked {} ({})", token.name, token.id);
         }
     }
     Ok(())

@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use tessera_base::home::{Home, remove_if_there, replace};
 use tessera_base::{locked, rng};
 use tessera_consensus::kernel;
+use tessera_site::message;
 use tessera_site::store::Vault;
 
 use super::repository::{Damaged, Repository, create_directory, is_empty_but_for};
@@ -101,7 +102,10 @@ impl Backup<'_> {
     pub(super) fn unpack(&self, home: &Home, skip_damaged_images: bool) -> anyhow::Result<Vec<String>> {
         let (disk, bytes) = (rustix::fs::statvfs(home.root())?, self.snapshot.bytes());
         let free = disk.f_bavail.saturating_mul(disk.f_frsize);
-        ensure!(free > bytes, "the backup needs {bytes} bytes, but {} has only {free} free", home.root().display());
+        ensure!(
+            free > bytes,
+            message!("the backup needs {bytes} bytes, but {} has only {free} free", home.root().display())
+        );
         self.progress.set_length(bytes);
         let skipped = Mutex::new(Vec::new());
         let write = |file: &File, content: &mut Vec<u8>| {
@@ -155,11 +159,13 @@ pub(super) fn claim(home: &Home) -> anyhow::Result<fs::File> {
     home.check_owner()?;
     let directory = fs::File::open(root)?;
     let is_busy = flock(&directory, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
-    ensure!(!is_busy, "another restore into {} is running", root.display());
+    ensure!(!is_busy, message!("another restore into {} is running", root.display()));
     ensure!(
         home.restoring().exists() || is_empty_but_for(root, &[])?,
-        "{} is not empty, and a restore overwrites nothing: move it away, or choose another --dir",
-        root.display()
+        message!(
+            "{} is not empty, and a restore overwrites nothing: move it away, or choose another --dir",
+            root.display()
+        )
     );
     directory.set_permissions(fs::Permissions::from_mode(0o700))?;
     replace(&home.restoring(), b"", 0o600)?;

@@ -26,7 +26,7 @@ impl Facts {
     pub(super) fn rotate_keys(&self) -> Vec<Step> {
         if self.members.members.len() == 1 {
             return vec![Manual.step(
-                "no other node relies on a lone node's signing keys, and they cannot be rotated. To change the \
+                "no other node relies on a lone node's signing keys, so rotate them once it has joined a federation. To change the \
              key file that protects them, stop the node and run this. Keep the old file for older backups",
                 &[self.command("protect-keys --key-file NEW_FILE"), self.backup_command()],
             )];
