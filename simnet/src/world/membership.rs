@@ -46,7 +46,10 @@ impl World {
         }
         self.journal.event(name, &[]);
         self.journal.tell(&format!("the core's operators admit {host}"));
-        self.approve(Change::Admit(Box::new(self.founding.identity(host).join.clone())));
+        let mut approvers = self.core[..threshold(self.core.len())].to_vec();
+        // The node that represents its site so far must approve too.
+        approvers.extend(self.witness.iter().filter_map(|it| it.site_move).map(|it| it.from));
+        self.approve_by(approvers, Change::Admit(Box::new(self.founding.identity(host).join.clone())));
     }
 
     /// For good. It goes on talking.
