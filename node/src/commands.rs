@@ -11,6 +11,7 @@ mod consult;
 mod crosswalk;
 mod devices;
 mod directory;
+mod expiries;
 mod film;
 mod guide;
 mod handover;
@@ -69,7 +70,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Init(options) => founding::init(options),
         Command::Ticket(options) => founding::ticket(options),
         Command::Found(options) => founding::found(options),
-        Command::Join(options) => founding::join_localised(options, crate::locale::localised),
+        Command::Join(options) => founding::join(options).map_err(crate::locale::localised_error),
         Command::Invite(options) => founding::invite(options),
         Command::Site(command) => site::run(command).await,
         Command::Members(options) => membership::members(options).await,
@@ -102,6 +103,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Phantom(options) => phantom::run(options),
         Command::Bench(bench) => tessera_tools::bench::run(bench).await,
         Command::Status(options) => status::run(options).await,
+        Command::Expiries(options) => expiries::list(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => repair::rebuild_archive(&dir),
         Command::Repair(options) => repair::repair(options).await,
@@ -340,6 +342,7 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
         Contract::Agree { dir, contract } => {
             vec![call(&dir, api::contracts::agree_to_contract(ContractCall { contract })).await?]
         }
+        Contract::Renew { dir, contract, days } => return expiries::renew_contract(&dir, contract, days).await,
         Contract::End { dir, contract } => {
             vec![call(&dir, api::contracts::end_contract(ContractCall { contract })).await?]
         }

@@ -11,4 +11,5 @@ mod machine;
 mod outbox;
 mod protocol2;
 mod protocol3;
+mod protocol4;
 mod world;

@@ -18,7 +18,7 @@ fn entry(id: u8, sealed: &[u8]) -> Vec<u8> {
     JournalEntryPublic::new([id; 16], sealed.to_vec()).to_bytes()
 }
 
-fn activated() -> Ledger {
+pub fn activated() -> Ledger {
     let ledger = Ledger::activated();
     let activate = || ledger.apply(CORE, KIND_MEMBERSHIP, Proposed::new([3; 16], Change::Protocol(3)).to_bytes());
     assert_eq!(activate(), Err(Rejection::NOT_KNOWN));

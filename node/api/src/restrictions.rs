@@ -68,6 +68,10 @@ operations! {
         /// Share what is held back because of the present warnings.
         #[socket("/restrictions/carried/accept")]
         async fn accept_carried(reason: String) -> CarriedRestrictions;
+
+        /// Obtain the patients' keys before leaving the federation. Answers how many identifiers remain unreadable.
+        #[socket("/restrictions/prepare-leaving")]
+        async fn prepare_leaving() -> u64;
     }
 }
 

@@ -18,6 +18,9 @@ pub enum Restrictions {
         #[arg(long, value_name = "DIR")]
         from: PathBuf,
     },
+    /// Before joining another federation, obtain the keys with which all patients' denials can be carried over
+    #[command(after_help = "Example:\n  tessera restrictions prepare-leaving")]
+    PrepareLeaving(super::Dir),
     /// Show what a join has carried over from a former federation, and what it could not
     #[command(
         after_help = "Example:\n  tessera restrictions carried --accept 'entered the opt-outs of the old alliance'"

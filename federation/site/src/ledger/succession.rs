@@ -1,20 +1,13 @@
-//! Which sites have moved, retired or left, and the assignment of a moved site's records.
-
-use std::collections::BTreeSet;
+//! Which sites have moved, retired or left.
 
 use tessera_consensus::kernel::succession::Move;
-use tessera_consensus::kernel::{self, NodeRecord, Outcome, Standing, membership};
+use tessera_consensus::kernel::{self, NodeRecord, Standing, membership};
 use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{Lane, LedgerIndex, NodeId, SiteId};
-use tessera_federation::machine::{self, succession::may_assign};
-use tessera_federation::outbox::Draft;
-use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::{self, AmendmentPublic, StudyPublic, Tag};
-use tessera_federation::wire::v4::{ASSIGNED_MAX, ASSIGNMENT, AssignmentPublic};
-use tessera_policy::ConsentId;
+use tessera_consensus::{LedgerIndex, NodeId, SiteId};
+use tessera_federation::machine;
+use tessera_federation::wire::v1::Tag;
 
 use super::Ledger;
-use crate::submission::CommandContext;
 use crate::{InputError, Result};
 
 /// Of a site that several nodes name, the first variant that applies.
@@ -125,56 +118,5 @@ impl Ledger {
         let Some(entry) = self.replica.kept_entry(record.index)? else { return Ok(false) };
         let author = kernel::node(self.state(), &Leaf::from_bytes(&entry.leaf)?.command.body.stream.node)?;
         Ok(author.is_some_and(|it| !it.represented_at(site, record.index)))
-    }
-
-    /// The commands that hand these records of a moved site to its present node, with the earlier revisions and the
-    /// amendments of its studies. Those that are assigned already are left out. It reads the whole ledger, and blocks.
-    pub fn assignments(
-        &self,
-        site: &SiteId,
-        tags: impl IntoIterator<Item = Tag>,
-        consents: impl IntoIterator<Item = ConsentId>,
-    ) -> Result<Vec<Draft>> {
-        let (state, mut own_tags, mut own_consents) = (self.state(), Vec::new(), Vec::new());
-        let own = kernel::node(state, &self.node)?.filter(|it| it.moved(site).is_some());
-        let own = own.ok_or_else(|| InputError::ForeignCaller(site.clone()))?;
-        let to = self.node_of(site)?.ok_or_else(|| InputError::UnknownSite(site.clone()))?.join.node_id();
-        let is_own = |owner: Option<NodeId>| owner.map_or(Ok(false), |it| may_assign(state, &own, &it));
-        // Sorted, so that their order does not show which belong to one patient.
-        for tag in self.with_revisions(tags.into_iter().collect())? {
-            own_tags.extend(is_own(machine::tag(state, &tag)?.map(|it| it.node))?.then_some(tag));
-        }
-        for id in BTreeSet::from_iter(consents) {
-            own_consents.extend(is_own(machine::consent(state, &id)?.map(|it| it.node))?.then_some(id));
-        }
-        let draft = |tags: &[Tag], consents: &[ConsentId]| {
-            let public = AssignmentPublic::new(site.clone(), to, tags.to_vec(), consents.to_vec());
-            CommandContext::None.draft(Lane::Bulk, ASSIGNMENT, public.to_bytes(), None)
-        };
-        let of_consents = own_consents.chunks(ASSIGNED_MAX).map(|it| draft(&[], it));
-        Ok(of_consents.chain(own_tags.chunks(ASSIGNED_MAX).map(|it| draft(it, &[]))).collect())
-    }
-
-    /// Goes backwards, so that a revision is known before its amendments and its predecessor are met.
-    fn with_revisions(&self, mut tags: BTreeSet<Tag>) -> Result<BTreeSet<Tag>> {
-        if tags.is_empty() {
-            return Ok(tags);
-        }
-        for index in (self.replica.kept().entries.0..self.replica.size().0).rev().map(LedgerIndex) {
-            let Some(entry) = self.replica.kept_entry(index)? else { continue };
-            let body = Leaf::from_bytes(&entry.leaf)?.command.body;
-            let pair = match body.kind {
-                v1::STUDY => StudyPublic::from_bytes(&body.public).ok().and_then(|it| Some((it.tag, it.supersedes?))),
-                v1::AMENDMENT => AmendmentPublic::from_bytes(&body.public).ok().map(|it| (it.of, it.tag)),
-                _ => None,
-            };
-            if let Some((known, related)) = pair
-                && tags.contains(&known)
-                && kernel::outcome(self.state(), index)? == Outcome::Applied
-            {
-                tags.insert(related);
-            }
-        }
-        Ok(tags)
     }
 }

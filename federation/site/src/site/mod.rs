@@ -4,6 +4,7 @@ mod access_wiring;
 mod clinical_wiring;
 mod consultation_wiring;
 mod duties;
+mod expiries;
 mod false_time_wiring;
 mod feed_wiring;
 mod film_wiring;
@@ -61,7 +62,7 @@ use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
 use crate::features::reconciliation::Reconciliation;
 use crate::features::register::Register;
-use crate::features::registration::{Registrar, Registrations, reopen_if_federation_changed};
+use crate::features::registration::{Registrar, Registrations};
 use crate::features::reports::Reports;
 use crate::features::research::Research;
 use crate::features::research::wire::RESEARCH;
@@ -199,8 +200,7 @@ impl Site {
     }
 
     fn open_services(setup: SiteSetup) -> Result<Self> {
-        crate::features::joining::leave_former(&setup.store, setup.replica.federation())?;
-        reopen_if_federation_changed(&setup.catalogue, &setup.store, setup.replica.federation())?;
+        crate::features::joining::leave_former(&setup.catalogue, &setup.store, setup.replica.federation())?;
         let base = Base::open(&setup)?;
         let Base { catalogue, store, ledger, commands, ports, .. } = &base;
         let registrations =

@@ -7,8 +7,9 @@ use super::harness::{A, B, C, STUDY, World, image_of, ok, patient, site_id, trea
 use crate::DAY_MS;
 use crate::features::consent::ConsentState;
 use crate::features::disclosure::Claim;
-use crate::features::former::is_namesake;
+use crate::features::former::{FORMER_FEDERATIONS, is_namesake};
 use crate::features::policy::{AccessSettings, PolicyDocument};
+use crate::features::registration::EraseStudy;
 
 /// Queues an opt-out for a year.
 fn deny(world: &World, at: usize, number: u32) -> ConsentId {
@@ -22,7 +23,7 @@ fn deny(world: &World, at: usize, number: u32) -> ConsentId {
 fn opens(world: &World, number: u32) -> bool {
     world.grant(A, &patient(number));
     world.commit_times(3);
-    world[A].decide_for(&patient(number)).unwrap_or(false)
+    world[A].decide_on("1.2.777", &patient(number)).unwrap_or(false)
 }
 
 fn warnings(world: &World) -> String {
@@ -144,11 +145,91 @@ fn an_encounter_does_not_undo_a_withdrawal_in_the_former_federation() {
 fn the_sites_rules_apply_until_it_publishes_new_ones() {
     let mut world = World::with_study();
     let neutral = PolicyDocument::SiteRules.default_text();
-    let closed = format!("{neutral}@id(\"closed\")\nforbid (principal, action in Action::\"disclose\", resource);\n");
+    let rest = "@id(\"allow-the-rest\")\npermit (principal, action, resource);\n";
+    let closed = format!("{rest}@id(\"closed\")\nforbid (principal, action in Action::\"disclose\", resource);\n");
     world.propose(A, PolicyDocument::SiteRules, &closed).unwrap();
     world.join_another();
     assert!(!opens(&world, 1));
     world.activate_protocol(2);
     world.propose(A, PolicyDocument::SiteRules, &neutral).unwrap();
     assert!(opens(&world, 1));
+}
+
+#[test]
+fn a_large_archive_is_read_in_the_background_and_stays_closed_across_an_interruption() {
+    let mut world = World::with_study();
+    (2..6).for_each(|it| world[A].store_quiet(image_of(&format!("1.2.9{it}"), "TRIAL", &it.to_string())));
+    deny(&world, A, 2);
+    world.commit();
+    let former = world.move_a("HOSPITAL-B");
+    world.restart(A);
+    world.commit();
+    ok(world[A].joining().accept(&world[A].caller(), "too early"));
+    world.register(A);
+    assert!(!opens(&world, 1) && world[A].registration_of("1.2.92").is_none());
+    world[A].joining().start(vec![former], &world[A].supervisor).unwrap();
+    assert!(warnings(&world).contains("are being carried over"));
+    assert_eq!([1, 2].map(|it| opens(&world, it)), [true, false]);
+    world.register(A);
+    assert!(world[A].registration_of(STUDY).is_some() && warnings(&world).is_empty());
+}
+
+#[test]
+fn after_an_earlier_releases_join_denials_apply_and_codes_end_but_nobody_is_held_back() {
+    for has_ledger in [true, false] {
+        let mut world = World::with_study();
+        world[A].store_quiet(image_of("1.2.99", "TRIAL", "2"));
+        deny(&world, C, 2);
+        deny(&world, A, 3);
+        let issue = |world: &World| world[A].issue_code(&patient(1), treatment_at_b()).unwrap().reveal();
+        let (old, backup) = (issue(&world), world[A].consent.codes.issued_to(&patient(1)).unwrap());
+        world.commit();
+        world.commit_filler(1);
+        let former = world.move_a("Another hospital");
+        // Such a release kept the codes, and left no note of the join.
+        FORMER_FEDERATIONS.remove(&world[A].base.store, &former.federation()).unwrap();
+        crate::features::consent::CODES.write(&world[A].base.store, &patient(1), &backup).unwrap();
+        world.commit();
+        let new = issue(&world);
+        world[A].joining().carry_over(has_ledger.then_some(former).as_slice()).unwrap();
+        assert_eq!(warnings(&world), "");
+        assert_eq!([2, 3].map(|it| opens(&world, it)), [true, false]);
+        for (code, is_valid) in [(old, !has_ledger), (new, true)] {
+            world.grant_for(B, &patient(1), DAY_MS, Some(&code));
+            assert_eq!(world[A].allows(&patient(1)), is_valid);
+        }
+    }
+}
+
+#[test]
+fn a_pruned_node_that_prepared_to_leave_carries_later_and_linked_denials_and_holds_nobody_back() {
+    let mut world = World::with_study();
+    (2..4).for_each(|it| world[A].store_quiet(image_of(&format!("1.2.9{it}"), "TRIAL", &it.to_string())));
+    world.register(A);
+    world.executor.advance(400 * DAY_MS);
+    world.commit_filler(1);
+    assert!(world[C].link(&patient(7), &patient(3)));
+    world.commit();
+    for number in [2, 7, 8] {
+        deny(&world, C, number);
+    }
+    world.prune(A);
+    assert_eq!(ok(world[A].joining().prepare_leaving(&world[A].caller())), 0);
+    world.join_another();
+    assert!(warnings(&world).starts_with("2 carried denials"), "{}", warnings(&world));
+    assert_eq!([1, 2, 3].map(|it| opens(&world, it)), [true, false, false]);
+}
+
+#[test]
+fn an_erasure_stays_in_force_even_if_only_the_former_ledger_shows_it() {
+    let mut world = World::with_study();
+    let before = world[A].host.disk.image();
+    let request = EraseStudy { study: STUDY.into(), reason: "asked".into() };
+    ok(world[A].registration.erasure.erase(&world[A].caller(), request));
+    world.commit_times(2);
+    world.restart_with(A, |host| host.disk = tessera_storage::memory::MemoryEngine::restore(&before).auto_flush(true));
+    world.join_another();
+    world.register(A);
+    assert!(world[A].joining().report().unwrap()[0].as_str().contains("1 further erasures"));
+    assert!(world[A].registration_of(STUDY).is_none());
 }

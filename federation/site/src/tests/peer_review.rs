@@ -9,7 +9,7 @@ use tessera_federation::wire::v2::{Message, ReviewMessage, SiteReply, SiteReques
 use tessera_federation::{ContractId, MessageId};
 use tessera_policy::{Purpose, Role, UserId, VisibilityClass};
 
-use super::harness::{A, B, C, EXAMINED, REGULATOR, World, error_code, examined, ok, paged, ready};
+use super::harness::{A, B, C, CLINIC, EXAMINED, REGULATOR, World, error_code, examined, ok, paged, ready};
 use crate::catalogue::Description;
 use crate::features::accounts::{AccountChange, NewAccount};
 use crate::features::committee::Quarter;
@@ -20,9 +20,14 @@ use crate::{Caller, DAY_MS, Result};
 const REVIEWER: &str = "q001";
 
 fn contract(world: &World, purpose: Purpose) -> ContractId {
-    let request = ProposeContract { with: vec![world[B].site_id()], purposes: vec![purpose], offline_ms: 0, days: 365 };
+    contract_with(world, B, purpose)
+}
+
+fn contract_with(world: &World, at: usize, purpose: Purpose) -> ContractId {
+    let request =
+        ProposeContract { with: vec![world[at].site_id()], purposes: vec![purpose], offline_ms: 0, days: 365 };
     let id = world.while_committing(world[A].contracts.propose(&world[A].caller(), request)).unwrap().terms.contract;
-    world.while_committing(world[B].contracts.agree(&world[B].caller(), id)).unwrap();
+    world.while_committing(world[at].contracts.agree(&world[at].caller(), id)).unwrap();
     id
 }
 
@@ -38,8 +43,12 @@ fn reviewer(world: &World) -> Caller {
 }
 
 fn draw(world: &World, seed: &str, count: u32, is_dry_run: bool) -> Result<Draw> {
+    draw_for(world, &[B], seed, count, is_dry_run)
+}
+
+fn draw_for(world: &World, sites: &[usize], seed: &str, count: u32, is_dry_run: bool) -> Result<Draw> {
     let (from, until) = (Day::new(2026, 5, 1).unwrap(), Day::new(2026, 5, 31).unwrap());
-    let reviewers = vec![(UserId::parse(REVIEWER).unwrap(), world[B].site_id())];
+    let reviewers = sites.iter().map(|at| (UserId::parse(REVIEWER).unwrap(), world[*at].site_id())).collect();
     let request =
         DrawRequest { from, until, count, reviewers, modality: None, seed: Some(seed.into()), days: 30, is_dry_run };
     ready(world[A].exchange.peer_review.draw(&world[A].caller(), request))
@@ -329,4 +338,26 @@ fn pages_have_each_assignment_once_and_open_work_first() {
     let ids = std::collections::BTreeSet::from_iter(listed.iter().map(|it| it.terms.id));
     assert_eq!([listed.len(), ids.len()], [world[A].base.assignments.all().unwrap().len(); 2]);
     assert!(paged(|paging| service.page(&reviewer(&world), paging).unwrap()).is_empty(), "they are another site's");
+}
+
+#[test]
+fn a_departed_reviewers_studies_go_to_the_draws_other_reviewer_or_raise_a_warning() {
+    for (sites, reassigned, warnings) in [(&[B, CLINIC][..], 2, 0), (&[CLINIC], 0, 1)] {
+        let world = World::with_assessed_study();
+        world[A].store_quiet(examined("1.2.10", 1, ""));
+        world.register(A);
+        for at in [B, CLINIC] {
+            contract_with(&world, at, Purpose::QualityReview);
+        }
+        add_reviewer(&world);
+        draw_for(&world, sites, "seed", 2, false).unwrap();
+        world.remove_clinic();
+        let service = &world[A].exchange.peer_review;
+        ok(service.check_all());
+        let open = service.assignments.unfinished().unwrap();
+        assert_eq!((open.len(), service.findings().unwrap().len()), (reassigned, warnings));
+        assert!(open.iter().all(|it| is_allowed(&world, it, |_| ())));
+        draw(&world, "seed", 2, false).unwrap();
+        assert!(service.findings().unwrap().is_empty());
+    }
 }

@@ -447,3 +447,17 @@ fn a_regulator_that_catches_up_awaits_the_bodies_of_old_entries_for_one_hour_in_
     assert_eq!(counted(), (Some(2), true));
     assert_eq!(snapshot(&world, REGULATOR).checkpoint.size, replica.certified_size());
 }
+
+#[test]
+fn after_a_move_a_sites_counts_stay_and_only_its_new_node_states_more() {
+    let world = World::with_assessed_study();
+    [3, 4].into_iter().for_each(|version| world.activate_protocol(version));
+    let (site, from, to) = (world[A].site_id(), world[A].id(), world[CLINIC].id());
+    state(&world, A, world[A].replica().size(), (Avoided, 2));
+    world.vote_for(&Change::MoveSite { site, from, to, custodian: None }, &[A, B, CLINIC]);
+    for (author, stated, expected) in [(A, 9, 2), (CLINIC, 3, 3)] {
+        state(&world, author, world[A].replica().size(), (Avoided, stated));
+        let measures = cell(&world, MAY, A).measures;
+        assert_eq!([Registered, Avoided].map(|it| measures.get(it)), [Some(1), Some(expected)]);
+    }
+}

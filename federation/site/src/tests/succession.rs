@@ -5,9 +5,10 @@ use std::sync::Arc;
 use tessera_clinical::recognition::Obstacle;
 use tessera_consensus::kernel::membership::{Change, Proposed, proposals};
 use tessera_consensus::kernel::{KIND_MEMBERSHIP, Rejection};
-use tessera_federation::machine;
+use tessera_consensus::replica::keeping::{BUNDLE, ReplicaRole};
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v4::{ASSIGNMENT, AssignmentPublic};
+use tessera_federation::{history, machine};
 use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Purpose, PurposeScope, StudyScope};
 use tessera_storage::engine::Batch;
 
@@ -19,6 +20,7 @@ use crate::features::consent::{RevokeConsent, revocation_draft};
 use crate::features::contracts::ProposeContract;
 use crate::features::disclosure::FetchStudy;
 use crate::features::recognition::CheckState;
+use crate::patient_keys::Caching;
 
 impl World {
     /// These nodes propose a change, or approve its open proposal.
@@ -32,6 +34,13 @@ impl World {
         let new = || Proposed::new(self[A].base.ports.runtime.random(), change.clone());
         let proposed = open.find(|it| it.change == *change).unwrap_or_else(new);
         nodes.iter().for_each(|node| self[*node].enqueue(KIND_MEMBERSHIP, proposed.to_bytes(), None));
+    }
+
+    /// The node gives up all entries so far that are not its own.
+    pub(super) fn prune(&self, at: usize) {
+        self.commit_filler(2 * BUNDLE);
+        let replica = self[at].replica();
+        while replica.thin_out(ReplicaRole::Full, &self[at].id(), replica.size()).unwrap() {}
     }
 
     pub(super) fn remove_clinic(&self) {
@@ -59,6 +68,11 @@ fn opt_out(world: &World, at: usize) -> ConsentId {
     world[at].record_consent(&patient(1), terms.unwrap(), None)
 }
 
+fn found_at_b(world: &World) -> history::History {
+    let keys = ok(world[B].consent.recorder.keys.for_reading(&patient(1), Caching::Forget));
+    history::look_up(world[B].replica(), &keys).unwrap()
+}
+
 /// The code with which hospital B's fetch fails.
 fn fetch(world: &World, study: &str) -> Option<&'static str> {
     let (lock, patient) = (ready(world[B].base.catalogue.lock_study(study)), patient(1).reveal_command_form());
@@ -84,7 +98,7 @@ fn a_move_needs_protocol_4_the_core_and_both_nodes_and_keeps_the_history() {
         world.vote_for(change, voters);
         let nodes = world[B].base.ledger.nodes_of(&site_id("township")).unwrap();
         assert_eq!(Vec::from_iter(nodes.iter().map(|it| it.join.node_id())), [world[node].id()]);
-        let found = world[B].person(&patient(1)).found;
+        let found = found_at_b(&world);
         assert_eq!((found.current().len(), found.problems.len()), (2, 0));
     }
     assert_eq!(error_code(world[A].base.ledger.require_own_site(&site_id("township"))), Some("input.site_moved"));
@@ -106,11 +120,12 @@ fn the_new_node_gains_exactly_the_assigned_records_with_their_revisions() {
     world.commit();
     assert_eq!(changeable(CLINIC), [false; 3]);
 
-    let drafts = || world[A].base.ledger.assignments(&township, [tags[1]], []).unwrap();
+    world.prune(A);
+    let drafts = || world[A].handover().assignments(&township, [tags[1]], []).unwrap();
     world[A].base.commands.enqueue(drafts(), Batch::new()).unwrap();
     world.commit();
     assert_eq!([CLINIC, A].map(changeable), [[true, true, false], [false, false, true]]);
-    assert!(drafts().is_empty() && world[B].person(&patient(1)).found.problems.is_empty());
+    assert!(drafts().is_empty() && found_at_b(&world).problems.is_empty());
 }
 
 #[test]
@@ -144,7 +159,7 @@ fn a_study_that_was_registered_after_the_fence_is_a_gap_until_the_new_node_regis
         }
         world[node].store_at("clinic", image(STUDY, 1), 1);
         world.register(node);
-        let found = world[B].person(&patient(1)).found;
+        let found = found_at_b(&world);
         assert_eq!((found.current().len(), found.problems.len()), expected);
     }
 }
@@ -222,4 +237,28 @@ fn a_departed_hospitals_opt_out_holds_until_its_custodian_has_the_patients_form(
     assert!(!world[A].allows(&patient(1)));
     assert_eq!(lift(C, 1, "F1"), None);
     assert!(world[A].allows(&patient(1)));
+}
+
+#[test]
+fn the_old_node_does_not_lift_a_moved_sites_denial() {
+    let (world, id) = (with_protocol_4(county()), patient(1).reveal_command_form());
+    let desk = doctor_at(&world, "township");
+    let moved = world.while_committing(world[A].consent.consents.opt_out(&desk, &id, None)).unwrap().denial.consent;
+    let own = opt_out(&world, A);
+    world.vote_for(&moving(&world, "township", (A, CLINIC), None), &[A, B, CLINIC]);
+    assert_eq!([moved, own].map(|it| error_code(world.revoke(A, it, None))), [Some("input.site_moved"), None]);
+    assert!(!world[A].consent.recorder.records.is_revoked_here(&moved).unwrap());
+}
+
+#[test]
+fn a_pruned_node_downloads_the_entries_of_a_moved_sites_patients_or_refuses() {
+    let mut world = with_protocol_4(county());
+    opt_out(&world, C);
+    world.vote_for(&moving(&world, "township", (A, CLINIC), None), &[A, B, CLINIC]);
+    world.restart(A);
+    world.prune(A);
+    for (is_down, expected) in [(true, Some("input.handover")), (false, None), (true, None)] {
+        world.network.set_down(is_down);
+        assert_eq!(error_code(ready(world[A].handover().download_pruned(&site_id("township")))), expected);
+    }
 }

@@ -33,9 +33,5 @@ pub(super) fn carry_over(home: &Home, site: &Site) -> anyhow::Result<()> {
             }
         }
     }
-    if let Err(error) = joining.carry_over(&ledgers) {
-        tracing::error!(%error, "failed to read the ledger of a former federation");
-        joining.carry_over(&[])?;
-    }
-    Ok(())
+    Ok(joining.start(ledgers, &site.supervisor)?)
 }

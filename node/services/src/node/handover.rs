@@ -107,6 +107,7 @@ impl HandoverApi for Context {
     async fn export_site(&self, body: HandoverRequest) -> Result<HandoverReport> {
         let (site, assigned) = (site_of(&body)?, site_of(&body)?);
         self.node.drain_outbox().await?;
+        self.site().handover().download_pruned(&site).await?;
         self.step(move |handover, _, _| handover.assign(&assigned)).await?;
         self.node.drain_outbox().await?;
         let exported = self.step(move |handover, node, caller| {
@@ -134,7 +135,10 @@ impl HandoverApi for Context {
 
     async fn release_site(&self, body: HandoverRequest) -> Result<HandoverReport> {
         let site = site_of(&body)?;
-        let released = self.step(move |handover, _, caller| handover.release(caller, &site, &Directory(body.folder)));
+        let released = self.step(move |handover, _, caller| match body.accept_loss {
+            true => handover.release_with_loss(caller, &site, &Directory(body.folder)),
+            false => handover.release(caller, &site, &Directory(body.folder)),
+        });
         released.await.map(report).inspect(|_| self.node.restart.cancel())
     }
 

@@ -100,6 +100,10 @@ impl CarriedApi for Context {
         Ok(answer)
     }
 
+    async fn prepare_leaving(&self) -> Result<u64> {
+        Ok(self.site().joining().prepare_leaving(&self.caller).await?)
+    }
+
     async fn accept_carried(&self, reason: String) -> Result<CarriedRestrictions> {
         self.site().joining().accept(&self.caller, &reason).await?;
         self.carried_restrictions()

@@ -66,6 +66,9 @@ static BY_PATIENT: Ordered<Identifier> =
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct FormerFederation {
     pub id: FederationId,
+    pub stage: Stage,
+    /// An earlier release made the join. The node has shared its patients since, so none is held back.
+    pub is_earlier_join: bool,
     /// How far the replica reached. `None` if it is missing or damaged.
     pub known_until: Option<UnixMillis>,
     pub counts: Counts,
@@ -75,7 +78,15 @@ pub(crate) struct FormerFederation {
     pub is_accepted: bool,
 }
 
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+/// What is left to do after a join. Until it is done, nothing is registered and only emergencies are served.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Stage {
+    Reopening,
+    Reading,
+    Done,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
     pub own_denials: u64,
     pub foreign_denials: u64,
@@ -88,8 +99,18 @@ pub(crate) struct Counts {
 }
 
 impl FormerFederation {
-    pub const fn awaits_decision(&self) -> bool {
-        !self.is_accepted && (self.holds_everybody || self.counts.held > 0)
+    pub fn new(id: FederationId, stage: Stage) -> Self {
+        let (known_until, counts) = (None, Counts::default());
+        Self { id, stage, is_earlier_join: false, known_until, counts, holds_everybody: false, is_accepted: false }
+    }
+
+    pub fn is_unread(&self) -> bool {
+        self.stage != Stage::Done
+    }
+
+    /// Whether it holds patients back.
+    pub fn awaits_decision(&self) -> bool {
+        self.is_unread() || (!self.is_accepted && (self.holds_everybody || self.counts.held > 0))
     }
 }
 
@@ -122,14 +143,19 @@ impl FormerPatient {
     /// Whether the patient may have a denial that could not be read.
     pub fn is_held(&self, store: &Store) -> Result<bool> {
         let open = FORMER_FEDERATIONS.select(store, FormerFederation::awaits_decision)?;
-        Ok(open.iter().any(|it| it.holds_everybody || self.unread_in.contains(&it.id)))
+        Ok(open.iter().any(|it| it.is_unread() || it.holds_everybody || self.unread_in.contains(&it.id)))
     }
 }
 
-/// Whether a carried denial under this identifier has yet to reach the ledger.
+/// Whether the node has yet to read a federation that it has just left.
+pub(crate) fn is_carrying(store: &Store) -> Result<bool> {
+    Ok(FORMER_FEDERATIONS.all(store)?.iter().any(FormerFederation::is_unread))
+}
+
+/// Whether a former federation's denial under this identifier may have yet to reach the ledger.
 pub(crate) fn has_unwritten_denial(store: &Store, identifier: &Identifier) -> Result<bool> {
     let mut found = CARRIED_DENIALS.ordered(store, &BY_PATIENT, vec![identifier.canonical_bytes()], None)?;
-    Ok(found.next().transpose()?.is_some())
+    Ok(found.next().transpose()?.is_some() || is_carrying(store)?)
 }
 
 /// Whether another hospital had this site ID in a former federation. Cases and projects from then still name the ID.

@@ -111,8 +111,12 @@ impl Node {
 
     /// Decides such a request for an invented study that is registered under `patient`.
     pub fn decide_for(&self, patient: &Identifier) -> Result<bool> {
+        self.decide_on("1.2.3", patient)
+    }
+
+    pub fn decide_on(&self, study: &str, patient: &Identifier) -> Result<bool> {
         self.decide(Registration {
-            study: "1.2.3".into(),
+            study: study.into(),
             site: self.site_id(),
             patient: LocalPatient::of("A", "1"),
             identifier: patient.clone(),

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use tessera_consensus::LedgerIndex;
 use tessera_consensus::replica::Replica;
+use tessera_consensus::{LedgerIndex, UnixMillis};
 use tessera_federation::history::{self, FoundConsent, Place};
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof, Tag, TagAlgorithm};
 use tessera_federation::{machine, policy_site, policy_time};
@@ -27,9 +27,9 @@ use crate::{Result, SiteConfig, SiteError};
 /// Carried denials in the outbox at a time, so that today's revocations do not wait behind them.
 const QUEUED_MAX: usize = 128;
 
-/// Deletes every consent code: each names a site ID of the federation in which it was issued.
-pub(crate) fn void_codes(store: &Store) -> Result<()> {
-    CODES.rewrite(store, |codes| !std::mem::take(codes).is_empty())
+/// Deletes the consent codes that lapse by this time. A code names a site ID of the federation in which it was issued.
+pub(crate) fn void_codes(store: &Store, lapsing_by: UnixMillis) -> Result<()> {
+    CODES.rewrite(store, |codes| codes.extract_if(.., |it| it.use_until() <= lapsing_by).count() > 0)
 }
 
 /// A grant that was withdrawn in a former federation, as if that had happened before this ledger's first entry.
@@ -45,7 +45,7 @@ pub(crate) struct Carrier<'a> {
     /// This node's records in that federation.
     pub former: ConsentRecords,
     pub replica: Option<&'a Replica>,
-    /// The denials that were read, in force or not.
+    /// The consents that were read, in force or not.
     pub read: BTreeSet<ConsentId>,
     pub counts: Counts,
 }
@@ -69,6 +69,7 @@ impl<'a> Carrier<'a> {
             let (identifier, details): (Identifier, ConsentDetails) = entry.read()?;
             match self.replica.map(|it| machine::consent(it.view(), &details.consent)).transpose()? {
                 Some(None) if !self.former.is_revoked_here(&details.consent)? => {}
+                None if machine::consent(self.recorder.ledger.state(), &details.consent)?.is_some() => {}
                 record => {
                     self.carry_denial(&identifier, &details, record.flatten().is_some_and(|it| it.revoked.is_some()))?;
                 }
@@ -85,7 +86,7 @@ impl<'a> Carrier<'a> {
                 let is_certified = |index| self.replica.is_some_and(|it| it.certified_size().contains(index));
                 let is_lifted = found.revoked.is_some_and(is_certified);
                 self.carry_denial(under, details, is_lifted)?;
-            } else if self.is_withdrawn(found, all)? {
+            } else if self.read.insert(details.consent) && self.is_withdrawn(found, all)? {
                 self.carry_withdrawal(under, details)?;
             }
         }

@@ -30,7 +30,7 @@ pub(super) const CODES_MAX: usize = 64;
 
 tables! {
     /// Identifier: the consent codes issued to the patient.
-    pub(super) CODES: Table<Identifier, Vec<HandedOut>> {
+    pub(crate) CODES: Table<Identifier, Vec<HandedOut>> {
         number: Prefix::Codes, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Follows,
         deletion: When("it has expired and the patient gets another code"),

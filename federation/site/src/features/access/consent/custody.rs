@@ -1,16 +1,29 @@
-//! The consents of a hospital that has left. They hold until its custodian revokes them on the patient's signed form.
+//! The consents of a hospital that has moved or left. A custodian revokes the latter's on the patient's signed form.
 
 use tessera_consensus::kernel::{self, Standing};
-use tessera_federation::machine;
+use tessera_federation::{history, machine};
 use tessera_policy::ConsentId;
 
 use super::desk::form_number;
 use super::recorder::revocation_draft;
+use super::terms::is_denial;
 use super::{ConsentError, Consents, RevokeConsent, Revoked};
 use crate::features::audit::Action;
 use crate::{Caller, InputError, Result, message};
 
 impl Consents {
+    /// The ledger does not know a denial's site, and so would let the old node lift it until it is assigned.
+    pub(super) fn refuse_moved_denial(&self, consent: &ConsentId) -> Result<()> {
+        let has_moves =
+            kernel::node(self.ledger.state(), &self.ledger.node())?.is_some_and(|it| !it.succession.moves.is_empty());
+        let Some(under) = self.records.recorded_under(consent)?.filter(|_| has_moves) else { return Ok(()) };
+        let pending = self.records.pending(consent)?.map(|it| it.details);
+        let found = history::consents(self.ledger.replica(), &self.keys.all_cached(&under)?)?.consents;
+        let mut all = found.into_iter().map(|it| it.details).chain(pending);
+        let denial = all.find(|it| it.consent == *consent && is_denial(&it.terms));
+        denial.map_or(Ok(()), |it| self.ledger.require_own_site(&it.author))
+    }
+
     /// What the caller lacks to revoke a consent of a removed node. `None` for any other consent, and if the hospital
     /// has returned with a node that can revoke it.
     pub fn custody(&self, caller: &Caller, consent: &ConsentId) -> Result<Option<InputError>> {

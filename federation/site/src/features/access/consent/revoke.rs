@@ -62,6 +62,7 @@ pub enum NoDenial {
 impl Consents {
     pub async fn revoke(&self, caller: &Caller, request: RevokeConsent) -> Result<Revoked> {
         self.config.site_of(caller)?;
+        self.refuse_moved_denial(&request.consent)?;
         self.refuse_siblings_consent(caller, &request).await?;
         let consent = request.consent;
         let act = self.act(caller, Action::ConsentRevoked, request.patient.as_deref(), "".into());

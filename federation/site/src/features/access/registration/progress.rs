@@ -80,7 +80,7 @@ impl Registrar {
                 backlog = backlog.max(Coverage::From(today));
             }
             backlog = backlog.max(self.beyond_held(&site.id)?);
-            if self.store.is_arriving(&self.ledger, &site.id)? {
+            if self.store.is_arriving(&self.ledger, &site.id)? || crate::features::former::is_carrying(&self.store)? {
                 (backlog, is_left) = (Coverage::From(today.plus(2)), true);
             }
             let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());

@@ -7,8 +7,9 @@
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::ids::HashAlgorithm;
 use tessera_consensus::wire::v1::Leaf;
-use tessera_consensus::{FederationId, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis, kernel};
+use tessera_consensus::{FederationId, Hash, Lane, LedgerIndex, LedgerSize, Sequence, Stream, UnixMillis, kernel};
 use tessera_federation::history::FoundStudy;
 use tessera_federation::machine;
 use tessera_federation::wire::Format;
@@ -200,28 +201,28 @@ impl RestoreCheck {
     }
 }
 
-/// Whether the node last ran in another federation. [`reopen_if_federation_changed`] ends that.
-pub(crate) fn has_changed_federation(store: &Store, federation: FederationId) -> Result<bool> {
-    Ok(FEDERATION.get(store, &())?.is_some_and(|last| last != federation.hash().as_bytes()))
+/// The federation in which the node last ran.
+pub(crate) fn last_federation(store: &Store) -> Result<Option<FederationId>> {
+    let bytes = FEDERATION.get(store, &())?.and_then(|it| it.try_into().ok());
+    Ok(bytes.map(|it| FederationId::new(Hash::from_parts(HashAlgorithm::Blake3, it))))
 }
 
-/// Reopens all studies if they were last registered in another federation, usually the node's single-node one.
-pub(crate) fn reopen_if_federation_changed(
-    catalogue: &Catalogue,
-    store: &Store,
-    federation: FederationId,
-) -> Result<()> {
-    let present = federation.hash().as_bytes().to_vec();
-    if FEDERATION.get(store, &())?.as_ref() == Some(&present) {
-        return Ok(());
-    }
+pub(crate) fn set_last_federation(store: &Store, federation: FederationId) -> Result<()> {
+    FEDERATION.write(store, &(), &federation.hash().as_bytes().to_vec()).map(drop)
+}
+
+/// Reopens all studies, so that they are registered in the present federation. An error of `proceed` ends the pass.
+pub(crate) fn reopen_all(catalogue: &Catalogue, proceed: impl Fn() -> Result<()>) -> Result<()> {
     let (mut after, mut count) = (String::new(), 0);
     while let studies = catalogue::studies_after(catalogue.view(), &after, REOPENED_PER_WRITE)?
         && let Some(last) = studies.last()
     {
-        after.clone_from(&last.description.study);
-        let mut batch = Batch::new();
-        for mut study in studies.iter().filter(|study| study.fetched_from.is_none()).cloned() {
+        proceed()?;
+        // Ingest gets the lock during the first read, and may change a study.
+        let (_writing, mut batch) = (catalogue.lock(), Batch::new());
+        let present = catalogue::studies_after(catalogue.view(), &after, REOPENED_PER_WRITE)?;
+        after.clone_from(&present.last().unwrap_or(last).description.study);
+        for mut study in present.into_iter().filter(|study| study.fetched_from.is_none()) {
             catalogue::reopen(&mut study, &mut batch);
             count += 1;
         }
@@ -230,5 +231,5 @@ pub(crate) fn reopen_if_federation_changed(
     if count > 0 {
         tracing::info!(studies = count, "joined another federation; the archive's studies will be registered there");
     }
-    FEDERATION.write(store, &(), &present).map(drop)
+    Ok(())
 }

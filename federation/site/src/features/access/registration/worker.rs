@@ -12,6 +12,7 @@ use super::backfill::BackfillState;
 use super::site_share::HeldStudies;
 use super::{BackfillPause, Registrar, RegistrationError};
 use crate::catalogue::{self, RECEIVING_MAX, StudyRecord, backlog, declared};
+use crate::features::former::is_carrying;
 use crate::patient_keys::{KeyError, Priority};
 use crate::retry::{Backoff, RETRY_PAUSE_MAX, ROUND_PAUSE};
 use crate::{Caller, Result, SiteError, lock};
@@ -136,6 +137,10 @@ impl Registrar {
 
     /// Registers the studies that are quiet, and then a part of the backlog.
     pub(crate) async fn register_quiet(&self) -> Result<Remaining> {
+        if is_carrying(&self.store)? {
+            self.publish_coverage(true)?;
+            return Ok(Remaining { is_waiting: true, ..Remaining::default() });
+        }
         let cursor = lock(&self.worker).cursor.clone();
         let now_ms = self.clock.wall().0;
         let quiet = self.catalogue.quiet_studies(now_ms, self.config.quiet_period_ms, &cursor)?;

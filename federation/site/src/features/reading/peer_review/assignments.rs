@@ -208,6 +208,13 @@ impl Assignments {
         ASSIGNMENTS.ordered(&self.store, &BY_TIME, vec![UNFINISHED], None)?.map(|it| Ok(it?.1)).collect()
     }
 
+    /// Those that this node's sites have drawn since a time.
+    pub(super) fn drawn_since(&self, since_ms: u64) -> Result<Vec<Assignment>> {
+        let all = ASSIGNMENTS.ordered(&self.store, &NEWEST, vec![Vec::new()], None)?.map(|it| it.map(|it| it.1));
+        let recent = all.take_while(|it| !it.as_ref().is_ok_and(|it| it.terms.assigned.0 < since_ms));
+        recent.filter(|it| !it.as_ref().is_ok_and(|it| it.is_incoming)).collect()
+    }
+
     /// How many a holder has assigned to this node's sites after a time.
     pub(super) fn count_from(&self, holder: &SiteId, since_ms: u64) -> Result<usize> {
         let (terms, after) = (vec![holder.as_str().into()], Some(Cursor::new(since_ms, 0)));

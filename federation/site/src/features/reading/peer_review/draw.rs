@@ -25,7 +25,7 @@ use crate::{Caller, DAY_MS, Result, message};
 
 const DRAWN_MAX: u32 = 200;
 const REVIEWERS_MAX: usize = 100;
-const DAYS_MAX: u32 = 90;
+pub(super) const DAYS_MAX: u32 = 90;
 const SEED_CHARS_MAX: usize = 128;
 const POPULATION_MAX: usize = 500_000;
 
@@ -49,7 +49,7 @@ pub struct Draw {
     pub assignments: Vec<Assignment>,
 }
 
-fn rank(seed: &str, name: &str) -> [u8; 32] {
+pub(super) fn rank(seed: &str, name: &str) -> [u8; 32] {
     blake3::hash([seed, name].join("\0").as_bytes()).into()
 }
 

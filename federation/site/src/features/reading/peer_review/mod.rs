@@ -6,6 +6,7 @@
 //! 3. The finding travels back and closes the assignment. A problem opens a rectification item with a due date.
 
 mod assignments;
+mod departures;
 mod draw;
 mod recovery;
 mod service;

@@ -56,13 +56,14 @@ impl PeerReview {
 
     async fn check(&self, it: &Assignment) -> Result<()> {
         let id = it.terms.id;
-        let has_left = self.ledger.is_departure_certified(it.parties().1)?;
+        let has_left = !self.config.is_own(it.parties().1) && self.ledger.is_departure_certified(it.parties().1)?;
         let (state, message) = match it.is_incoming {
             true if has_left => (AssignmentState::Cancelled, ReviewMessage::Declined(id)),
             true if !self.has_reviewer(it)? => (AssignmentState::Declined, ReviewMessage::Declined(id)),
             false if has_left || !self.stands(it).await? => (AssignmentState::Cancelled, ReviewMessage::Cancelled(id)),
             _ => return Ok(()),
         };
+        let replacement = if has_left && !it.is_incoming { Box::pin(self.replacement(&it.terms)).await? } else { None };
         let subject =
             if it.is_incoming { Concerning::Nobody } else { Concerning::Study(it.terms.study.study_uid.to_string()) };
         let detail = message!("{} assignment {id}, whose grounds are gone", <&str>::from(state));
@@ -75,6 +76,7 @@ impl PeerReview {
             self.tell(&mut batch, &Assignment { state, ..open }, &message)?;
             let recorder = Caller::anonymous(it.parties().0.clone());
             self.audit.stage(&mut batch, &recorder, Action::PeerReview, &subject, &detail)?;
+            replacement.iter().try_for_each(|new| self.pass_on(&mut batch, &it.terms, new))?;
             self.messages.submit(batch)?
         };
         self.changes.local_change();
@@ -82,7 +84,7 @@ impl PeerReview {
     }
 
     /// Whether the holder would still send the study to its reviewer.
-    async fn stands(&self, it: &Assignment) -> Result<bool> {
+    pub(super) async fn stands(&self, it: &Assignment) -> Result<bool> {
         let (terms, holder) = (&it.terms, &self.holder);
         let Some(study) = catalogue::study(self.catalogue.view(), terms.study.study_uid.as_str())? else {
             return Ok(false);

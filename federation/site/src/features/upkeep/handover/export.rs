@@ -15,13 +15,15 @@ use zeroize::Zeroizing;
 use super::folder::{self, Item, Joined, KEY_CONTEXT, MANIFEST, Manifest, RECEIPT, Receipt, Sealed};
 use super::walk::{Sink, normalised};
 use super::{Contents, DEPARTURES, Departure, Digest, Folder, Handover, Pixels, refused};
+use crate::catalogue::ObjectRecord;
 use crate::catalogue::handover::{Object, Place, Study};
 use crate::features::former::{CARRIED_DENIALS, FORMER_FEDERATIONS};
 use crate::ports::ImageError;
-use crate::store::moving::Record;
+use crate::store::moving::{LeftOut, Record};
 use crate::{Caller, Result, SiteError, message};
 
 const PAGE_BYTES: usize = if cfg!(test) { 1024 } else { 1 << 20 };
+const NAMED_STUDIES_MAX: usize = 20;
 const GROUP_OBJECTS: usize = 128;
 
 #[derive(Default)]
@@ -42,6 +44,7 @@ struct Writer<'a> {
     page_bytes: usize,
     pages: Vec<Digest>,
     contents: Contents,
+    left_out: LeftOut,
 }
 
 impl<'a> Writer<'a> {
@@ -93,6 +96,7 @@ impl<'a> Writer<'a> {
                 for it in group.iter_mut().filter(|it| it.has_bytes) {
                     it.has_bytes = self.open(it).is_ok_and(|mut bytes| io::copy(&mut bytes, &mut io::sink()).is_ok());
                     self.contents.unreadable += u64::from(!it.has_bytes);
+                    self.left_out.studies.extend((!it.has_bytes).then(|| it.record.description.study.clone()));
                 }
                 self.write_bytes(&group)?;
             }
@@ -113,6 +117,7 @@ impl Sink for Writer<'_> {
     }
 
     fn objects(&mut self, study: Option<Study>, objects: Vec<Object>) -> Result<()> {
+        self.left_out.after_ms = own(&objects).fold(self.left_out.after_ms, |ms, it| ms.max(it.receipt.received_ms));
         let mut rest = &objects[..];
         while !rest.is_empty() {
             let totals = rest.iter().take(GROUP_OBJECTS).scan(0, |bytes, it| {
@@ -125,6 +130,19 @@ impl Sink for Writer<'_> {
         }
         self.contents.studies += u64::from(study.is_some());
         study.map_or(Ok(()), |it| self.push(Item::Study(Box::new(it))))
+    }
+}
+
+fn own(objects: &[Object]) -> impl Iterator<Item = &ObjectRecord> {
+    objects.iter().filter(|it| !matches!(it.place, Place::Evidence(_))).map(|it| &it.record)
+}
+
+/// Adds the studies with later objects. A restored node accepts those until it learns of the move again.
+impl Sink for LeftOut {
+    fn objects(&mut self, _: Option<Study>, objects: Vec<Object>) -> Result<()> {
+        let later = own(&objects).filter(|it| it.receipt.received_ms > self.after_ms);
+        self.studies.extend(later.map(|it| it.description.study.clone()));
+        Ok(())
     }
 }
 
@@ -165,7 +183,7 @@ impl Handover {
         self.require_exportable(site)?;
         let mut found = LedgerRecords::default();
         self.walk(site, &mut found)?;
-        let drafts = self.ledger.assignments(site, found.0, found.1)?;
+        let drafts = self.assignments(site, found.0, found.1)?;
         let count = drafts.len();
         drafts.into_iter().try_for_each(|it| self.commands.enqueue(vec![it], Batch::new()).map(drop))?;
         Ok(count)
@@ -187,9 +205,10 @@ impl Handover {
         // No record has this name, so the secret is not on disk.
         let secret = self.store.vault().key_in(&DEPARTURES.schema, &encode(&("folder-key", site, fence)));
         let key = Zeroizing::new(blake3::derive_key("tessera/v4/handover/key", &secret));
-        let (page, page_bytes, pages, contents) = Default::default();
+        let (page, page_bytes, pages, contents, left_out) = Default::default();
         let sealed = Sealed::new(self, folder, &key);
-        let mut writer = Writer { folder: sealed, pixels, skips_unreadable, page, page_bytes, pages, contents };
+        let mut writer =
+            Writer { folder: sealed, pixels, skips_unreadable, page, page_bytes, pages, contents, left_out };
         let issuers = self.walk(site, &mut writer)?;
         writer.end_page()?;
         let key = kernel::node(self.ledger.state(), &to)?
@@ -197,24 +216,54 @@ impl Handover {
                 seal_to(&it.keys.sealing, Envelope::KeyShare, KEY_CONTEXT, &*key, &mut self.runtime.rng()).ok()
             })
             .ok_or_else(|| SiteError::inconsistent("the ledger has no such record"))?;
-        let Writer { pages, contents, .. } = writer;
+        let Writer { pages, contents, left_out, .. } = writer;
         let issuer = normalised(&self.config.site_or_default(site.as_str()).issuer);
         let ledger_size = self.ledger.replica().certified_size().0;
         let former = self.former_issuers(site)?;
-        let manifest =
-            Manifest { site: site.clone(), fence, ledger_size, key, pages, contents, issuer, former, issuers };
+        let manifest = Manifest {
+            site: site.clone(),
+            fence,
+            ledger_size,
+            key,
+            pages,
+            contents,
+            left_out,
+            issuer,
+            former,
+            issuers,
+        };
         folder::write_signed((&self.ledger, signing), folder, MANIFEST, &manifest).map(|()| contents)
     }
 
-    /// Deletes the site's data, if the folder has the new node's receipt. The node must then restart.
-    pub fn release(&self, caller: &Caller, site: &SiteId, folder: &dyn Folder) -> Result<Contents> {
+    fn receipt(&self, site: &SiteId, folder: &dyn Folder) -> Result<Receipt> {
         let (to, fence) = self.departure(site)?;
-        let receipt = folder::read_signed::<Receipt>(&self.ledger, folder, RECEIPT);
-        if !receipt.is_ok_and(|(it, by)| (&it.site, it.fence, by) == (site, fence, to)) {
-            return Err(refused(message!(
+        match folder::read_signed::<Receipt>(&self.ledger, folder, RECEIPT) {
+            Ok((it, by)) if (&it.site, it.fence, by) == (site, fence, to) => Ok(it),
+            _ => Err(refused(message!(
                 "the folder has no valid receipt for {site}: run `tessera site import` with it at the new node"
-            )));
+            ))),
         }
+    }
+
+    /// Deletes the site's data, if the new node's receipt in the folder covers all of it. The node must then restart.
+    pub fn release(&self, caller: &Caller, site: &SiteId, folder: &dyn Folder) -> Result<Contents> {
+        let mut left_out = self.receipt(site, folder)?.left_out;
+        self.walk(site, &mut left_out)?;
+        if left_out.studies.is_empty() {
+            return self.release_with_loss(caller, site, folder);
+        }
+        let count = left_out.studies.len();
+        tracing::warn!(studies = ?left_out.studies, "these studies did not move completely");
+        let uids = Vec::from_iter(left_out.studies.into_iter().take(NAMED_STUDIES_MAX)).join(", ");
+        Err(refused(message!(
+            "nothing was deleted, because {count} studies did not move completely ({uids}): check them and the \
+             quarantine at the new node, have the devices send what is missing, then add --accept-loss"
+        )))
+    }
+
+    /// The same, even if the new node lacks some of it.
+    pub fn release_with_loss(&self, caller: &Caller, site: &SiteId, folder: &dyn Folder) -> Result<Contents> {
+        let fence = self.receipt(site, folder)?.fence;
         self.store.submit(self.audited(caller, message!("released the site {site}"))?)?;
         let mut remover = Remover(self, Contents::default());
         self.walk(site, &mut remover)?;

@@ -4,6 +4,8 @@
 //! stores the images while it runs, and merges the records at its next start, when no worker can see half of them. Its
 //! signed receipt then lets the old node delete its copy. Every step can be repeated, and may block.
 
+mod assignment;
+mod contracts;
 mod export;
 mod folder;
 mod import;
@@ -153,7 +155,7 @@ impl Handover {
 
     /// The moves that are not finished on this node.
     pub fn findings(&self) -> Result<Vec<Finding>> {
-        let mut all = Vec::new();
+        let mut all = self.missing_contracts()?;
         for site in self.ledger.present_sites_of(&self.ledger.node())? {
             let waiting = self.require_arrived(&site.id).err();
             all.extend(waiting.map(|it| Finding::error("handover.awaits_import", Message::of(&it)).at(&site.id)));
@@ -168,6 +170,19 @@ impl Handover {
             }
         }
         Ok(all)
+    }
+
+    /// What a search of this node's own studies lacks. Without a caller, it covers all sites.
+    pub fn search_warnings(&self, caller: Option<&Caller>) -> Vec<Message> {
+        let is_missing = |site: &SiteId| match self.config.is_own(site) {
+            true => self.require_arrived(site).is_err(),
+            false => caller.is_some_and(|it| it.site == *site) || self.require_released(site).is_err(),
+        };
+        let sites = self.config.sites.iter().map(|it| &it.id);
+        let missing = sites.filter(|site| caller.is_none_or(|it| it.may_see(site.as_str())) && is_missing(site));
+        missing
+            .map(|site| message!("the site {site} is moving between nodes, so its studies may be missing here"))
+            .collect()
     }
 
     /// The new node and the ledger position of a site's move from this node.

@@ -2,10 +2,10 @@
 
 use std::any::Any;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tessera_consensus::SiteId;
 use tessera_consensus::kernel::{DOMAIN, StateRead};
+use tessera_consensus::{LedgerIndex, SiteId};
 use tessera_federation::history::{self, History};
 use tessera_federation::wire::v1::Tag;
 use tessera_policy::{ConsentId, Identifier, Issuer};
@@ -16,7 +16,9 @@ use crate::Result;
 use crate::catalogue::handover::{Object, Study, read_evidence, read_study, read_unfiled};
 use crate::catalogue::numberings::{self, FormerIssuer};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
+use crate::features::film::lacks_early_accesses;
 use crate::features::patients::{CROSSWALK, Row, Statement};
+use crate::store::OwnStudy;
 use crate::store::moving::{AllPatients, EvidenceOf, Packer, Record, Walk};
 
 const PAGE: usize = 256;
@@ -33,6 +35,8 @@ pub(super) trait Sink {
     }
 
     fn ledger_records(&mut self, _tags: Vec<Tag>, _consents: Vec<ConsentId>) {}
+
+    fn pruned(&mut self, _entries: BTreeSet<LedgerIndex>) {}
 }
 
 struct SiteWalk<'a> {
@@ -62,6 +66,7 @@ impl Handover {
         read_unfiled(view, site.as_str(), |objects| walk.sink.borrow_mut().objects(None, objects))?;
         packer.owner(site)?;
         walk.other_patients(packer)?;
+        self.audit.pack_disclosures(packer)?;
         packer.owner(&AllPatients)?;
         packer.flush()?;
         for found in SET_ASIDE.scan(&self.store).filter(|it| !it.as_ref().is_ok_and(|(of, _)| of != site)) {
@@ -132,7 +137,9 @@ impl SiteWalk<'_> {
     fn history(&self, patient: &Identifier) -> Result<History> {
         let Handover { keys, ledger, .. } = self.handover;
         let cached = keys.years().filter_map(|year| keys.cached(patient, year).transpose());
-        Ok(history::look_up(ledger.replica(), &cached.collect::<Result<Vec<_>>>()?)?)
+        let found = history::look_up(ledger.replica(), &cached.collect::<Result<Vec<_>>>()?)?;
+        self.sink.borrow_mut().pruned(found.elsewhere());
+        Ok(found)
     }
 
     fn is_common_issuer(&self, issuer: &Issuer) -> bool {
@@ -204,6 +211,11 @@ impl Walk for SiteWalk<'_> {
     fn visit(&self, packer: &mut Packer<'_>, owner: &dyn Any) -> Result<()> {
         if let Some(EvidenceOf(study)) = owner.downcast_ref() {
             return self.sink.borrow_mut().objects(None, read_evidence(self.handover.catalogue.view(), study)?);
+        }
+        if let Some(OwnStudy(uid)) = owner.downcast_ref()
+            && let Some(study) = catalogue::study(self.handover.catalogue.view(), uid)?
+        {
+            return self.handover.audit.pack_accesses(packer, uid, lacks_early_accesses(packer.store, &study)?);
         }
         owner.downcast_ref().map_or(Ok(()), |patient| self.patient(packer, patient))
     }

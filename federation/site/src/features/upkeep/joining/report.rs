@@ -18,6 +18,10 @@ use crate::{Caller, Result, message};
 fn unread_warning(former: &FormerFederation) -> Message {
     let (id, Counts { unread, held, .. }) = (former.id.short(), former.counts);
     match former.known_until {
+        _ if former.is_unread() => message!(
+            "the denials of the former federation {id} are being carried over. Until then nothing is registered, and \
+             patients are shared only in emergencies. Keep the node running; after a day, see its log"
+        ),
         None => message!(
             "the ledger of the former federation {id} is missing or damaged, so its patients are shared \
                  only in emergencies. Copy its folder under `federation` from a backup and restart, or enter \
@@ -40,9 +44,11 @@ impl Joining {
     /// What was carried over. [`Self::warnings`] has what was not.
     pub fn report(&self) -> Result<Vec<Message>> {
         let mut lines = Vec::new();
-        for former in FORMER_FEDERATIONS.all(&self.store)? {
+        let is_news =
+            |it: &FormerFederation| !it.is_earlier_join || it.counts != Counts::default() || it.known_until.is_none();
+        for former in FORMER_FEDERATIONS.select(&self.store, |it| !it.is_unread() && is_news(it))? {
             let id = former.id.short();
-            let Counts { own_denials, foreign_denials, withdrawals, erasures, .. } = former.counts;
+            let Counts { own_denials, foreign_denials, withdrawals, erasures, unread, .. } = former.counts;
             lines.push(message!(
                 "carried over from federation {id}: {own_denials} opt-outs and denials of this node, \
                  {foreign_denials} of other hospitals, {withdrawals} withdrawn grants and {erasures} further \
@@ -52,6 +58,11 @@ impl Joining {
                 lines.push(message!(
                     "its ledger was read up to {day} (UTC). Later decisions at other hospitals are unknown"
                 ));
+            } else if former.is_earlier_join {
+                lines.push(message!("its ledger is missing, so opt-outs that were not entered again may not apply"));
+            }
+            if former.is_earlier_join && unread > 0 && !former.holds_everybody {
+                lines.push(message!("{unread} possible denials there could not be read, and do not apply here"));
             }
             if former.is_accepted {
                 lines.push(message!(
@@ -81,7 +92,8 @@ impl Joining {
             ));
         }
         let waiting = CARRIED_DENIALS.count(&self.store)?;
-        if waiting > 0 && !self.ledger.is_observer() {
+        let has_joined = FORMER_FEDERATIONS.all(&self.store)?.iter().any(|it| !it.is_earlier_join);
+        if waiting > 0 && has_joined && !self.ledger.is_observer() {
             warnings.push(message!(
                 "{waiting} carried denials apply here, and are not in the new ledger yet. The studies of \
                  their patients are registered after them. If the number does not fall, check the admission \
@@ -112,7 +124,7 @@ impl Joining {
         let reason = Justification::new(&caller.user, reason)?.reason;
         let detail = message!("accepted what a join could not carry over: {reason}");
         let mut batch = self.audit.batch(caller, Action::MembershipChanged, detail)?;
-        for mut former in FORMER_FEDERATIONS.select(&self.store, FormerFederation::awaits_decision)? {
+        for mut former in FORMER_FEDERATIONS.select(&self.store, |it| it.awaits_decision() && !it.is_unread())? {
             former.is_accepted = true;
             FORMER_FEDERATIONS.put(&self.store, &mut batch, &former.id, &former);
         }

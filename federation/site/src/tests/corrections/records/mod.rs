@@ -64,9 +64,15 @@ impl Sample {
     /// Fails for a record that no declaration can read.
     fn records(&self, scene: &Scene) -> Records {
         let (store, mut all) = (&scene[self.at].base.store, Records::new());
+        let former = crate::features::former::FORMER_FEDERATIONS.all(store).unwrap();
+        let table_of =
+            |key: &[u8]| match former.iter().find(|it| key.windows(32).any(|part| part == it.id.hash().as_bytes())) {
+                Some(former) => store.in_federation(former.id).table_of(key),
+                None => store.table_of(key),
+            };
         for (key, sealed) in store.engine().scan_prefix(VAULT, &[], usize::MAX).unwrap() {
             let content = store.vault().open_bytes(&key, &sealed).unwrap_or_default();
-            let first = store.table_of(&key).unwrap_or_else(|| panic!("no table has the key {:?}", &key[..3]));
+            let first = table_of(&key).unwrap_or_else(|| panic!("no table has the key {:?}", &key[..3]));
             let is_candidate = |it: &&dyn AnyTable| {
                 it.schema().number == first.schema().number && it.fixed_name() == first.fixed_name()
             };

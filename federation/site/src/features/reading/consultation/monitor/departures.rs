@@ -4,13 +4,16 @@ use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;
 
 use super::Monitor;
-use crate::Result;
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::wire::{Ending, Event};
 use crate::features::consultation::{Alert, Case, Notice, NoticeKind};
+use crate::{Result, message};
 
-/// "The other hospital has left the federation": a reason, which is shown as a user's text is.
-pub(crate) const PARTY_LEFT: &str = "对方医院已退出联盟";
+/// A reason is stored and shown as a user's text, so it has both languages.
+pub(crate) fn party_left() -> String {
+    let reason = message!("the other hospital has left the federation");
+    format!("{} ({reason})", reason.chinese())
+}
 
 impl Monitor {
     fn has_left(&self, site: &SiteId) -> Result<bool> {
@@ -38,7 +41,7 @@ impl Monitor {
         let _updating = self.book.lock();
         let Some(case) = self.book.get(id)?.filter(|it| it.state.is_open) else { return Ok(()) };
         let mut change = Change::of(&case);
-        let cancellation = self.writer.entry(None, Event::Cancelled { reason: PARTY_LEFT.into() });
+        let cancellation = self.writer.entry(None, Event::Cancelled { reason: party_left() });
         let awaited = case.state.assignments.iter().filter(|it| it.is_awaited() && !it.is_pool());
         for it in awaited.filter(|it| self.config.is_own(&it.offer.expert.site)) {
             let (site, user, at) = (it.offer.expert.site.clone(), it.offer.expert.user.clone(), cancellation.at);

@@ -7,7 +7,7 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Entry, Event, Listing, Referral, Tagged};
 use super::{Referrals, Side};
-use crate::features::consultation::monitor::departures::PARTY_LEFT;
+use crate::features::consultation::monitor::departures::party_left;
 use crate::features::consultation::routing::pool::POOL;
 use crate::features::consultation::wire::Person;
 use crate::store::journal::wire::Kind;
@@ -32,8 +32,8 @@ impl Referrals {
             return Ok(());
         }
         let event = match side {
-            Side::Sender => Event::Cancelled { reason: PARTY_LEFT.into() },
-            Side::Receiver => Event::Declined { reason: PARTY_LEFT.into() },
+            Side::Sender => Event::Cancelled { reason: party_left() },
+            Side::Receiver => Event::Declined { reason: party_left() },
         };
         let by = Person { site: referral.site(side).clone(), user: POOL.into(), name: "Tessera".into(), title: None };
         let after = referral.entries(side).next_back().map(|it| it.at.plus_ms(1)).unwrap_or_default();
