@@ -38,6 +38,7 @@ pub struct HandoverRequest {
     /// An absolute path.
     pub folder: PathBuf,
     pub skip_unreadable: bool,
+    pub accept_loss: bool,
     pub reason: String,
 }
 

@@ -49,6 +49,9 @@ pub enum SiteCommand {
         /// The folder with the new node's receipt
         #[arg(long, value_name = "FOLDER")]
         receipt: PathBuf,
+        /// Also delete the studies that did not move completely
+        #[arg(long)]
+        accept_loss: bool,
     },
     /// Let a site that has moved here work without its earlier data, if its old node is lost
     Open {

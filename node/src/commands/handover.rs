@@ -63,8 +63,8 @@ pub async fn export(dir: &Dir, site: String, folder: &Path, skip_unreadable: boo
     begin(dir).await;
     print(&call(dir, api::export_site(request)).await?);
     tell(&message!(
-        "These stay here: the audit trail, devices, harvests, algorithms, tokens, kept HL7 messages, laboratory \
-         results, working copies, research and teaching"
+        "These stay here: the audit trail, devices, harvests, algorithms, tokens, kept HL7 messages, working copies \
+         and courses. Teaching cases are closed"
     ));
     tell(&message!("The site now needs a contract to consult this node's other sites: see `tessera contract list`"));
     tell(&message!("Next, run `tessera site import` with this folder at the new node"));
@@ -88,9 +88,11 @@ pub async fn import(dir: &Dir, folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub async fn release(dir: &Dir, site: String, folder: &Path) -> anyhow::Result<()> {
+pub async fn release(dir: &Dir, site: String, folder: &Path, accept_loss: bool) -> anyhow::Result<()> {
+    let mut request = request(site, folder)?;
+    request.accept_loss = accept_loss;
     begin(dir).await;
-    let count = call(dir, api::release_site(request(site, folder)?)).await?.contents.studies;
+    let count = call(dir, api::release_site(request)).await?.contents.studies;
     await_restart(dir, RESTART_WAIT).await;
     tell(&message!("Studies deleted from this node: {count}. Remove the site's devices, senders and harvests here"));
     Ok(())

@@ -19,7 +19,9 @@ pub async fn run(command: SiteCommand) -> anyhow::Result<()> {
             handover::export(&dir, site, &to, skip_unreadable).await
         }
         SiteCommand::Import { dir, folder } => handover::import(&dir, &folder).await,
-        SiteCommand::Release { dir, site, receipt } => handover::release(&dir, site, &receipt).await,
+        SiteCommand::Release { dir, site, receipt, accept_loss } => {
+            handover::release(&dir, site, &receipt, accept_loss).await
+        }
         SiteCommand::Open { dir, site, reason } => handover::open(&dir, site, reason).await,
         SiteCommand::Retire { dir, site, custodian } => {
             change(&dir, MembershipCall::RetireSite { site, custodian }).await

@@ -194,7 +194,7 @@ pub(super) fn record(
     Ok(None)
 }
 
-fn mark_evicted(batch: &mut Batch, it: &ObjectRecord) {
+pub(crate) fn mark_evicted(batch: &mut Batch, it: &ObjectRecord) {
     batch.delete(CATALOGUE, object_key(CACHED, &it.description));
     store(batch, object_key(EVICTED, &it.description), &it.hash);
 }

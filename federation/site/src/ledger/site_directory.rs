@@ -80,6 +80,10 @@ impl Ledger {
 
     /// A site's name in the directory, or else `declared`.
     pub fn name_or(&self, site: &SiteId, declared: &str) -> String {
+        // The settings no longer name a site that has moved away.
+        if declared.is_empty() {
+            return self.site_name(site);
+        }
         self.listed_name(site).unwrap_or_else(|| declared.to_owned())
     }
 

@@ -2,11 +2,19 @@
 //! its type.
 
 use serde_bytes::ByteBuf;
-use tessera_consensus::Epoch;
+use tessera_consensus::{Epoch, SiteId};
 
 use super::{NodeValue, tables};
 
+/// The slots of each ring: about a hundred days of a large hospital's feed.
+pub const RECEIPTS_MAX: u64 = 2_000_000;
+
 tables! {
+    /// The digest of an HL7 message or of a JSON row's key: its sender's site.
+    pub RECEIPT_SITES: Table<[u8; 32], ([u8; 32], SiteId)> {
+        number: 544, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("its slot is used again"),
+    }
     /// Epoch: whether this node is a voter in it.
     pub VOTER: Table<Epoch, NodeValue> {
         number: Prefix::Voter, scope: Federation, key: By(seat_name), format: Frozen, indexes: [],

@@ -15,7 +15,7 @@ use crate::features::sensitivity::Class;
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, Result};
 
-const SETTINGS: Settings = Settings {
+pub(super) const SETTINGS: Settings = Settings {
     film_days: 2,
     consent_days: 9,
     expert_link_seconds: 60,

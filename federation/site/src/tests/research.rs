@@ -17,7 +17,7 @@ const PATIENT: &str = "hospital:TRIAL/1";
 const FIRST: &str = "1.2.50";
 const MASK: Mask = Mask { x: 0, y: 0, width: 64, height: 8 };
 
-fn slice(study: &str, number: u32) -> Description {
+pub(super) fn slice(study: &str, number: u32) -> Description {
     let (manufacturer, body_part) = ("Maker".into(), "CHEST".into());
     Description { rows: 64, columns: 64, manufacturer, body_part, ..examined(study, number, "胸部CT平扫") }
 }
@@ -530,4 +530,19 @@ fn a_restore_recalls_no_delivery_that_the_backup_has() {
     world[A].confirm_restrictions();
     trial.run(&world);
     assert_eq!(world[A].exchange.copies.select(|it| Some(it.recall)).unwrap(), [None]);
+}
+
+#[test]
+fn a_project_of_a_false_time_ends() {
+    let world = World::with_study();
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    let earlier = Trial::apply(&world, A, "hospital-a", "li");
+    world.commit_ahead(DAY_MS);
+    let falsely_dated = Trial::apply(&world, A, "hospital-a", "wang");
+    world.rewind();
+    world.repair_false_time();
+    let research = &world[A].exchange.research;
+    let is_running = |it: Trial| research.is_running(&research.project(&it.researcher, &it.id).unwrap());
+    assert_eq!([earlier, falsely_dated].map(is_running), [true, false]);
 }

@@ -135,6 +135,10 @@ pub trait Federated: Send + Sync + 'static {
     fn admit_export<'a>(&'a self, _study: &'a str) -> BoxFuture<'a, tessera_api::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
+    /// Says which of the caller's sites are moving, so that their studies are not all here.
+    fn moving_sites(&self, _caller: Option<&Caller>) -> Vec<Message> {
+        Vec::new()
+    }
     /// A site's name in the directory.
     fn listed_name(&self, _site: &SiteId) -> Option<String> {
         None

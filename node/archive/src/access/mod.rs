@@ -151,6 +151,10 @@ impl Access {
         self.caller.as_ref().map_or(asserted, |caller| caller.user.clone())
     }
 
+    pub(super) fn moving_sites(&self) -> impl Iterator<Item = String> + use<> {
+        self.federated.moving_sites(self.caller.as_ref()).into_iter().map(|it| it.to_string())
+    }
+
     pub(super) fn may_see(&self, own: &StudyRecord) -> bool {
         self.archive.catalogue().moved_to(&own.site).is_none()
             && self.caller.as_ref().is_none_or(|caller| caller.may_see(&own.site))

@@ -186,6 +186,7 @@ async fn priors(
     let (mut studies, gaps) = access.with_priors(query.priors_of(), context).await?;
     studies.retain(|study| query.matches_study(study));
     let mut warnings = query.warnings(Level::Study);
+    warnings.extend(access.moving_sites().map(Warning::HistoryIncomplete));
     warnings.extend(gaps.into_iter().map(Warning::Priors));
     let page = paging::page(studies, query, &mut warnings);
     listing::record(access, page.iter().map(|it| Concerning::uid(&it.description.study)).collect()).await?;

@@ -158,6 +158,7 @@ impl Merge<'_> {
         let patient = LocalPatient::of(&self.patient.issuer, &self.patient.patient_id);
         let locals = candidates::studies_of(self.access.view(), &patient).collect::<Result<Vec<_>, _>>()?;
         let mut warnings = self.query.warnings(Level::Study);
+        warnings.extend(self.access.moving_sites().map(Warning::HistoryIncomplete));
         let is_hidden = |uid: &&String| {
             let is_visible = |own: Option<StudyRecord>| own.is_some_and(|own| self.access.may_see(&own));
             self.access.is_restricted() && !catalogue::study(self.access.view(), uid).is_ok_and(is_visible)

@@ -123,6 +123,7 @@ impl Search {
                 matches.extend(self.results(hit, expand, cancellation, || page.admit())?);
             }
             let mut warnings = self.query.warnings(self.level);
+            warnings.extend(self.access.moving_sites().map(Warning::HistoryIncomplete));
             warnings.extend((in_pacs > 0).then_some(Warning::InPacs(in_pacs)).into_iter().chain(page.warning()));
             Ok(Found { matches, warnings })
         };
@@ -151,7 +152,9 @@ impl Search {
 
     pub fn stream<T: Send + 'static>(mut self, expand: Expand<T>) -> Matches<T> {
         let listing = self.listing.clone();
-        Matches::new(self.query.warnings(self.level), move |cancellation| {
+        let mut warnings = self.query.warnings(self.level);
+        warnings.extend(self.access.moving_sites().map(Warning::HistoryIncomplete));
+        Matches::new(warnings, move |cancellation| {
             self.next(cancellation, &mut |_| false)?
                 .map(|hit| self.results(hit, expand, cancellation, || true))
                 .transpose()

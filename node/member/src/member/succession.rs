@@ -68,7 +68,7 @@ impl Member {
         for site in self.config.site.iter().map(|it| &it.id) {
             if let Some(node) = ledger.moved_away(site)?.map(|it| self.peer_name(&it.to)) {
                 warnings.push(message!(
-                    "the site {site} has moved to the node {node}: hand its data over (`tessera site export`), and then \
+                    "the site {site} has moved to the node {node}: after `tessera site export` and `release`, \
                      remove it from tessera.toml"
                 ));
             } else if ledger.is_retired(site)? {

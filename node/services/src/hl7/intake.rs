@@ -131,7 +131,7 @@ impl Intake<'_> {
             None if applied.is_withdrawal => self.keep(State::Waiting, WAITING_WITHDRAWAL.into(), Some(&applied))?,
             None => self.keep(State::Waiting, "the report's study has not arrived".into(), Some(&applied))?,
         }
-        gateway.receipts.add(&receipt).map_err(fault_of)?;
+        gateway.receipts.add(&sender.caller.site, &receipt).map_err(fault_of)?;
         Ok((Outcome::Accepted, applied.warnings))
     }
 

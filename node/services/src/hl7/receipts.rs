@@ -6,14 +6,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tessera_base::locked;
 use tessera_base::time::monotonic;
+use tessera_consensus::SiteId;
 use tessera_site::Result;
+use tessera_site::store::node_tables::{RECEIPT_SITES, RECEIPTS_MAX};
 use tessera_site::store::{Store, Table, node_tables};
 use tessera_storage::engine::Batch;
 
 use super::rows::Version;
 
-/// About a hundred days of a large hospital's feed.
-const RECEIPTS_MAX: u64 = 2_000_000;
 /// A ring that turns over in fewer days causes a warning.
 const DAYS_MIN: u64 = 7;
 const DAY_MS: u64 = 86_400_000;
@@ -58,8 +58,8 @@ impl Receipts {
         Self::at(store, &node_tables::HL7_RECEIPTS, (&node_tables::HL7_RECEIPT_RING, &node_tables::HL7_RECEIPT_COUNT))
     }
 
-    pub fn add(&self, digest: &Digest) -> Result<()> {
-        self.put(digest, &())
+    pub fn add(&self, site: &SiteId, digest: &Digest) -> Result<()> {
+        self.put(site, digest, &())
     }
 }
 
@@ -89,17 +89,20 @@ impl<T: Serialize + DeserializeOwned> Receipts<T> {
     }
 
     /// A digest that is known keeps its slot.
-    pub fn put(&self, digest: &Digest, value: &T) -> Result<()> {
+    pub fn put(&self, site: &SiteId, digest: &Digest, value: &T) -> Result<()> {
         let (mut count, mut batch) = (locked(&self.count), Batch::new());
         if self.contains(digest)? {
+            RECEIPT_SITES.write(&self.store, digest, &(*digest, site.clone()))?;
             return self.values.write(&self.store, digest, value).map(drop);
         }
         let (slot, (ring, written)) = (*count % self.slots, self.ring);
         if let Some(oldest) = ring.get(&self.store, &slot)? {
             self.values.delete(&self.store, &mut batch, &oldest);
+            RECEIPT_SITES.delete(&self.store, &mut batch, &oldest);
             locked(&self.turnover).note_eviction(self.slots, monotonic().0);
         }
         self.values.put(&self.store, &mut batch, digest, value);
+        RECEIPT_SITES.put(&self.store, &mut batch, digest, &(*digest, site.clone()));
         ring.put(&self.store, &mut batch, &slot, digest);
         written.put(&self.store, &mut batch, &(), &(*count + 1));
         self.store.submit(batch)?;
@@ -124,7 +127,9 @@ pub(super) mod tests {
     #[test]
     fn only_a_ring_that_turns_over_within_a_week_warns() {
         let receipts = Receipts { slots: 7, ..Receipts::open(store()).expect("opened") };
-        let warns = |byte: &u8| receipts.add(&[*byte; 32]).is_ok() && receipts.is_evicting_early();
+        let warns = |byte: &u8| {
+            receipts.add(&"aa".parse().expect("a site"), &[*byte; 32]).is_ok() && receipts.is_evicting_early()
+        };
         assert_eq!((1..20).find(warns), Some(9));
         let mut slow = Turnover::default();
         (0..20).for_each(|day| slow.note_eviction(7, day * DAY_MS));
@@ -136,7 +141,7 @@ pub(super) mod tests {
         let store = store();
         let open = || Receipts { slots: 3, ..Receipts::open(store.clone()).expect("opened") };
         for byte in [1, 2, 2, 3, 4] {
-            open().add(&[byte; 32]).expect("added");
+            open().add(&"aa".parse().expect("a site"), &[byte; 32]).expect("added");
         }
         assert_eq!([1, 2, 3, 4].map(|byte| open().contains(&[byte; 32]).expect("read")), [false, true, true, true]);
     }

@@ -175,6 +175,10 @@ impl Federated for Federation {
         async move { accounts.admit_study_export(&caller, study).await.map_err(Error::from) }.boxed()
     }
 
+    fn moving_sites(&self, caller: Option<&Caller>) -> Vec<Message> {
+        self.site.handover().search_warnings(caller)
+    }
+
     fn listed_name(&self, site: &SiteId) -> Option<String> {
         self.site.base.ledger.listed_name(site)
     }

@@ -94,6 +94,7 @@ impl Node {
                 .config
                 .site
                 .iter()
+                .filter(|site| self.site.base.config.is_own(&site.id))
                 .map(|site| self.site.base.ledger.name_or(&site.id, &site.legal_name))
                 .collect(),
             federation: self.member.replica.genesis().name.clone(),

@@ -154,7 +154,7 @@ impl MediaSigner {
         let view = self.validity.catalogue.view();
         let Some(study) = catalogue::study(view, uid)? else { return Ok(MediaState::Unknown) };
         let is_void = |ground: Ground| self.validity.check(Viewer::Node, &[ground]).map(|it| it.is_some());
-        if self.validity.awaits_restrictions()? {
+        if self.validity.awaits_restrictions()? || self.validity.store.moved_to(&study.site).is_some() {
             return Ok(MediaState::Unknown);
         }
         if let Some((ms, known)) = ticket.captures

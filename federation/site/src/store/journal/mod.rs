@@ -162,6 +162,17 @@ impl Store {
         seeded.and_then(|()| JOURNAL_SEEDED.write(self, &(), &()).map(drop))
     }
 
+    /// Queues the entries since a time again that may have been replayed before what they correct was imported.
+    pub(crate) fn replay_corrections(&self, since_ms: u64) -> Result<()> {
+        for found in RESTRICTIONS.scan(self) {
+            let entry = found?.entry;
+            if entry.at >= since_ms && !matches!(entry.kind, Kind::Record | Kind::Account | Kind::Denial) {
+                UNAPPLIED.write(self, &entry.name(), &entry.name())?;
+            }
+        }
+        Ok(())
+    }
+
     /// Has [`Self::seed_journal`] run again, for records that came from another node.
     pub(crate) fn reseed_journal(&self, batch: &mut Batch) {
         JOURNAL_SEEDED.delete(self, batch, &());

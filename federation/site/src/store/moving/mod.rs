@@ -3,6 +3,7 @@
 //! Keys are hashed on disk, so a record's name is derived from its owner. A [`Packer`] shows each owner to the rules
 //! that features declare with [`moves!`] beside their tables. The same walk exports a site and later deletes it.
 
+mod feeds;
 mod packer;
 mod sides;
 mod state;
@@ -20,7 +21,7 @@ use tessera_storage::engine::Batch;
 pub(crate) use self::packer::FOLLOWING;
 pub(crate) use self::packer::{Packer, Walk};
 pub(crate) use self::sides::{Side, Sided};
-pub(crate) use self::state::{ADDED_COUNTS, ARRIVALS, Arrival, ArrivalStage};
+pub(crate) use self::state::{ADDED_COUNTS, ARRIVALS, Arrival, ArrivalStage, LeftOut};
 use super::journal::UNAPPLIED;
 use super::journal::wire::Kind;
 use super::schema::{self, AnyTable, OnRestore};
@@ -102,7 +103,9 @@ impl Record {
     /// Fails if this release cannot read the record.
     pub fn is_present(&self, store: &Store) -> Result<bool> {
         let table = table_named(&self.table)?;
-        table.places(&self.content)?;
+        if !table.can_read(&self.content) {
+            table.places(&self.content)?;
+        }
         Ok(store.read(&store.vault.key_in(table.schema(), &self.name))?.is_some())
     }
 }
@@ -125,6 +128,18 @@ impl Adopter<'_> {
             _ => self.put()?,
         }
         self.store.submit(self.batch).map(drop)
+    }
+
+    /// The same at a node that a restore has set back to before the import. What its journal has from after the move
+    /// is newer than the record.
+    pub fn adopt_again(mut self, moved_ms: u64) -> Result<()> {
+        let schema = table_named(&self.record.table)?.schema();
+        let subject = Kind::Record.name_of(&self.store.vault.key_in(schema, &self.record.name));
+        if self.store.newest_entry(&subject)?.is_none_or(|it| it.at < moved_ms) {
+            return self.adopt();
+        }
+        UNAPPLIED.put(self.store, &mut self.batch, &subject, &subject);
+        if schema.restore == OnRestore::Restriction { self.store.submit(self.batch).map(drop) } else { self.adopt() }
     }
 
     pub fn put(&mut self) -> Result<()> {

@@ -1,5 +1,7 @@
 //! Whether this node has a moved site's data.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 
@@ -11,8 +13,17 @@ use crate::{InputError, Result};
 pub(crate) struct Arrival {
     /// The ledger position of the move.
     pub fence: u64,
-    pub at_ms: u64,
     pub stage: ArrivalStage,
+    pub left_out: LeftOut,
+}
+
+/// What only the old node may have.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct LeftOut {
+    /// The UIDs of the studies that lack an image here, or that another site has.
+    pub studies: BTreeSet<String>,
+    /// Every object that was received after this time.
+    pub after_ms: u64,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]

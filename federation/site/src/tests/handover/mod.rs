@@ -1,5 +1,7 @@
 //! A site moves from hospital A's node to the clinic's.
 
+mod records;
+mod safety;
 mod tables;
 
 use std::cell::RefCell;
@@ -17,6 +19,7 @@ use super::consultations::{HEADER, new_case, report};
 use super::harness::{A, B, CLINIC, EXAMINED, HOUR_MS, Node, STUDY, World, examined, image, ok, patient, site_id};
 use super::shared_node::{county, doctor_at};
 use crate::catalogue::{self, ObjectRecord};
+use crate::features::audit::{Disclosed, INHERITED_ACCESSES, INHERITED_DISCLOSURES};
 use crate::features::consultation::{CaseRecord, Group, INHERITED_FINDINGS, MOVING_CASES, Submission};
 use crate::features::contracts::ProposeContract;
 use crate::features::handover::{Contents, DEPARTURES, Folder, Imported, Pixels, SET_ASIDE, STAGED_PAGES};
@@ -24,6 +27,7 @@ use crate::features::patients::CROSSWALK;
 use crate::features::policy::PolicyDocument;
 use crate::ports::ImageError;
 use crate::store::moving::{ADDED_COUNTS, ARRIVALS, Arrival, ArrivalStage, Record};
+use crate::store::node_tables::RECEIPT_SITES;
 use crate::{Caller, Result};
 
 const SITE: &str = "township";
@@ -68,16 +72,48 @@ fn fence(world: &mut World, site: &str) {
     [3, 4].into_iter().for_each(|version| world.activate_protocol(version));
     let local = world[A].host.config.site_or_default(site).clone();
     world.restart_with(CLINIC, |host| host.config.sites.push(local));
-    let change = Change::MoveSite { site: site_id(site), from: world[A].id(), to: world[CLINIC].id(), custodian: None };
-    let proposal = Proposed::new([9; 16], change).to_bytes();
+    fence_between(world, site, [A, CLINIC]);
+}
+
+fn fence_between(world: &mut World, site: &str, [old, new]: [usize; 2]) {
+    let change = Change::MoveSite { site: site_id(site), from: world[old].id(), to: world[new].id(), custodian: None };
+    let proposal = Proposed::new([9 + old as u8; 16], change).to_bytes();
     [A, B, CLINIC].iter().for_each(|node| world[*node].enqueue(KIND_MEMBERSHIP, proposal.clone(), None));
     world.commit_times(2);
-    assert!(world[A].handover().needs_restart().unwrap());
-    world.restart(A);
+    assert!(world[old].handover().needs_restart().unwrap());
+    world.restart(old);
     world.commit();
-    world[A].handover().assign(&site_id(site)).unwrap();
+    world[old].handover().assign(&site_id(site)).unwrap();
     world.commit_times(2);
-    assert_eq!(world[A].handover().assign(&site_id(site)).unwrap(), 0);
+    assert_eq!(world[old].handover().assign(&site_id(site)).unwrap(), 0);
+}
+
+fn release(node: &Node, disk: &Disk) -> Result<Contents> {
+    node.handover().release(&node.caller(), &site_id(SITE), disk)
+}
+
+fn merge(world: &mut World, at: usize, disk: &Disk) {
+    assert!(!import(&world[at], disk).unwrap().is_complete);
+    world.restart(at);
+    world[at].restrictions().open(None, false).unwrap();
+    world.commit();
+    assert!(import(&world[at], disk).unwrap().is_complete);
+}
+
+fn move_out(world: &mut World) {
+    fence(world, SITE);
+    let disk = hand_over(world, SITE);
+    release(&world[A], &disk).unwrap();
+}
+
+fn move_back(world: &mut World) {
+    fence_between(world, SITE, [CLINIC, A]);
+    world.restart(A);
+    let (disk, node) = (Disk::default(), &world[CLINIC]);
+    let by = (&node.caller(), &node.host.credentials.command);
+    node.handover().export(by, &site_id(SITE), (&disk, &Patterns), false).unwrap();
+    merge(world, A, &disk);
+    release(&world[CLINIC], &disk).unwrap();
 }
 
 fn export(world: &World, site: &str, disk: &Disk) -> Contents {
@@ -209,7 +245,9 @@ fn an_open_case_between_two_sites_of_a_node_goes_on_whichever_moves() {
             ok(world[A].exchange.consultations.request(&doctor, new_case(EXAMINED, Service::Hosted))).id().to_string();
         world.settle_cases();
         fence(&mut world, moving);
+        assert!(findings(&world).contains(&"handover.needs_contract"));
         agree_on_consultations(&world, [(owner, SITE), (reader, "hospital-a")]);
+        assert!(!findings(&world).contains(&"handover.needs_contract"));
         let disk = hand_over(&mut world, moving);
         world[A].handover().release(&world[A].caller(), &site_id(moving), &disk).unwrap();
         let [asking, reading] = [owner, reader].map(|node| &world[node].exchange.consultations);
@@ -224,10 +262,28 @@ fn an_open_case_between_two_sites_of_a_node_goes_on_whichever_moves() {
     }
 }
 
+fn disclosed(node: &Node, holder: &str) -> Disclosed {
+    Disclosed {
+        requested: node.base.clock.now(),
+        study: "1.2.404".into(),
+        patient: Vec::new(),
+        holder: site_id(holder),
+        requester: site_id("hospital-b"),
+        user: node.caller().assertion().unwrap(),
+        purpose: Purpose::Research,
+        grounds: None,
+    }
+}
+
 /// One record in each table of a handover. No single node has them all at once.
 pub(super) fn leave_records(node: &Node) {
     let (store, site, case) = (&node.base.store, site_id("moved"), ConsultationId::from_bytes([1; 16]));
-    ARRIVALS.write(store, &site, &Arrival { fence: 1, at_ms: 1, stage: ArrivalStage::Opened }).unwrap();
+    ARRIVALS
+        .write(store, &site, &Arrival { fence: 1, stage: ArrivalStage::Opened, left_out: Default::default() })
+        .unwrap();
+    RECEIPT_SITES.write(store, &[0; 32], &([0; 32], site.clone())).unwrap();
+    INHERITED_ACCESSES.write(store, "1.2.404", &Default::default()).unwrap();
+    INHERITED_DISCLOSURES.write(store, &(node.id(), 0), &((node.id(), 0), disclosed(node, "moved"))).unwrap();
     ADDED_COUNTS.write(store, b"mark", &()).unwrap();
     DEPARTURES.write(store, &site, &Default::default()).unwrap();
     let record = Record { table: String::new(), name: Vec::new(), content: Vec::new(), study: None };

@@ -81,8 +81,8 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     if let (Outcome::Rejected, Some(fault)) = (received.outcome, received.faults.first()) {
         return Err(error_of(fault));
     }
-    versions.put(&key, &Version { changed, stage })?;
-    gateway.receipts.add(&receipt)?;
+    versions.put(&sender.caller.site, &key, &Version { changed, stage })?;
+    gateway.receipts.add(&sender.caller.site, &receipt)?;
     let warnings = received.faults.iter().map(|it| it.text.replace(HL7_REMEDY, "")).collect();
     Ok(IntakeResult { outcome: IntakeOutcome::Applied, warnings })
 }

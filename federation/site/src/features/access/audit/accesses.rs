@@ -1,12 +1,13 @@
 //! Who viewed, exported or received one study, for its patient. An index finds the records; the chain stays the evidence.
 
-use tessera_consensus::{SiteId, UnixMillis};
+use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_policy::{Purpose, Role};
 
 use super::disclosures::REPORTS_ONLY;
-use super::{Action, Audit, Event};
+use super::{Action, Audit, Event, Lookup};
 use crate::Result;
 use crate::catalogue::StudyRecord;
+use crate::store::moving::Packer;
 use crate::store::{Store, tables};
 
 /// The newest accesses that are indexed for a study.
@@ -15,6 +16,11 @@ const INDEXED_MAX: usize = 1_000;
 const PORTAL_INDEXED_MAX: usize = 200;
 
 tables! {
+    /// Study UID: the audit records of its accesses at its site's earlier nodes, and whether some may be missing.
+    pub(crate) INHERITED_ACCESSES: Table<str, (Vec<(NodeId, Lookup)>, bool)> {
+        number: 545, scope: Node, key: By(text), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Kept, deletion: Never("it is part of the audit trail"),
+    }
     /// Study UID: the numbers of the audit records of its newest accesses.
     pub(crate) STUDY_ACCESSES: Table<str, Index> {
         number: Prefix::StudyAccesses, scope: Node, key: By(text), format: Frozen, indexes: [],
@@ -69,14 +75,36 @@ fn recipient(user: &str, event: &Event) -> Option<(SiteId, Purpose)> {
     Some((site.parse().ok()?, event.detail.rsplit_once(' ')?.1.parse().ok()?))
 }
 
+fn is_full(index: &Index) -> bool {
+    index.len() == INDEXED_MAX || through_portal(index) == PORTAL_INDEXED_MAX
+}
+
 impl Audit {
+    /// Gives a study's accesses to the site's next node, apart from those that it recorded itself.
+    pub(crate) fn pack_accesses(&self, packer: &mut Packer<'_>, study: &str, lacks_early: bool) -> Result<()> {
+        let (mut all, is_cut) = INHERITED_ACCESSES.get(&self.store, study)?.unwrap_or_default();
+        let numbers = indexed(&self.store, study)?;
+        let next = packer.ledger.last_move(packer.site)?.map(|it| it.1.to);
+        all.retain(|(node, _)| Some(*node) != next);
+        let read = Vec::from_iter(numbers.iter().filter_map(|(number, _)| self.log.record(*number).ok()));
+        let is_cut = is_cut || lacks_early || is_full(&numbers) || read.len() < numbers.len();
+        all.extend(read.into_iter().map(|it| (packer.ledger.node(), it)));
+        packer.give(&INHERITED_ACCESSES, study, &(all, is_cut));
+        Ok(())
+    }
+
     /// The accesses to one of this site's studies, newest first, and whether older ones may be missing. Blocks for the
     /// disk.
     pub fn accesses(&self, study: &StudyRecord) -> Result<(Vec<StudyAccessRecord>, bool)> {
         let (numbers, patient) = (indexed(&self.store, &study.description.study)?, self.of_study(study));
+        let (inherited, is_cut) = INHERITED_ACCESSES.get(&self.store, &study.description.study)?.unwrap_or_default();
+        let mut all = numbers.iter().map(|(number, _)| self.log.record(*number)).collect::<Result<Vec<_>>>()?;
+        if !inherited.is_empty() {
+            all.splice(..0, inherited.into_iter().map(|it| it.1));
+            all.sort_by_key(|it| it.time_ms);
+        }
         let mut records = Vec::new();
-        for (number, _) in numbers.iter().rev() {
-            let stored = self.log.record(*number)?;
+        for stored in all.into_iter().rev() {
             let event = stored.event(&self.config.default_site().id);
             // Only the patient ID counts: the study may have been another patient's, with whom a wrong merge shared
             // the other identifiers.
@@ -86,6 +114,6 @@ impl Audit {
                 records.push(StudyAccessRecord { time, action, user: stored.user, role, recipient });
             }
         }
-        Ok((records, numbers.len() == INDEXED_MAX || through_portal(&numbers) == PORTAL_INDEXED_MAX))
+        Ok((records, is_cut || is_full(&numbers)))
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use tessera_consensus::SiteId;
+use tessera_consensus::{NodeId, SiteId};
 use tessera_federation::DisclosureId;
 use tessera_federation::retrieve::wire::v1::{Challenge, RetrievalRequest, SignedRequest};
 use tessera_policy::Identifier;
@@ -14,7 +14,8 @@ use super::disclosures::{DISCLOSED_PATIENTS, DISCLOSURE_GROUNDS, DISCLOSURES};
 use super::{Action, Audit, Disclosed};
 use crate::catalogue::{self, LocalPatient};
 use crate::retry::{Backoff, ROUND_PAUSE};
-use crate::store::{Entry, NameHash, tables};
+use crate::store::moving::{Packer, moves};
+use crate::store::{Entry, NameHash, Store, tables};
 use crate::{Caller, Result};
 
 /// Matching disclosures that one call returns.
@@ -22,6 +23,11 @@ const RETURNED_MAX: usize = 200_000;
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(3600);
 
 tables! {
+    /// Node and its name for the record: a disclosure that a site made at that earlier node.
+    pub(crate) INHERITED_DISCLOSURES: Table<(NodeId, NameHash), ((NodeId, NameHash), Disclosed)> {
+        number: 546, scope: Node, key: By(encoded), format: Frozen, indexes: [],
+        owner: Study, restore: Backup, correction: Kept, deletion: Never("it is evidence"),
+    }
     /// Disclosure: who received a de-identified copy.
     DEIDENTIFIED_DISCLOSURES: Table<DisclosureId, Disclosed> {
         number: Prefix::DeidentifiedDisclosures, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
@@ -40,6 +46,14 @@ tables! {
     }
 }
 
+moves! {
+    adopt INHERITED_DISCLOSURES |to| {
+        let (key, it) = to.value(&INHERITED_DISCLOSURES)?;
+        index_described(to.store, &mut to.batch, INHERITED_DISCLOSURES.name_hash(to.store, &key), it);
+        to.put()?;
+    }
+}
+
 /// The order is part of the disk format.
 #[derive(Serialize)]
 enum Term {
@@ -52,6 +66,14 @@ enum Term {
 
 fn user_of(request: &RetrievalRequest) -> String {
     request.user.user().as_str().to_lowercase()
+}
+
+fn index_described(store: &Store, batch: &mut Batch, record: NameHash, it: Disclosed) {
+    let newest_first = (Entry::from(!it.requested.0) << NameHash::BITS) | Entry::from(record);
+    let terms = [Term::All, Term::Site(it.holder), Term::User(it.user.user().as_str().to_lowercase())];
+    for term in it.patient.into_iter().map(Term::Patient).chain(terms) {
+        DISCLOSURE_INDEX.index(store).add(batch, &term, newest_first);
+    }
 }
 
 impl Audit {
@@ -68,11 +90,24 @@ impl Audit {
         it.patient =
             catalogue::study(self.catalogue.view(), &it.study)?.map(|it| self.of_study(&it)).unwrap_or_default();
         DEIDENTIFIED_DISCLOSURES.put(&self.store, batch, &id, &it);
-        let record = DEIDENTIFIED_DISCLOSURES.name_hash(&self.store, &id);
-        let newest_first = (Entry::from(!it.requested.0) << NameHash::BITS) | Entry::from(record);
-        let terms = [Term::All, Term::Site(it.holder), Term::User(it.user.user().as_str().to_lowercase())];
-        for term in it.patient.into_iter().map(Term::Patient).chain(terms) {
-            DISCLOSURE_INDEX.index(&self.store).add(batch, &term, newest_first);
+        index_described(&self.store, batch, DEIDENTIFIED_DISCLOSURES.name_hash(&self.store, &id), it);
+        Ok(())
+    }
+
+    /// Gives a site's disclosures to its next node, apart from those that it recorded itself.
+    pub(crate) fn pack_disclosures(&self, packer: &mut Packer<'_>) -> Result<()> {
+        while self.index_old_disclosures()? {}
+        let next = packer.ledger.last_move(packer.site)?.map(|it| it.1.to);
+        for entry in DISCLOSURE_INDEX.index(&self.store).entries(vec![Term::Site(packer.site.clone())], 0) {
+            let record = entry? as NameHash;
+            let inherited = INHERITED_DISCLOSURES.by_name_hash(&self.store, record)?;
+            let key = inherited.first().map_or((packer.ledger.node(), record), |it| it.0);
+            for it in self.disclosures_at(record)? {
+                if it.holder == *packer.site && Some(key.0) != next {
+                    packer.give(&INHERITED_DISCLOSURES, &key, &(key, it));
+                }
+            }
+            packer.flush()?;
         }
         Ok(())
     }
@@ -80,7 +115,8 @@ impl Audit {
     fn disclosures_at(&self, record: NameHash) -> Result<Vec<Disclosed>> {
         let requests = self.requests_at(record)?;
         if requests.is_empty() {
-            return DEIDENTIFIED_DISCLOSURES.by_name_hash(&self.store, record);
+            let inherited = INHERITED_DISCLOSURES.by_name_hash(&self.store, record)?.into_iter().map(|it| it.1);
+            return Ok(inherited.chain(DEIDENTIFIED_DISCLOSURES.by_name_hash(&self.store, record)?).collect());
         }
         requests.into_iter().map(|it| self.describe_disclosure(it)).collect()
     }

@@ -25,7 +25,10 @@ use tessera_consensus::{Hash, UnixMillis};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
+pub(crate) use accesses::INHERITED_ACCESSES;
 pub use accesses::StudyAccessRecord;
+#[cfg(test)]
+pub(crate) use disclosure_index::INHERITED_DISCLOSURES;
 pub(crate) use disclosures::{DISCLOSURE_GROUNDS, DISCLOSURES};
 pub use disclosures::{Disclosed, Grounds};
 pub use error::LookupError;
@@ -197,6 +200,7 @@ impl Audit {
         about: &Concerning,
         detail: impl Into<Message>,
     ) -> Result<()> {
+        self.require_unmoved(caller, about)?;
         let detail = &detail.into();
         for subject in self.subjects(caller, action, about)? {
             let (event, identifiers) = event_of(caller, action, subject, detail);

@@ -44,6 +44,7 @@ impl Audit {
         about: Concerning,
         what: Message,
     ) -> Result<PendingChange> {
+        self.require_unmoved(caller, &about)?;
         let detail = message!("interrupted; may have taken effect: {what}");
         let events = self.subjects(caller, action, &about)?.into_iter().map(|it| event_of(caller, action, it, &detail));
         let records = events.map(|(event, identifiers)| self.log.unchained(caller, event, identifiers)).collect();

@@ -61,6 +61,20 @@ pub(super) struct Subject {
 }
 
 impl Audit {
+    /// The operator still reaches the records of a site that has left, but a change would never get to its new node.
+    pub(super) fn require_unmoved(&self, caller: &Caller, about: &Concerning) -> Result<()> {
+        match about {
+            _ if caller.role == tessera_policy::Role::Service || !self.catalogue.has_moved_sites() => Ok(()),
+            Concerning::Local(site, _) | Concerning::Filed { site, .. } => self.store.require_unmoved(site.as_str()),
+            Concerning::Study(study) | Concerning::Requested { study, .. } => {
+                catalogue::study(self.catalogue.view(), study)?
+                    .map_or(Ok(()), |it| self.store.require_unmoved(&it.site))
+            }
+            Concerning::Each(all) => all.iter().try_for_each(|it| self.require_unmoved(caller, it)),
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn subjects(&self, caller: &Caller, action: Action, about: &Concerning) -> Result<Vec<Subject>> {
         let view = self.catalogue.view();
         // The operator, and a user who is refused, can touch a patient of another of the node's sites.

@@ -35,7 +35,7 @@ use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
-use crate::{Result, SiteError, lock};
+use crate::{Result, SiteError, lock, message};
 
 const GROUNDS_REMEMBERED: usize = 4 * SESSIONS_MAX;
 const PAUSED: &str = "identity-review: the holder is reviewing whose study this is, and does not disclose it meanwhile; contact the holder";
@@ -48,7 +48,6 @@ const REVISION_GONE: &str = "revision-gone: the holder no longer has this revisi
 const HOLDER_RESTORED: &str = "holder-restored: the holder was restored from a backup, and discloses nothing \
                                until its operator confirms its restrictions; retry later, or use \
                                break-glass in an emergency";
-const HOLDER_MOVING: &str = "holder-moving: the hospital is moving to another node; retry later, or telephone it";
 const UNDECIDED: &str = "the holder could not decide now; try again later";
 
 /// The rules that allowed a request, and the study as it was then if the disclosure is to be watched.
@@ -105,7 +104,10 @@ impl Holder {
     async fn ruling_on(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let wanted = &request.study;
         if self.store.is_moving(&self.ledger, &wanted.site)? {
-            return Ok(refusal(RefusalCode::BEHIND, HOLDER_MOVING));
+            let contact = self.ledger.with_telephone(&wanted.site, self.ledger.site_name(&wanted.site));
+            let why =
+                message!("holder-moving: the hospital is moving to another node; retry later, or telephone {contact}");
+            return Ok(refusal(RefusalCode::BEHIND, &why.to_string()));
         }
         // Only a permitted requester learns whether a study is here.
         let no_basis = || Ok(denial(&[Reason::of(ReasonCode::NoBasis)]));

@@ -1,6 +1,7 @@
 //! What a requester keeps of each disclosure, and the IDs by which a restored holder recognises its own.
 
 use serde::{Deserialize, Serialize};
+use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_federation::retrieve::Intent;
 use tessera_federation::retrieve::wire::v1::{self, Challenge, RetrievalRequest};
@@ -8,12 +9,13 @@ use tessera_federation::wire::v2::OFFERED_TEXT_CHARS_MAX;
 use tessera_federation::{DisclosureId, machine};
 use tessera_storage::engine::Batch;
 
-use super::Holder;
+use super::{Holder, SIGNED_RECEIPTS};
 use crate::Result;
 use crate::catalogue::{Description, StudyRecord};
 use crate::features::audit::DISCLOSURES;
 use crate::features::provenance::Recall;
 use crate::features::validity::Validity;
+use crate::store::moving::moves;
 use crate::store::{Ordered, Store, tables};
 
 /// Far more than a holder has sessions.
@@ -28,6 +30,15 @@ tables! {
         number: Prefix::ReceivedDisclosures, scope: Federation, key: By(|id| id.as_bytes().to_vec()), format: Frozen,
         indexes: [OLDEST_RECEIVED], owner: Copy, restore: Backup, correction: Follows,
         deletion: When("the holder can no longer recall it, after a year"),
+    }
+}
+
+moves! {
+    find [RECEIVED_DISCLOSURES] |packer, _: &SiteId| {
+        packer.scan(&RECEIVED_DISCLOSURES, |it| (&it.request.requester_site, it.id))?;
+    }
+    find [SIGNED_RECEIPTS] |packer, received: &Received| {
+        packer.copy(&SIGNED_RECEIPTS, &(received.id, false))?;
     }
 }
 

@@ -5,6 +5,7 @@ use tessera_policy::Identifier;
 
 use super::{Encounters, Visit};
 use crate::features::encounter_book::EncounterError;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result};
 
@@ -16,6 +17,15 @@ tables! {
     VISIT_EVENTS: Table<(String, String, Identifier), Vec<Reported>> {
         number: Prefix::VisitEvents, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
         restore: Backup, correction: Kept, deletion: Never("a late message must not reopen a visit"),
+    }
+}
+
+moves! {
+    find [VISIT_EVENTS] |packer, patient: &Identifier| {
+        for program in packer.programs()? {
+            let key = (packer.site.to_string(), program, patient.clone());
+            packer.sharing(false, |packer| packer.take(&VISIT_EVENTS, &key))?;
+        }
     }
 }
 
@@ -100,6 +110,7 @@ impl Encounters {
         });
         all.drain(..all.len().saturating_sub(EVENTS_MAX - 1));
         all.push(Reported { event, sent: sent.to_owned(), reference, clinician, is_inpatient, is_notice_given });
+        self.store.note_program(program)?;
         VISIT_EVENTS.write(&self.store, &name(program, &patient), &all).map(drop)
     }
 

@@ -10,6 +10,7 @@ use tessera_policy::{Identifier, is_placeholder_patient_id};
 
 use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, Result, SiteError};
 
@@ -21,6 +22,15 @@ tables! {
     PATIENT_EVENTS: Table<(String, String, Identifier), Said> {
         number: Prefix::PatientEvents, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Patient,
         restore: Backup, correction: Kept, deletion: Never("a late message must not undo a correction"),
+    }
+}
+
+moves! {
+    find [PATIENT_EVENTS] |packer, patient: &Identifier| {
+        for program in packer.programs()? {
+            let key = (packer.site.to_string(), program, patient.clone());
+            packer.sharing(false, |packer| packer.take(&PATIENT_EVENTS, &key))?;
+        }
     }
 }
 
@@ -120,6 +130,7 @@ impl IdentityFeed {
         if dropped.is_some() && !later.has_merge {
             said.merged.clone_from(sent);
         }
+        self.merges.store.note_program(program)?;
         PATIENT_EVENTS.write(&self.merges.store, &name(program, &later.local), &Said { patient, ..said }).map(drop)
     }
 

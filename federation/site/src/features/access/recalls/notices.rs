@@ -20,7 +20,7 @@ use crate::features::disclosure::{Received, SIGNED_RECEIPTS};
 use crate::features::messages::MessageHandler;
 use crate::features::provenance::{Cause, Recall};
 use crate::features::validity::{COPY_RECALLS, CopyOrigins};
-use crate::store::moving::moves;
+use crate::store::moving::{ARRIVALS, moves};
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
 use crate::{Caller, Result, message};
@@ -175,9 +175,10 @@ impl MessageHandler for RecallNotices {
             recalled.insert(recall.disclosure, (recall.cause, recall.only_for.clone()));
             COPY_RECALLS.put(&self.store, &mut batch, &copy, &recalled);
         }
-        // A restore may have taken both the copy and the receipt of a study that doctors have seen.
-        let was_received = is_here
-            || receipt.map_or(self.store.restored().is_some(), |it| it.receipt.commitment == recall.study.commitment);
+        // A restore or a move may have taken both the copy and the receipt of a study that doctors have seen.
+        let may_be_lost = self.store.restored().is_some() || ARRIVALS.contains(&self.store, &message.to)?;
+        let was_received =
+            is_here || receipt.map_or(may_be_lost, |it| it.receipt.commitment == recall.study.commitment);
         let mut audience = Audience::Site(&message.to);
         if recall.cause == Cause::Restricted && recall.only_for.is_empty() {
             audience = Audience::Everybody;

@@ -5,6 +5,7 @@
 
 mod assignments;
 mod consents;
+mod moved_rows;
 mod origins;
 mod rules;
 mod studies;
@@ -157,7 +158,8 @@ impl Validity {
             }
             Ground::Revision(study) => return Ok(self.lost_objects(study)?.map(|(why, _)| why)),
             Ground::Row(one, other) => {
-                let holds = || Ok(self.identities.in_rows_with(one)?.contains(other));
+                let holds =
+                    || Ok(self.identities.in_rows_with(one)?.contains(other) || self.is_row_elsewhere(one, other)?);
                 (self.cached(encode(ground), 0, holds)?, Closed::Unlinked)
             }
             Ground::Number { patient, number } => (self.input.person_wide(patient)?.contains(number), Closed::Unlinked),

@@ -6,13 +6,16 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
+use tessera_consensus::wire::{decode, encode};
 use tessera_policy::Identifier;
+use tessera_storage::engine::Batch;
 
+use super::ids::{Ids, LAB_IDS};
 use super::{KEPT_DAYS, Kind, LabResult, Laboratory, Status, is_recent, keep_newest};
 use crate::catalogue::{StudyRecord, summary};
 use crate::features::identity::PatientRecord;
 use crate::retry::retry_on_error;
+use crate::store::moving::moves;
 use crate::store::tables;
 use crate::{Caller, DAY_MS, Result, lock};
 
@@ -49,6 +52,47 @@ tables! {
     LAB_RESULTS: Table<[u8], Chart> {
         number: Prefix::LabResults, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Checked, deletion: When("its last result is 90 days old"),
+    }
+}
+
+moves! {
+    find [LAB_RESULTS] |packer, site: &SiteId| {
+        packer.each(&LAB_RESULTS, |packer, (name, _)| {
+            let (of, patient): (SiteId, Identifier) = decode("chart", &name, name.len())?;
+            if of == *site { packer.patient(&patient) } else { Ok(()) }
+        })?;
+    }
+    find [LAB_IDS] |packer, patient: &Identifier| {
+        // Also without a chart, because a case or a review may have an expired result.
+        if !patient.kind().is_person_wide() {
+            let (store, name) = (packer.store, chart_name(packer.site, patient));
+            let mut ids = Ids::of(store, &name)?;
+            ids.charts.push(LAB_RESULTS.name_hash(store, &name));
+            if packer.has_rows_of(patient)? || LAB_RESULTS.contains(store, &name)? {
+                packer.give(&LAB_IDS, &name, &ids);
+            }
+            LAB_IDS.delete(store, &mut packer.removal, &name);
+            packer.sharing(false, |packer| packer.take(&LAB_RESULTS, &name))?;
+        }
+    }
+    adopt LAB_RESULTS |to| {
+        to.merge(&LAB_RESULTS, |it, present| {
+            it.1.extend(present.1);
+            keep_newest(&mut it.1, |it| &it.result);
+        })?;
+    }
+    adopt LAB_IDS |to| {
+        to.merge(&LAB_IDS, |it, present| it.results.extend(present.results))?;
+    }
+}
+
+/// An earlier node's result without a digest, as an earlier release stored it, is withdrawn by whatever may replace it.
+fn withdraw_unidentified(chart: &mut [Stored], ids: &Ids, new: &LabResult, is_panel: bool) {
+    for old in chart.iter_mut().map(|it| &mut it.result).filter(|it| ids.charts.contains(&it.chart)) {
+        let is_replaced = old.name == new.name && (old.observed == new.observed || new.status >= Status::Corrected);
+        if (is_panel || is_replaced) && !ids.has(old.id) {
+            *old = old.withdrawn();
+        }
     }
 }
 
@@ -95,9 +139,9 @@ impl Laboratory {
         patient: &PatientRecord,
         reported: Vec<Reported>,
     ) -> Result<(Vec<StudyRecord>, Vec<&'static str>)> {
-        let (input, vault, today) = (&self.orders.input, self.store.vault(), self.orders.standards.today()?);
+        let (input, store, today) = (&self.orders.input, &*self.store, self.orders.standards.today()?);
         let local = input.local_patient(input.config.site_of(program)?, &patient.issuer, &patient.patient_id)?;
-        let (name, studies) = (chart_name(&program.site, &local), self.person(&program.site, &local)?.1);
+        let (name, (person, studies)) = (chart_name(&program.site, &local), self.person(&program.site, &local)?);
         let (_updating, mut warnings) = (lock(&self.updating), Vec::new());
         if !fits(patient, &studies) {
             warnings.push("the name, sex or birth date contradicts the patient's images, so the results are not shown");
@@ -106,10 +150,16 @@ impl Laboratory {
             warnings.push("a result is not shown, because its specimen is over 90 days old or dated in the future");
         }
         let (mut chart, received_ms) = (self.chart(&name)?, self.clock.now().0);
+        let others = person.iter().map(|it| Ids::of(store, &chart_name(&program.site, it)));
+        let (others, mut ids) = (others.collect::<Result<Vec<_>>>()?, Ids::of(store, &name)?);
+        let chart_id = ids.charts.first().copied().unwrap_or_else(|| LAB_RESULTS.name_hash(store, &name));
         for Reported { order, panel, code, part, mut result } in reported {
-            let id = |code: &str, part: &str| vault.name_hash(&encode(&("result", &program.user, &order, code, part)));
+            let is_lasting = result.kind == Kind::Pathology;
+            let mut id = |code: &str, part: &str| {
+                ids.result(store, &others, &encode(&("result", &program.user, &order, code, part)), is_lasting)
+            };
             result.id = id(&code, if code.is_empty() { &panel } else { &part });
-            result.chart = LAB_RESULTS.name_hash(&self.store, &name);
+            result.chart = chart_id;
             if result.issued.is_empty() {
                 result.issued.clone_from(&result.sent);
             }
@@ -117,6 +167,7 @@ impl Laboratory {
                 result.observed.clone_from(&result.issued);
             }
             let within = [id("", &panel), id("", ""), id(&code, "\0")];
+            withdraw_unidentified(&mut chart, &ids, &result, code.is_empty());
             if result.kind == Kind::Pathology && result.status == Status::Withdrawn {
                 let result = LabResult { id: within[2], ..result.withdrawn() };
                 chart.push(Stored { result, within, patient: patient.clone(), received_ms });
@@ -129,8 +180,15 @@ impl Laboratory {
             chart.sort_by_key(|it| it.result.kind == Kind::Laboratory && it.result.status != Status::Withdrawn);
             chart.truncate(CHART_MAX);
         }
-        LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?;
-        Ok((studies, warnings))
+        self.save(&name, chart, ids).map(|()| (studies, warnings))
+    }
+
+    fn save(&self, name: &[u8], chart: Vec<Stored>, ids: Ids) -> Result<()> {
+        let used = BTreeSet::from_iter(chart.iter().flat_map(|it| it.within.into_iter().chain([it.result.id])));
+        let (mut batch, chart) = (Batch::new(), (!chart.is_empty()).then(|| (name.to_vec(), chart)));
+        ids.save(&self.store, &mut batch, name, |id| used.contains(&id));
+        LAB_RESULTS.set(&self.store, &mut batch, name, chart.as_ref());
+        self.store.submit(batch).map(drop)
     }
 
     /// These identifiers, and those that the crosswalk pairs with them.
@@ -167,6 +225,7 @@ impl Laboratory {
             let chart = self.chart(&name)?;
             is_cut |= chart.len() >= CHART_MAX;
             all.extend(chart);
+            charts.extend(Ids::of(&self.store, &name)?.charts);
             charts.insert(LAB_RESULTS.name_hash(&self.store, &name));
         }
         keep_newest(&mut all, |it| &it.result);
@@ -189,10 +248,7 @@ impl Laboratory {
             // A withdrawal stays as long as a result that it may cover.
             let covering = BTreeSet::from_iter(chart.iter().filter(|&it| is_kept(it)).flat_map(|it| it.within));
             chart.retain(|it| is_kept(it) || covering.contains(&it.result.id));
-            match chart.is_empty() {
-                true => LAB_RESULTS.remove(&self.store, &name)?,
-                false => LAB_RESULTS.write(&self.store, &name, &(name.clone(), chart))?,
-            };
+            self.save(&name, chart, Ids::of(&self.store, &name)?)?;
         }
         Ok(())
     }

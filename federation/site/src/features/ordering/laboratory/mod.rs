@@ -4,6 +4,7 @@
 //! a merge and its undo move nothing.
 
 mod charts;
+mod ids;
 mod pathology;
 mod result;
 

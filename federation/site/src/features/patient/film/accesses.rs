@@ -7,8 +7,9 @@ use tessera_policy::{Purpose, Role};
 use super::admission::EXPERT_USER;
 use super::{Links, MINUTE_MS, Portal, Visit};
 use crate::Result;
-use crate::features::audit::{Action, StudyAccessRecord};
-use crate::store::tables;
+use crate::catalogue::StudyRecord;
+use crate::features::audit::{Action, INHERITED_ACCESSES, StudyAccessRecord};
+use crate::store::{Store, tables};
 
 /// Within this time, one entry stands for a user's consecutive accesses of one kind.
 const MERGED_MS: u64 = 5 * MINUTE_MS;
@@ -64,6 +65,12 @@ impl Links {
     }
 }
 
+/// Whether a study is older than the index. For one that has moved here, its earlier node has answered that.
+pub(crate) fn lacks_early_accesses(store: &Store, study: &StudyRecord) -> Result<bool> {
+    Ok(ACCESSES_INDEXED_SINCE.get(store, &())?.is_none_or(|since_ms| study.first_received_ms < since_ms)
+        && !INHERITED_ACCESSES.contains(store, &study.description.study)?)
+}
+
 fn kind_of(record: &StudyAccessRecord) -> AccessKind {
     match record.action {
         Action::Disclosed => AccessKind::Disclosure,
@@ -79,11 +86,7 @@ impl Portal {
         visit.require_patient()?;
         let study = self.study(visit)?;
         let (mut records, is_full) = self.links.audit.accesses(&study)?;
-        let since_ms: Option<u64> = ACCESSES_INDEXED_SINCE.get(&self.links.store, &())?;
-        // The audit trail of a site's earlier node stays there.
-        let arrival = crate::store::moving::ARRIVALS.get(&self.links.store, &study.site.parse()?)?;
-        let since_ms = since_ms.map(|since_ms| since_ms.max(arrival.map_or(0, |it| it.at_ms)));
-        let is_truncated = is_full || since_ms.is_none_or(|since_ms| study.first_received_ms < since_ms);
+        let is_truncated = is_full || lacks_early_accesses(&self.links.store, &study)?;
         // A report that was read at another hospital began as a disclosure.
         let mut read = Vec::new();
         records.retain(|it| {

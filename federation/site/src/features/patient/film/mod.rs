@@ -24,6 +24,7 @@ use std::sync::Arc;
 
 use strum::{IntoStaticStr, VariantNames};
 
+pub(crate) use accesses::lacks_early_accesses;
 pub use accesses::{AccessEntry, AccessKind, Accessor};
 pub use admission::{FilmState, Visit};
 pub use archive::IssueArchive;

@@ -53,6 +53,7 @@ pub use figures::{Counts, Figures, Group, late_cases};
 pub(crate) use images::CaseImages;
 pub use log::backlog::{Backlog, Filing, Notice, NoticeKind};
 pub use log::book::{Case, CaseBook};
+pub(crate) use log::handover::consulting_pairs;
 pub use log::key_images::SeenImage;
 pub use log::remarks::{Identity, Remark};
 pub use log::state::{Assignment, AssignmentState, CaseState, Critical, IssuedReport, Phase, ReportStatus};

@@ -1,12 +1,16 @@
-//! Recalls the deliveries that a restore of their holder has lost.
+//! Recalls the deliveries that a restore or a move of their holder has lost.
 //!
 //! The holder no longer knows whom to tell of a withdrawal. Each delivery is therefore journalled as a record that is not
 //! stored: the record appears only when a replay finds that the database lacks the delivery.
 
+use std::collections::BTreeSet;
+
 use tessera_consensus::SiteId;
 use tessera_storage::engine::Batch;
 
-use super::{Cause, Copies, CopyKey, DeidentifiedCopy, State, Usage};
+use super::{Cause, Copies, CopyKey, DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, State, Usage};
+use crate::catalogue::deidentified;
+use crate::store::moving::{Packer, Unfinished, moves};
 use crate::store::tables;
 use crate::{Result, lock};
 
@@ -17,6 +21,31 @@ tables! {
         owner: Copy, restore: Recovered("Written from the journal"), correction: Impersonal,
         deletion: When("the delivery is recalled"),
     }
+}
+
+moves! {
+    find [DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, LOST_DELIVERIES] |packer, _: &Unfinished| {
+        packer.scan(&LOST_DELIVERIES, |(copy, to)| (&copy.holder, CopyKey::new(&copy.key.uid, to)))?;
+        packer.each(&DEIDENTIFIED_COPIES, |packer, it| if it.key.site == *packer.site { leave(packer, it) } else { Ok(()) })?;
+    }
+}
+
+/// Deletes a departed site's copy, which this node could no longer close. The new node recalls one that the site made,
+/// since its UIDs depend on this node's key, and downloads a research copy again.
+fn leave(packer: &mut Packer<'_>, mut copy: DeidentifiedCopy) -> Result<()> {
+    let (store, key) = (packer.store, copy.key.clone());
+    if !copy.is_closed() {
+        copy.state = if copy.is_at_holder() { State::Closed(Cause::Withdrawn) } else { State::Arriving };
+    }
+    for to in DEIDENTIFIED_ORIGINS.get(store, &key)?.into_iter().flat_map(|it| it.recipients) {
+        packer.give(&LOST_DELIVERIES, &CopyKey::new(&key.uid, &to), &(copy.clone(), to));
+    }
+    if copy.set.usage == Usage::Research {
+        packer.give(&DEIDENTIFIED_COPIES, &key, &copy);
+    }
+    DEIDENTIFIED_COPIES.delete(store, &mut packer.removal, &key);
+    DEIDENTIFIED_ORIGINS.delete(store, &mut packer.removal, &key);
+    Ok(deidentified::delete(&**store.engine(), &key, &BTreeSet::new(), &mut packer.removal)?)
 }
 
 impl Copies {
@@ -31,6 +60,7 @@ impl Copies {
     pub(crate) fn recall_lost(&self) -> Result<()> {
         let _updating = lock(&self.updating);
         for (lost, to) in LOST_DELIVERIES.all(&self.store)? {
+            let cause = if let State::Closed(cause) = lost.state { cause } else { Cause::Restored };
             let (mut copy, mut batch) = (self.get(&lost.key)?.unwrap_or(lost), Batch::new());
             LOST_DELIVERIES.delete(&self.store, &mut batch, &CopyKey::new(&copy.key.uid, &to));
             let mut origin = self.origin(&copy.key)?;
@@ -39,8 +69,8 @@ impl Copies {
                 (Usage::Teaching, Some(origin)) => _ = origin.recipients.insert(to),
                 (Usage::Teaching, None) => self.tell(&mut batch, &copy, to, Cause::Ended)?,
                 (Usage::Research, _) => {
-                    copy.recall = Some((self.holder.clock.now(), Cause::Restored));
-                    self.tell(&mut batch, &copy, to, Cause::Restored)?;
+                    copy.recall = Some((self.holder.clock.now(), cause));
+                    self.tell(&mut batch, &copy, to, cause)?;
                 }
             }
             self.save(&copy, origin.as_ref(), batch)?;

@@ -34,6 +34,7 @@ use crate::features::audit::{Action, Concerning};
 use crate::features::deidentified::{Cause, Copies, CopyError, DeidentifiedCopy, Owner, Usage, run_queue};
 use crate::features::disclosure::Holder;
 use crate::retry::Trigger;
+use crate::store::moving::{Unfinished, moves};
 use crate::store::tables;
 use crate::store::wakeups::{Audience, Topic};
 use crate::{Caller, Result, lock};
@@ -45,6 +46,12 @@ tables! {
         indexes: [], owner: Node,
         restore: Recovered("Applications and endings are journalled; a lost approval must be given again"),
         correction: Impersonal, deletion: Never("it is the basis of its disclosures"),
+    }
+}
+
+moves! {
+    find [RESEARCH_PROJECTS] |packer, _: &Unfinished| {
+        packer.scan(&RESEARCH_PROJECTS, |it| (&it.site, (it.terms.id, it.site.clone())))?;
     }
 }
 
@@ -186,7 +193,7 @@ impl Research {
     }
 
     /// Newest first.
-    fn all(&self) -> Result<Vec<Project>> {
+    pub(crate) fn all(&self) -> Result<Vec<Project>> {
         let mut all = RESEARCH_PROJECTS.all(&self.holder.store)?;
         all.sort_by_key(|it| std::cmp::Reverse(it.terms.created));
         Ok(all)

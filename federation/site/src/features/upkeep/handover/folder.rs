@@ -19,7 +19,7 @@ use crate::catalogue::handover::{Object, Study};
 use crate::catalogue::numberings::FormerIssuer;
 use crate::ledger::Ledger;
 use crate::store::Vault;
-use crate::store::moving::Record;
+use crate::store::moving::{LeftOut, Record};
 use crate::{Result, SiteError, message};
 
 pub(super) const MANIFEST: &str = "manifest";
@@ -49,6 +49,7 @@ pub(super) struct Manifest {
     pub key: HpkeSealed,
     pub pages: Vec<Digest>,
     pub contents: Contents,
+    pub left_out: LeftOut,
     /// The site's default issuer.
     pub issuer: String,
     pub former: Vec<FormerIssuer>,
@@ -62,6 +63,7 @@ pub(super) struct Receipt {
     pub site: SiteId,
     pub fence: u64,
     pub pages: Digest,
+    pub left_out: LeftOut,
 }
 
 pub(super) fn damaged(name: &str) -> SiteError {

@@ -14,7 +14,7 @@ use super::walk::normalised;
 use super::{Contents, Digest, Folder, Handover, Pixels, STAGED_PAGES, refused};
 use crate::catalogue::handover::Object;
 use crate::catalogue::quarantine::Justification;
-use crate::store::moving::{ARRIVALS, Arrival, ArrivalStage};
+use crate::store::moving::{ARRIVALS, Arrival, ArrivalStage, LeftOut};
 use crate::{Caller, Result, message};
 
 #[derive(Debug)]
@@ -50,8 +50,8 @@ impl Handover {
         let (is_complete, taken_accounts, taken_studies) = Default::default();
         let mut imported = Imported { site: site.clone(), contents, is_complete, taken_accounts, taken_studies };
         let arrival = ARRIVALS.get(&self.store, site)?.filter(|it| it.fence == fence);
-        if let Some(ArrivalStage::Imported(pages)) = arrival.map(|it| it.stage) {
-            let receipt = Receipt { site: site.clone(), fence, pages };
+        if let Some(Arrival { stage: ArrivalStage::Imported(pages), left_out, .. }) = arrival {
+            let receipt = Receipt { site: site.clone(), fence, pages, left_out };
             folder::write_signed((&self.ledger, signing), folder, RECEIPT, &receipt)?;
             return Ok(Imported { is_complete: true, ..imported });
         }
@@ -64,7 +64,7 @@ impl Handover {
         manifest.pages.iter().try_for_each(|page| self.stage_page(&folder, pixels, (site.clone(), *page)))?;
         let stage = ArrivalStage::Staged(manifest.pages.clone(), blake3::hash(&encode(&manifest.pages)).into());
         let mut batch = self.audited(caller, message!("imported the site {site}"))?;
-        ARRIVALS.put(&self.store, &mut batch, site, &Arrival { fence, at_ms: self.runtime.clocks().wall.0, stage });
+        ARRIVALS.put(&self.store, &mut batch, site, &Arrival { fence, stage, left_out: manifest.left_out });
         self.store.submit(batch).map(|_| imported)
     }
 
@@ -77,7 +77,7 @@ impl Handover {
         };
         self.require_released(site)?;
         let mut batch = self.audited(caller, message!("opened the site {site} without its data: {reason}"))?;
-        let arrival = Arrival { fence: fence.0, at_ms: self.runtime.clocks().wall.0, stage: ArrivalStage::Opened };
+        let arrival = Arrival { fence: fence.0, stage: ArrivalStage::Opened, left_out: LeftOut::default() };
         ARRIVALS.put(&self.store, &mut batch, site, &arrival);
         self.store.submit(batch).map(|_| self.catalogue.wake_registrar())
     }

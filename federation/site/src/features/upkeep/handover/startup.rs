@@ -1,11 +1,11 @@
 //! The steps of a move that run at the start, before any service has read its tables.
 
-use tessera_consensus::{SiteId, kernel};
+use tessera_consensus::{LedgerIndex, SiteId, kernel};
 use tessera_storage::engine::Batch;
 
 use super::folder::{Item, items_of};
 use super::{DEPARTURES, Departure, Digest, SET_ASIDE, STAGED_PAGES};
-use crate::catalogue::Catalogue;
+use crate::catalogue::{self, Catalogue};
 use crate::features::consultation::CaseWriter;
 use crate::ledger::Ledger;
 use crate::store::Store;
@@ -72,7 +72,10 @@ impl Startup<'_> {
                 ARRIVALS.get(self.store, &site)?
             {
                 tracing::info!(%site, pages = pages.len(), "merging an imported site");
-                let merge = |()| pages.iter().try_for_each(|page| self.merge_page(config, &site, fence, *page));
+                let merge = |()| {
+                    pages.iter().try_for_each(|page| self.merge_page(config, &site, fence, *page))?;
+                    self.restored_since(fence).map_or(Ok(()), |moved_ms| self.store.replay_corrections(moved_ms))
+                };
                 if unless_disk_full(self.show(config, &site, &Regrouped).and_then(merge))? {
                     merged.push(site);
                 }
@@ -97,18 +100,45 @@ impl Startup<'_> {
         Ok(())
     }
 
+    /// The time of the move, if this node was restored after it.
+    fn restored_since(&self, fence: u64) -> Option<u64> {
+        let moved_ms = self.ledger.leaf(LedgerIndex(fence)).map_or(0, |it| it.time.0);
+        (self.store.restored()?.at.0 >= moved_ms).then_some(moved_ms)
+    }
+
+    fn leave_out(&self, site: &SiteId, study: &str) -> Result<()> {
+        let Some(mut arrival) = ARRIVALS.get(self.store, site)? else { return Ok(()) };
+        let is_new = arrival.left_out.studies.insert(study.to_owned());
+        if is_new { ARRIVALS.write(self.store, site, &arrival).map(drop) } else { Ok(()) }
+    }
+
     fn merge_page(&self, config: &SiteConfig, site: &SiteId, fence: u64, page: Digest) -> Result<()> {
         let Self { store, catalogue, .. } = *self;
         let Some((key, bytes)) = STAGED_PAGES.get(store, &(site.clone(), page))? else { return Ok(()) };
         let is_taken = |uid: &str| catalogue.is_taken(uid, site.as_str());
+        let restored = self.restored_since(fence);
         for item in &items_of(&bytes)? {
             match item {
-                Item::Objects(left) => left.iter().try_for_each(|it| catalogue.merge_object(it, site.as_str()))?,
+                Item::Objects(left) => {
+                    for object in left {
+                        catalogue.merge_object(object, site.as_str())?;
+                        let it = &object.record.description;
+                        let current = catalogue::object(catalogue.view(), &it.sop_instance)?;
+                        if current.is_none_or(|own| own.hash != object.record.hash) {
+                            self.leave_out(site, &it.study)?;
+                        }
+                    }
+                }
                 Item::Study(it) if !is_taken(&it.record.description.study)? => catalogue.adopt_study(it)?,
                 Item::Record(record) if !record.study.as_deref().map_or(Ok(false), is_taken)? => {
-                    Adopter { store, config, site, fence, record, batch: Batch::new() }.adopt()?;
+                    let adopter = Adopter { store, config, site, fence, record, batch: Batch::new() };
+                    match restored {
+                        Some(moved_ms) => adopter.adopt_again(moved_ms)?,
+                        None => adopter.adopt()?,
+                    }
                 }
-                Item::Study(_) | Item::Record(_) => {}
+                Item::Study(it) => self.leave_out(site, &it.record.description.study)?,
+                Item::Record(_) => {}
             }
         }
         STAGED_PAGES.remove(store, &key).map(drop)
@@ -123,8 +153,8 @@ impl Startup<'_> {
         }
         store.reseed_journal(&mut batch);
         DEPARTURES.delete(store, &mut batch, site);
-        if let Some(Arrival { fence, at_ms, stage: ArrivalStage::Staged(_, pages) }) = ARRIVALS.get(store, site)? {
-            ARRIVALS.put(store, &mut batch, site, &Arrival { fence, at_ms, stage: ArrivalStage::Imported(pages) });
+        if let Some(Arrival { fence, left_out, stage: ArrivalStage::Staged(_, pages) }) = ARRIVALS.get(store, site)? {
+            ARRIVALS.put(store, &mut batch, site, &Arrival { fence, left_out, stage: ArrivalStage::Imported(pages) });
         }
         unless_disk_full(cases.adopt_cases(site).and_then(|()| store.submit(batch).map(drop))).map(drop)
     }

@@ -67,10 +67,11 @@ impl CrosswalkLoader {
     /// The operator loads rows for all sites of the node, and each site's auditors may see only their own patients.
     fn auditing_site(&self, caller: &Caller, local: &Identifier) -> Result<SiteId> {
         if !caller.is_confined && self.config.sites.len() > 1 {
-            for site in &self.config.sites {
+            let (served, moved): (Vec<_>, Vec<_>) = self.config.sites.iter().partition(|it| self.config.is_own(&it.id));
+            for site in served.into_iter().chain(moved) {
                 let auditor = Caller { site: site.id.clone(), is_confined: true, ..caller.clone() };
                 if self.identities.is_managed_by(&self.config, &auditor, local)? {
-                    return Ok(auditor.site);
+                    return self.audit()?.store.require_unmoved(site.id.as_str()).map(|()| auditor.site);
                 }
             }
         }

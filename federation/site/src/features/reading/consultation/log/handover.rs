@@ -12,10 +12,11 @@ use tessera_storage::engine::Batch;
 
 use super::book::{ACTIVE_CONSULTATIONS, CONSULTATIONS, Record, SIBLING_NEWS};
 use super::party_view::PartyView;
+use crate::features::consultation::figures::CONSULTATION_COUNTS;
 use crate::features::consultation::wire::{Event, Person};
 use crate::features::consultation::{Case, CaseState, CaseWriter, worklists};
 use crate::store::moving::{Packer, Regrouped, moves};
-use crate::store::tables;
+use crate::store::{Store, tables};
 use crate::{Result, SiteError, catalogue};
 
 tables! {
@@ -35,6 +36,23 @@ moves! {
     find [MOVING_CASES] |packer, site: &SiteId| {
         packer.each(&MOVING_CASES, |packer, (of, record)| if of == *site { pack(packer, record) } else { Ok(()) })?;
     }
+}
+
+/// The sites that have had a case with each other, in both orders.
+pub(crate) fn consulting_pairs(store: &Store) -> Result<BTreeSet<(SiteId, SiteId)>> {
+    let mut pairs = BTreeSet::new();
+    for found in CONSULTATION_COUNTS.scan(store) {
+        let (group, _) = found?;
+        pairs.extend(group.provider.map(|it| (group.requester, it)));
+    }
+    for id in ACTIVE_CONSULTATIONS.all(store)? {
+        if let Some(Case { state, .. }) = CONSULTATIONS.get(store, &id)?.map(Record::into_case).transpose()? {
+            let experts = state.assignments.iter().map(|it| &it.offer.expert.site);
+            let sites = experts.chain(state.request.hosting.iter().map(|it| &it.0));
+            pairs.extend(sites.map(|it| (state.owner().clone(), it.clone())));
+        }
+    }
+    Ok(pairs.into_iter().flat_map(|(one, other)| [(other.clone(), one.clone()), (one, other)]).collect())
 }
 
 impl Record {
