@@ -38,8 +38,8 @@ fn gateways_mark_a_removed_hospitals_study_until_it_returns_with_its_opt_out() {
     federation.settle();
     let marks = |node: &Node| {
         let get = |path| serde_json::from_str::<Value>(&Client::anonymous(node).get(path).text).expect("JSON");
-        let fhir = &get("/fhir/ImagingStudy?patient.identifier=P1&_id=2.25.1")["entry"][0]["resource"];
-        let web = get("/dicom-web/studies?PatientID=P1&StudyInstanceUID=2.25.1");
+        let fhir = &get("/fhir/ImagingStudy?patient.identifier=urn:tessera:issuer:SITEA%7CP1&_id=2.25.1")["entry"][0]["resource"];
+        let web = get("/dicom-web/studies?PatientID=P1&IssuerOfPatientID=SITEA&StudyInstanceUID=2.25.1");
         json!([fhir["status"], fhir["endpoint"].is_array(), web[0]["00080056"]["Value"][0] == "UNAVAILABLE"])
     };
     federation.nodes[A].run(&["remove", ALLIANCE[B].name]).success();
