@@ -76,6 +76,7 @@ impl DisclosureServices {
             ledger: base.ledger.clone(),
             runtime: base.ports.runtime.clone(),
             added: Default::default(),
+            kept_until: Default::default(),
         });
         let direct = Arc::new(DirectLookups {
             input: identity.input.clone(),

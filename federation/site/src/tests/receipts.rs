@@ -82,11 +82,19 @@ fn both_receipts_are_recorded_once_despite_crashes_and_a_late_disclosure() {
 /// The holder's machine was lost before it had submitted the disclosure.
 #[test]
 fn a_receipt_without_a_disclosure_waits_for_thirty_days() {
-    let world = World::new();
-    let receipts = &world[B].disclosure.receipts;
+    let mut world = World::new();
+    let certified = world.now();
     for (days, waiting) in [(29, 1), (31, 0)] {
-        let time = UnixMillis(world.now().0 - days * DAY_MS);
+        let receipts = &world[B].disclosure.receipts;
+        let time = UnixMillis(certified.0 - days * DAY_MS);
         ok(receipts.record_as_requester(&receipt(&world, Party::Requester, time)));
+        receipts.queue_waiting().expect("a working disk");
+        assert_eq!(receipts.waiting().expect("a working disk").len(), 1, "a held clock may have dated it");
+        world.restart(B);
+        let receipts = &world[B].disclosure.receipts;
+        receipts.queue_waiting().expect("a working disk");
+        assert_eq!(receipts.waiting().expect("a working disk").len(), 1, "the certified time may be false");
+        world.executor.advance(DAY_MS);
         receipts.queue_waiting().expect("a working disk");
         assert_eq!(receipts.waiting().expect("a working disk").len(), waiting, "after {days} days");
     }

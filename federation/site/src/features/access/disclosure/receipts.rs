@@ -7,11 +7,12 @@
 //! A crash can lose a receipt: a holder may end before it is acknowledged, and a requester that ends before its last
 //! object is durable fetches again under a new disclosure.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures::future;
-use tessera_consensus::Lane;
+use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::outbox::Draft;
 use tessera_federation::retrieve::wire::v1::{Party, SignedReceipt};
 use tessera_federation::wire::Format;
@@ -24,10 +25,12 @@ use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, Trigger, retry_on_error};
 use crate::store::{Store, side_name, tables};
 use crate::submission::{CommandContext, Commands};
-use crate::{DAY_MS, Result};
+use crate::{DAY_MS, Result, lock};
 
 /// A holder may have lost the disclosure with its machine.
 const WAIT_MS_MAX: u64 = 30 * DAY_MS;
+/// The least wait of a receipt from before a restart, which a false certified time makes overdue at once.
+const GRACE_MS: u64 = DAY_MS;
 const EXPIRY_CHECK: Duration = Duration::from_secs(3_600);
 
 tables! {
@@ -50,6 +53,9 @@ pub struct Receipts {
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) added: Trigger,
+    /// Until when each receipt waits at least, by the monotonic clock. While the wall clock is held, a receipt's own date
+    /// can be months too early.
+    pub(crate) kept_until: Mutex<BTreeMap<DisclosureId, UnixMillis>>,
 }
 
 fn draft(receipt: &ReceiptPublic) -> Draft {
@@ -74,7 +80,8 @@ impl Receipts {
     pub(crate) async fn record_as_requester(&self, receipt: &SignedReceipt) -> Result<()> {
         let (mut batch, public) = (self.with_signed(receipt), ReceiptPublic::of(receipt));
         PENDING_RECEIPTS.put(&self.store, &mut batch, &public.disclosure, &public);
-        let ticket = self.store.submit(batch)?;
+        lock(&self.kept_until).insert(public.disclosure, self.runtime.monotonic().plus_ms(WAIT_MS_MAX));
+        let ticket = self.store.submit(batch).inspect_err(|_| self.forget(&public.disclosure))?;
         self.added.fire();
         self.store.durable(ticket).await
     }
@@ -117,15 +124,23 @@ impl Receipts {
             if retry_on_error(written.map(drop), "a receipt")? == Round::Retry {
                 return Ok(Round::Retry);
             }
+            self.forget(&receipt.disclosure);
         }
         Ok(Round::Done)
+    }
+
+    fn forget(&self, disclosure: &DisclosureId) {
+        lock(&self.kept_until).remove(disclosure);
     }
 
     fn has_timed_out(&self, disclosure: &DisclosureId) -> Result<bool> {
         let signed = SIGNED_RECEIPTS.get(&self.store, &(*disclosure, false))?;
         let Some(SignedReceipt { receipt, .. }) = signed else { return Ok(true) };
         // By the core's clocks, because this node's may be a month ahead for an hour.
-        let has_timed_out = self.ledger.certified_at().unwrap_or_default().since(receipt.time) > WAIT_MS_MAX;
+        let is_overdue = self.ledger.certified_at().unwrap_or_default().since(receipt.time) > WAIT_MS_MAX;
+        let now = self.runtime.monotonic();
+        let has_timed_out =
+            is_overdue && now >= *lock(&self.kept_until).entry(*disclosure).or_insert_with(|| now.plus_ms(GRACE_MS));
         if has_timed_out {
             tracing::error!(
                 holder = self.ledger.node_name(&receipt.holder),
