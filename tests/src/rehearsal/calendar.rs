@@ -1,14 +1,21 @@
 //! Dates in the federation's time zone.
 
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-const DAY_SECONDS: usize = 86_400;
+pub const DAY_SECONDS: usize = 86_400;
 
 /// China's, except in the two hours before its midnight: a rehearsal is one day. Both zones then have the same date.
 pub static UTC_OFFSET_HOURS: LazyLock<usize> =
     LazyLock::new(|| if (14..16).contains(&(utc_seconds() / 3600 % 24)) { 0 } else { 8 });
 static TODAY: LazyLock<usize> = LazyLock::new(|| local_seconds() / DAY_SECONDS);
+static DAYS_PASSED: AtomicUsize = AtomicUsize::new(0);
+
+/// Moves the clock of the HIS and the modalities to this many days after the first.
+pub fn go_to(day: usize) {
+    DAYS_PASSED.store(day, Ordering::Relaxed);
+}
 
 fn utc_seconds() -> usize {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs() as usize
@@ -27,8 +34,13 @@ pub fn date(day: usize) -> String {
     format!("{}{:02}{:02}", era * 400 + year + month / 10, (month + 2) % 12 + 1, day - (153 * month + 2) / 5 + 1)
 }
 
+/// Counts back from the first day.
 pub fn days_ago(days: usize) -> String {
-    date(*TODAY - days)
+    days_before(0, days)
+}
+
+pub fn days_before(day: usize, days: usize) -> String {
+    date(*TODAY + day - days)
 }
 
 /// `YYYY-MM`.
@@ -44,7 +56,7 @@ pub fn months() -> impl Iterator<Item = String> {
 
 /// `YYYYMMDDHHMMSS`.
 pub fn now() -> String {
-    let now = local_seconds();
+    let now = local_seconds() + DAYS_PASSED.load(Ordering::Relaxed) * DAY_SECONDS;
     format!("{}{:02}{:02}{:02}", date(now / DAY_SECONDS), now / 3600 % 24, now / 60 % 60, now % 60)
 }
 

@@ -15,25 +15,30 @@ use super::options::{Options, seconds};
 use super::population::{Events, Plan};
 use super::questions::{self, Backlog};
 use super::truth::{Doctor, Site, Truth};
-use super::{Attempt, End, backlog, consoles, count, in_parallel, ledger, lock, oversight, planted, resources, text};
+use super::{
+    Attempt, End, backlog, calendar, consoles, count, in_parallel, ledger, lock, oversight, planted, resources, text,
+    year,
+};
 use crate::let_pass;
 
 /// Runs a rehearsal and writes its page. A failed one keeps the nodes' directories and logs.
 pub fn rehearse(options: &Options) -> Report {
     println!("rehearsal {}", options.arguments());
     let (plan, end) = (Plan::new(options), End::default());
-    let (mut alliance, driver) = Alliance::found(options, &plan.doctors);
-    thread::scope(|scope| {
+    calendar::go_to(0);
+    let (mut alliance, mut driver) = Alliance::found(options, &plan.doctors);
+    let evening = thread::scope(|scope| {
         let (driver, end) = (&driver, &end);
         let mut day = Day { driver, plan: &plan, alliance: &mut alliance, truth: Truth::default(), end };
         scope.spawn(|| resources::watch(driver, end));
         for doctor in consoles::doctors(driver) {
             scope.spawn(move || consoles::keep_open(driver, doctor, end));
         }
-        if let Err(problem) = day.run() {
-            driver.journal.differ(Kind::Request, "the rehearsal could not go on", vec![problem]);
-        }
+        day.run().map(|()| std::mem::take(&mut day.truth))
     });
+    if let Err(problem) = evening.and_then(|truth| year::rehearse(&mut driver, &mut alliance, truth, &plan.doctors)) {
+        driver.journal.differ(Kind::Request, "the rehearsal could not go on", vec![problem]);
+    }
     let report = Report { arguments: options.arguments(), ..std::mem::take(&mut *driver.journal.report()) };
     if !report.has_passed() {
         alliance.federation.scratch.keep();
@@ -134,7 +139,7 @@ impl Day<'_> {
         }
         oversight::inspect(driver, self.alliance, &mut self.truth)?;
         questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
-        planted::plant_faults(driver, &self.truth)
+        planted::plant_faults(driver, &mut self.truth)
     }
 
     fn county_visits(&self) -> usize {

@@ -23,19 +23,27 @@ pub enum Host {
     County,
     City,
     Regulator,
+    Newcomer,
+    Township,
 }
 
 impl Host {
+    /// The nodes of the first day.
     pub const ALL: [Host; 4] = [Host::Core, Host::County, Host::City, Host::Regulator];
 
+    /// Before the township moves.
     pub fn of(site: Site) -> Host {
-        if site == Site::City { Host::City } else { Host::County }
+        match site {
+            Site::City => Host::City,
+            Site::Newcomer => Host::Newcomer,
+            _ => Host::County,
+        }
     }
 }
 
 impl Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(["core", "county", "city", "regulator"][*self as usize])
+        f.write_str(["core", "county", "city", "regulator", "newcomer", "town0"][*self as usize])
     }
 }
 
@@ -101,18 +109,29 @@ impl Account {
 pub struct Driver {
     pub options: Options,
     pub journal: Journal,
-    endpoints: [Endpoint; 4],
+    /// In the order of [`Host`].
+    pub endpoints: Vec<Endpoint>,
     pacs: Pool,
-    accounts: BTreeMap<String, Account>,
+    pub accounts: BTreeMap<String, Account>,
 }
 
 impl Driver {
-    pub fn new(options: &Options, endpoints: [Endpoint; 4], pacs: u16, accounts: BTreeMap<String, Account>) -> Driver {
+    pub fn new(options: &Options, endpoints: Vec<Endpoint>, pacs: u16, accounts: BTreeMap<String, Account>) -> Driver {
         Driver { options: options.clone(), journal: Journal::new(), endpoints, pacs: Pool::new(pacs), accounts }
     }
 
     pub fn endpoint(&self, host: Host) -> &Endpoint {
         &self.endpoints[host as usize]
+    }
+
+    pub fn host_of(&self, site: Site) -> Host {
+        self.accounts[&office(site)].host
+    }
+
+    /// Points a site's people, HIS and modalities at another node.
+    pub fn redirect(&mut self, site: Site, host: Host) {
+        let own = self.accounts.iter_mut().filter(|(name, _)| name.starts_with(&format!("{site}.")));
+        own.for_each(|(_, account)| *account = Account::new(host, &account.password));
     }
 
     pub fn user(&self, name: impl Display) -> User<'_> {
@@ -136,16 +155,16 @@ impl Driver {
     pub fn hl7(&self, kind: &str, site: Site, person: Person, segments: &str) -> Attempt {
         let message = hl7::message(kind, site, person, segments);
         self.retry(|| {
-            let mut feed = lock(&self.endpoint(Host::of(site)).feed);
+            let mut feed = lock(&self.endpoint(self.host_of(site)).feed);
             self.timed(&format!("HL7 {kind}"), || feed.send(&message))
         })
     }
 
-    /// The city's images go to its PACS, and all others to the county's node.
+    /// The city's images go to its PACS, and all others to their site's node.
     pub fn scan(&self, exam: &Exam) -> Attempt {
         if exam.site != Site::City {
             lock(&self.journal.turnaround).on_scan(exam);
-            let (port, image) = (self.endpoint(Host::County).dicom, dicom::image(exam));
+            let (port, image) = (self.endpoint(self.host_of(exam.site)).dicom, dicom::image(exam));
             return self.retry(|| self.timed("C-STORE", || dicom::store(port, exam, &image)));
         }
         let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };

@@ -13,7 +13,7 @@ use super::turnaround::Turnaround;
 
 const PROGRESS_SECONDS: f64 = 20.0;
 
-/// The six kinds of answer, and requests that could not be carried out as the manual says.
+/// The kinds of answer, and requests that could not be carried out as the manual says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
     History,
@@ -22,6 +22,8 @@ pub enum Kind {
     Alert,
     Figure,
     Oversight,
+    Access,
+    Expiry,
     Request,
 }
 

@@ -1,7 +1,7 @@
 //! A county's day on real nodes, compared with a truth that is computed from the manual: see docs/rehearsal.md.
 //!
 //! `population` plans `events`. Each is performed through the `driver` and recorded in the `truth`, from which
-//! `questions` derives the right answers. `day` has the sequence.
+//! `questions` derives the right answers. `day` and `year` have the sequence.
 
 mod alliance;
 mod backlog;
@@ -22,6 +22,7 @@ mod resources;
 mod truth;
 mod turnaround;
 mod wire;
+mod year;
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -10,7 +10,7 @@ use super::truth::{Doctor, Exam, Finding, Outcome, Site, Truth};
 use super::wire::hl7;
 use super::{Attempt, oversight, text};
 
-pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
+pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     let open = truth.orders().find(|order| order.outcome == Outcome::Open).expect("a story leaves an order open");
     let (exam, doctor) = (open.exam, open.doctor);
     let offer = questions::offer(truth, exam, doctor);
@@ -20,8 +20,8 @@ pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
     plant(driver, "The overview has one emergency access too many", &overview, || {
         oversight::open_emergency(driver, exam.person).map(drop)
     })?;
-    let history =
-        questions::history(truth, truth.charts.keys().next().copied().expect("a patient"), Doctor::first(Site::City));
+    let first = truth.charts.keys().next().copied().expect("a patient");
+    let history = questions::history(truth, first, Doctor::first(Site::City));
     plant(driver, "A stranger's study is filed under a patient", &history, || {
         let own = truth.studies().next().expect("that patient's study").exam;
         driver.scan(&Exam { number: 0, site: Site::County, ..own })
@@ -49,10 +49,15 @@ pub fn plant_faults(driver: &Driver, truth: &Truth) -> Attempt {
             format!("/quality/studies/{}/grade", study.uid()),
             json!({"grade": "D", "note": "演练"}),
         )
-    })
+    })?;
+    // For the year's comparisons.
+    truth.tampered = vec![first, exam.person];
+    truth.chart(critical.person).study(critical).finding = Some(Finding::Acknowledged);
+    truth.chart(exam.person).orders.iter_mut().for_each(|order| order.outcome = Outcome::Repeated("01"));
+    Ok(())
 }
 
-fn plant(driver: &Driver, name: &'static str, question: &Question, fault: impl FnOnce() -> Attempt) -> Attempt {
+pub fn plant(driver: &Driver, name: &'static str, question: &Question, fault: impl FnOnce() -> Attempt) -> Attempt {
     question.await_answer(driver)?;
     fault()?;
     let caught = question.await_difference(driver).unwrap_or_default();

@@ -127,7 +127,7 @@ impl Planner {
 
     fn exam(&mut self, person: Person, site: Site, item: &'static Item) -> Exam {
         self.exams += 1;
-        Exam { number: self.exams, person, site, item, age_days: 0, is_thick: false }
+        Exam { number: self.exams, person, site, item, day: 0, age_days: 0, is_thick: false }
     }
 
     fn add(&mut self, round: usize, event: impl Event + 'static) {

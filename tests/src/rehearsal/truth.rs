@@ -16,9 +16,15 @@ pub enum Site {
     Township(usize),
     /// On the county's node. Its HIS sends no orders, and its doctor checks none.
     Village,
+    /// A hospital that works alone, and joins after the first day.
+    Newcomer,
 }
 
 impl Site {
+    /// The township that gets its own node.
+    pub const MOVER: Site = Site::Township(0);
+
+    /// Those of the first day.
     pub fn all(townships: usize) -> Vec<Site> {
         [Site::County, Site::City, Site::Village].into_iter().chain((0..townships).map(Site::Township)).collect()
     }
@@ -36,6 +42,7 @@ impl fmt::Display for Site {
             Site::City => write!(f, "city"),
             Site::Township(number) => write!(f, "town{number}"),
             Site::Village => write!(f, "village"),
+            Site::Newcomer => write!(f, "newcomer"),
         }
     }
 }
@@ -118,12 +125,12 @@ impl Person {
         (!self.is_namesake).then(|| format!("{digits}{}", char::from(b"10X98765432"[sum])))
     }
 
-    /// Each site counts from another start, so one ID means different people at different sites.
+    /// Sites count from different starts, so one ID means different people at different sites.
     pub fn patient_id(self, site: Site) -> String {
         let start = match site {
             Site::County => 0,
             Site::City => 1,
-            Site::Village => 2,
+            Site::Village | Site::Newcomer => 2,
             Site::Township(number) => 3 + number,
         };
         format!("{}{}", if self.is_namesake { 'N' } else { 'P' }, 7_000_000 + start + self.number)
@@ -142,6 +149,8 @@ pub struct Exam {
     pub person: Person,
     pub site: Site,
     pub item: &'static Item,
+    /// When it reaches a node, in days after the first, and its age then.
+    pub day: usize,
     pub age_days: usize,
     /// A CT has 10 mm slices, which the national rules fail.
     pub is_thick: bool,
@@ -158,7 +167,7 @@ impl Exam {
     }
 
     pub fn date(&self) -> String {
-        calendar::days_ago(self.age_days)
+        calendar::days_before(self.day, self.age_days)
     }
 
     pub fn patient_id(&self) -> String {
@@ -183,14 +192,8 @@ impl Exam {
         matches!(self.site, Site::Township(_)) && self.age_days <= 7
     }
 
-    /// Why this study cannot stand for an order of its item at `site` (docs/recognition.md).
-    pub fn obstacles(&self, site: Site) -> Vec<&'static str> {
-        let rules = [
-            ("expired", self.age_days > self.item.validity_days),
-            ("own-site", self.site == site),
-            ("quality-failed", self.quality() == "fail"),
-        ];
-        rules.into_iter().filter_map(|(reason, applies)| applies.then_some(reason)).collect()
+    pub fn age_on(&self, day: usize) -> usize {
+        self.age_days + day - self.day
     }
 }
 
@@ -265,6 +268,8 @@ pub struct Chart {
     pub studies: Vec<Study>,
     pub orders: Vec<Order>,
     pub has_opted_out: bool,
+    /// The holder that has a signed form for the county's consultations, and the day on which that ends.
+    pub grant: Option<(Site, usize)>,
     pub merged_with: Option<Person>,
 }
 
@@ -284,6 +289,15 @@ impl Chart {
     }
 }
 
+/// Something with an end date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Term {
+    /// For consultations.
+    Contract([Site; 2]),
+    /// The county's, by name.
+    Token(&'static str),
+}
+
 #[derive(Debug, Default)]
 pub struct Truth {
     pub charts: BTreeMap<Person, Chart>,
@@ -296,6 +310,13 @@ pub struct Truth {
     pub enumerated: u64,
     /// The city has deleted its counts of examinations and savings.
     pub has_city_understated: bool,
+    /// The patients whose studies or decisions a planted fault has changed.
+    pub tampered: Vec<Person>,
+    /// Days since the first.
+    pub day: usize,
+    pub departed: Option<Site>,
+    /// The day on which each ends.
+    pub terms: BTreeMap<Term, usize>,
 }
 
 impl Truth {
@@ -342,9 +363,21 @@ impl Truth {
         self.linked(person).flat_map(|chart| &chart.studies)
     }
 
+    /// Why a study cannot stand for an order of its item (docs/recognition.md).
+    pub fn obstacles(&self, study: &Exam, order: &Exam) -> Vec<&'static str> {
+        let rules = [
+            ("expired", study.age_on(order.day) > study.item.validity_days),
+            ("own-site", study.site == order.site),
+            ("quality-failed", study.quality() == "fail"),
+            ("holder-left", self.departed == Some(study.site)),
+        ];
+        rules.into_iter().filter_map(|(reason, applies)| applies.then_some(reason)).collect()
+    }
+
     /// The newest study that can stand for an order.
     pub fn offer(&self, order: &Exam) -> Option<Exam> {
         let exams = self.history(order.person).map(|study| study.exam);
-        exams.filter(|it| it.item == order.item && it.obstacles(order.site).is_empty()).min_by_key(|it| it.age_days)
+        let fit = exams.filter(|it| it.item == order.item && self.obstacles(it, order).is_empty());
+        fit.min_by_key(|it| it.age_on(order.day))
     }
 }

@@ -1,12 +1,12 @@
-//! The patient desk: opt-outs, and the county hospital's wrong merges.
+//! The patient desk: consents, opt-outs, and the county hospital's wrong merges.
 
 use serde_json::json;
 
 use super::Event;
-use crate::rehearsal::Attempt;
 use crate::rehearsal::driver::{Driver, office};
 use crate::rehearsal::truth::{Outcome, Person, Site, Truth};
 use crate::rehearsal::wire::hl7;
+use crate::rehearsal::{Attempt, list, text};
 
 #[derive(Debug)]
 pub struct OptOut {
@@ -26,6 +26,67 @@ impl Event for OptOut {
     fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
         let body = json!({"patient": self.person.identifier(self.site)});
         driver.retry(|| driver.user(office(self.site)).post("/consents/opt-outs", &body)).map(drop)
+    }
+}
+
+#[derive(Debug)]
+pub struct LiftOptOut {
+    pub person: Person,
+    pub site: Site,
+    /// The number of the signed form, which a custodian needs.
+    pub form: Option<&'static str>,
+}
+
+impl LiftOptOut {
+    /// Makes one attempt for each denial in force.
+    pub fn request(&self, driver: &Driver) -> Attempt {
+        let (desk, patient) = (driver.user(office(self.site)), self.person.identifier(self.site));
+        let consents = desk.post("/consents/search", &json!({"patient": patient}))?;
+        let (route, body) = match self.form {
+            Some(form) => ("form-revocation", json!({"patient": patient, "form": form})),
+            None => ("revocation", json!({"patient": patient})),
+        };
+        let mut denials = list(&consents).iter().filter(|it| it["state_code"] == "denial");
+        denials.try_for_each(|it| desk.post(&format!("/consents/{}/{route}", text(&it["consent"])), &body).map(drop))
+    }
+}
+
+impl Event for LiftOptOut {
+    fn person(&self) -> Person {
+        self.person
+    }
+
+    fn record(&self, truth: &mut Truth) {
+        truth.chart(self.person).has_opted_out = false;
+    }
+
+    fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
+        driver.retry(|| self.request(driver))
+    }
+}
+
+/// The patient signs a form that opens the holder's studies to the county for consultations, which no encounter does.
+#[derive(Debug)]
+pub struct Grant {
+    pub person: Person,
+    pub holder: Site,
+    pub days: usize,
+}
+
+impl Event for Grant {
+    fn person(&self) -> Person {
+        self.person
+    }
+
+    fn record(&self, truth: &mut Truth) {
+        truth.chart(self.person).grant = Some((self.holder, truth.day + self.days));
+    }
+
+    fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
+        let patient = self.person.identifier(self.holder);
+        let terms = json!({"patient": patient, "to_site": "county", "purpose": "consultation", "days": self.days});
+        let form = json!({"terms": terms, "form": format!("G-{}", self.person.number)});
+        driver.retry(|| driver.user(office(self.holder)).post("/consents/forms", &form)).map(drop)
     }
 }
 

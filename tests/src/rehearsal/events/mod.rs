@@ -4,7 +4,7 @@ mod identity;
 mod reading;
 mod visit;
 
-pub use identity::{OptOut, UndoMerge, WrongMerge};
+pub use identity::{Grant, LiftOptOut, OptOut, UndoMerge, WrongMerge};
 pub use reading::{LateReport, Reading, acknowledge};
 pub use visit::{Intent, Scan, Visit};
 

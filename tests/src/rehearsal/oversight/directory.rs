@@ -23,7 +23,7 @@ pub fn members(options: &Options) -> Vec<Member> {
             Site::City => (None, &["影像联盟"]),
             Site::Township(0) => (Some("甲县"), &["影像联盟", "甲县医共体"]),
             Site::County | Site::Township(_) => (Some("甲县"), &["甲县医共体"]),
-            Site::Village => (Some("乙县"), &[]),
+            Site::Village | Site::Newcomer => (Some("乙县"), &[]),
         };
         let details =
             [format!("测试第{number}医院"), format!("H{number:05}"), "二级甲等".into(), format!("139{number:08}")];

@@ -33,9 +33,9 @@ impl Sums {
         sums
     }
 
-    fn add_finding(&mut self, row: &str, finding: Option<Finding>) {
+    fn add_finding(&mut self, row: &str, finding: Option<Finding>, is_late: bool) {
         let is_told = finding == Some(Finding::Acknowledged);
-        let counts = [is_told || finding == Some(Finding::Unacknowledged), is_told, is_told];
+        let counts = [is_told || finding == Some(Finding::Unacknowledged), is_told, is_told && !is_late];
         CRITICAL_COLUMNS.into_iter().zip(counts).for_each(|(column, count)| self.add(row, column, count));
     }
 
@@ -107,7 +107,7 @@ pub fn recognition_figures(truth: &Truth, scope: Scope) -> Question {
 }
 
 /// The city's archived months are left out, because a prefetch has such a study checked.
-fn quality_figures(truth: &Truth, scope: Scope) -> Question {
+pub fn quality_figures(truth: &Truth, scope: Scope) -> Question {
     let mut sums = Sums::default();
     let exams = truth.studies().map(|study| study.exam);
     for exam in exams.filter(|exam| !exam.is_archived() && scope.is_none_or(|site| site == exam.site)) {
@@ -133,7 +133,7 @@ pub fn reading_figures(truth: &Truth, scope: Scope, is_evening: bool) -> Questio
             ["reported", "reported_in_time", "readings"].into_iter().for_each(|column| sums.add(&row, column, is_read));
             sums.add(&row, "fee_fen", FEE_FEN * u64::from(is_read));
             sums.add(&row, "overdue", is_evening && truth.late_report == Some(study.exam));
-            sums.add_finding(&row, scope.and(study.finding));
+            sums.add_finding(&row, scope.and(study.finding), truth.late_finding == Some(study.exam));
         }
     }
     let mut columns = vec!["requested", "reported", "reported_in_time", "readings", "fee_fen", "waived_fen"];
@@ -151,7 +151,7 @@ pub fn reading_figures(truth: &Truth, scope: Scope, is_evening: bool) -> Questio
 pub fn critical_tally(truth: &Truth) -> Question {
     let mut sums = Sums::default();
     for study in truth.studies().filter(|study| study.exam.is_hosted()) {
-        sums.add_finding(&study.exam.site.to_string(), study.finding);
+        sums.add_finding(&study.exam.site.to_string(), study.finding, truth.late_finding == Some(study.exam));
     }
     question("critical findings", None, "/consultations/statistics", sums, |body| {
         Sums::read(list(&body["rows"]), &["requester"], &CRITICAL_COLUMNS)

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::Question;
 use crate::rehearsal::consoles::{is_critical, screen};
-use crate::rehearsal::driver::{Host, office, reader};
+use crate::rehearsal::driver::{office, reader};
 use crate::rehearsal::journal::Kind;
 use crate::rehearsal::truth::{Doctor, Exam, Finding, Order, Outcome, Site, Study, Truth};
 use crate::rehearsal::wire::dicom;
@@ -45,7 +45,8 @@ pub fn modality_worklist(truth: &Truth, site: Site) -> Question {
     let open = orders_at(truth, site).filter(|order| order.outcome == Outcome::Open);
     let expected = open.map(|order| format!("{} {}", order.exam.accession(), order.exam.patient_id()));
     Question::new(Kind::Worklist, format!("modality worklist of {site}"), expected, move |driver| {
-        let items = driver.timed("C-FIND worklist", || dicom::worklist(driver.endpoint(Host::of(site)).dicom, site))?;
+        let items =
+            driver.timed("C-FIND worklist", || dicom::worklist(driver.endpoint(driver.host_of(site)).dicom, site))?;
         Ok(items.iter().map(|item| item.join(" ")).collect())
     })
 }
@@ -57,12 +58,22 @@ pub fn pool(truth: &Truth) -> Question {
     })
 }
 
-fn requested_cases(truth: &Truth, site: Site) -> Question {
+pub fn requested_cases(truth: &Truth, site: Site) -> Question {
     let state = |study: &Study| if study.finding.is_some() { "reported" } else { "offered" };
     let expected = cases_of(truth, site).map(|study| format!("{} {}", true_case(&study.exam), state(study)));
     Question::new(Kind::Worklist, format!("cases of {site}"), expected, move |driver| {
         let cases = driver.user(Doctor::first(site)).pages("/consultations?all=true")?;
         Ok(cases.iter().map(|case| format!("{} {}", listed_case(case), text(&case["state"]))).collect())
+    })
+}
+
+/// A case outside hosting, as one of its sites shows it to this user: its state, and its expert's site while it is open.
+pub fn case(id: &str, user: String, expected: &str) -> Question {
+    let path = format!("/consultations/{id}");
+    Question::new(Kind::Worklist, format!("case {id} for {user}"), [expected.to_owned()], move |driver| {
+        let summary = &driver.user(&user).get(&path)?["summary"];
+        let state = text(&summary["state"]);
+        Ok(vec![if state == "offered" { format!("offered to {}", text(&summary["expert"]["site"])) } else { state }])
     })
 }
 

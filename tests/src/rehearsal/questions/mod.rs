@@ -1,5 +1,7 @@
 //! Compares answers with the truth. Both are reduced to *facts*: lines whose order does not matter, but whose number does.
 
+mod access;
+mod expiries;
 mod figures;
 mod lists;
 mod overview;
@@ -11,8 +13,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-pub use figures::{critical_tally, figures, reading_figures, recognition_figures};
-pub use lists::{case_alerts, lists, modality_worklist, pool};
+pub use access::{fetch, granted_fetch, opt_out};
+pub use expiries::{expiries, token};
+pub use figures::{critical_tally, figures, quality_figures, reading_figures, recognition_figures};
+pub use lists::{case, case_alerts, lists, modality_worklist, pool, requested_cases};
 pub use overview::{View, overview, repeats};
 pub use patients::{histories, history, offer, standing_offers};
 

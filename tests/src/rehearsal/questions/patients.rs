@@ -46,6 +46,7 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
         let (exam, uid, reports) = (study.exam, study.exam.uid(), study.report_objects);
         facts.push((format!("{uid} {} {}, objects: {}", exam.site, exam.date(), 1 + reports), exam));
         facts.extend(study.decisions.iter().map(|(site, it, _)| (format!("{uid} {site} accepted: {it}"), exam)));
+        facts.extend((truth.departed == Some(exam.site)).then(|| (format!("{uid} unavailable"), exam)));
         if !exam.is_archived() {
             facts.push((format!("{uid} is {}, {}, report: {}", exam.item.code, exam.quality(), reports > 0), exam));
         }
@@ -63,7 +64,8 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
                 let items = Vec::from_iter(list(&assessment["items"]).iter().map(|item| text(&item["code"])));
                 facts.push(format!("{uid} is {}, {result}, report: {}", items.join("+"), assessment["has_report"]));
             }
-            let marks = ["identity_in_doubt", "incomplete", "collides"].into_iter().filter(|mark| study[mark] == true);
+            let marks = ["identity_in_doubt", "incomplete", "collides", "unavailable"];
+            let marks = marks.into_iter().filter(|mark| study[mark] == true);
             facts.extend(marks.map(|mark| format!("{uid} {mark}")));
         }
         // A decision on a study that has left the history shows as an alert instead.
@@ -86,12 +88,11 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
     let exams = Vec::from_iter(truth.history(order.person).map(|study| study.exam));
     let mut facts = Facts::from_iter(truth.offer(&order).map(|study| ("prompt".to_owned(), study)));
     for exam in exams.iter().filter(|exam| exam.item == order.item) {
-        let obstacles = exam.obstacles(order.site);
+        let obstacles = truth.obstacles(exam, &order);
         facts.extend(obstacles.iter().map(|reason| (format!("{} {reason}", exam.uid()), *exam)));
         if obstacles.is_empty() {
             facts.push((format!("{} recognisable", exam.uid()), *exam));
-            let newer =
-                exams.iter().find(|it| it.item.body_part() == exam.item.body_part() && it.age_days < exam.age_days);
+            let newer = exams.iter().find(|it| it.item.body_part() == exam.item.body_part() && it.date() > exam.date());
             facts.extend(newer.map(|newer| (format!("{} has a newer study", exam.uid()), *newer)));
         }
     }

@@ -16,12 +16,12 @@ const READS_IN_FLIGHT_MAX: usize = 1024;
 
 pub struct Links {
     /// Each node's proxy.
-    pub ports: Vec<u16>,
+    ports: Vec<u16>,
     state: Arc<State>,
 }
 
 struct State {
-    peers: Vec<u16>,
+    peers: Mutex<Vec<u16>>,
     delay: Duration,
     cut: Mutex<Option<usize>>,
     changed: Condvar,
@@ -29,20 +29,24 @@ struct State {
 }
 
 impl Links {
-    pub fn new(peers: Vec<u16>, round_trip: Duration) -> Links {
-        let ports = Vec::from_iter(peers.iter().map(|_| free_port()));
-        let (cut, changed, has_ended) = Default::default();
-        let state = Arc::new(State { peers, delay: round_trip / 2, cut, changed, has_ended });
-        for (node, port) in ports.iter().enumerate() {
-            let (listener, state) = (TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).expect("our port"), state.clone());
-            thread::spawn(move || {
-                for client in listener.incoming().take_while(|_| !state.has_ended.load(Ordering::SeqCst)).flatten() {
-                    let state = state.clone();
-                    thread::spawn(move || state.tunnel(node, client));
-                }
-            });
-        }
-        Links { ports, state }
+    pub fn new(round_trip: Duration) -> Links {
+        let (peers, cut, changed, has_ended) = Default::default();
+        Links { ports: Vec::new(), state: Arc::new(State { peers, delay: round_trip / 2, cut, changed, has_ended }) }
+    }
+
+    /// Links the next node, given its peer port. Returns its proxy's port.
+    pub fn add(&mut self, peer: u16) -> u16 {
+        let (node, port, state) = (self.ports.len(), free_port(), self.state.clone());
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).expect("our port");
+        lock(&state.peers).push(peer);
+        self.ports.push(port);
+        thread::spawn(move || {
+            for client in listener.incoming().take_while(|_| !state.has_ended.load(Ordering::SeqCst)).flatten() {
+                let state = state.clone();
+                thread::spawn(move || state.tunnel(node, client));
+            }
+        });
+        port
     }
 
     /// Stops all traffic to and from a node without telling either side, or with `None` restores it.
@@ -66,9 +70,10 @@ impl State {
         to_client.set_nodelay(true)?;
         let mut client = BufReader::new(to_client.try_clone()?);
         let head = String::from_iter(client.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
-        let to = self.peers.iter().position(|port| head.starts_with(&format!("CONNECT 127.0.0.1:{port} ")));
+        let peers = lock(&self.peers).clone();
+        let to = peers.iter().position(|port| head.starts_with(&format!("CONNECT 127.0.0.1:{port} ")));
         let to = to.ok_or(io::ErrorKind::PermissionDenied)?;
-        let server = connect(self.peers[to])?;
+        let server = connect(peers[to])?;
         let to_server = server.get_ref().try_clone()?;
         to_client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
         thread::scope(|scope| {

@@ -1,4 +1,6 @@
-//! Sets up the nodes and the PACS, and causes their outages. Only this file uses the command line.
+//! Sets up the nodes and the PACS, and causes their outages. Only this module uses the command line.
+
+mod procedures;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,13 +51,18 @@ impl Alliance {
         let scratch = Scratch::new();
         let nodes = Vec::from(SEATS.map(|seat| Node::init(&scratch, seat)));
         let round_trip = Duration::from_millis(options.round_trip_ms as u64);
-        let links = Links::new(nodes.iter().map(|node| node.peer).collect(), round_trip);
-        let endpoints = Host::ALL.map(|host| configure(&nodes[host as usize], host, &links, options));
+        let mut links = Links::new(round_trip);
+        let endpoints = Vec::from(Host::ALL.map(|host| {
+            let sites = Site::all(options.townships).into_iter().filter(|site| Host::of(*site) == host);
+            configure(&nodes[host as usize], sites, &mut links, options)
+        }));
         // Orthanc collects all matches before it sends one, and a node cancels after this many.
         let settings = json!({"LimitFindResults": 1000});
         let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
         let mut alliance = Alliance { federation: Federation::of(scratch, nodes, &[]), pacs, links };
-        let accounts = alliance.add_accounts(options, doctors);
+        let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
+        let sites = sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string())));
+        let accounts = sites.flat_map(|(host, site)| alliance.add_accounts(host, &site, options, doctors)).collect();
         alliance.prepare(options);
         let driver = Driver::new(options, endpoints, alliance.pacs.http_port, accounts);
         Host::ALL.into_iter().for_each(|host| alliance.publish_process(&driver, host));
@@ -70,25 +77,22 @@ impl Alliance {
         self.node(host).run(&Vec::from_iter(command.split(' '))).success().stdout
     }
 
-    fn add_accounts(&self, options: &Options, doctors: &[Doctor]) -> BTreeMap<String, Account> {
+    fn add_accounts(&self, host: Host, site: &str, options: &Options, doctors: &[Doctor]) -> BTreeMap<String, Account> {
         let mut accounts = BTreeMap::new();
-        let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
-        for (host, site) in sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string()))) {
-            let roles = if host == Host::Regulator { "regulator" } else { "registrar --role quality-reviewer" };
-            let name = office(&site);
-            let printed = self.run(host, &format!("user add {name} --site {site} --role administrator --role {roles}"));
-            let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
-            let client = Client::anonymous(self.node(host)).signed_in(&name, password);
-            accounts.insert(name, Account::new(host, password));
-            let doctors = doctors.iter().filter(|doctor| doctor.site.to_string() == site);
-            let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
-            let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
-            let doctors = doctors.map(Doctor::to_string).chain((host == Host::Core).then(|| CORE_DOCTOR.to_owned()));
-            for (name, role) in doctors.map(|name| (name, "physician")).chain(readers) {
-                let user = json!({"name": name, "password": PASSWORD, "roles": [role], "title": "associate-chief"});
-                client.post("/api/v1/users", &user).json();
-                accounts.insert(name, Account::new(host, PASSWORD));
-            }
+        let roles = if host == Host::Regulator { "regulator" } else { "registrar --role quality-reviewer" };
+        let name = office(site);
+        let printed = self.run(host, &format!("user add {name} --site {site} --role administrator --role {roles}"));
+        let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
+        let client = Client::anonymous(self.node(host)).signed_in(&name, password);
+        accounts.insert(name, Account::new(host, password));
+        let doctors = doctors.iter().filter(|doctor| doctor.site.to_string() == site);
+        let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
+        let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
+        let doctors = doctors.map(Doctor::to_string).chain((host == Host::Core).then(|| CORE_DOCTOR.to_owned()));
+        for (name, role) in doctors.map(|name| (name, "physician")).chain(readers) {
+            let user = json!({"name": name, "password": PASSWORD, "roles": [role], "title": "associate-chief"});
+            client.post("/api/v1/users", &user).json();
+            accounts.insert(name, Account::new(host, PASSWORD));
         }
         accounts
     }
@@ -107,25 +111,36 @@ impl Alliance {
         self.run(Host::Core, "policy set --encounter-access true");
         self.run(Host::Core, &format!("quota city {}", 2 + options.backlog / 20_000));
         self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
-        let mut roster = String::from("user,name,title,level,hospital_grade,licence,ct_certificate,specialties\n");
         for site in Site::all(options.townships) {
-            let device = format!("ae add {} --site {site} --address 127.0.0.1", modality_title(site));
-            self.run(Host::of(site), &format!("{device} --allow store,worklist"));
-            if let Site::Township(number) = site {
-                roster +=
-                    &format!("{},测试医师{number},associate-chief,county,2A,permanent,permanent,chest\n", reader(site));
+            self.add_modality(Host::of(site), site);
+            if let Site::Township(_) = site {
                 let hosting = format!("consult hosting --site {site} --provider county --mode whole");
                 self.run(Host::County, &format!("{hosting} --responsible {}", Doctor::first(site)));
             }
         }
-        let roster = self.federation.scratch.file("roster.csv", roster).display().to_string();
-        self.node(Host::County).run(&["consult", "roster", &roster]).success();
-        self.federation.settle();
-        let proposal = &self.node(Host::Core).ask(&["policy", "list"])["proposals"][0]["id"];
-        self.run(Host::Core, &format!("policy approve {}", proposal.as_str().expect("the roster's proposal")));
+        self.publish_roster(Host::County, (0..options.townships).map(|number| reader(Site::Township(number))));
         let sites = self.federation.scratch.file("sites.csv", directory::sheet(options)).display().to_string();
         self.node(Host::Core).run(&["directory", "import", &sites]).success();
         self.federation.settle();
+    }
+
+    fn add_modality(&self, host: Host, site: Site) {
+        self.run(
+            host,
+            &format!("ae add {} --site {site} --address 127.0.0.1 --allow store,worklist", modality_title(site)),
+        );
+    }
+
+    pub fn publish_roster(&self, host: Host, experts: impl IntoIterator<Item = String>) {
+        let mut roster = String::from("user,name,title,level,hospital_grade,licence,ct_certificate,specialties\n");
+        for (number, user) in experts.into_iter().enumerate() {
+            roster += &format!("{user},测试医师{number},associate-chief,county,2A,permanent,permanent,chest\n");
+        }
+        let roster = self.federation.scratch.file("roster.csv", roster).display().to_string();
+        self.node(host).run(&["consult", "roster", &roster]).success();
+        self.federation.settle();
+        let proposal = &self.node(Host::Core).ask(&["policy", "list"])["proposals"][0]["id"];
+        self.run(Host::Core, &format!("policy approve {}", proposal.as_str().expect("the roster's proposal")));
     }
 
     fn publish_process(&mut self, driver: &Driver, host: Host) {
@@ -189,13 +204,13 @@ fn delete_counts(node: &Node) {
         .for_each(|key| database.delete_cf(vault, key).expect("deleted"));
 }
 
-fn configure(node: &Node, host: Host, links: &Links, options: &Options) -> Endpoint {
+fn configure(node: &Node, sites: impl IntoIterator<Item = Site>, links: &mut Links, options: &Options) -> Endpoint {
     node.configure(&[("quiet_period_ms", &options.quiet_ms.to_string()), ("accept_unknown_senders", "false")]);
     let (file, hl7) = (node.directory.join("tessera.toml"), free_port());
     let (mut text, mut senders) = (std::fs::read_to_string(&file).expect("the configuration"), String::new());
-    for site in Site::all(options.townships).into_iter().filter(|site| Host::of(*site) == host) {
+    for site in sites {
         let issuer = site.issuer();
-        if !matches!(site, Site::County | Site::City) {
+        if site.to_string() != node.seat.name {
             text += &format!("\n[[site]]\nid = '{site}'\nlegal_name = '测试{site}卫生院'\n");
             text += &format!("issuer = '{issuer}'\nae_title = '{issuer}'\n");
         }
@@ -206,7 +221,7 @@ fn configure(node: &Node, host: Host, links: &Links, options: &Options) -> Endpo
     if !senders.is_empty() {
         node.replace_section("hl7", &format!("listen = '127.0.0.1:{hl7}'\n{senders}"));
     }
-    let proxy = links.ports[host as usize];
+    let proxy = links.add(node.peer);
     node.replace_section("peer", &format!("listen = ['127.0.0.1:{}']\nproxy = '127.0.0.1:{proxy}'", node.peer));
     Endpoint::new(node, hl7)
 }

@@ -1,0 +1,166 @@
+//! What the operators do during the year, step by step as the manual says.
+
+use super::{Alliance, configure};
+use crate::rehearsal::driver::{Driver, Host};
+use crate::rehearsal::truth::{Doctor, Site};
+use crate::rehearsal::{Attempt, calendar, list, text};
+use crate::{Node, Role, Seat};
+
+impl Alliance {
+    /// Returns what the command printed. A failure ends the rehearsal with a difference.
+    fn attempt(&self, host: Host, arguments: &[&str]) -> Attempt<String> {
+        let done = self.node(host).run(arguments);
+        match done.code {
+            Some(0) => Ok(done.stdout),
+            _ => Err(format!("`tessera {}` at {host}: {}{}", arguments.join(" "), done.stdout, done.stderr)),
+        }
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.federation.scratch.path().join(name).display().to_string()
+    }
+
+    pub fn start(&mut self, driver: &Driver, hosts: &[Host]) {
+        let nodes = self.federation.nodes.iter_mut().enumerate();
+        std::thread::scope(|scope| {
+            for (_, node) in nodes.filter(|(index, _)| hosts.iter().any(|host| *host as usize == *index)) {
+                scope.spawn(|| node.start());
+            }
+        });
+        hosts.iter().for_each(|host| self.publish_process(driver, *host));
+    }
+
+    fn stop(&mut self, driver: &Driver, host: Host) {
+        driver.endpoint(host).set_process(None);
+        self.federation.nodes[host as usize].kill();
+    }
+
+    fn install(&mut self, driver: &mut Driver, seat: Seat, site: Site) {
+        let node = Node::init(&self.federation.scratch, seat);
+        driver.endpoints.push(configure(&node, [site], &mut self.links, &driver.options));
+        self.federation.nodes.push(node);
+    }
+
+    pub fn start_newcomer_alone(&mut self, driver: &mut Driver) {
+        let (host, site) = (Host::Newcomer, Site::Newcomer);
+        self.install(driver, Seat::new("newcomer", "NEWCOMER", Role::Member), site);
+        self.start(driver, &[host]);
+        driver.accounts.extend(self.add_accounts(host, &site.to_string(), &driver.options, &[Doctor::first(site)]));
+        self.add_modality(host, site);
+    }
+
+    pub fn admit_newcomer(&mut self, driver: &Driver) -> Attempt {
+        self.stop(driver, Host::Newcomer);
+        self.admit(driver, Host::Newcomer, &[Host::Core])
+    }
+
+    /// docs/federation.md, "Add a hospital".
+    fn admit(&mut self, driver: &Driver, host: Host, approvers: &[Host]) -> Attempt {
+        let [invitation, ticket] = ["invitation", "ticket"].map(|kind| self.path(&format!("{host}.{kind}")));
+        self.attempt(Host::Core, &["invite", "--out", &invitation])?;
+        self.attempt(host, &["join", "--ticket", &ticket, &invitation])?;
+        approvers.iter().try_for_each(|approver| self.attempt(*approver, &["approve", &ticket]).map(drop))?;
+        self.start(driver, &[host]);
+        Ok(())
+    }
+
+    /// Steps 1 and 2 of docs/moving-a-site.md.
+    pub fn admit_township(&mut self, driver: &mut Driver) -> Attempt {
+        self.install(driver, Seat::new("town0", "TOWN0", Role::Member), Site::MOVER);
+        self.node(Host::Township).configure(&[("legal_name", "'测试town0卫生院'")]);
+        self.admit(driver, Host::Township, &[Host::County, Host::Core])
+    }
+
+    /// Steps 3 to 7.
+    pub fn move_township(&self, driver: &mut Driver) -> Attempt {
+        let (site, folder) = (Site::MOVER.to_string(), self.path("export"));
+        for host in [Host::Township, Host::Core, Host::County] {
+            self.federation.settle();
+            self.attempt(host, &["site", "move", &site, "--to", &Host::Township.to_string()])?;
+        }
+        for (host, code) in [(Host::County, "handover.awaits_release"), (Host::Township, "handover.awaits_import")] {
+            self.node(host).await_status(code, |status| list(&status["findings"]).iter().any(|it| it["code"] == code));
+        }
+        driver.redirect(Site::MOVER, Host::Township);
+        self.conclude_contract(driver, [Site::County, Site::MOVER])?;
+        self.attempt(Host::County, &["site", "export", &site, "--to", &folder])?;
+        self.attempt(Host::Township, &["site", "import", &folder])?;
+        self.add_modality(Host::Township, Site::MOVER);
+        Ok(())
+    }
+
+    /// Step 9.
+    pub fn release_township(&self) -> Attempt {
+        let (site, folder) = (Site::MOVER.to_string(), self.path("export"));
+        self.attempt(Host::County, &["site", "release", &site, "--receipt", &folder]).map(drop)
+    }
+
+    pub fn remove_city(&mut self, driver: &Driver) -> Attempt {
+        self.attempt(Host::Core, &["remove", "city"])?;
+        self.stop(driver, Host::City);
+        Ok(())
+    }
+
+    pub fn name_custodian(&self) -> Attempt {
+        for host in [Host::County, Host::Core] {
+            self.attempt(host, &["site", "custodian", "city", "--custodian", "county"])?;
+            self.federation.settle();
+        }
+        Ok(())
+    }
+
+    /// For the default term.
+    pub fn conclude_contract(&self, driver: &Driver, [first, second]: [Site; 2]) -> Attempt {
+        let command = format!("contract propose --with {second} --purpose consultation --hours 72");
+        self.attempt(driver.host_of(first), &Vec::from_iter(command.split(' ')))?;
+        let host = driver.host_of(second);
+        let id = driver.retry(|| {
+            let contracts = self.node(host).ask(&["contract", "list"]);
+            let offered = list(&contracts).iter().find(|it| it["stage"] == "awaits-us");
+            offered.map(|it| text(&it["contract"])).ok_or(format!("no contract awaits {second}: {contracts}"))
+        })?;
+        self.attempt(host, &["contract", "agree", &id]).map(drop)
+    }
+
+    /// Both parties renew the contract with the county, which is the only one in the partner's list of expiries.
+    pub fn renew_contract(&self, partner: Host) -> Attempt {
+        let expiries = self.node(partner).ask(&["expiries"]);
+        let contract = list(&expiries).iter().find(|it| it["kind"] == "contract").ok_or("no contract is listed")?;
+        let command = ["contract", "renew", &text(&contract["id"])];
+        self.attempt(partner, &command)?;
+        self.federation.settle();
+        self.attempt(Host::County, &command).map(drop)
+    }
+
+    /// For the default term. Returns its secret.
+    pub fn add_token(&self, name: &str) -> Attempt<String> {
+        Ok(self.attempt(Host::County, &["token", "add", name])?.trim().to_owned())
+    }
+
+    pub fn renew_token(&self, name: &str) -> Attempt {
+        self.attempt(Host::County, &["token", "renew", name]).map(drop)
+    }
+
+    /// Makes the node repeat its slow checks at once. Their findings are compared in its status.
+    pub fn run_doctor(&self, host: Host) {
+        self.node(host).run(&["doctor"]);
+    }
+
+    /// The nodes restart on that day, and their operators confirm the time (docs/clocks.md).
+    pub fn go_to(&mut self, driver: &Driver, hosts: &[Host], day: usize) -> Attempt {
+        let ahead_s = (day * calendar::DAY_SECONDS) as i32;
+        for &host in hosts {
+            self.stop(driver, host);
+            self.federation.nodes[host as usize].own_clock();
+            self.node(host).set_clock(ahead_s);
+        }
+        calendar::go_to(day);
+        self.start(driver, hosts);
+        let clock = self.node(Host::Core).ask(&["clock"]);
+        if clock["state"] != "held" {
+            return Err(format!("the core does not hold its clock on day {day}: {clock}"));
+        }
+        hosts.iter().for_each(|host| self.node(*host).confirm_clock(ahead_s));
+        Ok(())
+    }
+}

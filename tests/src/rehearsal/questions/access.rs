@@ -1,0 +1,62 @@
+//! Opt-outs, and who can open a study.
+
+use serde_json::json;
+
+use super::Question;
+use crate::rehearsal::driver::office;
+use crate::rehearsal::journal::Kind;
+use crate::rehearsal::list;
+use crate::rehearsal::truth::{Doctor, Exam, Person, Site, Truth};
+
+const OPENED: &str = "opened";
+const REFUSED: &str = "refused";
+const LEFT: &str = "input.site_left";
+
+/// As the county's desk sees it, wherever it was recorded.
+pub fn opt_out(truth: &Truth, person: Person) -> Question {
+    let (patient, expected) = (person.identifier(Site::County), [truth.has_opted_out(person).to_string()]);
+    Question::new(Kind::Access, format!("opt-out of {patient}"), expected, move |driver| {
+        let consents = driver.user(office(Site::County)).post("/consents/search", &json!({"patient": patient}))?;
+        Ok(vec![list(&consents).iter().any(|it| it["state_code"] == "denial").to_string()])
+    })
+}
+
+/// In an encounter at another node.
+pub fn fetch(truth: &Truth, study: Exam) -> Question {
+    let site = if study.site == Site::Newcomer { Site::County } else { Site::Newcomer };
+    question(truth, study, site, "treatment", true)
+}
+
+/// For a purpose that only the patient's grant opens.
+pub fn granted_fetch(truth: &Truth, study: Exam) -> Question {
+    let grant = truth.charts[&study.person].grant;
+    let has_basis = grant.is_some_and(|(holder, end)| holder == study.site && truth.day < end);
+    question(truth, study, Site::County, "consultation", has_basis)
+}
+
+fn question(truth: &Truth, study: Exam, site: Site, purpose: &'static str, has_basis: bool) -> Question {
+    let is_allowed = has_basis && !truth.has_opted_out(study.person);
+    let expected = match is_allowed {
+        _ if truth.departed == Some(study.site) => LEFT,
+        true => OPENED,
+        false => REFUSED,
+    };
+    let subject = format!("{} of {} for {purpose} at {site}", study.uid(), study.site);
+    Question::new(Kind::Access, subject.clone(), [expected.to_owned()], move |driver| {
+        let (doctor, patient) = (driver.user(Doctor::first(site)), study.person.identifier(site));
+        doctor.post("/encounters", &json!({"patient": patient, "notice_given": true}))?;
+        let body = json!({"patient": patient, "study": study.uid(), "purpose": purpose, "refresh": true});
+        let reply = doctor.send("POST", "/fetches", &body.to_string())?;
+        let outcome = match reply.status {
+            200 | 204 => OPENED,
+            _ if reply.code() == LEFT => LEFT,
+            403 if expected == REFUSED => REFUSED,
+            status => return Err(format!("{status} {}", reply.text)),
+        };
+        // No later refusal makes up for it.
+        if outcome == OPENED && !is_allowed {
+            driver.journal.differ(Kind::Access, &subject, vec!["it was disclosed".to_owned()]);
+        }
+        Ok(vec![outcome.to_owned()])
+    })
+}

@@ -1,0 +1,306 @@
+//! The year after the day, on the same nodes: a join, a township's move, a departure and the expiries.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::alliance::Alliance;
+use super::driver::{Driver, Host, reader};
+use super::events::{Event, Grant, Intent, LateReport, LiftOptOut, OptOut, Reading, Scan, Visit};
+use super::journal::Kind;
+use super::planted::plant;
+use super::questions::{self, Backlog, Question};
+use super::truth::{CHEST_CT, Doctor, Exam, Finding, Person, Site, Term, Truth};
+use super::{Attempt, in_parallel, text};
+
+/// The default for contracts and tokens.
+const TERM_DAYS: usize = 365;
+const WARNING_DAY: usize = 310;
+const GRANT_DAYS: usize = 330;
+const LAST_DAY: usize = 370;
+/// Of the day's visitors. Those of the moving township, and those who opted out, are compared in addition.
+const VISITORS_COMPARED: usize = 12;
+/// The county's programs. Only the first one's token is renewed in time.
+const TOKENS: [&str; 2] = ["his", "ris"];
+const REMAINING: [Host; 5] = [Host::Core, Host::County, Host::Regulator, Host::Newcomer, Host::Township];
+
+struct Year<'a> {
+    driver: &'a mut Driver,
+    alliance: &'a mut Alliance,
+    truth: Truth,
+    /// Who is compared after each step.
+    patients: BTreeSet<Person>,
+    /// The last number given to a person or an examination.
+    number: usize,
+    secrets: Vec<String>,
+}
+
+/// Begins with the day's nodes stopped.
+pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doctors: &[Doctor]) -> Attempt {
+    driver.options.consoles = 0;
+    alliance.start(driver, &Host::ALL);
+    let exams = || truth.studies().map(|it| it.exam).chain(truth.orders().map(|it| it.exam));
+    let number = exams().map(|it| it.number.max(it.person.number)).max().unwrap_or_default();
+    let visitors = truth.charts.iter().filter(|(_, chart)| !chart.orders.is_empty()).map(|(person, _)| *person);
+    let concerned = exams().filter(|it| it.site == Site::MOVER || truth.has_opted_out(it.person)).map(|it| it.person);
+    let patients =
+        visitors.take(VISITORS_COMPARED).chain(concerned).filter(|it| !truth.tampered.contains(it)).collect();
+    let mut year = Year { driver, alliance, truth, patients, number, secrets: Vec::new() };
+    year.join()?;
+    year.move_township(doctors)?;
+    year.lose_city()?;
+    year.warn()?;
+    year.expire()?;
+    year.plant_faults()
+}
+
+impl Year<'_> {
+    /// One of the newcomer's opt-outs concerns a study of the county, and one is lifted before it joins.
+    fn join(&mut self) -> Attempt {
+        let site = Site::Newcomer;
+        self.driver.journal.note("the newcomer works alone");
+        self.alliance.start_newcomer_alone(self.driver);
+        let [shared, closed, lifted, foreign] = self.scan([site, site, site, Site::County], 14)?;
+        for Exam { person, .. } in [closed, lifted, foreign] {
+            self.perform(OptOut { person, site })?;
+        }
+        self.perform(LiftOptOut { person: lifted.person, site, form: None })?;
+        self.settle([shared, closed, lifted].map(|it| questions::history(&self.truth, it.person, Doctor::first(site))));
+
+        self.driver.journal.note("the newcomer joins");
+        self.alliance.admit_newcomer(self.driver)?;
+        self.settle([questions::fetch(&self.truth, closed)]);
+        self.compare();
+        self.visit(shared.person, Site::County)?;
+        self.perform(LiftOptOut { person: foreign.person, site, form: None })
+    }
+
+    fn move_township(&mut self, doctors: &[Doctor]) -> Attempt {
+        let site = Site::MOVER;
+        self.driver.journal.note("the township gets its own node");
+        let [granted, closed, lifted] = self.scan([site; 3], 14)?;
+        self.scan([site], 0)?;
+        self.perform(Grant { person: granted.person, holder: site, days: GRANT_DAYS })?;
+        self.perform(OptOut { person: closed.person, site })?;
+        self.perform(OptOut { person: lifted.person, site })?;
+        self.alliance.admit_township(self.driver)?;
+        self.compare_township(doctors);
+
+        self.driver.journal.note("the township moves");
+        self.alliance.move_township(self.driver)?;
+        self.begin_term(Term::Contract([Site::County, site]));
+        self.settle([granted, closed].map(|study| questions::fetch(&self.truth, study)));
+        self.alliance.release_township()?;
+        self.compare_township(doctors);
+        self.compare();
+
+        self.driver.journal.note("the township works on its own node");
+        self.perform(LiftOptOut { person: lifted.person, site, form: None })?;
+        self.perform(LateReport(granted))?;
+        self.visit(granted.person, site)?;
+        self.read_township()
+    }
+
+    /// The city has asked for one reading, and owes another.
+    fn lose_city(&mut self) -> Attempt {
+        self.driver.journal.note("the city takes part in two cases");
+        let [asked, owed, closed, lifted] = self.scan([Site::City, Site::Newcomer, Site::County, Site::County], 0)?;
+        self.perform(OptOut { person: closed.person, site: Site::City })?;
+        self.perform(OptOut { person: lifted.person, site: Site::City })?;
+        for sites in [[Site::County, Site::City], [Site::City, Site::Newcomer], [Site::County, Site::Newcomer]] {
+            self.alliance.conclude_contract(self.driver, sites)?;
+            self.begin_term(Term::Contract(sites));
+        }
+        let (reader, expert) = (reader(Site::MOVER), Doctor::first(Site::City).to_string());
+        self.alliance.publish_roster(Host::City, [expert.clone()]);
+        self.settle(questions::histories(&self.truth, [asked.person, owed.person]));
+        let asked = self.driver.retry(|| self.request_case(asked, &reader, Site::County))?;
+        let owed = self.driver.retry(|| self.request_case(owed, &expert, Site::City))?;
+        self.settle([
+            questions::case(&asked, reader.clone(), "offered to county"),
+            questions::case(&owed, expert, "offered to city"),
+        ]);
+
+        self.driver.journal.note("the city leaves");
+        self.alliance.remove_city(self.driver)?;
+        self.truth.departed = Some(Site::City);
+        self.settle([
+            questions::case(&asked, reader, "cancelled"),
+            questions::case(&owed, Doctor::first(Site::Newcomer).to_string(), "offered to county"),
+        ]);
+        let lift = |site, form| LiftOptOut { person: lifted.person, site, form };
+        self.expect_refusal("input.no_custodian", lift(Site::County, Some("F-1")).request(self.driver));
+        self.alliance.name_custodian()?;
+        self.expect_refusal("input.in_custody", lift(Site::Newcomer, Some("F-1")).request(self.driver));
+        self.expect_refusal("input.form_required", lift(Site::County, None).request(self.driver));
+        self.perform(lift(Site::County, Some("F-1")))?;
+        self.compare();
+        Ok(())
+    }
+
+    fn warn(&mut self) -> Attempt {
+        for name in TOKENS {
+            self.secrets.push(self.alliance.add_token(name)?);
+            self.begin_term(Term::Token(name));
+        }
+        self.compare_expiries();
+        self.go_to(WARNING_DAY)?;
+        self.renew(Site::Newcomer, TOKENS[0])?;
+        self.scan([Site::MOVER], 0)?;
+        self.read_township()?;
+        self.compare();
+        Ok(())
+    }
+
+    /// The township's study waits until its contract is renewed. It is then read, and accepted at the newcomer.
+    fn expire(&mut self) -> Attempt {
+        self.go_to(LAST_DAY)?;
+        let [renewed, lapsed] = self.scan([Site::Newcomer, Site::MOVER], 0)?;
+        self.compare();
+        let reader = reader(Site::MOVER);
+        self.driver.retry(|| self.request_case(renewed, &reader, Site::County))?;
+        self.expect_refusal("contract", self.request_case(lapsed, &reader, Site::County).map(drop));
+        self.renew(Site::MOVER, TOKENS[1])?;
+        self.read_township()?;
+        self.visit(lapsed.person, Site::Newcomer)?;
+        self.settle([questions::history(&self.truth, lapsed.person, Doctor::first(Site::County))]);
+        Ok(())
+    }
+
+    fn plant_faults(&self) -> Attempt {
+        let Year { driver, truth, .. } = self;
+        let person = *self.patients.last().expect("the last day's patient");
+        plant(driver, "A patient has an opt-out too many", &questions::opt_out(truth, person), || {
+            OptOut { person, site: Site::County }.perform(driver, truth)
+        })?;
+        plant(driver, "An end date too many is listed", &questions::expiries(truth, Site::County), || {
+            self.alliance.add_token("planted").map(drop)
+        })
+    }
+
+    fn perform(&mut self, event: impl Event) -> Attempt {
+        event.perform(self.driver, &self.truth).map_err(|problem| format!("{event:?}: {problem}"))?;
+        event.record(&mut self.truth);
+        self.patients.insert(event.person());
+        Ok(())
+    }
+
+    /// Of a new patient.
+    fn exam(&mut self, site: Site, age_days: usize) -> Exam {
+        self.number += 1;
+        let (number, day) = (self.number, self.truth.day);
+        Exam {
+            number,
+            person: Person { number, is_namesake: false },
+            site,
+            item: CHEST_CT,
+            day,
+            age_days,
+            is_thick: false,
+        }
+    }
+
+    fn scan<const N: usize>(&mut self, sites: [Site; N], age_days: usize) -> Attempt<[Exam; N]> {
+        let exams = sites.map(|site| self.exam(site, age_days));
+        exams.iter().try_for_each(|exam| self.perform(Scan(*exam)))?;
+        Ok(exams)
+    }
+
+    fn visit(&mut self, person: Person, site: Site) -> Attempt {
+        let (exam, doctor) = (Exam { person, ..self.exam(site, 0) }, Doctor::first(site));
+        self.settle([questions::history(&self.truth, person, doctor)]);
+        self.perform(Visit { exam, doctor, intent: Intent::Accept })
+    }
+
+    /// The county reads all of its open cases.
+    fn read_township(&mut self) -> Attempt {
+        let cases = |truth: &Truth| [questions::pool(truth), questions::requested_cases(truth, Site::MOVER)];
+        self.settle(cases(&self.truth));
+        let unread = self.truth.studies().filter(|it| it.finding.is_none()).map(|it| it.exam);
+        for exam in Vec::from_iter(unread.filter(|it| it.site == Site::MOVER && it.is_hosted())) {
+            self.perform(Reading { exam, finding: Finding::Ordinary })?;
+        }
+        self.settle(cases(&self.truth));
+        Ok(())
+    }
+
+    /// Returns the case's ID.
+    fn request_case(&self, study: Exam, expert: &str, site: Site) -> Attempt<String> {
+        let request = json!({
+            "study": study.uid(), "service": "public-welfare", "experts": [format!("{expert}@{site}")],
+            "agreement": "verbal", "question": "演练问题", "history": "演练病史",
+        });
+        Ok(text(&self.driver.user(Doctor::first(study.site)).post("/consultations", &request)?["summary"]["id"]))
+    }
+
+    fn begin_term(&mut self, term: Term) {
+        self.truth.terms.insert(term, self.truth.day + TERM_DAYS);
+    }
+
+    fn renew(&mut self, partner: Site, token: &'static str) -> Attempt {
+        self.driver.journal.note(&format!("the contract with {partner} and the token {token} are renewed"));
+        self.alliance.renew_contract(self.driver.host_of(partner))?;
+        self.begin_term(Term::Contract([Site::County, partner]));
+        self.alliance.renew_token(token)?;
+        self.begin_term(Term::Token(token));
+        self.compare_expiries();
+        Ok(())
+    }
+
+    fn go_to(&mut self, day: usize) -> Attempt {
+        self.driver.journal.note(&format!("the clocks go to day {day}"));
+        self.alliance.go_to(self.driver, &REMAINING, day)?;
+        self.truth.day = day;
+        self.compare_expiries();
+        Ok(())
+    }
+
+    fn expect_refusal(&self, cause: &str, answer: Attempt) {
+        if !answer.as_ref().is_err_and(|refusal| refusal.contains(cause)) {
+            self.driver.journal.differ(Kind::Request, &format!("refusal for {cause}"), vec![format!("{answer:?}")]);
+        }
+    }
+
+    fn settle(&self, questions: impl IntoIterator<Item = Question>) {
+        questions::settle(self.driver, &Vec::from_iter(questions), Backlog::Registered);
+    }
+
+    /// Fetches come last, when every node has the opt-outs, so that any wrong disclosure is a difference.
+    fn compare(&self) {
+        self.driver.journal.note(&format!("comparing {} patients", self.patients.len()));
+        let (truth, mut lookups, mut fetches) = (&self.truth, Vec::new(), Vec::new());
+        for &person in &self.patients {
+            lookups.push(questions::opt_out(truth, person));
+            lookups
+                .extend([Site::County, Site::MOVER].map(|site| questions::history(truth, person, Doctor::first(site))));
+            let studies = Vec::from_iter(truth.history(person).map(|study| study.exam));
+            let order = studies.last().map(|last| Exam { site: Site::Newcomer, day: truth.day, age_days: 0, ..*last });
+            lookups.extend(order.map(|order| questions::offer(truth, order, Doctor::first(order.site))));
+            fetches.extend(studies.iter().map(|study| questions::fetch(truth, *study)));
+            fetches.extend(truth.charts[&person].grant.map(|_| questions::granted_fetch(truth, studies[0])));
+        }
+        self.settle(lookups);
+        self.alliance.federation.settle();
+        self.settle(fetches);
+    }
+
+    /// Its lists, alerts and figures, which the move must not change.
+    fn compare_township(&self, doctors: &[Doctor]) {
+        self.alliance.federation.settle();
+        let (truth, site) = (&self.truth, Site::MOVER);
+        let doctors = Vec::from_iter(doctors.iter().copied().filter(|doctor| doctor.site == site));
+        let mut all = questions::lists(truth, &[site], &doctors);
+        all.extend([questions::recognition_figures(truth, Some(site)), questions::quality_figures(truth, Some(site))]);
+        all.extend([Some(site), Some(Site::County), None].map(|scope| questions::reading_figures(truth, scope, true)));
+        all.push(questions::repeats(truth, site));
+        self.settle(all);
+    }
+
+    fn compare_expiries(&self) {
+        self.alliance.federation.settle();
+        let sites = [Site::County, Site::Newcomer, Site::MOVER];
+        in_parallel(sites.len(), &sites, |_, site| self.alliance.run_doctor(self.driver.host_of(*site)));
+        let tokens = TOKENS.iter().zip(&self.secrets).map(|(name, secret)| questions::token(&self.truth, name, secret));
+        self.settle(tokens.chain(sites.map(|site| questions::expiries(&self.truth, site))));
+    }
+}
