@@ -394,6 +394,15 @@ impl Outbox {
         Ok(settled)
     }
 
+    /// Deletes a lane's commands without an outcome. Only for a node whose commands the ledger never accepts.
+    pub fn discard(&self, lane: Lane) -> Result<(), OutboxError> {
+        let mut state = self.state();
+        let next = state.places.lane(lane).next;
+        let progress = &mut state.progress[slot(lane)];
+        (progress.told, progress.send_from) = (next, next);
+        self.delete_told(&mut state)
+    }
+
     fn delete_told(&self, state: &mut State) -> Result<(), OutboxError> {
         let mut places = state.places;
         let mut batch = Batch::new();

@@ -84,6 +84,10 @@ impl Submitter {
     /// Returns whether another round should follow at once. `reported` is the position up to which all outcomes are
     /// reported.
     async fn round(self: &Arc<Self>, reported: &mut Option<Position>) -> Result<bool> {
+        // Earlier releases queued a regulator's audit anchors, which the core refuses.
+        if self.ledger.is_observer() && reported.is_none() {
+            self.commands.outbox().discard(Lane::Bulk)?;
+        }
         self.drain_urgent().await?;
         if !self.ledger.progress().caught_up {
             return Ok(false);

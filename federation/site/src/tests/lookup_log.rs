@@ -1,12 +1,12 @@
 //! The lookup log lists a patient's lookups in order, and detects later changes.
 
-use tessera_consensus::UnixMillis;
+use tessera_consensus::{Lane, UnixMillis};
 use tessera_federation::wire::Format;
-use tessera_federation::wire::v1::AuditAnchorPublic;
+use tessera_federation::wire::v1::{AUDIT_ANCHOR, AuditAnchorPublic};
 
-use super::harness::{A, Node, World, ok, patient};
+use super::harness::{A, Node, REGULATOR, World, ok, patient};
 use crate::features::audit::Head;
-use crate::features::history::{ChainCheck, Lookup, LookupError, LookupReport};
+use crate::features::history::{ChainCheck, Lookup, LookupError, LookupReport, Occasion};
 use crate::store::Prefix;
 use crate::{DAY_MS, Result, SiteError};
 
@@ -67,6 +67,23 @@ fn a_finished_day_is_anchored_once_and_confirmed_by_the_ledger() {
     assert_eq!(node.outbox().waiting(), 1);
     world.commit();
     assert_eq!(verify(node).expect("intact"), ChainCheck { records: 3, days_confirmed: 1, ..ChainCheck::default() });
+}
+
+#[test]
+fn a_regulator_queues_no_anchor_and_discards_those_of_an_earlier_release() {
+    let world = World::new();
+    let node = &world[REGULATOR];
+    node.lookups.log.submit_lookup(&node.caller(), Occasion::History, &[], 0).map(drop).expect("a working disk");
+    anchor(node, world.now().plus_ms(DAY_MS));
+    assert_eq!(node.outbox().waiting(), 0);
+    assert_eq!(verify(node).expect("intact"), ChainCheck { records: 1, ..ChainCheck::default() });
+
+    let draft = crate::submission::CommandContext::None.draft(Lane::Bulk, AUDIT_ANCHOR, vec![1], None);
+    node.outbox().enqueue(vec![draft], Default::default()).map(drop).expect("a working disk");
+    assert_eq!(node.outbox().waiting(), 1);
+    node.start();
+    world.executor.advance(1_000);
+    assert_eq!(node.outbox().waiting(), 0);
 }
 
 #[test]

@@ -317,7 +317,7 @@ impl LookupLog {
         };
         if let Some(anchor) = self.anchor(&head, UnixMillis(lookup.chain_ms)) {
             let (drafts, digest) = self.with_digest(anchor, &head)?;
-            match self.commands.enqueue(drafts, batch(Head { unanchored: 0, ..head }, digest)) {
+            match self.close_day(drafts, batch(Head { unanchored: 0, ..head }, digest)) {
                 // With a full outbox lookups go on, and the next anchor covers this day's records too.
                 Err(error) if error.is_outbox_full() => {}
                 queued => return queued,
@@ -348,7 +348,12 @@ impl LookupLog {
         LOOKUP_HEAD.put(&self.store, &mut batch, &(), &Head { unanchored: 0, ..head });
         let (drafts, digest) = self.with_digest(anchor, &head)?;
         self.put_digest(&mut batch, digest);
-        self.commands.enqueue(drafts, batch).map(|_| false)
+        self.close_day(drafts, batch).map(|_| false)
+    }
+
+    /// A regulator cannot write to the ledger, so its days end without an anchor.
+    fn close_day(&self, anchors: Vec<Draft>, batch: Batch) -> Result<Ticket> {
+        if self.ledger.is_observer() { self.store.submit(batch) } else { self.commands.enqueue(anchors, batch) }
     }
 
     /// Returns the chain from a false day, which would not end. It resumes tomorrow, because today may have its anchor
