@@ -6,11 +6,13 @@ mod rewind;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use event_listener::Event;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::clock::{BootId, ClockError, ClockFloor, GuardMemory, Hold, TrustedClock};
 use tessera_consensus::replica::Replica;
 use tessera_storage::engine::Batch;
 
+pub(crate) use self::rewind::FUTURE_MS;
 use crate::ports::Runtime;
 use crate::store::{Store, tables};
 use crate::{Result, lock};
@@ -51,6 +53,8 @@ pub struct Clock {
     pub(crate) state: SharedClock,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) store: Arc<Store>,
+    /// Notified soon after a clock that was ahead is corrected.
+    pub(crate) set_back: Event,
 }
 
 impl Clock {
@@ -58,7 +62,7 @@ impl Clock {
     pub(crate) fn open(state: SharedClock, runtime: Arc<dyn Runtime>, store: Arc<Store>) -> Result<Self> {
         let (memory, floor) = (CLOCK_GUARD.get(&store, &())?, CLOCK_FLOOR.get(&store, &())?);
         lock(&state).arm(memory, floor.unwrap_or_default(), runtime.clocks());
-        Ok(Self { state, runtime, store })
+        Ok(Self { state, runtime, store, set_back: Event::new() })
     }
 
     /// Why the wall clock is not used, if it is not.
@@ -127,12 +131,17 @@ impl Clock {
     }
 
     pub(crate) async fn save_periodically(self: Arc<Self>) -> Result<()> {
+        let mut before = self.wall().max(self.lower_bound());
         loop {
             let this = self.clone();
             if let Err(error) = self.runtime.offload(move || this.save()).await {
                 tracing::error!(%error, "failed to save the clock floor");
             }
             self.runtime.sleep(SAVE_INTERVAL).await;
+            let latest = self.wall().max(self.lower_bound());
+            if latest < std::mem::replace(&mut before, latest) {
+                self.set_back.notify(usize::MAX);
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::store::tables;
 use crate::{Result, lock};
 
 /// More than a right clock can be ahead of the trusted one.
-const FUTURE_MS: u64 = 60_000;
+pub(crate) const FUTURE_MS: u64 = 60_000;
 
 tables! {
     /// The epoch with which the trusted clock last returned from a false time.

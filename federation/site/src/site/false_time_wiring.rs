@@ -19,6 +19,7 @@ impl Site {
             emergencies: base.cases.clone(),
             consultations: base.consultations.clone(),
             reviews: base.assignments.clone(),
+            research: self.exchange.research.clone(),
             codes: self.consent.codes.clone(),
             tokens: self.users.tokens.clone(),
             log: self.lookups.log.clone(),

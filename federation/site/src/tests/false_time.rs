@@ -14,6 +14,9 @@ use super::harness::{A, B, CLINIC, HOUR_MS, STUDY, World, ok, patient, treatment
 use crate::DAY_MS;
 use crate::features::accounts::NewToken;
 use crate::features::contracts::ProposeContract;
+use crate::features::encounters::Visit;
+use crate::store::journal::Source;
+use crate::store::journal::wire::{Entry, Kind};
 
 const YEAR_MS: u64 = 366 * DAY_MS;
 
@@ -27,17 +30,22 @@ fn world() -> World {
 #[test]
 fn denials_of_a_false_time_hold_and_its_grants_end() {
     for ahead_ms in [8 * HOUR_MS, YEAR_MS] {
-        let mut world = world();
+        let mut world = World::new();
+        (2..=4).for_each(|version| world.activate_protocol(version));
         let [granted, denied, falsely_granted] = [5, 6, 7].map(patient);
         world.grant(A, &granted);
         world.grant(A, &denied);
         world.commit_ahead(ahead_ms);
         let (to, studies) = (Grantee::AllTreatingSites, StudyScope::All);
         let denial = ConsentTerms::new(ConsentDecision::Deny, to, studies, PurposeScope::Any, None).unwrap();
-        world[CLINIC].record_consent(&denied, denial, None);
+        let denial = world[CLINIC].record_consent(&denied, denial, None);
         world[A].record_grant(&falsely_granted);
         world.commit_ahead(ahead_ms);
         assert!(world[A].allows(&falsely_granted));
+        let index =
+            world[A].person(&denied).found.consents.iter().find(|it| it.details.consent == denial).unwrap().place.index;
+        let deadline = |world: &World| ok(world[A].consent.deadlines.times(&denial, index)).deadline.unwrap();
+        assert!(deadline(&world) > world.now().plus_ms(ahead_ms));
 
         world.rewind();
         assert_eq!(world[A].base.clock.freshness_ms(), None, "the rewound epoch's certificate");
@@ -46,6 +54,7 @@ fn denials_of_a_false_time_hold_and_its_grants_end() {
         world.repair_false_time();
         assert!(world[A].base.clock.lower_bound() <= world.now());
         assert_eq!([&granted, &denied, &falsely_granted].map(|it| world[A].allows(it)), [true, false, false]);
+        assert!(deadline(&world) < world.now().plus_ms(HOUR_MS));
         world.grant(A, &falsely_granted);
         assert!(world[A].allows(&falsely_granted));
     }
@@ -134,4 +143,51 @@ fn the_signing_guard_goes_back_only_before_its_first_signature_in_the_new_epoch(
     assert!(guard.may_sign(&Checkpoint { epoch: Epoch(0), ..next }, now + 9).is_err());
     let signed = guard.may_sign(&next, now + 9).unwrap();
     assert_eq!(recovery.guard_for(&decided, signed.clone()), signed);
+}
+
+#[test]
+fn no_wrong_clock_reopens_or_prolongs_an_encounter() {
+    let world = world();
+    let (node, encounters) = (&world[A], &world[A].access.encounters);
+    node.new_user_at("hospital-a", "li", Role::Physician);
+    let visits = [5, 6, 7].map(|number| Visit {
+        patient: patient(number),
+        reference: format!("V{number}"),
+        clinician: Some("li".into()),
+        is_inpatient: true,
+        is_notice_given: true,
+    });
+    visits.iter().for_each(|it| ok(encounters.continue_visit(&node.caller(), it)));
+    node.host.runtime.set_wall_error(YEAR_MS.cast_signed());
+    ok(encounters.end_visit(&node.caller(), &visits[0]));
+    world.commit_ahead(8 * HOUR_MS);
+    ok(encounters.continue_visit(&node.caller(), &visits[1]));
+    world.rewind();
+    world.repair_false_time();
+    assert_eq!(Vec::from_iter(node.base.encounters.list(None).into_iter().map(|it| it.reference)), ["V7"]);
+}
+
+#[test]
+fn the_journal_keeps_the_real_order_of_falsely_dated_decisions() {
+    let mut world = world();
+    let decide = |world: &World, subject: &[u8]| {
+        let (store, mut batch) = (&world[A].base.store, Batch::new());
+        store.restrict(&mut batch, Kind::RevokedLink, subject, &1_u8);
+        store.submit(batch).unwrap();
+        ok(store.sync());
+    };
+    world[A].host.runtime.set_wall_error(YEAR_MS.cast_signed());
+    decide(&world, b"before");
+    world.restart_with(A, |host| host.runtime.set_wall_error(0));
+    world[A].base.store.note_restore(false).unwrap();
+    decide(&world, b"after");
+    world.restart(A);
+    let (store, at, subjects) = (&world[A].base.store, world.now().0 + YEAR_MS + HOUR_MS, ["before", "after"]);
+    let lost = subjects.map(|it| Entry { at, kind: Kind::RevokedLink, subject: it.into(), value: vec![2] });
+    store.merge(&lost.into(), Source::Ledger).unwrap();
+    assert_eq!(
+        subjects.map(|it| store.restriction::<u8>(Kind::RevokedLink, it.as_bytes()).unwrap()),
+        [Some(2), Some(1)]
+    );
+    assert!(store.restored().unwrap().known_until < Some(world.now().plus_ms(HOUR_MS)));
 }

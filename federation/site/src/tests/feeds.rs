@@ -190,3 +190,20 @@ fn a_report_under_another_patient_id_needs_the_number_name_and_birth_date() {
         assert!(node.orders.study_for_report(&subject).unwrap().is_none());
     }
 }
+
+#[test]
+fn orders_are_cancelled_and_placed_while_the_clock_is_held() {
+    let world = World::new();
+    let node = &world[A];
+    let send = |number, second, text| ok(node.orders.apply(&node.caller(), &[request(number, second, text)]));
+    send("R1", 0, "NW,Q,,CT");
+    node.host.runtime.set_wall_error(365 * crate::DAY_MS as i64);
+    assert_eq!(worklist(node, "R1"), "Q:CT");
+    send("R1", 1, "CA");
+    send("R2", 2, "NW,R,,MR");
+    node.host.runtime.set_wall_error(0);
+    node.orders.correct_false_dates().unwrap();
+    assert_eq!([worklist(node, "R1"), worklist(node, "R2")], ["", "R:MR"]);
+    let order = &node.orders.scheduled(&node.site_id())[0];
+    assert!(order.placed == world.now() && order.expires <= world.now().plus_ms(10 * crate::DAY_MS));
+}

@@ -13,7 +13,7 @@ export const REPEAT_TEXT = {
   ],
   examsThisMonth: ['This month', '本月'],
   examsNotCounted: ['Examinations were not counted in {month}.', '{month} 未开展统计，无数据。'],
-  examsIncomplete: ['The node was restored from a backup, so this month may lack examinations.', '本节点曾从备份恢复，该月的检查可能不全。'],
+  examsIncomplete: ['After a restore or a false time, this month’s figures may be inexact.', '本节点曾从备份恢复或回拨时间，该月的统计可能不准。'],
   examsPerformed: ['Examinations', '检查数'],
   examsAvoided: ['Examinations avoided', '互认免检数'],
   examsRepeatRate: ['Repeat rate', '重复检查率'],

@@ -48,7 +48,7 @@ impl ClockApi for Context {
     }
 }
 
-fn local(time: UnixMillis, zone: i8) -> String {
+pub(super) fn local(time: UnixMillis, zone: i8) -> String {
     let shifted = rfc3339(time.0.saturating_add_signed(i64::from(zone) * 3_600_000)).replace('T', " ");
     format!("{shifted:.16} UTC{zone:+}")
 }

@@ -2,13 +2,13 @@
 
 use tessera_api::Result;
 use tessera_api::false_time::FalseTimeApi;
-use tessera_base::time::rfc3339;
 use tessera_consensus::kernel::rewinds;
 use tessera_site::features::false_time::{Loss, Losses};
 use tessera_site::finding::Finding;
 use tessera_site::message;
 use tessera_site::text::Message;
 
+use super::clock::local;
 use super::{Context, Node};
 
 impl Node {
@@ -17,8 +17,9 @@ impl Node {
         let replica = self.site.base.ledger.replica();
         let Some(last) = rewinds::all(replica.view())?.pop() else { return Ok(losses.lines) };
         let entries = replica.dated_after(last.right, last.entry)?;
+        let zone = self.site.orders.utc_offset_hours()?;
         let (highest, right, count, first) =
-            (rfc3339(last.highest.0), rfc3339(last.right.0), entries.end - entries.start, entries.start);
+            (local(last.highest, zone), local(last.right, zone), entries.end - entries.start, entries.start);
         let general = [
             message!(
                 "the ledger returned from the false time {highest} to {right}; {count} entries from number \
@@ -33,9 +34,6 @@ impl Node {
                  were to expire before {highest} may be deleted: fetch, send or issue them again, and take a \
                  backup now"
             ),
-            "referrals and research projects made under the false time keep their false dates: end them \
-                 and make them again"
-                .into(),
         ];
         Ok(general.into_iter().map(|text| (None, text)).chain(losses.lines).collect())
     }

@@ -33,11 +33,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use clap::Args;
 use federation::Federation;
+use tessera_api::clock::{self, ClockConfirmation, ClockState};
 use tessera_base::config::ArchiveConfig;
 use tessera_base::ending::Ending;
+use tessera_base::time::{now_ms, rfc3339};
 
 /// What the whole story writes, in bytes: four databases take most of it.
 const STORY_BYTES: u64 = 1536 << 20;
+const CLOCK_CHECK_INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// Where the nodes lie; a temporary directory goes when this is dropped.
 enum Root {
@@ -125,7 +128,23 @@ async fn tell(federation: &mut Federation, root: &Path, data: Option<&Path>, onc
         Ok(()) => {
             federation.print_addresses();
             println!("\nThe federation runs until you press Ctrl-C.");
-            Told::Ended { signal: ending.asked().await, after_story: true }
+            tokio::select! {
+                signal = ending.asked() => Told::Ended { signal, after_story: true },
+                never = confirm_held_clocks(federation) => match never {},
+            }
+        }
+    }
+}
+
+/// A laptop that sleeps pauses its virtual machines, whose clocks then step. The demo has no operator to confirm that.
+async fn confirm_held_clocks(federation: &Federation) -> std::convert::Infallible {
+    loop {
+        tokio::time::sleep(CLOCK_CHECK_INTERVAL).await;
+        for index in 0..federation.members.len() {
+            let state = federation.call(index, clock::clock_status()).await.map(|it| it.state);
+            if matches!(state, Ok(ClockState::Held | ClockState::Waiting)) {
+                drop(federation.call(index, clock::confirm_clock(ClockConfirmation { time: rfc3339(now_ms()) })).await);
+            }
         }
     }
 }

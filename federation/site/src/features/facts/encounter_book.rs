@@ -19,7 +19,6 @@ use crate::{Caller, Result, lock, message};
 
 /// Of one site.
 const OPEN_MAX: usize = if cfg!(test) { 5_000 } else { 200_000 };
-pub(crate) const ENCOUNTER_HOURS_MAX: u32 = 90 * 24;
 pub(crate) const REFERENCE_CHARS_MAX: usize = 64;
 
 tables! {
@@ -161,7 +160,21 @@ impl EncounterBook {
 
     /// The open encounters, of one patient or of all.
     pub(crate) fn list(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
-        let (now, index) = (self.now(), lock(&self.index));
+        self.open_at(self.now(), aliases)
+    }
+
+    /// Also those that only a clock that is ahead shows as expired. Unless closed, they reopen when it is corrected.
+    pub(crate) fn closable(&self, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
+        self.open_at(self.clock.now(), aliases)
+    }
+
+    pub(crate) fn get_closable(&self, id: &EncounterId) -> Option<Encounter> {
+        let now = self.clock.now();
+        lock(&self.index).by_id.get(id).filter(|encounter| now < encounter.expires).cloned()
+    }
+
+    fn open_at(&self, now: UnixMillis, aliases: Option<&[Identifier]>) -> Vec<Encounter> {
+        let index = lock(&self.index);
         let is_open = |encounter: &&Encounter| now < encounter.expires;
         match aliases {
             Some(aliases) => index.of_patient(aliases).filter(is_open).cloned().collect(),
@@ -220,17 +233,24 @@ impl EncounterBook {
         Ok((new, ticket))
     }
 
-    /// Closes the encounters that were opened or renewed under a false time, and returns their number.
+    /// Closes the encounters of the patients whose visit was opened, renewed or ended under a false time, and returns
+    /// their number. A renewal's date is kept only as the patient's last visit.
     pub(crate) fn end_falsely_dated(&self) -> Result<usize> {
-        let (longest_ms, mut ended) = (u64::from(ENCOUNTER_HOURS_MAX) * 3_600_000, self.list(None));
-        ended.retain(|it| self.clock.is_future(it.opened.max(UnixMillis(it.expires.0.saturating_sub(longest_ms)))));
-        ended.iter().try_for_each(|it| self.remove(&it.id, false, Batch::new()).map(drop))?;
-        Ok(ended.len())
+        let mut count = 0;
+        for encounter in self.closable(None) {
+            let last = |is_inpatient| LAST_VISITS.get(&self.store, &(encounter.patient.clone(), is_inpatient));
+            let visited = UnixMillis(last(false)?.max(last(true)?).unwrap_or(0));
+            if self.clock.is_future(encounter.opened.max(visited)) {
+                self.remove(&encounter.id, false, Batch::new())?;
+                count += 1;
+            }
+        }
+        Ok(count)
     }
 
     /// After a restore nobody knows which reported visits have ended.
     pub(crate) fn close_reported(&self) -> Result<()> {
-        self.list(None)
+        self.closable(None)
             .iter()
             .filter(|it| it.is_reported())
             .try_for_each(|it| self.remove(&it.id, false, Batch::new()).map(drop))

@@ -22,6 +22,7 @@ use crate::features::encounter_book::EncounterBook;
 use crate::features::film;
 use crate::features::peer_review::Assignments;
 use crate::features::registration::Registrations;
+use crate::features::research::Research;
 use crate::features::retention::{DELETION_PLANS, PlanState};
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::{KeyEvaluator, LookupBudget};
@@ -69,6 +70,7 @@ pub struct FalseTime {
     pub(crate) emergencies: Arc<Cases>,
     pub(crate) consultations: Arc<CaseBook>,
     pub(crate) reviews: Arc<Assignments>,
+    pub(crate) research: Arc<Research>,
     pub(crate) codes: Arc<Codes>,
     pub(crate) tokens: Tokens,
     pub(crate) log: Arc<LookupLog>,
@@ -155,6 +157,8 @@ impl FalseTime {
         )?;
         let count = self.reviews.end_falsely_dated()?;
         self.note_count(count, message!("{count} falsely dated peer reviews have expired: draw them again"))?;
+        let count = self.research.end_falsely_dated()?;
+        self.note_count(count, message!("{count} falsely dated research projects have ended: apply for them again"))?;
         let count = self.end_copies()?;
         self.note_count(count, message!("{count} falsely dated working copies were closed: fetch them again"))?;
         let count = film::end_falsely_dated(&self.store, &self.clock)?;

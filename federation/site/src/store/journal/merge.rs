@@ -12,6 +12,9 @@ use super::{LATEST_RESTORE, Newest, RESTRICTIONS, UNAPPLIED, UNPUBLISHED};
 use crate::store::Store;
 use crate::{Result, lock};
 
+/// An entry that is dated further ahead was made by a wrong clock.
+const AHEAD_MS_MAX: u64 = 60_000;
+
 /// The latest restore or rebuild. The order of fields is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -34,11 +37,25 @@ pub(crate) enum Source {
     Ledger,
 }
 
-fn time_of(entry: &Entry) -> Option<UnixMillis> {
-    (entry.at > 0).then_some(UnixMillis(entry.at))
-}
-
 impl Store {
+    fn is_from_the_future(&self, entry: &Entry) -> bool {
+        entry.at > self.time_and_run().0.saturating_add(AHEAD_MS_MAX)
+    }
+
+    /// A date from a clock that was ahead does not show how far the restrictions are known.
+    fn time_of(&self, entry: &Entry) -> Option<UnixMillis> {
+        (entry.at > 0 && !self.is_from_the_future(entry)).then_some(UnixMillis(entry.at))
+    }
+
+    /// What this process has decided is later than anything that it finds, whatever the clocks said. So is a decision
+    /// since the restore, compared with a falsely dated one that the lost database left in the ledger.
+    fn is_later(&self, known: &Newest, found: &Entry, source: Source) -> bool {
+        let follows_restore =
+            known.run != 0 && self.restored().is_some_and(|it| it.awaits_ledger && it.at.0 <= known.entry.at);
+        known.run == self.time_and_run().1
+            || (follows_restore && source == Source::Ledger && self.is_from_the_future(found))
+    }
+
     pub fn restored(&self) -> Option<Restore> {
         *lock(&self.journal.restore)
     }
@@ -59,7 +76,15 @@ impl Store {
 
     pub(crate) fn note_restore(&self, has_whole_journal: bool) -> Result<()> {
         let at = UnixMillis(self.time_and_run().0.max(self.restored().map_or(0, |it| it.at.0 + 1)));
-        let (known_until, is_waiting) = (self.journal_entries()?.iter().filter_map(time_of).max(), !has_whole_journal);
+        // The backup's own decisions must not pass for later ones by their dates.
+        let ahead =
+            RESTRICTIONS.select(self, |it| it.entry.at >= at.0 && ![0, self.time_and_run().1].contains(&it.run))?;
+        self.write_each(ahead, |batch, it| {
+            RESTRICTIONS.put(self, batch, &it.entry.name(), &Newest { run: 0, ..it });
+            Ok(())
+        })?;
+        let known_until = self.journal_entries()?.iter().filter_map(|it| self.time_of(it)).max();
+        let is_waiting = !has_whole_journal;
         self.set_restore(Restore { at, known_until, replayed: 0, is_waiting, awaits_ledger: is_waiting })
     }
 
@@ -84,8 +109,7 @@ impl Store {
             }
             match self.newest(&entry.name())? {
                 Some(known) if known.entry.at >= entry.at => {}
-                // What this process has decided is later than anything that it finds, whatever the clocks said.
-                Some(known) if known.run == self.time_and_run().1 => {
+                Some(known) if self.is_later(&known, entry, source) => {
                     self.append(batch, Entry { at: entry.at + 1, ..known.entry }, known.run);
                 }
                 _ => self.adopt(batch, entry, source)?,
@@ -100,7 +124,7 @@ impl Store {
             self.note_restore(false)?;
         }
         if let Some(it) = self.restored() {
-            let known_until = it.known_until.max(time_of(entry));
+            let known_until = it.known_until.max(self.time_of(entry));
             self.set_restore(Restore { known_until, replayed: it.replayed + 1, ..it })?;
         }
         match source {

@@ -369,3 +369,24 @@ fn pages_have_the_pressing_referrals_first() {
     let listed = paged(|paging| ok(world[B].exchange.referrals.page(&world.party(B), "", paging)));
     assert_eq!(Vec::from_iter(listed.iter().map(|it| it.id().to_string())), [1, 4, 2, 0, 3].map(|at| ids[at].clone()));
 }
+
+#[test]
+fn a_false_time_delays_neither_an_offers_deadline_nor_the_end_of_a_referral() {
+    let world = Alliance::new();
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    world.commit_ahead(10 * crate::DAY_MS);
+    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    let case = world.request(new_case(HEAD, Service::Hosted)).unwrap();
+    world.commit_ahead(10 * crate::DAY_MS);
+    world.rewind();
+    world.repair_false_time();
+    world.settle();
+    assert!(world.seen_by("doctor", &case).state.assignments[0].escalated.is_some());
+    for (days, shared) in [(0, 1), (121, 0)] {
+        world.executor.advance(days * crate::DAY_MS);
+        world.commit();
+        world.exchange_referrals();
+        assert_eq!(world.referral_at(CLINIC, &id).shared_with(&site_id("hospital-b"), world.now()).len(), shared);
+    }
+}

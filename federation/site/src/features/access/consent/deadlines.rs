@@ -140,9 +140,12 @@ impl Deadlines {
         let newest = self.ledger.replica().certificate().filter(|newest| newest.checkpoint().size.contains(index));
         let Some(newest) = newest else { return Ok(None) };
         let mut last_fixed = lock(&self.last_fixed);
-        // The first time is unused; earlier versions showed it as the recorded time.
-        if let Some((_, deadline)) = REVOCATION_TIMES.get(&self.store, consent)? {
-            return Ok(Some(deadline));
+        if let Some((recorded, deadline)) = REVOCATION_TIMES.get(&self.store, consent)? {
+            // A deadline that was fixed under a false time is late by that time's error.
+            let error_ms = recorded.since(rewinds::corrected(self.ledger.state(), index, recorded)?);
+            return Ok(
+                Some(UnixMillis::from_seconds(deadline.0.saturating_sub(error_ms).div_ceil(1_000))).min(Some(deadline))
+            );
         }
         let deadline = self.noted_deadline(index)?.map_or_else(|| self.deadline_after(newest.time()), Ok)?;
         // A certificate may be dated slightly before the entry, by another node's clock.

@@ -134,7 +134,8 @@ impl Encounters {
     }
 
     pub async fn close(&self, caller: &Caller, id: &str) -> Result<()> {
-        let encounter = self.managed(caller, id)?;
+        let found = EncounterId::parse(id).and_then(|id| self.book.get_closable(&id));
+        let encounter = found.filter(|it| may_manage(caller, it)).ok_or(EncounterError::NotFound)?;
         let is_program = caller.is_confined && caller.role == tessera_policy::Role::Service;
         self.remove(caller, &encounter, encounter.id.to_string(), !is_program).await
     }
@@ -144,7 +145,7 @@ impl Encounters {
     }
 
     pub(crate) fn ids_under(&self, identifiers: &[Identifier]) -> BTreeSet<EncounterId> {
-        self.book.list(Some(identifiers)).iter().map(|it| it.id).collect()
+        self.book.closable(Some(identifiers)).iter().map(|it| it.id).collect()
     }
 
     /// Closes a patient's encounters apart from `kept`, and returns their number.
@@ -156,7 +157,7 @@ impl Encounters {
         why: &str,
     ) -> Result<u32> {
         let mut count = 0;
-        for encounter in self.book.list(Some(identifiers)).iter().filter(|it| !kept.contains(&it.id)) {
+        for encounter in self.book.closable(Some(identifiers)).iter().filter(|it| !kept.contains(&it.id)) {
             self.remove(caller, encounter, message!("{}: {why}", encounter.id), true).await?;
             count += 1;
         }

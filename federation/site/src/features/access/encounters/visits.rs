@@ -26,7 +26,7 @@ impl Encounters {
             "" => it.opened_by == program.user,
             reference => it.reference == reference,
         };
-        let open = self.book.list(Some(&self.input.aliases(&visit.patient)?));
+        let open = self.book.closable(Some(&self.input.aliases(&visit.patient)?));
         Ok(open.into_iter().filter(|it| it.site == program.site && is_meant(it)).collect())
     }
 

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 
-use crate::features::encounter_book::ENCOUNTER_HOURS_MAX;
 use crate::message;
 
+const ENCOUNTER_HOURS_MAX: u32 = 90 * 24;
 const BREAK_GLASS_BUDGET_MAX: u32 = 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -78,7 +78,7 @@ pub struct MonthFigures {
     pub month: u32,
     /// False before counting began, and in the future.
     pub is_counted: bool,
-    /// A restore may have lost some of the month's studies.
+    /// A restore may have lost some of the month's studies, or a false time may have moved counts from or to it.
     pub may_be_incomplete: bool,
     pub rows: BTreeMap<Clinician, Measures>,
 }
@@ -149,6 +149,13 @@ impl Examinations {
     fn may_be_incomplete(&self, month: u32) -> Result<bool> {
         let settings = self.standards.settings()?;
         let day = |ms| settings.value.day_at(ms);
+        for rewind in tessera_consensus::kernel::rewinds::all(self.ledger.state())? {
+            let months = [rewind.right, rewind.highest].map(|it| day(it.0).month());
+            if months.contains(&month) && (months[0] != months[1] || rewind.highest.since(rewind.right) > crate::DAY_MS)
+            {
+                return Ok(true);
+            }
+        }
         // A study that arrived after the backup may be of the day before.
         let progress = self.progress();
         Ok(progress.lost.iter().any(|(from, to)| (day(from.0).plus(-1).month()..=day(to.0).month()).contains(&month)))

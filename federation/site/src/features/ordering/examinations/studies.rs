@@ -49,7 +49,7 @@ impl Examinations {
         let own = catalogue::study(self.catalogue.view(), uid)?.filter(|it| it.fetched_from.is_none());
         let dated = own.and_then(|it| Some((Day::parse(&it.description.study_date)?, it)));
         let (first_month, registrations) = (self.first_month()?, &self.assessor.registrations);
-        let Some((day, study)) = dated.filter(|it| it.0.month() >= first_month) else { return Ok(None) };
+        let Some((day, mut study)) = dated.filter(|it| it.0.month() >= first_month) else { return Ok(None) };
         if self.assessor.classifier.visibility(&study)? == VisibilityClass::Hidden {
             return Ok(None);
         }
@@ -60,6 +60,13 @@ impl Examinations {
         }
         let (offset, prompts) =
             (self.standards.settings()?.value.utc_offset_hours, repeated_prompts(&self.checks.book, uid)?);
+        // A clock that was far ahead must not make a new study look like backlog.
+        let now = self.checks.clock.now();
+        if study.first_received_ms > now.0 && Day::at(study.first_received_ms, offset).since(day) > ARRIVAL_DAYS_MAX {
+            let counted = known.as_ref().filter(|it| it.outcome != Outcome::Other);
+            let latest = counted.map_or(now, |it| now.min(it.at.plus_ms(DAY_MS)));
+            study.first_received_ms = latest.0;
+        }
         let mut new = Examination {
             study: uid.to_owned(),
             group: Group { month: day.month(), site: study.site.parse()?, orderer: Orderer::default() },

@@ -132,7 +132,7 @@ pub(crate) struct OrderBook {
     pub(super) store: Arc<Store>,
     pub(super) validity: Arc<Validity>,
     pub(super) arrivals: Arc<Arrivals>,
-    clock: Arc<Clock>,
+    pub(super) clock: Arc<Clock>,
     index: Mutex<Index>,
     updating: Mutex<()>,
     changed: Event,
@@ -146,7 +146,8 @@ impl OrderBook {
         Ok(Self { store, validity, arrivals, clock, index, updating: Mutex::default(), changed: Event::new() })
     }
 
-    /// The later of the two clocks, so that setting one back reopens nothing.
+    /// Dates an order. A held clock counts, since an early date would lose the order, and a late one is corrected.
+    /// Expiry ignores a held clock, so that the worklist stays and a cancellation finds its order.
     pub(super) fn now(&self) -> UnixMillis {
         self.clock.wall().max(self.clock.lower_bound())
     }
@@ -166,7 +167,7 @@ impl OrderBook {
 
     /// The orders that are wanted and have not expired.
     pub(super) fn all(&self, is_wanted: impl Fn(&Order) -> bool) -> Vec<Arc<Order>> {
-        let now = self.now();
+        let now = self.clock.now();
         lock(&self.index).by_id.values().filter(|it| now < it.expires && is_wanted(it)).cloned().collect()
     }
 
@@ -178,7 +179,7 @@ impl OrderBook {
     }
 
     fn select(&self, ids: impl FnOnce(&Index) -> BTreeSet<OrderId>) -> Vec<Arc<Order>> {
-        let (now, index) = (self.now(), lock(&self.index));
+        let (now, index) = (self.clock.now(), lock(&self.index));
         ids(&index).iter().filter_map(|id| index.by_id.get(id)).filter(|it| now < it.expires).cloned().collect()
     }
 
@@ -208,7 +209,7 @@ impl OrderBook {
 
     /// Stores orders in one write with `batch`. At the limit, closed and expired ones make room.
     pub(super) fn put(&self, orders: Vec<Order>, mut batch: Batch) -> Result<Ticket> {
-        let (now, mut index) = (self.now(), lock(&self.index));
+        let (now, mut index) = (self.clock.now(), lock(&self.index));
         let added = Vec::from_iter(orders.iter().filter(|it| !index.by_id.contains_key(&it.id)).map(|it| &it.site));
         let mut evicted = Vec::new();
         for site in BTreeSet::from_iter(&added).into_iter().filter(|_| index.by_id.len() + added.len() > ORDERS_MAX) {

@@ -28,9 +28,10 @@ impl Orders {
         let this = self.clone();
         self.runtime.offload(move || this.sweep()).await?;
         loop {
-            let this = self.clone();
-            retry_on_error(self.runtime.offload(move || this.book.delete_expired()).await, "the expiry of orders")?;
-            self.runtime.sleep(EXPIRY_CHECK).await;
+            let (this, set_back) = (self.clone(), self.book.clock.set_back.listen());
+            let expire = move || this.book.delete_expired().and_then(|()| this.correct_false_dates());
+            retry_on_error(self.runtime.offload(expire).await, "the expiry of orders")?;
+            self.runtime.timeout(EXPIRY_CHECK, set_back).await;
         }
     }
 

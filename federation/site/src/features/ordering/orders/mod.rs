@@ -11,6 +11,7 @@ mod book;
 mod captures;
 mod closing;
 mod contacts;
+mod false_dates;
 mod follow_up;
 mod grounds;
 mod order;

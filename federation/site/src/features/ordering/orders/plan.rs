@@ -20,7 +20,7 @@ use crate::store::tables;
 use crate::{Caller, DAY_MS, Result};
 
 /// An order lasts this long after its scheduled day, or after its last change if that is later.
-const LIFETIME_DAYS: u64 = 7;
+pub(super) const LIFETIME_DAYS: u64 = 7;
 const SCHEDULED_DAYS_MAX: i32 = 366;
 
 tables! {
@@ -265,7 +265,7 @@ impl Orders {
     }
 
     /// The day, and the minute as `HHMMSS`.
-    fn local_time(&self, at: UnixMillis) -> Result<(Day, String)> {
+    pub(super) fn local_time(&self, at: UnixMillis) -> Result<(Day, String)> {
         let hours = self.utc_offset_hours()?;
         let minute = at.0.saturating_add_signed(i64::from(hours) * 3_600_000) % DAY_MS / 60_000;
         Ok((Day::at(at.0, hours), format!("{:02}{:02}00", minute / 60, minute % 60)))

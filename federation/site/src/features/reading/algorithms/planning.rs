@@ -158,7 +158,8 @@ impl Algorithms {
     /// Ends the overdue jobs, and returns the next deadline.
     fn expire(&self) -> Result<Option<u64>> {
         while let Some(job) = records::first_due(self.catalogue.view())? {
-            if job.due_ms > self.now_ms() {
+            // A job from the future was made by a clock that was ahead, and its deadline is false too.
+            if (job.created_ms.saturating_sub(crate::clock::FUTURE_MS)..job.due_ms).contains(&self.now_ms()) {
                 return Ok(Some(job.due_ms));
             }
             let is_running = self.running()?.iter().any(|it| it.id() == job.algorithm);

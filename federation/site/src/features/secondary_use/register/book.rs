@@ -77,7 +77,7 @@ pub(super) struct Period {
     pub protocol: u32,
     /// The month in which this node was admitted; 0 for a founder.
     pub admitted: Option<u32>,
-    /// Entries were pruned before they were counted.
+    /// Entries were pruned before they were counted, or a false time has moved counts from or to the month.
     pub has_gap: bool,
 }
 
@@ -100,6 +100,9 @@ pub(super) struct Head {
     /// The newest proposals that would change the zone, the prices or the scope.
     pub proposals: VecDeque<Hash>,
     pub changed: BTreeMap<u32, LedgerSize>,
+    /// The months with entries that count by the time of writing, and those that got them from a false time.
+    pub dated: BTreeSet<u32>,
+    pub falsely_dated: BTreeSet<u32>,
 }
 
 pub(super) struct Book {
@@ -224,6 +227,7 @@ impl Book {
     pub fn advance_to(&mut self, month: u32, has_gap: bool) {
         self.head.period.has_gap |= has_gap;
         while self.head.month < month {
+            let has_gap = has_gap || self.head.falsely_dated.contains(&add_months(self.head.month, 1));
             let next = Period { has_gap, ..self.head.next_period() };
             let closed = std::mem::replace(&mut self.head.period, next);
             if self.wants(self.head.month) {

@@ -90,6 +90,9 @@ impl Fold<'_> {
         if !is_relevant || kernel::outcome(self.ledger.state(), index)? != Outcome::Applied {
             return Ok(());
         }
+        if is_unserved || [v2::RECOGNITION_STEP, v2::CONSULTATION_STEP, v1::BREAK_GLASS].contains(&body.kind) {
+            self.book.head.dated.insert(self.book.head.month);
+        }
         match body.kind {
             KIND_MEMBERSHIP => self.membership(index, leaf),
             KIND_RECOVERY => self.follow_rewind(index, leaf).and_then(|()| self.follow_core()),
@@ -118,7 +121,12 @@ impl Fold<'_> {
             node.missed_sign.take_if(|at| *at > leaf.time);
             node.last_tally.take_if(|it| it.at > leaf.time);
         }
-        self.book.return_to(self.book.head.month_of(index, leaf.time))
+        let head = &mut self.book.head;
+        let month = head.month_of(index, leaf.time);
+        let later = head.dated.split_off(&(month + 1));
+        head.period.has_gap |= !later.is_empty();
+        head.falsely_dated.extend(later);
+        self.book.return_to(month)
     }
 
     /// Whether an entry precedes all months of a recomputation. No entry changes a later month.

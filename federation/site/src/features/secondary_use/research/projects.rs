@@ -73,6 +73,24 @@ impl Research {
         self.copies.sync().await
     }
 
+    /// Ends the projects that a false time has dated, and returns their number.
+    pub(crate) fn end_falsely_dated(&self) -> Result<usize> {
+        let (clock, mut count) = (&self.holder.clock, 0);
+        for project in self.all()? {
+            if !project.is_ended && clock.is_future(project.terms.created) {
+                self.update(&project, Batch::new(), |it| it.is_ended = true)?;
+                count += 1;
+            }
+            // It would hide every recall until the false date.
+            if clock.is_future(project.acknowledged) {
+                self.update(&project, Batch::new(), |it| it.acknowledged = UnixMillis(0))?;
+            }
+        }
+        self.to_ask.fire();
+        self.decided.notify(usize::MAX);
+        Ok(count)
+    }
+
     /// Confirms that the downloads of the studies that were recalled up to this time are deleted.
     pub async fn acknowledge(&self, caller: &Caller, id: &[u8; 16], until: UnixMillis) -> Result<()> {
         let until = until.min(self.holder.clock.now());

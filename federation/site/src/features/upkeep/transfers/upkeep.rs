@@ -38,17 +38,17 @@ impl Totals {
 
 impl Record {
     pub fn is_stuck(&self, now_ms: u64) -> bool {
-        self.end.is_none() && self.error.is_some() && now_ms.saturating_sub(self.advanced_ms) >= STUCK_MINUTES * 60_000
+        self.end.is_none() && self.error.is_some() && now_ms.abs_diff(self.advanced_ms) >= STUCK_MINUTES * 60_000
     }
 
     fn is_too_old(&self, now_ms: u64) -> bool {
-        self.end.is_none() && now_ms.saturating_sub(self.requested_ms) >= AGE_HOURS_MAX * HOUR_MS
+        self.end.is_none() && now_ms.abs_diff(self.requested_ms) >= AGE_HOURS_MAX * HOUR_MS
     }
 }
 
 /// The IDs of the ended transfers that are no longer listed.
 fn expired<'a>(records: impl Iterator<Item = &'a Record>, now_ms: u64) -> Vec<String> {
-    let ended = BTreeSet::from_iter(records.filter_map(|it| Some((now_ms.saturating_sub(it.end?.1), &it.id))));
+    let ended = BTreeSet::from_iter(records.filter_map(|it| Some((now_ms.abs_diff(it.end?.1), &it.id))));
     let is_expired = |(rank, (age_ms, _)): &(usize, (u64, &String))| *rank >= ENDED_MAX || *age_ms >= ENDED_KEPT_MS;
     ended.into_iter().enumerate().filter(is_expired).map(|(_, (_, id))| id.clone()).collect()
 }

@@ -121,7 +121,9 @@ fn referral(scene: &mut Scene) -> Vec<Probe> {
     let (doctor, mut letter) =
         (scene[A].signed_in("doctor", Role::Physician), referrals::letter("hospital-b", &[EXAMINED]));
     letter.enclosure.patient = "hospital:HOSPITAL-A/Y".into();
-    let id = ok(scene[A].exchange.referrals.refer(&doctor, letter)).id().to_string();
+    let id = ok(scene[A].exchange.referrals.refer(&doctor, letter)).id();
+    scene[A].exchange.referrals.date_error_ms(&id, scene.now().plus_ms(crate::DAY_MS)).unwrap();
+    let id = id.to_string();
     scene.settle_cases();
     ok(scene[B].exchange.consultations.fetch(&expert, &id, EXAMINED, Arc::new(drop)));
     scene[A].store_quiet(Description { sop_instance: "1.2.4.1.9".into(), ..scan(EXAMINED, "X") });

@@ -8,6 +8,7 @@
 mod access;
 mod endings;
 mod exchange;
+mod false_dates;
 mod figures;
 mod lost;
 mod state;

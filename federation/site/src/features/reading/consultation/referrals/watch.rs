@@ -202,6 +202,9 @@ impl Referrals {
         let (Some(enclosure), true) = (referral.enclosure(side), referral.is_sharing(side, self.clock.now())) else {
             return Ok(listing);
         };
+        if self.is_shared_too_long(referral, side)? {
+            listing.studies.clear();
+        }
         for study in std::mem::take(&mut listing.studies) {
             let is_listed = match self.refusal(referral, side, enclosure, &study.uid, false).await {
                 Ok(None) if !self.cases.store.may_lack_restrictions() => true,

@@ -8,6 +8,7 @@ use tessera_consensus::UnixMillis;
 use super::CaseReports;
 use crate::features::consultation::cases::ENTRIES_MAX;
 use crate::features::consultation::log::writer::Change;
+use crate::features::consultation::routing::effective;
 use crate::features::consultation::wire::Event;
 use crate::features::consultation::{Assignment, AssignmentState, Case, MINUTE_MS};
 use crate::{Caller, Result};
@@ -19,7 +20,7 @@ const KEPT_MS: u64 = 5 * MINUTE_MS + INTERVAL_MS;
 
 impl Assignment {
     pub(crate) fn is_being_written(&self, now: UnixMillis) -> bool {
-        self.accepted.is_some_and(|at| now.since(at) < KEPT_MS)
+        self.accepted.is_some_and(|at| now.0.abs_diff(at.0) < KEPT_MS)
     }
 }
 
@@ -30,7 +31,8 @@ impl CaseReports {
         let is_needed = match own.state {
             AssignmentState::Offered => own.is_reservation() || now.plus_ms(KEPT_MS) >= own.offer.answer_by,
             AssignmentState::Reading => {
-                now.plus_ms(KEPT_MS) >= own.offer.due && own.accepted.is_none_or(|at| now.since(at) >= INTERVAL_MS)
+                now.plus_ms(KEPT_MS) >= effective(own.at, own.offer.due, now)
+                    && own.accepted.is_none_or(|at| now.0.abs_diff(at.0) >= INTERVAL_MS)
             }
             _ => false,
         };

@@ -297,7 +297,8 @@ impl Experts {
         let (Expert { user, name, title, .. }, site) = (chosen.expert, chosen.site.parse::<SiteId>()?);
         // Under half hosting, the provider audits whatever the requester's own staff write.
         let is_audited = request.hosting.is_some() && site == *seat.state.owner();
-        let due = seat.state.due.max(now.plus_ms(self.time_allowed_ms(request)? / 2));
+        let due = super::effective(seat.state.began, seat.state.due, now)
+            .max(now.plus_ms(self.time_allowed_ms(request)? / 2));
         let is_own_correction = seat.state.reopened_by.as_ref().is_some_and(|it| it.is(&site, user));
         Ok(Offer {
             seat: seat.number,
@@ -326,7 +327,8 @@ impl Experts {
             return Ok(None);
         }
         let (settings, now) = (self.standards.consultation_settings()?, self.clock.now());
-        let due = seat.state.due.max(now.plus_ms(self.time_allowed_ms(request)? / 2));
+        let due = super::effective(seat.state.began, seat.state.due, now)
+            .max(now.plus_ms(self.time_allowed_ms(request)? / 2));
         let answer_by = due.min(now.plus_ms(u64::from(settings.value.answer_minutes(request.urgency)) * MINUTE_MS));
         let fee_fen = if seat.duty == Duty::Write { 0 } else { earlier.offer.fee_fen };
         Ok(Some(Offer { answer_by, due, fee_fen, ..earlier.offer.clone() }))

@@ -54,8 +54,9 @@ fn deadlines(case: &Case, now: UnixMillis) -> impl Iterator<Item = (UnixMillis, 
     let state = &case.state;
     let overdue =
         (state.is_open && !state.is_overdue).then_some((effective(state.began, state.due, now), Event::Overdue));
-    let missed = |it: &Assignment| {
+    let missed = move |it: &Assignment| {
         let (at, ending) = next_deadline(it)?;
+        let at = effective(it.at, at, now);
         Some((at, if it.is_reservation() { Event::Ended(it.id, ending) } else { Event::Escalated(it.id, ending) }))
     };
     let untold = state.critical.iter().filter(|it| it.told.is_none() && !it.is_escalated);
@@ -65,7 +66,7 @@ fn deadlines(case: &Case, now: UnixMillis) -> impl Iterator<Item = (UnixMillis, 
 }
 
 /// A period that has yet to begin was dated by a false time. It is escalated at once rather than on the false date.
-fn effective(began: UnixMillis, due: UnixMillis, now: UnixMillis) -> UnixMillis {
+pub(super) fn effective(began: UnixMillis, due: UnixMillis, now: UnixMillis) -> UnixMillis {
     if began.since(now) > 60 * MINUTE_MS { now } else { due }
 }
 
@@ -192,7 +193,7 @@ impl Routing {
             // Material that came late has given the expert more time.
             (AssignmentState::Reading, Some(Ending::Late)) => {
                 let now = self.clock.now();
-                (now >= it.offer.due && !it.is_being_written(now)).then_some(Ending::Late)
+                (now >= effective(it.at, it.offer.due, now) && !it.is_being_written(now)).then_some(Ending::Late)
             }
             _ => None,
         }
