@@ -226,6 +226,7 @@ fn print_standing(case: &Consultation) {
         let claim = if choice.named { "named".into() } else { format!("best of {}", choice.available) };
         say!("        {claim}: {} level, {specialty}, load {} of {}", choice.level, choice.load, choice.capacity);
     }
+    case.expired_contracts.iter().for_each(|it| say!("    {}", crate::locale::localised(it)));
     for it in &case.vacancies {
         say!("    nobody is eligible to {} now; the case waits, and is routed again by itself", it.duty);
         print_exclusions(&it.excluded);

@@ -200,6 +200,7 @@ const CODES: &[&str] = &[
     "identity.undo_pending",
     "input.foreign_caller",
     "input.form_required",
+    "input.handover",
     "input.in_custody",
     "input.invalid_identifier",
     "input.invalid_justification",

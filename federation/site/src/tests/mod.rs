@@ -22,6 +22,7 @@ mod devices;
 mod directory;
 mod encounters;
 mod errors;
+mod expiries;
 mod external_accounts;
 mod false_time;
 mod feed_events;

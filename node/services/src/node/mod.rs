@@ -7,6 +7,7 @@ mod clock;
 mod context;
 mod devices;
 mod examinations;
+mod expiries;
 mod false_time;
 mod federated;
 mod fetches;
