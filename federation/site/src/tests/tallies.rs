@@ -51,7 +51,6 @@ fn start(world: &World, node: usize) {
 fn a_tally_waits_until_the_studies_are_counted() {
     let world = World::with_study();
     start(&world, A);
-    (2..6).for_each(|it| _ = world[A].store_quiet(super::harness::image(&format!("1.7.{it}"), it)));
     let entries_written = || {
         let before = world[A].replica().size().0;
         world.commit_times(3);
@@ -59,6 +58,7 @@ fn a_tally_waits_until_the_studies_are_counted() {
     };
     entries_written();
     world.executor.advance(crate::DAY_MS);
+    (2..6).for_each(|it| _ = world[A].store_quiet(super::harness::image(&format!("1.7.{it}"), it)));
     assert_eq!(entries_written(), 0);
     world[A].count_examinations();
     assert!(entries_written() > 0);
