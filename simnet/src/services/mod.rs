@@ -368,7 +368,9 @@ impl Services {
         let is_own_fault = match error {
             SiteError::Storage(StorageError::OutboxFull(_)) => false,
             SiteError::Storage(_) | SiteError::Identity(_) => true,
-            SiteError::Input(_) => !matches!(error.code(), "input.unknown_site" | "input.too_many_proposals"),
+            SiteError::Input(_) => {
+                !matches!(error.code(), "input.unknown_site" | "input.site_left" | "input.too_many_proposals")
+            }
             SiteError::Consent(_) => matches!(error.code(), "consent.rejected" | "consent.foreign_denial"),
             _ => false,
         };
