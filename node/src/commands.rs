@@ -58,13 +58,15 @@ use tessera_api::{self as api, Call, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_member::founding;
 use tessera_tools::demo;
 
 use crate::cli::{self, Cli, Command, Contract, NodeNamed, Promote};
+use crate::locale::{localised, term, terms};
 use crate::{doctor, run};
 
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 pub async fn run(cli: Cli) -> anyhow::Result<()> {
     match cli.command {
         Command::Init(options) => founding::init(options),
@@ -270,7 +272,7 @@ async fn history(options: cli::History) -> anyhow::Result<()> {
         }
         if study.unavailable {
             let why = tessera_site::message!("unavailable: its hospital has left the federation");
-            say!("           {}", crate::locale::localised(&why));
+            say!("           {}", localised(&why));
         }
         if study.collides {
             say!("           {}", tessera_archive::messages::COLLIDES);
@@ -355,8 +357,8 @@ async fn contract(options: Contract) -> anyhow::Result<()> {
         }
     };
     for c in shown {
-        say!("{}  {}: {}", c.contract, c.between.join(", "), c.state);
-        say!("    for {}, {} hours without contact with the core, until {}", c.purposes.join(", "), c.hours, c.until);
+        say!("{}  {}: {}", c.contract, c.between.join(", "), localised(&term(&c.state)));
+        tell!("    for {}, {} hours without contact with the core, until {}", terms(&c.purposes), c.hours, c.until);
         membership::print_briefing(&c.briefing);
     }
     Ok(())

@@ -20,8 +20,8 @@ const { COLUMNS, ERRORS, MESSAGES, TERMS, TEXT, chinese: fromCode, hasEnglish, i
 const FOR_PROGRAMS = /^(cds|fhir|intake)\./;
 /** One sentence serves all errors of these areas. */
 const ALIKE = /^(storage|lookup|request)\./;
-const PARSED_COUNT = 83;
-const SAMPLES = { count: '7', phrase: 'retry later', refusal: 'retry later', list: 'sex', known: 'added', text: 'X', word: 'X' };
+const PARSED_COUNT = 79;
+const SAMPLES = { count: '7', seconds: '7', millis: '7', phrase: 'retry later', refusal: 'retry later', list: 'sex', known: 'added', text: 'X', word: 'X' };
 
 const CASES = [
   ['3 objects are quarantined: list, release or discard them with `tessera quarantine`', '有 3 个影像文件被隔离，请到“隔离区”放行或丢弃'],
@@ -101,9 +101,11 @@ for (const [message, chinese] of [
   [coded('health.failed', coded('health.cannot_read', plain('retry later, $& {1}。；'))), '失败：无法读取 retry later, $& {1}。；'],
   [coded(null, coded('text'), plain(': '), coded('audit.roles', plain('physician'))), `never：角色：${TERMS.role.physician[1]}`],
   [coded('health.failed', plain('Permission denied (os error 13)')), '失败：没有权限（系统错误 13）'],
+  [coded('clock.confirmed', plain('28799')), '确认服务器时间，比此前已知时间晚 8 小时'],
   [coded('of.a_later_release'), '从未'],
   [coded('health.failed'), '从未'],
 ]) assert.equal(fromCode(message), chinese);
+for (const code of ['expiry.expired', 'expiry.expiring']) assert.doesNotMatch(fromCode(coded(code, plain('X'), plain('2027-12-31T22:32:57Z'))), /Z/);
 assert.equal(tableInChinese('user,detail,number\r\n"a,""b""\n",2 objects,\r\n'), '"用户","详情","序号"\r\n"a,""b""\n","2 个影像文件",\r\n');
 
 for (const fault of new Set(faults)) console.error(fault);

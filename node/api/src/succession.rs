@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 
 use crate::consent::ConsentDone;
 use crate::operation::operations;
+use crate::patients::SiteName;
 
 operations! {
     /// The sites' standings, and the custodian's desk.
@@ -12,6 +13,10 @@ operations! {
         /// Every site that the federation has had.
         #[socket("/site-standings", anonymous)]
         blocking fn site_standings() -> SiteStandings;
+
+        /// The hospitals that have retired, left or been suspended.
+        #[http(Get "/sites/inactive", Desk)]
+        blocking fn inactive_sites() -> Vec<SiteName>;
 
         /// As the custodian of a hospital that has left, lift its denial or revoke its consent on the patient's signed form.
         #[socket("/consent/revoke-on-form")]

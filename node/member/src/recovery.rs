@@ -266,7 +266,7 @@ fn tell(replica: &Replica, decision: &Decision, core: &Core, decided: &Decided) 
     }
     for statement in recovery.statements() {
         let name = core.member(&statement.node).map_or("?", |member| member.name.as_str());
-        say!("  {name}: {}", statement.reason);
+        say!("  {name}: {}", localised(&statement.reason.as_str().into()));
     }
     if recovery.may_miss_a_certificate(core, &decided.base) {
         say!(

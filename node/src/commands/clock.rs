@@ -1,6 +1,6 @@
 //! `tessera clock`: calls the running node and prints its answer.
 
-use tessera_api::clock::{self as api, ClockConfirmation, ClockStatus};
+use tessera_api::clock::{self as api, ClockConfirmation, ClockState, ClockStatus};
 use tessera_base::say::say;
 use tessera_site::message;
 
@@ -24,10 +24,11 @@ fn print(status: ClockStatus) {
     let mut lines = vec![message!("This machine's clock: {}", status.machine_time)];
     lines.extend(status.known_time.map(|time| message!("Last known time: {time}")));
     lines.extend(status.warnings);
-    lines.push(match status.can_confirm {
-        true => message!("Take the time from your own watch or phone: `tessera clock confirm 'YYYY-MM-DD HH:MM'`"),
-        false => message!("The node trusts this clock."),
-    });
+    if status.can_confirm {
+        lines.push(message!("Take the time from your own watch or phone: `tessera clock confirm 'YYYY-MM-DD HH:MM'`"));
+    } else if status.state == ClockState::Trusted {
+        lines.push(message!("The node trusts this clock."));
+    }
     for line in &lines {
         say!("{}", localised(line));
     }

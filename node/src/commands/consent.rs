@@ -3,15 +3,17 @@
 use anyhow::ensure;
 use tessera_api::access::OptOut;
 use tessera_api::consent::{
-    ConsentCode, ConsentCodeCall, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown, IdCall,
+    ConsentCode, ConsentCodeCall, ConsentDecision, ConsentDone, ConsentGrantCall, ConsentRevokeCall, ConsentShown,
+    IdCall,
 };
 use tessera_api::{self as api};
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{call, json, own_name};
 use crate::cli::Consent;
-use crate::locale::{localised, localised_error};
+use crate::locale::{localised, localised_error, term, terms};
 
 pub async fn run(options: Consent) -> anyhow::Result<()> {
     match options {
@@ -29,17 +31,17 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
                 Some(holder) => call(&dir, api::consent::grant_as(holder, request)).await?,
                 None => call(&dir, api::consent::grant(request)).await?,
             };
-            print_state("consent", &done);
+            tell!("consent {}: {}", done.consent, state(&done));
         }
         Consent::OptOut { dir, id, site } => {
             let done: ConsentDone = call(&dir, api::consent::opt_out(OptOut { patient: id, site })).await?;
-            print_state("opt-out", &done);
+            tell!("opt-out {}: {}", done.consent, state(&done));
             if let Some(effective) = &done.effective_at_latest {
-                say!("effective at the latest {effective}, even at hospitals that cannot be reached");
+                tell!("effective at the latest {effective}, even at hospitals that cannot be reached");
             }
-            done.undone.iter().for_each(|warning| say!("warning: {warning}"));
+            undone(&done).iter().for_each(|warning| tell!("warning: {warning}"));
             for denial in [&done.consent].into_iter().chain(&done.other_denials) {
-                say!("to lift it, run `tessera consent revoke {denial}` here");
+                tell!("to lift it, run `tessera consent revoke {denial}` here");
             }
         }
         Consent::Revoke { dir, consent, id: Some(id), form: Some(form) } => {
@@ -72,76 +74,126 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
 
 fn print_code(done: &ConsentCode) {
     say!("{}", done.code);
-    say!(
+    tell!(
         "It confirms one grant to {} for {}, until {} at the latest. It must be used within {} days. Give it only to \
          the patient.",
         done.to_site,
-        done.purpose,
+        term(&done.purpose),
         done.until,
         done.valid_days
     );
 }
 
 fn print_listed(shown: &ConsentShown) {
-    say!("{}  {} to {} for {}", shown.consent, shown.decision, shown.to_site, shown.purposes.join(", "));
-    if !shown.studies.is_empty() {
-        say!("    only for study {}", shown.studies.join(", "));
+    let (to, purposes) = (&shown.to_site, terms(&shown.purposes));
+    let to = if to.contains(' ') { term(to) } else { Message::verbatim(to) };
+    if matches!(shown.decision, ConsentDecision::Grant) {
+        tell!("{}  grant to {to} for {purposes}", shown.consent);
+    } else {
+        tell!("{}  deny to {to} for {purposes}", shown.consent);
     }
-    let until = shown.until.as_deref().unwrap_or("revoked");
-    say!("    recorded by {} on {}, {}, until {until}", shown.recorded_by, shown.evidence, shown.state);
+    if !shown.studies.is_empty() {
+        tell!("    only for study {}", shown.studies.join(", "));
+    }
+    let (by, evidence, state) = (&shown.recorded_by, evidence(&shown.evidence), standing(&shown.state));
+    match &shown.until {
+        Some(until) => tell!("    recorded by {by} on {evidence}, {state}, until {until}"),
+        None => tell!("    recorded by {by} on {evidence}, {state}, until revoked"),
+    }
     match (&shown.recorded_at, &shown.effective_at_latest) {
-        (Some(recorded), None) => say!("    lifted {recorded}"),
+        (Some(recorded), None) => tell!("    lifted {recorded}"),
         (_, Some(effective)) => {
-            say!("    refused by every holder from {effective} at the latest ({})", recorded(&shown.recorded_at));
+            tell!("    refused by every holder from {effective} at the latest ({})", recorded(&shown.recorded_at));
         }
         (None, None) => {}
     }
 }
 
-fn print_state(what: &str, done: &ConsentDone) {
-    say!("{what} {}: {}", done.consent, state(done));
+/// The parts of [`ConsentShown::state`], with their codes.
+fn standing(text: &str) -> Message {
+    let part = |it: &str| match it.strip_suffix(" verifies the code when images are requested") {
+        Some(site) => message!("{site} verifies the code when images are requested"),
+        None => term(it),
+    };
+    let whole = Message::from(text);
+    if whole.is_coded() { whole } else { Message::join(text.split("; ").map(part), "; ") }
+}
+
+fn evidence(text: &str) -> Message {
+    match text.strip_suffix(" verifies)").and_then(|it| it.split_once(" (a code that ")) {
+        Some((kind, site)) => message!("{} (a code that {site} verifies)", term(kind)),
+        None => term(text),
+    }
+}
+
+/// An older node sends only the English.
+fn undone(done: &ConsentDone) -> Vec<Message> {
+    if done.coded_undone.is_empty() {
+        done.undone.iter().map(Message::from).collect()
+    } else {
+        done.coded_undone.clone()
+    }
 }
 
 fn print_lifted(done: &ConsentDone) {
-    print_state("revocation of the denial", done);
+    tell!("revocation of the denial {}: {}", done.consent, state(done));
     if let Some(recorded) = &done.recorded_at {
-        say!("recorded {recorded}; each hospital stops enforcing the denial when this entry reaches it");
+        tell!("recorded {recorded}; each hospital stops enforcing the denial when this entry reaches it");
     }
     if let Some(access) = &done.access {
-        say!("{access}");
+        say!("{}", done.coded_access.as_ref().map_or_else(|| access.clone(), localised));
     }
 }
 
 fn print_revoked(done: &ConsentDone) {
-    say!("consent {}: this hospital no longer discloses anything under it", done.consent);
+    tell!("consent {}: this hospital no longer discloses anything under it", done.consent);
     match &done.denial {
-        Some(denial) => say!("denial {denial} with the same scope, binding on every hospital: {}", state(done)),
-        None if done.undone.is_empty() => print_state("revocation of", done),
+        Some(denial) => tell!("denial {denial} with the same scope, binding on every hospital: {}", state(done)),
+        None if done.undone.is_empty() => tell!("revocation of {}: {}", done.consent, state(done)),
         None => {}
     }
     if let Some(effective) = &done.effective_at_latest {
         let recorded = recorded(&done.recorded_at);
-        say!("{recorded}; effective at the latest {effective}, even at hospitals that cannot be reached");
+        tell!("{recorded}; effective at the latest {effective}, even at hospitals that cannot be reached");
     }
     if let Some(denial) = &done.denial {
-        say!("the denial also overrides later consents; to lift it, run `tessera consent revoke {denial}` here");
+        tell!("the denial also overrides later consents; to lift it, run `tessera consent revoke {denial}` here");
     }
-    done.undone.iter().for_each(|undone| say!("not done: {undone}"));
+    undone(done).iter().for_each(|undone| tell!("not done: {undone}"));
 }
 
-fn recorded(time: &Option<String>) -> String {
+fn recorded(time: &Option<String>) -> Message {
     match time {
-        Some(time) => format!("recorded {time}"),
+        Some(time) => message!("recorded {time}"),
         None => "recorded time unknown: this node has pruned the entry and could not fetch it".into(),
     }
 }
 
-fn state(done: &ConsentDone) -> String {
+fn state(done: &ConsentDone) -> Message {
     match (done.ledger_index, done.certified) {
-        (Some(index), true) => format!("certified as entry {index}"),
+        (Some(index), true) => message!("certified as entry {index}"),
         (Some(index), false) => {
-            format!("in the ledger as entry {index}, not certified yet; it takes effect once certified")
+            message!("in the ledger as entry {index}, not certified yet; it takes effect once certified")
         }
         (None, _) => "pending in the outbox; check its state with `tessera consent list`".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::standing;
+
+    #[test]
+    fn a_state_keeps_its_english_and_has_chinese() {
+        for (text, chinese) in [
+            ("revoked", "已撤销"),
+            ("a verifies the code when images are requested", "a 将在调阅时核验授权码"),
+            (
+                "in force for images of a; authorises nothing until b revokes denial 1f",
+                "对 a 的影像有效；b 解除禁止调阅记录 1f 之前无效",
+            ),
+        ] {
+            assert_eq!((standing(text).as_str(), standing(text).chinese().as_str()), (text, chinese));
+        }
     }
 }

@@ -121,6 +121,8 @@ fn the_only_core_node_starts_a_year_ahead_and_resumes_when_its_clock_is_correcte
     assert!(entry_times(&node).iter().all(|time| *time < now() + SKEW));
 
     node.set_clock(YEAR_S);
+    let status = node.await_status("the consequence", |status| warns(status, "may be refused images"));
+    assert!(!warns(&status, "the core is unreachable"), "{status:#}");
     node.confirm_clock(YEAR_S);
     node.await_status("a new certificate", |status| status["freshness_ms"].as_u64().is_some_and(|ms| ms < 60_000));
     assert_eq!(node.ask(&["clock"])["state"], "trusted");

@@ -30,6 +30,7 @@ fn work_resumes_after_a_false_year_was_certified() {
     for (node, sample) in federation.nodes.iter().zip(&samples[1..]) {
         node.await_status("the losses", |status| warns(status, "returned from the false time"));
         node.run(&["recovery", "losses", "--dismiss"]).success().says("denials remain in force");
+        assert!(!node.run(&["recovery", "losses"]).success().stdout.contains("--dismiss"));
         node.await_status("a fresh ledger", |status| {
             status["freshness_ms"].is_u64() && !warns(status, "false time") && !warns(status, "set the clock")
         });

@@ -46,6 +46,8 @@ fn a_backup_passes_the_upgrade_drill_and_outlasts_key_rotations() {
     for name in ["replace-his", "replace-pacs", "rotate-keys", "grow-core", "upgrade"] {
         in_chinese(node, &["guide", name]).success().says("1. 【已完成】");
     }
+    assert!(!node.run(&["guide", "rotate-keys"]).success().stdout.contains("--instead-of"));
+    in_chinese(node, &["guide", "replace-his"]).success().says("尚未配置发送方");
     let chunks = files_below(&backup.join("chunks")).len();
     in_chinese(node, &["restore", "--from", from, "--drill", "--upgrade"])
         .success()

@@ -1,6 +1,6 @@
 //! Names the nodes of a proposal by their hospitals.
 
-use tessera_consensus::NodeId;
+use tessera_consensus::{NodeId, kernel};
 
 use super::Ledger;
 use crate::text::Message;
@@ -20,7 +20,8 @@ impl Ledger {
     pub fn approval_lines(&self, proposer: &NodeId, approvals: &[NodeId], missing: usize) -> Result<Vec<Message>> {
         let mut lines = vec![message!("the proposer is {}", self.node_label(proposer)?)];
         if missing > 0 {
-            let silent = self.core_nodes()?.into_iter().filter(|it| !approvals.contains(it));
+            let seats = kernel::core(self.state())?.seats;
+            let silent = seats.into_iter().map(|it| it.node).filter(|it| !approvals.contains(it));
             let names = silent.map(|it| self.node_label(&it)).collect::<Result<Vec<_>>>()?;
             lines.push(message!("{missing} of these have yet to approve: {}", names.join(", ")));
         }

@@ -55,6 +55,8 @@ fn denials_of_a_false_time_hold_and_its_grants_end() {
         assert!(world[A].base.clock.lower_bound() <= world.now());
         assert_eq!([&granted, &denied, &falsely_granted].map(|it| world[A].allows(it)), [true, false, false]);
         assert!(deadline(&world) < world.now().plus_ms(HOUR_MS));
+        let first_asked_now = ok(world[B].consent.deadlines.times(&denial, index)).deadline.unwrap();
+        assert!(first_asked_now < world.now().plus_ms(HOUR_MS));
         world.grant(A, &falsely_granted);
         assert!(world[A].allows(&falsely_granted));
     }

@@ -95,6 +95,25 @@ fn a_denial_follows_its_patient_across_a_renumbering_and_a_grant_does_not() {
 }
 
 #[test]
+fn the_new_crosswalk_is_neither_advised_nor_stored_under_the_former_issuer() {
+    let mut world = World::new();
+    world.restart_with(A, |host| host.config.sites[0].issuer = "OLD".into());
+    world[A].store_quiet(study_of(1, ["OLD", "H-1", "张三", "19600102"]));
+    assert_eq!(world[A].load_rows(&["OLD,H-2,passport,CHN/E10000002"]).new, 1);
+    let former = FormerIssuer::new("hospital-a", "OLD", "2026-01-04");
+    world[A].base.catalogue.set_former_issuers(Vec::from_iter(former)).unwrap();
+    world.restart_with(A, |host| host.config.sites[0].issuer = "NEW".into());
+
+    let report = world[A].load_rows(&["NEW,H-1,resident,110101199003070003,李四"]);
+    assert!(report.new == 1 && report.warnings.is_empty(), "{report:?}");
+    for row in ["OLD,H-1,resident,110101199003070003,李四", "OLD,H-2,passport,CHN/E10000003"] {
+        assert_eq!(world[A].load_rows(&[row]).refused[0].1.code(), "input.former_patient");
+        assert_eq!(world[A].remove_rows(&[row]).removed, 0, "{row}");
+    }
+    assert_eq!(world[A].load_rows(&["OLD,H-1,passport,CHN/E10000001,张三"]).new, 1);
+}
+
+#[test]
 fn a_burst_of_reused_patient_ids_is_a_finding() {
     let world = World::new();
     let today = world[A].quality.standards.today().unwrap().compact();
@@ -107,6 +126,15 @@ fn a_burst_of_reused_patient_ids_is_a_finding() {
         world.register(A);
     }
     assert_eq!(finding_codes(&world), ["identity.renumbered"]);
+}
+
+#[test]
+fn a_core_node_is_among_the_approvers_that_it_lists() {
+    let world = World::new();
+    let (ledger, own) = (&world[A].base.ledger, world[A].id());
+    let label = ledger.node_label(&own).unwrap();
+    assert!(ledger.approval_lines(&own, &[], 1).unwrap()[1].as_str().contains(&label));
+    assert!(!ledger.approval_lines(&own, &[own], 1).unwrap()[1].as_str().contains(&label));
 }
 
 #[test]
@@ -126,6 +154,7 @@ fn an_approver_reads_what_changes_in_chinese() {
             "encounter_access = true",
             "就诊期间无需授权码即可调阅图像：由“关闭”改为“开启”",
         ),
+        (PolicyDocument::ExpertRoster, "# help\nuser", "user\nli", "新增 1 行，删除 0 行"),
         (PolicyDocument::AccessSettings, "break_glass_budget = 0", "", "由“0”改为“10”"),
         (
             PolicyDocument::ConsultationSettings,

@@ -227,7 +227,10 @@ fn a_departed_hospitals_opt_out_holds_until_its_custodian_has_the_patients_form(
     let custody = Change::Custodian { node: world[CLINIC].id(), custodian: world[C].site_id() };
     world.vote_for(&custody, &[A, B]);
     assert_eq!(lift(C, 1, "F1"), Some("input.no_custodian"));
+    let revoking = || world[A].consent.consents.revoking_site(&consent, &world[CLINIC].site_id()).unwrap();
+    assert_eq!(revoking(), None);
     world.vote_for(&custody, &[C]);
+    assert_eq!(revoking(), Some(world[C].site_id()));
     assert_eq!(lift(B, 1, "F1"), Some("input.in_custody"));
     assert_eq!(lift(C, 2, "F1"), Some("consent.no_such_denial"));
     assert_eq!(lift(C, 1, " "), Some("consent.invalid_form"));

@@ -24,12 +24,12 @@ static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
     entries.collect()
 });
 
-/// By code. Of two files with one code, the later counts.
-static CHINESE: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
+/// The English and the Chinese, by code. Of two files with one code, the later counts.
+static CHINESE: LazyLock<BTreeMap<&str, (&str, &str)>> = LazyLock::new(|| {
     [ERRORS, COMMANDS, INDIRECT, MESSAGES]
         .into_iter()
         .flat_map(rows)
-        .map(|[code, _, chinese]| (code, chinese))
+        .map(|[code, english, chinese]| (code, (english, chinese)))
         .collect()
 });
 
@@ -44,10 +44,28 @@ pub(super) fn find(template: &str) -> Option<&'static Entry> {
 
 /// `None` if the code is unknown or a parameter is missing.
 pub(super) fn chinese(code: &str, parameters: &[String]) -> Option<String> {
-    let chinese = CHINESE.get(code)?;
-    let parameter = |position: &str| Some(parameters.get(position.parse::<usize>().ok()?.checked_sub(1)?)?.as_str());
+    let (english, chinese) = CHINESE.get(code)?;
+    let parameter = |position: &str| {
+        let at = position.parse::<usize>().ok()?.checked_sub(1)?;
+        let value = parameters.get(at)?;
+        Some(match (pieces(english).nth(2 * at + 1), value.parse::<u64>()) {
+            (Some("seconds"), Ok(seconds)) => duration(seconds),
+            (Some("millis"), Ok(ms)) => duration(ms.div_ceil(1_000)),
+            _ => value.clone(),
+        })
+    };
     let pieces = pieces(chinese.trim_end_matches('。')).enumerate();
-    pieces.map(|(at, piece)| if at % 2 == 0 { Some(piece) } else { parameter(piece) }).collect()
+    pieces.map(|(at, piece)| if at % 2 == 0 { Some(piece.to_owned()) } else { parameter(piece) }).collect()
+}
+
+/// In Chinese. From two minutes on, it is rounded to minutes.
+fn duration(seconds: u64) -> String {
+    if seconds < 120 {
+        return format!("{seconds} 秒");
+    }
+    let minutes = seconds.saturating_add(30) / 60;
+    let parts = [(minutes / 1_440, "天"), (minutes / 60 % 24, "小时"), (minutes % 60, "分钟")];
+    Vec::from_iter(parts.iter().filter(|it| it.0 > 0).map(|(count, unit)| format!("{count} {unit}"))).join(" ")
 }
 
 /// The longest format string that begins with a literal and can produce `text`, and its parameters.

@@ -133,11 +133,22 @@ fn stored_notes_and_errors_of_the_operating_system_are_translated() {
         (r#"declared "ISO_IR 100", is GB18030"#, r#"声明为 "ISO_IR 100"，实为 GB18030"#),
         (r#"declared "", read as ISO_IR 192 by assumption"#, r#"声明为 ""，以 ISO_IR 192 读取（推测）"#),
         (r#"declared "{}", and nothing fits"#, r#"声明为 "{}"，没有匹配的字符集"#),
+        ("the row contradicts its own ID number in sex and birth date", "该行的性别、出生日期与其身份证号不符"),
         ("and in other ways", "及其他情况"),
         ("x (y): Connection refused (os error 111); z", "x (y): 连接被拒绝（系统错误 111）; z"),
         ("Unheard of (os error 999)", "Unheard of (os error 999)"),
     ] {
         let message = Message::from_stored(english);
         assert_eq!((message.as_str(), message.chinese().as_str()), (english, chinese));
+    }
+}
+
+#[test]
+fn a_duration_has_fitting_units_in_chinese() {
+    for (behind_ms, shown) in
+        [(90_000, "90 秒"), (28_799_000, "8 小时"), (90_000_000, "1 天 1 小时"), (31_535_999_965, "365 天")]
+    {
+        let chinese = ClockError::Behind { behind_ms }.coded().chinese();
+        assert!(chinese.contains(&format!("慢 {shown}，")), "{chinese}");
     }
 }

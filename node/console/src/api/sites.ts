@@ -10,6 +10,13 @@ export function useSites(enabled = true) {
   return { query, sites, nameOf: (id: string) => sites.find(site => site.id === id)?.name ?? id };
 }
 
+/** For the desk, whose records outlast the hospitals that made them. */
+export function useLastingNames() {
+  const { sites } = useSites();
+  const { data = [] } = useQuery({ queryKey: ['inactive-sites'], queryFn: () => call(api.GET('/sites/inactive')), staleTime: 60_000 });
+  return (id: string) => [...sites, ...data].find(site => site.id === id)?.name ?? id;
+}
+
 export const useDirectory = (enabled = true) =>
   useQuery({ queryKey: ['directory'], queryFn: () => call(api.GET('/directory')), enabled });
 

@@ -21,7 +21,7 @@ const SPLIT_COST = 16;
 export const PLACEHOLDER = /\{(\w+)\}/g;
 const SEPARATOR = /[;:,.] | (?=\()|\n/g;
 export const PUNCTUATION: Record<string, string> = { '; ': '；', ': ': '：', ', ': '，', '. ': '。' };
-const SHAPES: Record<string, string> = { count: '\\d+', word: '\\S*[^\\s,;:]', known: '\\S+', purpose: '[a-z-]+', text: '.*?', phrase: '.*?' };
+const SHAPES: Record<string, string> = { count: '\\d+', seconds: '\\d+', millis: '\\d+', word: '\\S*[^\\s,;:]', known: '\\S+', purpose: '[a-z-]+', text: '.*?', phrase: '.*?' };
 /** The access rules have their own name for the privacy officer. */
 const GROUPS: Record<string, Record<string, Entry>> = { ...TERMS, role: { ...TERMS.role, 'legal-officer': TERMS.role['privacy-officer'] } };
 /** Codes that messages quote. */
@@ -39,6 +39,14 @@ const total = (readings: Reading[]) => readings.reduce((sum, it) => sum + it.sco
 const listed = (items: Reading[], separator = '、'): Reading => ({ parts: items.flatMap(it => [separator, ...it.parts]).slice(1), score: total(items) });
 const term = (code: string, entry?: Entry): Reading =>
   entry?.[1] ? { parts: [{ code, chinese: entry[1], parameters: [] }], score: code.length } : plain(code);
+
+/** From two minutes on, it is rounded to minutes. */
+function duration(seconds: number): string {
+  if (seconds < 120) return `${seconds} 秒`;
+  const minutes = Math.round(seconds / 60);
+  const parts = [[Math.floor(minutes / 1440), '天'], [Math.floor(minutes / 60) % 24, '小时'], [minutes % 60, '分钟']];
+  return parts.filter(([count]) => count).flat().join(' ');
+}
 
 class Decoder {
   private readonly readings = new Map<string, Reading>();
@@ -76,6 +84,8 @@ class Decoder {
 
   parameter(kind: string, value: string): Reading {
     if (kind === 'phrase' || kind === 'known') return this.read(value.trim());
+    if (kind === 'seconds') return plain(duration(Number(value)));
+    if (kind === 'millis') return plain(duration(Math.ceil(Number(value) / 1000)));
     if (kind === 'list') return listed(value.split(/, | and /).map(it => this.read(it)));
     if (kind === 'refusal') return listed(value.split(/; (?=[a-z-]+: )/).map(it => this.reason(it)), '；');
     const group = GROUPS[kind];

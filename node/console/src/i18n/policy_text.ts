@@ -68,6 +68,7 @@ export const POLICY_TEXT = {
   approvalsSoFar: ['Approved by: {nodes}', '已批准：{nodes}'],
   proposalFault: ['The text is invalid, so it cannot be approved', '内容有误，无法批准'],
   approvedHere: ['This node has approved it.', '本节点已批准。'],
+  approveByCommand: ['This node serves several sites. To approve, run on its server:', '本节点承载多家机构，如需批准，请在服务器上运行：'],
   coreApproves: ['Only core nodes approve.', '仅核心节点可以批准。'],
   withdraw: ['Withdraw', '撤回'],
   askWithdraw: ['Withdraw this proposal?', '确认撤回该提案？'],

@@ -39,6 +39,6 @@ export const PRIOR_TEXT = {
   assignmentPriors: ['Readers open priors', '阅片任务可调阅既往检查'],
   assignmentPriorsHelp: [
     "An assigned reader opens a case's ordinary priors at other hospitals without a code, until the report is signed. Opt-outs still apply.",
-    '阅片医师在报告签发前，无需授权码即可调阅该患者在其他医院的普通既往检查。患者拒绝共享的除外。',
+    '阅片医师在报告签发前，无需授权码即可调阅该患者在其他医院的普通既往检查。患者禁止调阅的除外。',
   ],
 } satisfies Record<string, Entry>;

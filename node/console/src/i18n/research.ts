@@ -7,7 +7,7 @@ export const RESEARCH_TEXT = {
   researchProjects: ['My projects', '我的项目'],
   researchNew: ['Count and apply', '查询与申请'],
   researchPersonal: ['De-identified images are still personal data. Do not pass them on or try to identify anybody.', '去标识化影像仍属于个人信息，不得转交他人，也不得尝试识别患者身份。'],
-  researchCountHelp: ['Counts are rounded down to tens. They include patients who have not consented yet, but none who opted out or whose consents cannot be checked. A person seen at two hospitals counts at both.', '数量向下取整到十，包含尚未同意科研使用的患者，不含已拒绝共享或暂时无法核实授权的患者；同一人在两家医院检查的，分别计数。'],
+  researchCountHelp: ['Counts are rounded down to tens. They include patients who have not consented yet, but none who opted out or whose consents cannot be checked. A person seen at two hospitals counts at both.', '数量向下取整到十，包含尚未同意科研使用的患者，不含已禁止调阅或暂时无法核实授权的患者；同一人在两家医院检查的，分别计数。'],
   researchCount: ['Count', '查询数量'],
   researchStudies: ['Studies', '检查'],
   researchAtLeast: ['{count} or more', '{count} 例以上'],

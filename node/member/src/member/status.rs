@@ -3,6 +3,7 @@
 use tessera_api::status::PeerShown;
 use tessera_base::locked;
 use tessera_base::time::monotonic;
+use tessera_consensus::clock::ClockError;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::machine;
@@ -54,6 +55,11 @@ impl Member {
 
     in_english!(ledger_pause(&self) -> Option<String> = coded_ledger_pause);
 
+    fn is_clock_disputed(&self) -> bool {
+        let clock = &self.site.base.clock;
+        clock.ahead_ms().is_some() || clock.trusted().is_err_and(|it| it != ClockError::Unconfirmed)
+    }
+
     pub fn coded_ledger_warning(&self, caught_up: bool, age_ms: Option<u64>, outbox_pending: u64) -> Option<Message> {
         if let Some(why) = self.coded_ledger_pause() {
             Some(message!("ledger updates are paused {why}. Reads continue"))
@@ -62,15 +68,24 @@ impl Member {
                 "downloading a ledger snapshot from other members ({here} of {all} entries): registration is paused; \
                  ingest continues"
             ))
+        } else if self.is_clock_disputed() && (!caught_up || age_ms.is_none_or(|it| it > CERTIFICATE_LATE_MS)) {
+            // The age is measured by that clock, so it says nothing about the core.
+            Some(message!(
+                "until this machine and the federation agree on the time, other hospitals may be refused images and \
+                 registration may wait; ingest and local reads continue. See `tessera clock`"
+            ))
         } else if !caught_up {
             Some("not caught up with the federation yet: registration is paused; ingest and reads continue".into())
         } else {
             let age_s = age_ms.filter(|age_ms| *age_ms > CERTIFICATE_LATE_MS)? / 1000;
-            Some(message!(
+            let late = message!(
                 "nothing was certified for {age_s} s: the core is unreachable or has no quorum, so registration is \
                  paused ({outbox_pending} commands in the outbox will be submitted when it is back); ingest and reads \
                  continue"
-            ))
+            );
+            let refusal = (age_ms > Some(self.ledger().domain().freshness_limit_ms))
+                .then(|| message!("Other hospitals are refused images, unless a contract or an emergency allows them"));
+            Some(Message::join([late].into_iter().chain(refusal), ". "))
         }
     }
 

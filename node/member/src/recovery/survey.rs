@@ -13,7 +13,7 @@ use tessera_api::client::call;
 use tessera_api::ledger::{Position, SurveyAnswers};
 use tessera_base::home::{Home, replace};
 use tessera_base::locked;
-use tessera_base::say::say;
+use tessera_base::say::tell;
 use tessera_base::time::now_ms;
 use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
@@ -76,21 +76,23 @@ pub async fn run(options: &arguments::RecoverySurvey) -> anyhow::Result<()> {
         anyhow::Ok(bytes)
     };
     let tickets = options.ticket.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
-    say!("Asking every node for its newest certified entries. This takes up to a minute, plus the download.");
+    tell!("Asking every node for its newest certified entries. This takes up to a minute, plus the download.");
     let answers = catch_up(&home, &tickets, &options.ignore).await?;
     for (name, position) in &answers.peers {
         match position {
-            Some(Position { epoch, entries }) => say!("  {name:<24} {entries} certified entries, epoch {epoch}"),
-            None => say!("  {name:<24} unreachable"),
+            Some(Position { epoch, entries }) => tell!("  {name:<24} {entries} certified entries, epoch {epoch}"),
+            None => tell!("  {name:<24} unreachable"),
         }
     }
     replace(&home.survey(), &serde_json::to_vec(&Completed { at_ms: now_ms(), position: answers.own })?, 0o644)?;
-    say!("This node has {} certified entries, in epoch {}.", answers.own.entries, answers.own.epoch);
+    tell!("This node has {} certified entries, in epoch {}.", answers.own.entries, answers.own.epoch);
     if answers.peers.iter().any(|(_, position)| position.is_none()) {
-        say!("Entries that only unreachable nodes hold will be lost. If one can be connected, repeat the survey then.");
+        tell!(
+            "Entries that only unreachable nodes hold will be lost. If one can be connected, repeat the survey then."
+        );
     }
-    say!("If a node that joined after the backup is missing above, repeat the survey with --ticket and its ticket.");
-    say!("Next, stop this node and run `tessera recovery statement --restored`.");
+    tell!("If a node that joined after the backup is missing above, repeat the survey with --ticket and its ticket.");
+    tell!("Next, stop this node and run `tessera recovery statement --restored`.");
     Ok(())
 }
 

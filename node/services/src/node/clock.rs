@@ -6,11 +6,15 @@ use tessera_base::time::rfc3339;
 use tessera_consensus::UnixMillis;
 use tessera_consensus::clock::{ClockError, ConfirmError};
 use tessera_site::message;
+use tessera_site::text::Message;
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 
 use super::Context;
+
+/// A confirmed jump beyond this is more likely a mistake than an outage.
+const LONG_JUMP_S: u64 = 10 * 86_400;
 
 impl ClockApi for Context {
     async fn clock_status(&self) -> Result<ClockStatus> {
@@ -23,7 +27,8 @@ impl ClockApi for Context {
             (None, Ok(_)) if clock.ahead_ms().is_none() => ClockState::Trusted,
             (None, _) => ClockState::Wrong,
         };
-        status.can_confirm = status.state != ClockState::Trusted;
+        status.can_confirm =
+            status.state != ClockState::Trusted && !matches!(clock.trusted(), Err(ClockError::Behind { .. }));
         (status.machine_time, status.utc_offset_hours) = (local(clock.wall(), zone), zone);
         status.known_time = clock.last_known().map(|time| local(time, zone));
         status.warnings = self.operations.coded_clock_warnings();
@@ -35,8 +40,14 @@ impl ClockApi for Context {
         let zone = self.site().orders.utc_offset_hours()?;
         let stated = parse(&body.time, zone)
             .ok_or_else(|| Error::refused(message!("write the date and the time like 2026-12-31 14:05")))?;
+        let clock = &self.site().base.clock;
+        let jump = clock.last_known().and_then(|known| jump_warning(clock.wall().since(known) / 1000));
         match self.site().confirm_time(&self.caller, stated).await? {
-            Ok(()) => self.clock_status().await,
+            Ok(()) => {
+                let mut status = self.clock_status().await?;
+                status.warnings.extend(jump);
+                Ok(status)
+            }
             Err(ConfirmError::BeforeKnown { .. }) => Err(Error::refused(message!(
                 "not confirmed: this node has already seen a later time. Set the clock; if it is right, see `tessera \
                  recovery rewind`"
@@ -46,6 +57,16 @@ impl ClockApi for Context {
             ))),
         }
     }
+}
+
+fn jump_warning(jump_s: u64) -> Option<Message> {
+    (jump_s > LONG_JUMP_S).then(|| {
+        message!(
+            "you have confirmed a jump of {} days. If that is a mistake, stop the node and correct the clock now. If \
+             the core has already certified that time, its nodes undo it with `tessera recovery rewind`",
+            (jump_s + 43_200) / 86_400
+        )
+    })
 }
 
 pub(super) fn local(time: UnixMillis, zone: i8) -> String {
@@ -70,6 +91,13 @@ fn parse(text: &str, zone: i8) -> Option<UnixMillis> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_jump_is_stated_with_its_remedy() {
+        assert_eq!(jump_warning(LONG_JUMP_S), None);
+        let told = jump_warning(31_535_999).unwrap().chinese();
+        assert!(told.contains("365 天") && told.contains("recovery rewind"), "{told}");
+    }
 
     #[test]
     fn a_time_without_an_offset_is_local() {

@@ -23,8 +23,7 @@ impl Node {
         let general = [
             message!(
                 "the ledger returned from the false time {highest} to {right}; {count} entries from number \
-                 {first} on are falsely dated. When you have dealt with the losses, run `tessera recovery \
-                 losses --dismiss`"
+                 {first} on are falsely dated"
             ),
             "grants, contracts and export approvals made under the false time have ended: make them \
                  again. Revocations and denials remain in force"
@@ -35,7 +34,11 @@ impl Node {
                  backup now"
             ),
         ];
-        Ok(general.into_iter().map(|text| (None, text)).chain(losses.lines).collect())
+        let next = match losses.is_dismissed {
+            true => message!("The warning is dismissed. This list is kept for reference"),
+            false => message!("When you have dealt with the losses, run `tessera recovery losses --dismiss`"),
+        };
+        Ok(general.into_iter().map(|text| (None, text)).chain(losses.lines).chain([(None, next)]).collect())
     }
 
     pub(super) fn false_time_findings(&self) -> anyhow::Result<Vec<Finding>> {
@@ -50,9 +53,10 @@ impl Node {
 impl FalseTimeApi for Context {
     async fn false_time_losses(&self, dismiss: bool) -> Result<Vec<Message>> {
         let service = self.site().false_time();
-        let Some(losses) = service.losses()? else { return Ok(Vec::new()) };
+        let Some(mut losses) = service.losses()? else { return Ok(Vec::new()) };
         if dismiss {
             service.dismiss().await?;
+            losses.is_dismissed = true;
         }
         Ok(self.node.describe_losses(losses)?.into_iter().map(|(_, text)| text).collect())
     }

@@ -252,11 +252,19 @@ impl Operations {
         }
     }
 
+    fn overridden_text(&self, BlockingDenial { author, denial, .. }: &BlockingDenial) -> Message {
+        match self.site.consent.consents.revoking_site(denial, author).unwrap_or_else(|_| Some(author.clone())) {
+            Some(site) => message!("authorises nothing until {} revokes denial {denial}", self.site_name(&site)),
+            None => message!(
+                "authorises nothing until a custodian is named for {} and revokes denial {denial}",
+                self.site_name(author)
+            ),
+        }
+    }
+
     fn consent_shown(&self, entry: &ConsentEntry) -> ConsentShown {
         let (details, terms) = (&entry.details, &entry.details.terms);
-        let overridden = entry.overridden_by.as_ref().map(|by| {
-            format!("; authorises nothing until {} revokes denial {}", self.site_name(&by.author), by.denial)
-        });
+        let overridden = entry.overridden_by.as_ref().map(|by| format!("; {}", self.overridden_text(by)));
         ConsentShown {
             consent: details.consent.to_string(),
             decision: terms.decision().into(),

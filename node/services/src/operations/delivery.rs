@@ -53,7 +53,13 @@ impl DeliveryApi for Operations {
 impl Operations {
     pub(crate) fn delivery_queues(&self) -> anyhow::Result<Vec<DeliveryQueue>> {
         let all = self.site.base.deliveries.status()?.into_iter();
-        Ok(all.filter(|it| it.waiting > 0 || it.expired > 0).map(Into::into).collect())
+        let shown = all.filter(|it| it.waiting > 0 || it.expired > 0).map(|it| {
+            let is_harmless = it.name == "messages" && self.site.exchange.messages.only_await_departed()?;
+            let mut queue = DeliveryQueue::from(it);
+            queue.delay = queue.delay.filter(|_| !is_harmless);
+            Ok(queue)
+        });
+        shown.collect()
     }
 
     pub fn coded_delivery_warnings(&self) -> anyhow::Result<Vec<Message>> {

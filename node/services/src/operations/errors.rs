@@ -180,7 +180,7 @@ impl Operations {
                 let waits = PinStage::of(reasons).is_some()
                     || reasons.iter().any(|it| it.starts_with("holder-restored:") || it.starts_with("holder-moving:"));
                 let why = if waits { "the images cannot be sent now" } else { code.advice() };
-                let reasons = reasons.iter().map(|it| Message::of(it)).collect();
+                let reasons = reasons.iter().map(|it| holder_reason(it)).collect();
                 refused(*code, self.site_name(holder), why, with_advice(reasons, denials))
             }
             DisclosureError::RevokedHere { denials, .. } => {
@@ -196,5 +196,32 @@ impl Operations {
             DisclosureError::AccessEnded(why) => here("access ended during the transfer", vec![Message::of(why)]),
             _ => return None,
         })
+    }
+}
+
+/// A holder sends its reasons in English, each after its code.
+fn holder_reason(text: &str) -> Message {
+    match text.split_once(": ") {
+        Some(("holder-moving", _)) => Message::from_stored(text),
+        Some((code, _)) if code == "no-basis" || code.starts_with("grant-") => {
+            Message::from(text).or_code(&format!("refusal.{}", code.replace('-', "_")))
+        }
+        _ => text.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::holder_reason;
+
+    #[test]
+    fn a_holders_reasons_keep_their_english_and_have_chinese() {
+        for (text, chinese) in [
+            ("no-basis: in any wording", "尚无有效的患者授权"),
+            ("holder-moving: the hospital is moving to another node; retry later, or telephone 青山", "致电青山"),
+        ] {
+            assert_eq!(holder_reason(text).as_str(), text);
+            assert!(holder_reason(text).chinese().contains(chinese), "{text}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use tessera_api::Result;
 use tessera_api::consent::ConsentDone;
+use tessera_api::patients::SiteName;
 use tessera_api::succession::{FormRevocation, SiteRow, SiteStandings, SiteState, SuccessionApi};
 use tessera_consensus::kernel;
 use tessera_policy::ConsentId;
@@ -36,6 +37,14 @@ fn standings(ledger: &Ledger) -> tessera_site::Result<SiteStandings> {
 impl SuccessionApi for Operations {
     fn site_standings(&self) -> Result<SiteStandings> {
         self.answer(standings(&self.site.base.ledger))
+    }
+
+    fn inactive_sites(&self) -> Result<Vec<SiteName>> {
+        let (own, mut rows) = (self.caller().site, self.site_standings()?.sites);
+        rows.retain(|it| it.standing != SiteState::Active);
+        let named =
+            |it: SiteRow| SiteName { is_own: it.site == own.as_str(), id: it.site, name: it.name, telephone: None };
+        Ok(rows.into_iter().map(named).collect())
     }
 
     async fn revoke_on_form(&self, id: String, body: FormRevocation) -> Result<ConsentDone> {

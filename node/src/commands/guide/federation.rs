@@ -52,13 +52,15 @@ impl Facts {
             _ => self.command(&format!("demote {name}")),
         };
         let has_rotated = self.home.root().join(rotated_keys::FILE).exists();
-        vec![
-            self.core_step(),
-            State::required(self.status.role != NodeRole::Core).step(
+        let mut steps = vec![self.core_step()];
+        if self.status.role == NodeRole::Core {
+            steps.push(State::required(false).step(
                 "be outside the core. A core node leaves it with the core's approval; the only one needs a member \
              to take its place, which proposes that itself",
                 &[leave],
-            ),
+            ));
+        }
+        steps.extend([
             Manual.step("rotate the keys; the node restarts by itself", &[self.command("rotate-keys")]),
             State::done_if(has_rotated && !rotated_keys::is_undeposited(&self.home)).step(
                 "the backup directory must have the keys of the last rotation. Copy its file rotated-keys to any \
@@ -66,7 +68,8 @@ impl Facts {
                 &[self.backup_command()],
             ),
             Manual.step("if this was a core node, return to the core", &[self.command(&format!("promote {name}"))]),
-        ]
+        ]);
+        steps
     }
 
     pub(super) fn grow_core(&self) -> Vec<Step> {
@@ -105,10 +108,10 @@ impl Facts {
                 "the present core nodes read the proposal and approve it",
                 &["tessera members".into(), "tessera approve ID".into()],
             ),
-            State::done_if(size >= CORE_MIN && size % 2 == 1).step(
+            State::done_if(matches!(size, 4 | 7)).step(
                 message!(
-                    "repeat until the core has three or five nodes; it has {size}. A core of two stops when either \
-             fails"
+                    "repeat until the core has four or seven nodes; it has {size}. A core of two stops when either \
+                     fails, and one of three tolerates no dishonest node"
                 ),
                 &[],
             ),

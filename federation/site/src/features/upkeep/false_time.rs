@@ -207,8 +207,9 @@ impl FalseTime {
             count += 1;
             let text = message!(
                 "consultation {} changed under the false time: check its expert and deadline, and request it \
-                 again if either is wrong",
-                case.number()
+                 again if either is wrong (`tessera consult show {}`)",
+                case.number(),
+                case.id()
             );
             if count <= CASES_MAX { self.note((Some(case.state.owner().clone()), text)) } else { Ok(()) }
         })?;

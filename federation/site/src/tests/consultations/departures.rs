@@ -25,6 +25,8 @@ fn a_case_that_a_departed_expert_had_accepted_goes_to_another_hospital() {
     assert_eq!(states(), [AssignmentState::Reading]);
     world.remove_clinic();
     assert_eq!(states(), [AssignmentState::Unreachable, AssignmentState::Offered]);
+    world.settle_cases();
+    assert!(world[A].exchange.messages.only_await_departed().unwrap());
 }
 
 #[test]

@@ -144,6 +144,7 @@ fn a_taken_case_stays_taken_after_a_restore_of_either_side() {
 fn filters_narrow_the_pool_and_the_closed_cases() {
     let (alliance, ids) = Alliance::with_pool(2);
     let (any, printed) = (CaseFilter::default, alliance.seen_by("doctor", &ids[0]).number());
+    assert_eq!(alliance.seen_by("doctor", &printed).id().to_string(), ids[0]);
     let table = [
         (CaseFilter { patient: printed[5..].replace('-', " "), ..any() }, 1),
         (CaseFilter { patient: printed[..5].into(), ..any() }, 0),

@@ -1,6 +1,7 @@
 // The operator's confirmation of the time. The field is never filled in for them.
 import { Card, Input } from 'antd';
-import { api, BACKGROUND, call } from '../../api/client';
+import { useState } from 'react';
+import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Notice } from '../../components/feedback';
 import { ActionForm, Field } from '../../components/form';
 import { useText } from '../../i18n';
@@ -9,9 +10,10 @@ import { usePolled } from '../storage/polling';
 export function ClockWait() {
   const { t } = useText();
   const { data, refetch } = usePolled('clock', () => call(api.GET('/clock', BACKGROUND)));
-  if (!data?.can_confirm) return null;
+  const [warnings, setWarnings] = useState<Schema['Message'][]>([]);
+  if (!data?.can_confirm) return warnings.length ? <Notice type="warning" title={t('recorded')} lines={warnings} /> : null;
   async function confirm(body: { time: string }) {
-    await call(api.POST('/clock/confirm', { body }));
+    setWarnings((await call(api.POST('/clock/confirm', { body }))).warnings);
     await refetch();
   }
   const offset = `${data.utc_offset_hours < 0 ? '' : '+'}${data.utc_offset_hours}`;

@@ -40,7 +40,7 @@ export function Members() {
               ['detail', row => <><p className="prose"><Said text={row.coded_what} /></p><Briefing lines={row.briefing} /></>],
               ['approvedBy', row => row.approved_by.join(', ')],
               ['waitsFor', row => row.coded_waits_for?.map((it, index) => <p key={index}><Said text={it} /></p>)],
-              ['actions', row => !is_shared && (
+              ['actions', row => is_shared ? <p>{t('approveByCommand')} <code>tessera approve {row.id}</code></p> : (
                 <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate(row.id)}>
                   <Button size="small" loading={approve.isPending && approve.variables === row.id}>{t('approve')}</Button>
                 </Popconfirm>

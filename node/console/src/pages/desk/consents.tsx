@@ -4,7 +4,7 @@ import { Button, Popconfirm, Tabs, Tag } from 'antd';
 import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, problemOf, type Schema } from '../../api/client';
-import { useSites } from '../../api/sites';
+import { useLastingNames } from '../../api/sites';
 import { Failure, Loaded, Notice } from '../../components/feedback';
 import { type Search, SearchBox } from '../../components/search_box';
 import { StudyName } from '../../components/studies';
@@ -48,7 +48,7 @@ function PatientFile({ search }: { search: Search }) {
 
 function PatientConsents({ search }: { search: Search }) {
   const { t, term, terms } = useText();
-  const { nameOf } = useSites();
+  const nameOf = useLastingNames();
   const isDesk = useAbilities().may('desk');
   const [task, setTask] = useState<ConsentTask | 'optOut'>();
   const [outcome, setOutcome] = useState<Schema['ConsentOutcome']>();

@@ -119,6 +119,8 @@ function Proposal({ proposal, isCore, hasRival, onChanged }: { proposal: Schema[
   const { t, term } = useText();
   const versionName = useVersionName();
   const mayChange = useAbilities().may('security');
+  const { is_shared } = useSession();
+  const mayApprove = isCore && !proposal.is_approved_here && !proposal.fault;
   const params = { path: { id: proposal.id } };
   const approve = useMutation({ mutationFn: () => call(api.POST('/policy-proposals/{id}/approval', { params })), onSuccess: onChanged });
   const withdraw = useMutation({ mutationFn: () => call(api.DELETE('/policy-proposals/{id}', { params })), onSuccess: onChanged });
@@ -136,9 +138,10 @@ function Proposal({ proposal, isCore, hasRival, onChanged }: { proposal: Schema[
         {hasRival && <Notice type="warning" title={t('rivalProposal')} />}
         <Diff text={proposal.diff} />
         <Failure error={approve.error ?? withdraw.error} />
+        {mayApprove && is_shared && <p>{t('approveByCommand')} <code>tessera approve {proposal.id}</code></p>}
         {mayChange && (
           <div className="row">
-            {isCore && !proposal.is_approved_here && !proposal.fault && (
+            {mayApprove && !is_shared && (
               <Popconfirm title={t('askApprove')} okText={t('confirm')} onConfirm={() => approve.mutate()}>
                 <Button type="primary" loading={approve.isPending}>{t('approve')}</Button>
               </Popconfirm>

@@ -1,5 +1,6 @@
 //! The consents of a hospital that has moved or left. A custodian revokes the latter's on the patient's signed form.
 
+use tessera_consensus::SiteId;
 use tessera_consensus::kernel::{self, Standing};
 use tessera_federation::{history, machine};
 use tessera_policy::ConsentId;
@@ -24,9 +25,8 @@ impl Consents {
         denial.map_or(Ok(()), |it| self.ledger.require_own_site(&it.author))
     }
 
-    /// What the caller lacks to revoke a consent of a removed node. `None` for any other consent, and if the hospital
-    /// has returned with a node that can revoke it.
-    pub fn custody(&self, caller: &Caller, consent: &ConsentId) -> Result<Option<InputError>> {
+    /// The removed node that recorded a consent, unless an active one can revoke it.
+    fn departed_owner(&self, consent: &ConsentId) -> Result<Option<kernel::NodeRecord>> {
         let state = self.ledger.state();
         let Some(known) = machine::consent(state, consent)? else { return Ok(None) };
         let Some(owner) = kernel::node(state, &known.node)?.filter(|it| it.standing == Standing::Removed) else {
@@ -37,6 +37,21 @@ impl Consents {
                 return Ok(None);
             }
         }
+        Ok(Some(owner))
+    }
+
+    /// The site whose staff can revoke a consent of `author`. `None` if that has left and has no custodian.
+    pub fn revoking_site(&self, consent: &ConsentId, author: &SiteId) -> Result<Option<SiteId>> {
+        match self.departed_owner(consent)?.map_or_else(|| Some(author.clone()), |it| it.succession.custodian) {
+            Some(site) if !self.ledger.has_departed(&site)? => self.ledger.acting_site(&site).map(Some),
+            _ => Ok(None),
+        }
+    }
+
+    /// What the caller lacks to revoke a consent of a removed node. `None` for any other consent, and if the hospital
+    /// has returned with a node that can revoke it.
+    pub fn custody(&self, caller: &Caller, consent: &ConsentId) -> Result<Option<InputError>> {
+        let Some(owner) = self.departed_owner(consent)? else { return Ok(None) };
         let custodian = match owner.succession.custodian {
             Some(site) if !self.ledger.has_departed(&site)? => site,
             _ => return Ok(Some(InputError::NoCustodian(owner.join.join.name))),

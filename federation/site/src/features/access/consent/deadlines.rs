@@ -147,7 +147,11 @@ impl Deadlines {
                 Some(UnixMillis::from_seconds(deadline.0.saturating_sub(error_ms).div_ceil(1_000))).min(Some(deadline))
             );
         }
-        let deadline = self.noted_deadline(index)?.map_or_else(|| self.deadline_after(newest.time()), Ok)?;
+        let mut deadline = self.noted_deadline(index)?.map_or_else(|| self.deadline_after(newest.time()), Ok)?;
+        // It may have been noted under a false time. The entry was certified before that ended.
+        for rewind in rewinds::all(self.ledger.state())?.iter().filter(|it| index < it.entry) {
+            deadline = deadline.min(self.deadline_after(rewind.right)?);
+        }
         // A certificate may be dated slightly before the entry, by another node's clock.
         let recorded = self.recorded_time(index)?.unwrap_or_default();
         let deadline = deadline.max(recorded.plus_ms(self.ledger.domain().freshness_limit_ms + SKEW_MS));

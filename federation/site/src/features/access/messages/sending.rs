@@ -295,7 +295,7 @@ impl Messages {
             }
             _ => {
                 lock(&self.failing).entry(to.clone()).or_insert(started);
-                return Ok(Outcome::failed(Blocks::Key, crate::message!("the site {to} does not answer")));
+                return Ok(Outcome::failed(Blocks::Key, self.silence(queued)?));
             }
         }
         let queue = if is_rejected { &self.rejections } else { &self.queue };

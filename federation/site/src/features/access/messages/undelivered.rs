@@ -7,7 +7,8 @@ use tessera_federation::wire::v2::Topic;
 
 use super::{Messages, Queued};
 use crate::delivery::Outcome;
-use crate::{DAY_MS, Result, lock};
+use crate::text::Message;
+use crate::{DAY_MS, Result, lock, message};
 
 /// A shorter outage, such as a restart, raises no alert.
 const OUTAGE_MS: u64 = 60_000;
@@ -63,6 +64,30 @@ impl Messages {
         }
         all.sort_by_key(|it| (it.message.since, it.message.order));
         Ok(all)
+    }
+
+    /// Why a message got no answer.
+    pub(super) fn silence(&self, queued: &Queued) -> Result<Message> {
+        let to = queued.recipient();
+        if !self.ledger.has_departed(to)? {
+            return Ok(message!("the site {to} does not answer"));
+        }
+        let name = self.ledger.site_name(to);
+        Ok(if queued.topic() == Topic::RECALL {
+            message!("{name} has left the federation and gets no recall: tell it by telephone")
+        } else {
+            message!("{name} has left the federation. No action is needed: its messages are dropped after 30 days")
+        })
+    }
+
+    /// Whether every queued message is for a hospital that has left, and none is a recent recall.
+    pub fn only_await_departed(&self) -> Result<bool> {
+        for it in self.queued()? {
+            if !self.ledger.has_departed(it.recipient())? || (it.topic() == Topic::RECALL && self.is_recent(&it)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(super) async fn repeat(&self, rejected: Arc<Queued>) -> Result<Outcome> {

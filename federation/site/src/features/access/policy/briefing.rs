@@ -138,7 +138,9 @@ impl Change {
     }
 
     fn rows(&self) -> Vec<Message> {
-        let [before, after] = [&self.before, &self.after].map(|it| Vec::from_iter(it.lines()));
+        let [mut before, after] = [&self.before, &self.after].map(|it| Vec::from_iter(it.lines()));
+        // A first version replaces the template, whose instructions were never in force.
+        before.retain(|it| self.replaces > 0 || !it.starts_with('#') || after.contains(it));
         let lacking = |all: &[&str], other: &[&str]| {
             let mut surplus = std::collections::BTreeMap::<&str, usize>::new();
             all.iter().for_each(|it| *surplus.entry(it).or_default() += 1);

@@ -166,7 +166,9 @@ impl Handover {
             return Err(refused(message!("the site {site} was released, so this node no longer has its data")));
         }
         if self.store.may_lack_restrictions() {
-            return Err(refused(message!("this node was restored: run `tessera restrictions confirm` first")));
+            return Err(refused(message!(
+                "this node was restored: run `tessera restrictions confirm --reason TEXT` first"
+            )));
         }
         let is_undecided = FORMER_FEDERATIONS.all(&self.store)?.iter().any(|it| it.awaits_decision());
         if is_undecided || !CARRIED_DENIALS.is_empty(&self.store)? {

@@ -54,7 +54,8 @@ pub(crate) struct Cases {
 impl Cases {
     /// A case that the caller may see: its own site's, or one that was assigned to it.
     pub fn find(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let found = id.trim().parse().ok().map(|id| self.book.get(&id)).transpose()?.flatten();
+        let id = id.trim().parse().ok().or_else(|| self.book.numbered(id.trim()));
+        let found = id.map(|id| self.book.get(&id)).transpose()?.flatten();
         let may_see =
             |it: &Arc<Case>| !caller.is_confined || it.is_requested_by(caller) || it.assignment_to(caller).is_some();
         if let Some(case) = found.as_ref().filter(|it| !may_see(it)) {

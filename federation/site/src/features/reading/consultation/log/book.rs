@@ -177,6 +177,13 @@ impl CaseBook {
         Ok(Some(Arc::new(Case { state, record })))
     }
 
+    /// The active case with this [`Case::number`], unless there are several.
+    pub(crate) fn numbered(&self, number: &str) -> Option<ConsultationId> {
+        let active = lock(&self.active);
+        let mut ids = active.cases.values().filter(|it| it.number().eq_ignore_ascii_case(number)).map(|it| it.id());
+        ids.next().filter(|_| ids.next().is_none())
+    }
+
     /// In the order of their claim on capacity, and then of their deadlines.
     pub fn active(&self) -> Vec<Arc<Case>> {
         let cases = Vec::from_iter(lock(&self.active).cases.values().cloned());
