@@ -172,6 +172,11 @@ pub enum InputError {
         "as the custodian, this hospital needs the number of the patient's signed form (--form) and the patient (--id)"
     )]
     FormRequired,
+    #[error(
+        "this patient ID was another person's before the renumbering, so the row is not stored; load \
+         the new HIS's file without an issuer"
+    )]
+    FormerPatient,
 }
 
 /// Reading or writing this node's own data failed.

@@ -1,5 +1,6 @@
 //! Reads certificates and keys, and configures TLS servers and clients with them.
 
+mod pem;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -28,9 +29,9 @@ use crate::config::HttpConfig;
 fn read(path: &Path) -> std::io::Result<Vec<u8>> {
     let bytes = std::fs::read(path)?;
     if let Some(wide) = bytes.strip_prefix(b"\xFF\xFE") {
-        return Ok(wide.iter().step_by(2).copied().collect());
+        return Ok(pem::normalised(&Vec::from_iter(wide.iter().step_by(2).copied())));
     }
-    Ok(bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(&bytes).to_vec())
+    Ok(pem::normalised(bytes.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(&bytes)))
 }
 
 /// Reads PEM, or one certificate in DER.
@@ -49,8 +50,7 @@ pub fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>>
 pub fn certificates_as_pem(path: &Path) -> anyhow::Result<String> {
     let (begin, end, bytes) = ("-----BEGIN CERTIFICATE-----", "-----END CERTIFICATE-----", read(path)?);
     if summarise(&bytes).is_ok() {
-        let lines = String::from_iter(bytes.chunks(48).map(|it| data_encoding::BASE64.encode(it) + "\n"));
-        return Ok(format!("{begin}\n{lines}{end}\n"));
+        return Ok(pem::encoded(&bytes));
     }
     let text = String::from_utf8_lossy(&bytes);
     let sections = text.split(begin).skip(1).filter_map(|rest| rest.split_once(end));
@@ -59,6 +59,7 @@ pub fn certificates_as_pem(path: &Path) -> anyhow::Result<String> {
 
 pub fn private_key(path: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
     PrivateKeyDer::from_pem_slice(&read(path)?)
+        .ok()
         .context("no unencrypted private key in PEM format found; convert it with `openssl pkey`")
 }
 

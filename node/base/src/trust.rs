@@ -15,7 +15,7 @@ pub use self::revocation::Revocations;
 use crate::config::Config;
 use crate::home::Home;
 use crate::tls::watched::{self, Files, Watched};
-use crate::{locked, say};
+use crate::{locked, say, tls};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -158,9 +158,29 @@ impl Reloader {
     }
 }
 
-/// The configured files of which nothing can be used.
+/// The configured files of which nothing can be used, and the certificates that are for another host.
 pub fn check_files(config: &Config, home: &Home) -> Vec<Finding> {
-    Inventory::of(config, home.root()).watch().1
+    let mut findings = Inventory::of(config, home.root()).watch().1;
+    // Behind a proxy, browsers see the proxy's certificate.
+    let is_direct = config.trust.as_ref().is_none_or(|it| it.proxies.is_empty());
+    let console = config.http.tls_certificate.as_ref().filter(|_| is_direct).zip(config.http.hosts.first().cloned());
+    let portal = config.portal.as_ref().filter(|it| it.trusted_proxies.is_empty()).and_then(|it| {
+        Some((
+            it.tls_certificate.as_ref()?,
+            openidconnect::url::Url::parse(&it.public_url).ok()?.host_str()?.to_owned(),
+        ))
+    });
+    findings.extend(console.into_iter().chain(portal).filter_map(|it| wrong_host(&home.root().join(it.0), &it.1)));
+    findings
+}
+
+fn wrong_host(file: &Path, host: &str) -> Option<Finding> {
+    let is_wrong = tls::certificates(file).is_ok() && tls::check_host(file, host.trim_matches(['[', ']'])).is_err();
+    let text = message!(
+        "the certificate in {} is not for {host}, so browsers refuse it: replace it with one that lists this name",
+        file.display()
+    );
+    is_wrong.then(|| Finding::warning("certificate.wrong_host", text))
 }
 
 /// Of every configured certificate and revocation list, also for a stopped node. It blocks.

@@ -25,6 +25,9 @@ pub struct Backup {
     /// Afterwards, delete all but this many backups [default: backup.keep for the configured directory, otherwise all]
     #[arg(long, value_name = "COUNT")]
     pub keep: Option<NonZeroUsize>,
+    /// Write to the configured directory although its earlier backups are gone, as on a new disk
+    #[arg(long)]
+    pub start_again: bool,
     /// Print JSON instead of text
     #[arg(long)]
     pub json: bool,

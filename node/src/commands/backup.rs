@@ -48,6 +48,9 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let (config, secrets, began_ms) = (Config::read(&home.config())?, home.load_secrets()?, now_ms());
     home.check_in_service()?;
     let target = target(options, &config)?;
+    if let Some(configured) = config.backup.as_ref().filter(|it| it.to == target.directory && !options.start_again) {
+        schedule::check_earlier_backups(&home, configured)?;
+    }
     let is_running = std::os::unix::net::UnixStream::connect(home.socket()).is_ok();
     let _stopped = if is_running { None } else { lock_stopped(&home)? };
     let checkpoints =

@@ -9,6 +9,7 @@ use tessera_api::{self as api};
 use tessera_base::say;
 use tessera_base::say::tell;
 use tessera_site::message;
+use tessera_site::text::Message;
 use tessera_table::crosswalk::{self, Class, Export, Options, Report};
 
 use super::call;
@@ -33,10 +34,10 @@ impl From<&cli::Crosswalk> for Options {
 pub async fn run(options: cli::Crosswalk) -> anyhow::Result<()> {
     let export = read(&options).with_context(|| format!("cannot read {}", options.file.display()))?;
     if let Some(columns) = &export.columns {
-        say::error(columns);
+        say::error(&say::localised(&coded(columns)));
     }
     for note in export.skipped.notes() {
-        say::error(&note);
+        say::error(&say::localised(&coded(&note)));
     }
     let mut is_dry_run = options.dry_run || options.strict;
     let mut report = send(&options, &export, is_dry_run).await?;
@@ -77,7 +78,22 @@ fn print_summary(report: &Report, remove: bool, is_dry_run: bool) {
 }
 
 fn print_findings(report: &mut Report) {
-    report.write_findings(|text| say::error(&text));
+    report.write_findings(|text| say::error(&say::localised(&coded(&text))));
+}
+
+/// The reader and the control socket give their notes and findings only in English.
+fn coded(text: &str) -> Message {
+    let Some((label, rest)) = text.split_once(": ") else { return Message::from_stored(text) };
+    match (label, label.strip_prefix("line ").and_then(|it| it.parse::<u64>().ok())) {
+        (_, Some(line)) => message!("line {line}: {}", coded(rest)),
+        ("warning", _) => message!("warning: {}", coded(rest)),
+        ("not linked", _) => message!("not linked: {}", coded(rest)),
+        ("columns", _) => match rest.split_once("; ignored: ") {
+            Some((used, ignored)) => message!("columns: {used}; ignored: {ignored}"),
+            None => message!("columns: {rest}"),
+        },
+        _ => Message::from_stored(text),
+    }
 }
 
 /// Sends all rows once.

@@ -6,6 +6,7 @@ use tessera_api::devices::{DeviceShown, EchoDone, NewDevice, SendCall, SendDone,
 use tessera_api::{self as api, client};
 use tessera_base::say;
 use tessera_base::say::{say, tell};
+use tessera_site::message;
 
 use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, Ae, AeNamed};
@@ -26,6 +27,13 @@ pub async fn ae(command: Ae) -> anyhow::Result<()> {
         Ae::Remove(AeNamed { dir, title }) => {
             call(&dir, api::devices::remove_device(title.clone())).await?;
             tell!("removed {title}");
+            // A node that still runs an earlier release cannot answer.
+            if call(&dir, api::harvest::needed_pacs()).await.is_ok_and(|all| all.iter().any(|it| it == title.trim())) {
+                say::error(&say::localised(&message!(
+                    "some studies cannot be opened, because their images are in the removed PACS {title}; add it \
+                     again, and follow `tessera guide replace-pacs`"
+                )));
+            }
         }
         Ae::Echo(AeNamed { dir, title }) => {
             let done: EchoDone = call(&dir, api::devices::echo_device(title.clone())).await?;

@@ -134,7 +134,10 @@ fn print(harvest: &Harvest) {
     tell!("{}", summary(harvest));
     harvest.error.iter().for_each(|error| tell!("  error     {error}"));
     tell!("  skipped   {already_held} studies already held here, {outside} from other hospitals");
-    tell!("  queries   {queries}, at most {rate} a second, hours {}", harvest.hours.as_deref().unwrap_or("all"));
+    match &harvest.hours {
+        Some(hours) => tell!("  queries   {queries}, at most {rate} a second, hours {hours}"),
+        None => tell!("  queries   {queries}, at most {rate} a second, hours all"),
+    }
     let [listed, polled] = [&harvest.listed_at, &harvest.polled_at].map(|time| time.as_deref().unwrap_or("not yet"));
     tell!("  listed    all dates {listed}, recent studies {polled}");
     print_absences(harvest);

@@ -8,6 +8,8 @@ use tessera_api::{self as api};
 use tessera_base::password::random_password;
 use tessera_base::say;
 use tessera_base::say::{say, tell};
+use tessera_base::time::{now_ms, rfc3339};
+use tessera_site::message;
 
 use super::{call, json};
 use crate::cli;
@@ -103,7 +105,8 @@ pub async fn token(command: cli::Token) -> anyhow::Result<()> {
             let token: ApiToken =
                 call(&dir, api::users::create_token(NewApiToken { name, site, roles, days, launch })).await?;
             say!("{}", token.secret.unwrap_or_default());
-            say::error(&format!("Send it as `Authorization: Bearer TOKEN`. It expires at {}.", token.expires));
+            let advice = message!("Send it as `Authorization: Bearer TOKEN`. It expires at {}.", token.expires);
+            say::error(&say::localised(&advice));
         }
         cli::Token::List { dir, json: as_json } => {
             let tokens: Vec<ApiToken> = call(&dir, api::users::list_tokens()).await?;
@@ -111,8 +114,12 @@ pub async fn token(command: cli::Token) -> anyhow::Result<()> {
                 return json(&tokens);
             }
             for ApiToken { id, name, site, roles, expires, launch, .. } in tokens {
-                let launch = if launch { "  may launch" } else { "" };
-                say!("{id}  {name:<20} {site:<16} {:<24} until {expires}{launch}", roles.join(","));
+                let mut notes = vec![message!("until {expires}")];
+                notes.extend(launch.then(|| message!("may launch")));
+                notes
+                    .extend((expires < rfc3339(now_ms())).then(|| message!("expired: run `tessera token renew {id}`")));
+                let notes = Vec::from_iter(notes.iter().map(say::localised)).join("  ");
+                say!("{id}  {name:<20} {site:<16} {:<24} {notes}", roles.join(","));
             }
         }
         cli::Token::Renew { dir, token, days } => super::expiries::renew_token(&dir, token, days).await?,

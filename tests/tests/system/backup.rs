@@ -206,6 +206,12 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     restore(&["--drill"]).success().says(&format!("1 studies, {} objects", studies[0].files.len()));
     restore(&["--dir", &text(&node.directory)]).exits_with(1).says("still running");
 
+    fs::rename(&to, beside(&node, "away")).and_then(|()| fs::create_dir(&to)).expect("an empty mount point");
+    node.run(&["backup"]).exits_with(1).says("--start-again");
+    assert!(files_below(Path::new(&to)).is_empty());
+    node.run(&["backup", "--start-again"]).success().says("000001-");
+    fs::rename(&to, beside(&node, "new")).and_then(|()| fs::rename(beside(&node, "away"), &to)).expect("mounted");
+
     fs::write(&passphrase, "another passphrase").expect("written");
     node.run(&["backup"]).exits_with(1).says("wrong passphrase");
     node.run(&["status"]).success().says("the last backup failed");

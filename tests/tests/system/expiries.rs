@@ -4,7 +4,9 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, B, Client, Node, Phantom, Scratch, WORK_DEADLINE, free_port, wait_until};
+use tessera_tests::{
+    A, ALLIANCE, B, Client, Node, Phantom, Scratch, WORK_DEADLINE, free_port, run, tessera_program, wait_until,
+};
 
 fn reports(node: &Node, code: &str) -> bool {
     let rows: Vec<Value> = serde_json::from_str(&node.run(&["doctor", "--json"]).stdout).expect("JSON");
@@ -31,6 +33,7 @@ fn an_expired_certificate_is_an_error_in_a_file_and_at_a_proxy() {
         assert_eq!(["certificate.expiring", "certificate.expired"].map(|it| reports(&front, it)), expected, "{began}");
     }
     assert!(!reports(&behind, "certificate.expired"));
+    assert_eq!([&front, &behind].map(|it| reports(it, "certificate.wrong_host")), [true, false]);
     front.start();
     front.run(&["doctor"]).exits_with(1).says("[portal] tls_certificate expired at");
     behind.run(&["doctor"]).exits_with(1).says("[portal] public_url expired at");
@@ -47,6 +50,11 @@ fn an_expired_token_says_so_and_works_again_once_renewed() {
     let token = node.run(&["token", "add", "pacs", "--days", "1"]).success().stdout;
     let program = Client::at(node.url("")).with_header(&format!("Authorization: Bearer {}", token.trim()));
     assert_eq!(node.ask(&["expiries"])[0]["state"], "valid");
+    assert!(!node.run(&["token", "list"]).success().stdout.contains("expired"));
+    let mut later = Command::new("faketime");
+    later.args(["-f", "+2d"]).arg(tessera_program()).args(["token", "list", "--dir"]).arg(&node.directory);
+    later.env("LC_ALL", "C");
+    run(later).success().says("expired: run");
     node.set_clock(2 * 86_400);
     node.confirm_clock(2 * 86_400);
     wait_until("the finding", WORK_DEADLINE, || reports(&node, "token.expired").then_some(()));

@@ -200,6 +200,7 @@ const CODES: &[&str] = &[
     "identity.undo_pending",
     "input.foreign_caller",
     "input.form_required",
+    "input.former_patient",
     "input.handover",
     "input.in_custody",
     "input.invalid_identifier",

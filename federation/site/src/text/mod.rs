@@ -24,7 +24,7 @@ pub use {recorder::Boundary, tessera_macros::delimited_args};
 
 /// The code of a text that is never translated.
 const VERBATIM: &str = "text";
-const PUNCTUATION: [(&str, &str); 4] = [("; ", "；"), (": ", "："), (", ", "，"), (". ", "。")];
+const PUNCTUATION: [(&str, &str); 5] = [(" and ", "、"), ("; ", "；"), (": ", "："), (", ", "，"), (". ", "。")];
 
 thread_local! {
     static CARRIED: RefCell<Option<Message>> = const { RefCell::new(None) };
@@ -82,7 +82,12 @@ impl Message {
 
     /// Recovers the code of one message that a released format stores in English.
     pub fn from_stored(text: &str) -> Self {
-        catalogue::parse(text).map_or_else(|| text.into(), |(template, values)| Self::filled(template, &values))
+        let Some((template, values)) = catalogue::parse(text) else { return text.into() };
+        let listed = |value: &str| {
+            let is_list = value.contains(" and ") && value.split(" and ").all(|it| Self::from(it).is_coded());
+            if is_list { Self::join(value.split(" and "), " and ") } else { Self::plain(value) }
+        };
+        Self::filled(template, &Vec::from_iter(values.into_iter().map(listed)))
     }
 
     /// The English, for a released `String` field of an error that is returned at once.

@@ -11,6 +11,9 @@ const SCRIPT: &str = "
     openssl req -new -key a.key -subj /CN=pacs -out request
     openssl x509 -req -in request -signkey a.key -outform DER -out v1.cer
     openssl x509 -req -in request -signkey a.key -days -1 -out expired.pem
+    openssl x509 -in a.pem -addtrust serverAuth -out trusted.pem
+    openssl x509 -in a.pem -addtrust clientAuth -addreject serverAuth -out rejected.pem
+    sed 's/^/  /' a.pem >indented.pem
     echo subjectAltName=DNS:other >names
     openssl x509 -req -in request -CA b.pem -CAkey b.key -extfile names -out other.pem";
 
@@ -72,4 +75,12 @@ async fn only_a_whole_and_matching_pair_replaces_the_one_in_use() {
         let has_warning = watched::reload_all().iter().any(|it| it.as_str().contains(folder.path().to_str().unwrap()));
         assert_eq!((has_warning, handshake(&server, &client).await == "connected"), (warns, connects), "{file}");
     }
+}
+
+#[test]
+fn trusted_and_indented_pem_are_read_but_a_rejected_certificate_is_not() {
+    let folder = folder();
+    let read = |name: &str| certificates(&folder.path().join(name)).ok();
+    let plain = read("a.pem").unwrap();
+    assert_eq!(["trusted.pem", "indented.pem", "rejected.pem"].map(read), [Some(plain.clone()), Some(plain), None]);
 }

@@ -70,8 +70,9 @@ impl Files {
         if let Some(path) = &self.key {
             let key = super::private_key(path).with_context(|| path.display().to_string())?;
             let fitted = CertifiedKey::from_der(certificates.clone(), key, &ring::default_provider());
-            pair =
-                Some(Arc::new(fitted.context("the key does not fit the first certificate, or that is not X.509 v3")?));
+            pair = Some(Arc::new(
+                fitted.ok().context("the key does not fit the first certificate, or that is not X.509 v3")?,
+            ));
         }
         Ok(Loaded { certificates, summaries, roots: Arc::new(roots), pair, version })
     }

@@ -81,7 +81,7 @@ export const SETUP_TERMS = {
       '{subject} 无应答。请检查其地址，并在该设备上登记本节点的 AE 名称。',
     ],
     'study-stored': ['No study yet. Send one from a device, or index the PACS.', '尚未收到检查。请从设备发送一项检查，或为 PACS 建立索引。'],
-    'his-registered': ['Create a token for the HIS, or add it as a sender.', '请为 HIS 创建令牌，或将其登记为发送系统。'],
+    'his-registered': ['Create or renew a token for the HIS, or add a sender.', '请为 HIS 创建或续期令牌，或将其登记为发送系统。'],
     'hl7-open': ['{subject} cannot connect. Set the HL7 listen address to 0.0.0.0:2575.', '{subject} 无法连接，请将 HL7 监听地址改为 0.0.0.0:2575。'],
     'sender-heard': ['Nothing from {subject} since the node started. Have it send a message.', '节点启动后尚未收到 {subject} 的消息，请让其发送一条。'],
     'destination-reachable': ['Cannot reach {subject}. Check its address and the firewall.', '无法连通 {subject}，请检查地址和防火墙。'],

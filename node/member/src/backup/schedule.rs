@@ -85,7 +85,7 @@ fn save(home: &Home, state: &BackupState) {
 pub fn coded_warning(home: &Home) -> Option<Message> {
     let BackupState { last_success, failure, .. } = state(home);
     let last = last_success.map_or("never".into(), |at| rfc3339(at * 1000));
-    Some(message!("the last backup failed: {}. Last success: {last}", failure?))
+    Some(message!("the last backup failed: {}. Last success: {last}", Message::from_stored(&failure?)))
 }
 
 in_english!(warning(home: &Home) -> Option<String> = coded_warning);
@@ -127,7 +127,7 @@ fn last_written(home: &Home, configured: &BackupConfig) -> Option<u64> {
 pub fn back_up_now(member: &Member) -> anyhow::Result<Created> {
     let configured = member.config.backup.as_ref().context("the configuration has no [backup] section")?;
     let began_ms = now_ms();
-    let outcome = back_up(member, configured, last_written(&member.home, configured).is_some());
+    let outcome = back_up(member, configured);
     record(&member.home, &member.config, &configured.to, began_ms, &outcome);
     outcome.inspect(|Created { name, bytes, written_bytes, problems, .. }| match problems.is_empty() {
         true => tracing::info!(name, bytes, written_bytes, "backup complete"),
@@ -135,13 +135,21 @@ pub fn back_up_now(member: &Member) -> anyhow::Result<Created> {
     })
 }
 
-fn back_up(member: &Member, configured: &BackupConfig, was_used: bool) -> anyhow::Result<Created> {
-    // Starting again in an empty mount point would fill the system's disk.
+/// Fails if the configured directory has lost its backups: writing to an empty mount point would fill the system's disk.
+pub fn check_earlier_backups(home: &Home, configured: &BackupConfig) -> anyhow::Result<()> {
     anyhow::ensure!(
-        !was_used || shares::run(&configured.to, LONG, Repository::exists)?,
-        "the earlier backups in {} are gone. Check that its disk is mounted, or run `tessera backup` to start again",
-        configured.to.display()
+        last_written(home, configured).is_none() || shares::run(&configured.to, LONG, Repository::exists)?,
+        message!(
+            "the earlier backups in {} are gone. Check that its disk is mounted, or run `tessera backup --start-again` \
+             if it is a new disk",
+            configured.to.display()
+        )
     );
+    Ok(())
+}
+
+fn back_up(member: &Member, configured: &BackupConfig) -> anyhow::Result<Created> {
+    check_earlier_backups(&member.home, configured)?;
     let (target, checkpoints): (Target, _) = (configured.into(), || source::write_checkpoints(member));
     let Member { home, config, secrets, .. } = member;
     create::run(home, config, &secrets.site, &target, Some(&checkpoints), &ProgressBar::hidden())

@@ -6,6 +6,9 @@ use tessera_api::contracts::ContractShown;
 use tessera_api::expiries::{ExpiryApi, ExpiryShown, RenewalTerm};
 use tessera_api::users::ApiToken;
 use tessera_api::{Error, Result};
+use tessera_base::time::now_ms;
+use tessera_consensus::UnixMillis;
+use tessera_site::expiry::{Expiry, Kind};
 use tessera_site::message;
 
 use super::{Context, Node};
@@ -36,7 +39,12 @@ impl ExpiryApi for Context {
         all.extend(certificates::expiries(&node.trust.end_dates()));
         all.extend(self.site().expiries(&self.caller)?);
         all.sort_by_key(|it| it.ends);
-        Ok(all.into_iter().map(|it| ExpiryShown::new(it, now)).chain(unknown).collect())
+        let shown = |it: Expiry| {
+            // TLS goes by the machine's clock, confirmed or not.
+            let now = if it.kind == Kind::Certificate { UnixMillis(now_ms()) } else { now };
+            ExpiryShown::new(it, now)
+        };
+        Ok(all.into_iter().map(shown).chain(unknown).collect())
     }
 
     async fn renew_contract(&self, id: String, body: RenewalTerm) -> Result<ContractShown> {

@@ -145,7 +145,9 @@ async fn his(context: &Context) -> Checks {
 
 fn senders(context: &Context) -> Checks {
     let hl7 = context.node.config.hl7.clone().unwrap_or_default();
-    let is_registered = !hl7.sender.is_empty() || !context.operations.list_tokens()?.is_empty();
+    let now = rfc3339(context.site().base.clock.now().0);
+    let has_token = context.operations.list_tokens()?.iter().any(|it| it.expires > now);
+    let is_registered = has_token || !hl7.sender.is_empty();
     let mut checks = vec![check(Condition::HisRegistered, is_registered)];
     for sender in hl7.sender.iter().filter(|it| it.token.is_none()) {
         let is_open = hl7.listen.is_some_and(|it| !it.ip().is_loopback() || sender.address.is_loopback());

@@ -49,6 +49,13 @@ impl Facts {
             self.config.hl7.iter().flat_map(|it| &it.sender).map(|it| format!("[[hl7.sender]] {}", it.application));
         let sections =
             Vec::from_iter(senders.chain(self.config.results.iter().map(|it| format!("[[results]] {}", it.name))));
+        let connecting = match sections.is_empty() {
+            true => "no sender or result destination is configured: connect the new HIS on the Set-up page",
+            false => {
+                "point these sections at the new HIS, and restart. Give the sender a new application name, but \
+                 keep each destination's name, which owns the queued results"
+            }
+        };
         Ok(vec![
             State::required(messages == 0)
                 .step(message!("settle the kept HL7 messages; there are {messages}"), &[self.command("hl7 list")]),
@@ -63,11 +70,7 @@ impl Facts {
                 &[self.command("hl7 orders")],
             ),
             renumbering,
-            Manual.step(
-                "point these sections at the new HIS, and restart. Give the sender a new application name, but \
-             keep each destination's name, which owns the queued results",
-                &sections,
-            ),
+            Manual.step(connecting, &sections),
             Manual.step(
                 "load the new HIS's crosswalk and keep the old rows: resident ID numbers join a patient's old and \
              new studies",

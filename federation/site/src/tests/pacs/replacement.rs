@@ -80,6 +80,7 @@ fn replace(scene: &Scene, choice: OnDifference) -> (u64, u64, usize) {
         replacing.as_mut().now_or_never()
     };
     let done = (0..1_000).find_map(step).expect("it ends").unwrap();
+    assert!(done.left.iter().all(|it| it.1.chinese().contains("，患者号 ")), "{done:?}");
     (done.switched, done.kept, done.left.len())
 }
 
@@ -96,6 +97,8 @@ fn what_the_new_pacs_lacks_is_kept_before_the_old_one_goes() {
     ready(scene.harvests.change(&scene.world[A].caller(), "NEW", Change::Rescan)).unwrap();
     harvest(&scene, "NEW");
     assert_eq!([STUDY, "2.25.2", "2.25.3"].map(|it| scene.fetch(it)), [Ok(2), Ok(1), Ok(1)]);
+    let old = scene.harvests.list().unwrap().into_iter().find(|it| it.settings.device == "PACS").unwrap();
+    assert_eq!((old.state, old.error), (crate::features::harvest::State::Paused, None));
 }
 
 #[test]

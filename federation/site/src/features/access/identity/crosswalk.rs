@@ -22,7 +22,7 @@ use crate::ledger::AccessChanges;
 use crate::patient_keys::Priority;
 use crate::ports::Runtime;
 use crate::text::Message;
-use crate::{Caller, Result, SiteConfig, SiteError, message};
+use crate::{Caller, InputError, Result, SiteConfig, SiteError, message};
 
 #[derive(Debug, Default)]
 pub struct LoadCrosswalk {
@@ -211,8 +211,9 @@ impl CrosswalkLoader {
         let LoadCrosswalk { rows, remove, dry_run } = request;
         let (identities, mut report) = (&self.identities, CrosswalkReport::default());
         let (is_bulk, mut changed) = (rows.len() > NAMED_ROWS_MAX, Vec::new());
-        let patients = self.parse_rows(rows, remove, &mut report);
+        let mut patients = self.parse_rows(rows, remove, &mut report);
         if !remove {
+            self.refuse_renumbered(&mut patients, &mut report)?;
             self.warn_of_unshared_documents(&patients, &mut report)?;
         }
         let lookalikes = Lookalikes::of(self.catalogue.view(), &identities.issuers)?;
@@ -253,6 +254,22 @@ impl CrosswalkLoader {
                 Ok((CrosswalkReport { refused, ..CrosswalkReport::default() }, Vec::new(), None))
             }
         }
+    }
+
+    /// Under a former issuer, another person's row is probably the new HIS's, and would put the old patient in doubt.
+    fn refuse_renumbered(&self, patients: &mut Patients, report: &mut CrosswalkReport) -> Result<()> {
+        let identities = &self.identities;
+        for (local, rows) in patients.iter_mut().filter(|it| identities.issuers.former_site(it.0.issuer()).is_some()) {
+            let (before, studies) = (identities.rows.of(local)?, identities.studies_of(local)?);
+            for (line, row) in std::mem::take(rows) {
+                match merge::is_of_another(&row, &before, &studies)? {
+                    true => report.refused.push((line, InputError::FormerPatient.into())),
+                    false => rows.push((line, row)),
+                }
+            }
+        }
+        patients.retain(|_, rows| !rows.is_empty());
+        Ok(())
     }
 
     /// Unlike a merge message, a row that pairs two patient IDs gives neither the other's documents.

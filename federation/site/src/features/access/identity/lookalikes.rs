@@ -29,6 +29,8 @@ impl<'a> Lookalikes<'a> {
         for issuer in &others {
             in_archive.insert(issuer.clone(), catalogue::zero_padded_lengths(view, issuer)?);
         }
+        // A new HIS reuses the former issuer's IDs for other patients.
+        others.retain(|it| !Issuer::parse(it).is_ok_and(|it| issuers.former_site(&it).is_some()));
         others.truncate(ISSUERS_MAX);
         Ok(Self { view, issuers, in_archive, others })
     }

@@ -133,7 +133,11 @@ impl Harvests {
                 return Ok(());
             }
             Some(it) if !accepts || matches!(it, Difference::OtherPatient | Difference::Unanswered) => {
-                done.left.push((uid.clone(), it.text()));
+                let (why, about) = (it.text(), &study.description);
+                let [date, number, id] = [&about.study_date, &about.accession, &about.patient_id]
+                    .map(|it| if it.is_empty() { "-" } else { it.as_str() });
+                let text = message!("{why} (study date {date}, accession number {number}, patient ID {id})");
+                done.left.push((uid.clone(), text));
                 return Ok(());
             }
             _ => self.audited(Some(caller), uid, "revised: it follows the new PACS despite a difference")?,

@@ -74,8 +74,10 @@ impl Harvests {
         let (view, device) = (self.catalogue.view(), &settings.device);
         let (progress, counts) = (Progress::read(view, device)?, declared::counts(view, device)?);
         let (error, (gaps, gap_count)) = (lock(&self.errors).get(device).cloned(), progress.gaps());
+        let is_retired = self.is_removed(device) && !self.is_needed(device)?;
+        let error = error.filter(|_| !is_retired);
         let state = match () {
-            () if settings.is_paused => State::Paused,
+            () if is_retired || settings.is_paused => State::Paused,
             () if !self.is_within_hours(settings) => State::Waiting,
             () if error.is_some() => State::Interrupted,
             () if progress.is_listing(settings) => State::Listing,

@@ -47,6 +47,20 @@ fn compete(one: &Row, other: &Row) -> bool {
     (one.kind(), one.issuer()) == (other.kind(), other.issuer())
 }
 
+/// Whether a new row contradicts all of a patient's images, or a stored number that it would not replace.
+pub(super) fn is_of_another(row: &Row, before: &[Row], studies: &[StudyRecord]) -> Result<bool> {
+    if before.iter().any(|stored| stored.parsed == row.parsed) {
+        return Ok(false);
+    }
+    for stored in before.iter().filter(|stored| !row.is_merge() && compete(row, stored)) {
+        let differs = stored.parsed.identifier().unified() != *row.parsed.identifier();
+        if differs && stored.parsed.defect().is_none() && !compare(stored, studies)?.is_refuted {
+            return Ok(true);
+        }
+    }
+    Ok(compare(row, studies)?.is_refuted)
+}
+
 /// A patient's stored rows with the given ones added.
 pub(super) fn with(
     before: &[Row],
