@@ -155,7 +155,7 @@ pub struct Config {
     /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watched_folder: Vec<WatchedFolderConfig>,
-    /// The issuers that sites had before a new HIS numbered their patients anew. The sections are optional.
+    /// The issuers that sites had before a new HIS renumbered their patients. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_issuer: Vec<FormerIssuerConfig>,
     /// Access to the Prometheus metrics. The section is optional.
@@ -589,6 +589,10 @@ impl Config {
         if self.dicom.associations_per_address_max == 0 {
             return invalid("dicom.associations_per_address_max", "must be at least 1");
         }
+        self.validate_optional_sections()
+    }
+
+    fn validate_optional_sections(&self) -> Result<(), ConfigError> {
         self.consultation.as_ref().map(ConsultationConfig::webhook_url).transpose()?;
         self.consultation.as_ref().map(ConsultationConfig::sms_gateway).transpose()?;
         self.sms.iter().try_for_each(|it| it.validate(self.consultation.as_ref()))?;

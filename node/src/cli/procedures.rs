@@ -8,10 +8,15 @@ use super::Dir;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Procedure {
+    /// Replace the hospital information system
     ReplaceHis,
+    /// Replace a harvested PACS
     ReplacePacs,
+    /// Replace this node's signing keys
     RotateKeys,
+    /// Add a node to the core
     GrowCore,
+    /// Upgrade this node
     Upgrade,
 }
 

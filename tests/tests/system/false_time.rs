@@ -22,6 +22,7 @@ fn work_resumes_after_a_false_year_was_certified() {
     core.send(&[&samples[0].file]);
     follower.await_status("the falsely dated study", |status| study_entries(std::slice::from_ref(status)) == 1);
 
+    assert!(core.process().end().success());
     core.kill();
     core.set_clock(0);
     core.run(&["recovery", "rewind"]).success().says("Nothing was changed");

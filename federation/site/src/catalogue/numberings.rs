@@ -1,4 +1,4 @@
-//! The issuers that sites had before a new HIS numbered their patients anew. Catalogue key: `j`.
+//! The issuers that sites had before a new HIS renumbered their patients. Catalogue key: `j`.
 //!
 //! Most devices send no issuer, so a study's date says in which numbering its patient ID is.
 

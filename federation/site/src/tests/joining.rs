@@ -52,6 +52,17 @@ fn denials_in_force_are_carried_through_two_joins_and_lifted_ones_are_not() {
 }
 
 #[test]
+fn a_denial_is_carried_although_a_crash_took_it_from_the_former_replica() {
+    let mut world = World::with_study();
+    drop(world[A].host.ledger_disk.clone().auto_flush(false));
+    let denial = deny(&world, A, 1);
+    world.commit_times(2);
+    let [former] = world.join_another();
+    assert!(tessera_federation::machine::consent(former.view(), &denial).unwrap().is_none());
+    assert!(!opens(&world, 1));
+}
+
+#[test]
 fn a_denial_binds_at_once_and_precedes_the_study() {
     let mut world = World::with_study();
     deny(&world, A, 1);

@@ -58,7 +58,7 @@ fn a_tally_waits_until_the_studies_are_counted() {
     };
     entries_written();
     world.executor.advance(crate::DAY_MS);
-    (2..6).for_each(|it| _ = world[A].store_quiet(super::harness::image(&format!("1.7.{it}"), it)));
+    (2..6).for_each(|it| world[A].store_quiet(super::harness::image(&format!("1.7.{it}"), it)));
     assert_eq!(entries_written(), 0);
     world[A].count_examinations();
     assert!(entries_written() > 0);

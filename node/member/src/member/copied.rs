@@ -52,7 +52,7 @@ impl Member {
         let is_restored = base.store.restored().is_some_and(|it| now_ms().abs_diff(it.at.0) < RESTORE_EXPLAINS_MS);
         let says = "the ledger has entries of this node that it does not remember, so this machine was rolled back or \
                     a copy of it has run";
-        let remedy = "shut down any copy, resend the images and repeat the changes that are missing here, and restart \
+        let remedy = "shut down any copy, resend the images and repeat the changes that were lost, and restart \
                       this node";
         (!is_restored).then(|| Finding::warning("machine.rolled_back", says).remedy(remedy))
     }

@@ -103,6 +103,10 @@ fn highest_time(Stopped { home, replica, .. }: &Stopped) -> anyhow::Result<UnixM
 fn decide_alone(stopped: &Stopped, statement: SignedStatement) -> anyhow::Result<()> {
     let (Stopped { home, secrets, own, replica, archive }, recovery) = (stopped, Recovery::new(vec![statement]));
     let decided = recovery.verify(&ended_core(replica, &recovery)?, replica.federation())?;
+    ensure!(
+        replica.size() >= decided.base.checkpoint().size,
+        "the node was not stopped cleanly: start it, wait a minute, stop it, and repeat this command"
+    );
     let (before, entries) = entries_before(replica, &recovery, &decided)?;
     let decision = Decision::new(recovery, before, entries);
     checks::decision(replica, &decision)?;

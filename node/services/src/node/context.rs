@@ -25,7 +25,6 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::archive::RegistrationApi>::operations(),
         <Context as api::audit::AuditApi>::operations(),
         <Context as api::captures::CaptureApi>::operations(),
-        <Context as api::checks::CheckApi>::operations(),
         <Operations as api::consent::ConsentApi>::operations(),
         <Operations as api::consent::ConsentDeskApi>::operations(),
         <Operations as api::succession::SuccessionApi>::operations(),
@@ -81,28 +80,35 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::referrals::ReferralApi>::operations(),
         <Operations as api::research::ResearchApi>::operations(),
         <Operations as api::teaching::TeachingApi>::operations(),
-        <Context as api::clock::ClockApi>::operations(),
-        <Context as api::expiries::ExpiryApi>::operations(),
-        <Context as api::false_time::FalseTimeApi>::operations(),
-        <Context as api::handover::HandoverApi>::operations(),
-        <Context as api::restrictions::RestrictionApi>::operations(),
-        <Context as api::restrictions::CarriedApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
-        <Context as api::security::SecurityApi>::operations(),
         <Operations as api::sensitivity::SensitivityApi>::operations(),
-        <Context as api::setup::SetupApi>::operations(),
-        <Context as api::setup::SmsApi>::operations(),
-        <Context as api::setup::FoundingApi>::operations(),
         <Context as api::statistics::StatisticsApi>::operations(),
-        <Context as api::status::StatusApi>::operations(),
-        <Context as api::storage::StorageApi>::operations(),
         <Operations as api::staff::StaffApi>::operations(),
         <Operations as api::transfers::FetchApi>::operations(),
         <Operations as api::transfers::TransferApi>::operations(),
         <Context as api::transfers::ViewerFetchApi>::operations(),
         <Operations as api::users::UserApi>::operations(),
     ];
-    features.into_iter().flatten().collect()
+    features.into_iter().chain(upkeep_operations()).flatten().collect()
+}
+
+/// Those that set the node up and keep it running.
+fn upkeep_operations() -> Vec<Vec<Operation<Context>>> {
+    vec![
+        <Context as api::checks::CheckApi>::operations(),
+        <Context as api::clock::ClockApi>::operations(),
+        <Context as api::expiries::ExpiryApi>::operations(),
+        <Context as api::false_time::FalseTimeApi>::operations(),
+        <Context as api::handover::HandoverApi>::operations(),
+        <Context as api::restrictions::RestrictionApi>::operations(),
+        <Context as api::restrictions::CarriedApi>::operations(),
+        <Context as api::security::SecurityApi>::operations(),
+        <Context as api::setup::SetupApi>::operations(),
+        <Context as api::setup::SmsApi>::operations(),
+        <Context as api::setup::FoundingApi>::operations(),
+        <Context as api::status::StatusApi>::operations(),
+        <Context as api::storage::StorageApi>::operations(),
+    ]
 }
 
 /// The node, as an admitted request may use it.

@@ -376,7 +376,7 @@ fn a_false_time_delays_neither_an_offers_deadline_nor_the_end_of_a_referral() {
     world.activate_protocol(3);
     world.activate_protocol(4);
     world.commit_ahead(10 * crate::DAY_MS);
-    let id = world.refer(letter("hospital-b", &[CHEST])).unwrap();
+    let id = world.refer(NewReferral { date: "2026-06-13".into(), ..letter("hospital-b", &[CHEST]) }).unwrap();
     let case = world.request(new_case(HEAD, Service::Hosted)).unwrap();
     world.commit_ahead(10 * crate::DAY_MS);
     world.rewind();

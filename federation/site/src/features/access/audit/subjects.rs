@@ -64,6 +64,8 @@ impl Audit {
     /// The operator still reaches the records of a site that has left, but a change would never get to its new node.
     pub(super) fn require_unmoved(&self, caller: &Caller, about: &Concerning) -> Result<()> {
         match about {
+            // A user of another site reaches it only as any other hospital does, such as in a consultation.
+            _ if caller.is_confined => Ok(()),
             _ if caller.role == tessera_policy::Role::Service || !self.catalogue.has_moved_sites() => Ok(()),
             Concerning::Local(site, _) | Concerning::Filed { site, .. } => self.store.require_unmoved(site.as_str()),
             Concerning::Study(study) | Concerning::Requested { study, .. } => {

@@ -67,9 +67,12 @@ impl<'a> Carrier<'a> {
         }
         for entry in self.recorder.store.journal_entries()?.iter().filter(|it| it.kind == Kind::Denial) {
             let (identifier, details): (Identifier, ConsentDetails) = entry.read()?;
+            let is_present = machine::consent(self.recorder.ledger.state(), &details.consent)?.is_some();
+            let is_known = is_present || self.recorder.records.pending(&details.consent)?.is_some();
+            // A denial that neither federation knows is carried too: a crash loses the last entries of a replica.
             match self.replica.map(|it| machine::consent(it.view(), &details.consent)).transpose()? {
-                Some(None) if !self.former.is_revoked_here(&details.consent)? => {}
-                None if machine::consent(self.recorder.ledger.state(), &details.consent)?.is_some() => {}
+                Some(None) if is_known && !self.former.is_revoked_here(&details.consent)? => {}
+                None if is_present => {}
                 record => {
                     self.carry_denial(&identifier, &details, record.flatten().is_some_and(|it| it.revoked.is_some()))?;
                 }

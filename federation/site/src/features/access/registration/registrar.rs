@@ -137,12 +137,7 @@ impl Registrar {
             return self.close_hidden(study, &resolution);
         }
         if self.registrations.is_withdrawn(uid)? {
-            self.erase_lost_records(&study, &resolution).await?;
-            tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
-            let mut batch = Batch::new();
-            self.classifier.put_published(&mut batch, uid, visibility);
-            self.store.submit(batch)?;
-            return self.close_unregistered(uid);
+            return self.close_withdrawn(&study, &resolution, visibility).await;
         }
         if self.would_misfile(uid)? {
             return self.close_unregistered(uid);
@@ -176,6 +171,21 @@ impl Registrar {
         }
         let target = self.target(&study, &resolution, visibility, priority).await?;
         self.write(study, &resolution, &target)
+    }
+
+    async fn close_withdrawn(
+        &self,
+        study: &StudyRecord,
+        resolution: &Resolution,
+        visibility: VisibilityClass,
+    ) -> Result<()> {
+        let uid = &study.description.study;
+        self.erase_lost_records(study, resolution).await?;
+        tracing::warn!("an erased or withdrawn study has changed; it is not registered again");
+        let mut batch = Batch::new();
+        self.classifier.put_published(&mut batch, uid, visibility);
+        self.store.submit(batch)?;
+        self.close_unregistered(uid)
     }
 
     /// Closes a study whose only report was withdrawn. An object that has arrived since keeps it open.

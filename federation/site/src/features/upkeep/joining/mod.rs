@@ -126,7 +126,7 @@ impl Joining {
         Ok(is_restored && PATIENT_KEYS.is_empty(&self.store.in_federation(id))?)
     }
 
-    /// Carries what needs no pass over the archive. After an earlier release's join, the operator chose the rules anew.
+    /// Carries what needs no pass over the archive. After an earlier release's join, the operator chose the rules again.
     fn carry_settings(&self, ledgers: &[Replica]) -> Result<()> {
         for replica in self.due(ledgers)? {
             let id = replica.federation();
