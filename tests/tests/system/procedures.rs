@@ -13,10 +13,10 @@ fn in_chinese(node: &Node, arguments: &[&str]) -> Outcome {
 }
 
 fn rotate(node: &Node) {
-    let starts = || node.log().matches("the node is running").count();
-    let before = starts();
+    let keys = || fs::read(node.directory.join("secrets.json")).expect("keys");
+    let before = keys();
     node.run(&["rotate-keys"]).success().says("earlier backups still work");
-    node.await_status("the node under its new keys", |_| starts() > before);
+    node.await_status("the node under its new keys", |_| keys() != before);
 }
 
 fn restore(node: &mut Node, from: &str) {
