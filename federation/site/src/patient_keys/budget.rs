@@ -90,7 +90,7 @@ impl LookupBudget {
         Ok(Some(pool))
     }
 
-    /// Starts the count anew, because a false day would not end.
+    /// Restarts the count, because a false day would not end.
     pub(crate) fn restart_day(&self) {
         let mut spent = lock(&self.spent);
         *spent = Spent::default();

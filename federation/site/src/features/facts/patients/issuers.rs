@@ -55,7 +55,7 @@ impl Issuers {
         !self.former.is_empty()
     }
 
-    /// The site that had this issuer before its patients were numbered anew.
+    /// The site that had this issuer before its patients were renumbered.
     pub fn former_site(&self, issuer: &Issuer) -> Option<&str> {
         self.former.iter().find(|it| it.issuer == issuer.as_str()).map(|it| it.site.as_str())
     }
