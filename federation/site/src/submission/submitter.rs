@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures::channel::oneshot;
 use futures::future::{self, Either};
 use tessera_consensus::wire::v1::Submission;
 use tessera_consensus::{Lane, LedgerSize};
@@ -15,6 +16,7 @@ use tessera_federation::machine::rejections;
 use tessera_federation::outbox::{Answer, Settled};
 use tessera_federation::wire::v2::DOCUMENT;
 use tessera_federation::wire::v3::{INDEX_KEY_KINDS, kind_name};
+use tessera_storage::engine::{Batch, EngineError};
 
 use super::pacing::{Pacing, Refused, Starved, limit_bytes};
 use super::{CommandContext, Commands, OutcomeHandler};
@@ -164,6 +166,9 @@ impl Submitter {
         let this = self.clone();
         self.runtime.offload(move || this.handlers.iter().try_for_each(|handler| handler.before_outcomes())).await?;
         loop {
+            if self.next_unreported().is_some() {
+                self.sync_ledger().await?;
+            }
             // Asking the outbox again deletes what it gave out before, so all of that must be reported first.
             while let Some(settled) = self.next_unreported() {
                 self.report_until_stored(&settled).await?;
@@ -176,6 +181,14 @@ impl Submitter {
             }
             *lock(&self.unreported) = settled.into_iter().rev().collect();
         }
+    }
+
+    /// A reported command leaves the outbox, so a crash must not take its entry from the replica.
+    async fn sync_ledger(&self) -> Result<()> {
+        let (engine, (sender, receiver)) = (self.ledger.replica().engine(), oneshot::channel());
+        engine.on_durable(engine.submit(Batch::new())?, Box::new(move |result| drop(sender.send(result))));
+        let closed = |_| EngineError::Dead { cause: "closed before the ledger was durable".to_owned() };
+        Ok(receiver.await.map_err(closed)??)
     }
 
     fn next_unreported(&self) -> Option<Settled> {

@@ -54,12 +54,28 @@ fn denials_in_force_are_carried_through_two_joins_and_lifted_ones_are_not() {
 #[test]
 fn a_denial_is_carried_although_a_crash_took_it_from_the_former_replica() {
     let mut world = World::with_study();
-    drop(world[A].host.ledger_disk.clone().auto_flush(false));
+    // Release 0.3 reported a command before its entry was durable.
+    let durable = world[A].host.crashed().ledger_disk;
     let denial = deny(&world, A, 1);
     world.commit_times(2);
+    world.restart_with(A, |host| host.ledger_disk = durable);
     let [former] = world.join_another();
     assert!(tessera_federation::machine::consent(former.view(), &denial).unwrap().is_none());
     assert!(!opens(&world, 1));
+}
+
+#[test]
+fn a_command_leaves_the_outbox_only_once_its_entry_is_durable() {
+    let world = World::with_study();
+    let disk = world[A].host.ledger_disk.clone().auto_flush(false);
+    let denial = deny(&world, A, 1);
+    world.apply_uncertified();
+    world[A].take_certificate(world.certificate(world.now()));
+    let mut reporting = Box::pin(world[A].submitter.report_outcomes());
+    assert!(futures::FutureExt::now_or_never(&mut reporting).is_none());
+    disk.flush_all();
+    super::harness::ok(reporting);
+    assert!(tessera_federation::machine::consent(&disk.crash(0), &denial).unwrap().is_some());
 }
 
 #[test]
