@@ -123,6 +123,17 @@ impl Catalogue {
         Ok(quiet)
     }
 
+    /// Corrects the arrival of a study that came while the clock was ahead. A declared study's manifest fixes it.
+    pub(crate) fn date_back(&self, uid: &str, later_than_ms: u64, to_ms: u64) -> Result<(), CatalogueError> {
+        let _writing = self.lock();
+        let is_false = |it: &StudyRecord| it.first_received_ms > later_than_ms && !it.is_declared();
+        let Some(study) = study(self.view(), uid)?.filter(is_false) else { return Ok(()) };
+        let mut batch = Batch::new();
+        put_study(&mut batch, &StudyRecord { first_received_ms: to_ms, ..study });
+        self.submit(batch)?;
+        Ok(())
+    }
+
     /// Starts the quiet period now for a study that arrived while the clock was ahead. Otherwise it would stay open
     /// until the corrected clock reached that time.
     fn restart_quiet_period(&self, uid: &str, now_ms: u64) -> Result<(), CatalogueError> {

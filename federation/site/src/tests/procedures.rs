@@ -110,6 +110,10 @@ fn the_new_crosswalk_is_neither_advised_nor_stored_under_the_former_issuer() {
         assert_eq!(world[A].load_rows(&[row]).refused[0].1.code(), "input.former_patient");
         assert_eq!(world[A].remove_rows(&[row]).removed, 0, "{row}");
     }
+    for row in ["NEW,H-1,passport,CHN/E10000001,张三", "NEW,H-2,passport,CHN/E10000002"] {
+        let warnings = format!("{:?}", world[A].load_rows(&[row]).warnings);
+        assert!(warnings.contains(r#"known: "OLD""#), "{row} is the old HIS's: {warnings}");
+    }
     assert_eq!(world[A].load_rows(&["OLD,H-1,passport,CHN/E10000001,张三"]).new, 1);
 }
 

@@ -214,3 +214,20 @@ fn a_registration_is_reported_once_its_own_study_has_a_signed_report() {
     }
     assert!(!cases.are_reported(&studies()).unwrap());
 }
+
+#[test]
+fn a_study_that_arrived_under_a_false_time_closes_its_registration_once_the_clock_is_right() {
+    let alliance = Alliance::new();
+    let node = &alliance[CLINIC];
+    add_doctor(node);
+    let booking = book(node, None, |_| {}).unwrap();
+    let study_date = booking.order.details.scheduled_date.clone();
+    let image = Description { study: "1.2.77".into(), study_date, ..image_for(&booking) };
+    alliance.pass(1);
+    node.store_at(node.site_id().as_str(), image, alliance.now().0 + 365 * crate::DAY_MS);
+    alliance.pass(1);
+    assert_eq!(node.orders.open_count(), 1);
+    node.orders.correct_false_dates().unwrap();
+    alliance.pass(1);
+    assert_eq!(node.orders.open_count(), 0);
+}

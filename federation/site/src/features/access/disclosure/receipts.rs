@@ -30,7 +30,8 @@ use crate::{DAY_MS, Result, lock};
 /// A holder may have lost the disclosure with its machine.
 const WAIT_MS_MAX: u64 = 30 * DAY_MS;
 /// The least wait of a receipt from before a restart, which a false certified time makes overdue at once.
-const GRACE_MS: u64 = DAY_MS;
+/// A node that is switched off every evening must reach it.
+const GRACE_MS: u64 = 4 * 3_600_000;
 const EXPIRY_CHECK: Duration = Duration::from_secs(3_600);
 
 tables! {

@@ -214,6 +214,7 @@ impl CrosswalkLoader {
         let mut patients = self.parse_rows(rows, remove, &mut report);
         if !remove {
             self.refuse_renumbered(&mut patients, &mut report)?;
+            self.warn_of_former_ids(&patients, &mut report)?;
             self.warn_of_unshared_documents(&patients, &mut report)?;
         }
         let lookalikes = Lookalikes::of(self.catalogue.view(), &identities.issuers)?;
@@ -269,6 +270,24 @@ impl CrosswalkLoader {
             }
         }
         patients.retain(|_, rows| !rows.is_empty());
+        Ok(())
+    }
+
+    /// A row that describes the patient who had its ID before a renumbering is probably the old HIS's.
+    fn warn_of_former_ids(&self, patients: &Patients, report: &mut CrosswalkReport) -> Result<()> {
+        let identities = &self.identities;
+        for (line, row) in patients.values().flatten() {
+            let local = row.parsed.local();
+            let describes = |id: &Identifier| -> Result<bool> {
+                Ok(merge::describes(row, &identities.rows.of(id)?, &identities.studies_of(id)?))
+            };
+            for former in identities.issuers.former_ids(local) {
+                if describes(&former)? && !describes(local)? {
+                    let [written, known] = [local, &former].map(|it| it.issuer().as_str().to_owned());
+                    report.warnings.push((*line, RowWarning::OtherIssuer { written, known }));
+                }
+            }
+        }
         Ok(())
     }
 

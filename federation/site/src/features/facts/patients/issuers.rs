@@ -55,6 +55,12 @@ impl Issuers {
         !self.former.is_empty()
     }
 
+    /// The same patient ID in each former numbering, unless it is from one.
+    pub fn former_ids(&self, local: &Identifier) -> impl Iterator<Item = Identifier> {
+        let former = self.former.iter().filter(|_| self.former_site(local.issuer()).is_none());
+        former.filter_map(|it| Identifier::hospital(Issuer::parse(&it.issuer).ok()?, local.reveal()).ok())
+    }
+
     /// The site that had this issuer before its patients were renumbered.
     pub fn former_site(&self, issuer: &Issuer) -> Option<&str> {
         self.former.iter().find(|it| it.issuer == issuer.as_str()).map(|it| it.site.as_str())

@@ -1,15 +1,19 @@
-//! Dates back the orders that were placed or changed while the clock was ahead.
+//! Dates back the orders that were placed or changed, and the studies that arrived, while the clock was ahead.
 
 use tessera_clinical::Day;
 use tessera_consensus::UnixMillis;
 
 use super::plan::LIFETIME_DAYS;
 use super::{Order, Orders};
+use crate::catalogue::studies_by_date;
 use crate::clock::FUTURE_MS;
 use crate::{DAY_MS, Result};
 
 /// More than any retry waits.
 const DUE_MS_MAX: u64 = 3 * 3_600_000;
+/// The study dates around today, by the scanners' clocks, that an open order can have.
+const STUDY_DAYS: i32 = 2;
+const STUDIES_MAX: usize = 50_000;
 
 /// No right clock can have given the order a later expiry, in any time zone.
 fn latest_expiry(order: &Order, now: UnixMillis) -> UnixMillis {
@@ -37,6 +41,16 @@ impl Orders {
                 (it.placed, it.due, it.first_day) = (it.placed.min(now), it.due.min(now), it.first_day.min(today));
                 it.expires = it.expires.min(latest_expiry(it, now));
             })?;
+        }
+        self.correct_false_arrivals(now.0)
+    }
+
+    /// Without this, they would match no order by their day. A study precedes the orders that are dated back
+    /// with it: if it had followed one, it would be matched already.
+    fn correct_false_arrivals(&self, now: u64) -> Result<()> {
+        let [from, to] = [-STUDY_DAYS, STUDY_DAYS].map(|days| Day::at(now, 0).plus(days).compact());
+        for (_, uid) in studies_by_date(self.catalogue.view(), &from, &to, STUDIES_MAX)? {
+            self.catalogue.date_back(&uid, now + FUTURE_MS, now.saturating_sub(1))?;
         }
         Ok(())
     }

@@ -61,6 +61,14 @@ pub(super) fn is_of_another(row: &Row, before: &[Row], studies: &[StudyRecord]) 
     Ok(compare(row, studies)?.is_refuted)
 }
 
+/// Whether a patient has a row's number, or images with its name.
+pub(super) fn describes(row: &Row, stored: &[Row], studies: &[StudyRecord]) -> bool {
+    let stated = row.parsed.demographics();
+    let agrees = |it: Demographics| stated.name().and(it.name()).is_some() && stated.disagreements(&it).is_empty();
+    stored.iter().any(|it| it.parsed.identifier().unified() == row.parsed.identifier().unified())
+        || studies.iter().map(|it| summary::demographics(&it.description)).any(agrees)
+}
+
 /// A patient's stored rows with the given ones added.
 pub(super) fn with(
     before: &[Row],
