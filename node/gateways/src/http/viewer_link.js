@@ -89,6 +89,8 @@ class TesseraLink {
   estimate;
   /** @type {any} The pane whose series does not reach the other's level. */
   beyond;
+  /** Whether the user has done anything since the studies opened. */
+  isUsed = false;
 
   get key() {
     return this.stacks.map(({ frame, normal }, at) => [frame ?? this.panes[at].series.SeriesInstanceUID, normal]).join();
@@ -116,7 +118,8 @@ class TesseraLink {
     const { viewportGridService, hangingProtocolService: { customAttributeRetrievalCallbacks: { isDisplaySetFromUrl } } } = ohif.services;
     const before = this.panes;
     const changed = (/** @type {string} */ name) => [0, 1].filter(at => ['imageIds', name].some(it => panes[at][it] !== before[at]?.[it]));
-    const preferred = Number(before.length ? panes[1].id === viewportGridService.getActiveViewportId() : !!isDisplaySetFromUrl.callback(panes[1].series));
+    const opener = Number(!!isDisplaySetFromUrl.callback(panes[1].series));
+    const preferred = before.length ? Number(panes[1].id === viewportGridService.getActiveViewportId()) : opener;
     this.panes = panes;
     if (changed('imageIds').length) {
       this.stacks = panes.map(it => tesseraLevels(ohif, it.imageIds));
@@ -128,7 +131,8 @@ class TesseraLink {
       const leaders = changed(name);
       if (isPresented || !leaders.length || !this.isOn[name] || !this.isPossible[name]) continue;
       const leader = leaders.length > 1 ? preferred : leaders[0];
-      if (name === 'index') this.scroll(leader);
+      // While it opens, OHIF may load a pane again, at its first image.
+      if (name === 'index') this.scroll(this.isUsed || panes[leader].index ? leader : opener);
       else tesseraCopyWindow(panes[leader], panes[1 - leader]);
       this.panes = tesseraLinkedPanes(ohif) ?? panes;
     }
@@ -177,6 +181,7 @@ function tesseraLinkPanes() {
   }
 
   for (const name of ['PRE_STACK_NEW_IMAGE', 'IMAGE_RENDERED']) document.addEventListener(`CORNERSTONE_${name}`, () => queueMicrotask(update), true);
+  for (const name of ['wheel', 'pointerdown', 'keydown']) window.addEventListener(name, () => (link.isUsed = true), true);
   setInterval(update, REFRESH_MS);
   window.addEventListener('tessera-open', () => (link = new TesseraLink()));
 }
