@@ -3,6 +3,7 @@
 //! A running node makes them itself, so they are those of its status. For any other, those that need no node run here.
 
 mod bundle;
+mod standby;
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -82,6 +83,9 @@ pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
 }
 
 async fn examine(home: &Home) -> Vec<CheckResult> {
+    if tessera_member::standby::Folder::of(home).is_standby() {
+        return tokio::task::block_in_place(|| standby::examine(home));
+    }
     let socket = home.socket();
     let status = ask(&socket).await;
     let findings = match &status {

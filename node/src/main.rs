@@ -10,6 +10,7 @@ mod doctor;
 mod locale;
 mod logs;
 mod run;
+mod standby;
 
 use std::process::ExitCode;
 

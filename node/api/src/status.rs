@@ -53,6 +53,8 @@ pub struct StatusDone {
     pub copies: u64,
     #[serde(default)]
     pub off_site: Vec<crate::off_site::OffSiteStatus>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standbys: Vec<crate::standby::StandbyStatus>,
     pub peers: Vec<PeerShown>,
     /// Through which others reach this node, where the operator named some.
     #[serde(default)]

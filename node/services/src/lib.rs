@@ -17,9 +17,11 @@ pub mod results;
 mod setup;
 pub mod signer;
 pub mod sms;
+pub mod standby;
 pub mod transfers;
 pub mod trust;
 pub mod webhook;
 
 pub use checks::StartupCheck;
 pub use node::{Context, Node, check_from_outside, configured_controls, operations};
+pub use setup::set_up_backups;

@@ -28,7 +28,7 @@ pub fn run(options: &cli::ProtectKeys) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn open(home: &Home, path: &Path) -> anyhow::Result<KeyFile> {
+pub(super) fn open(home: &Home, path: &Path) -> anyhow::Result<KeyFile> {
     let path = std::path::absolute(path)?;
     ensure!(path.to_str().is_some(), "the path of the key file must be valid UTF-8");
     ensure!(

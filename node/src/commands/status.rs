@@ -50,6 +50,9 @@ fn volume_summary(volumes: &[VolumeShown]) -> Option<Message> {
 }
 
 pub async fn run(options: cli::Status) -> anyhow::Result<()> {
+    if super::standby::folder(&options.dir).is_standby() {
+        return super::standby::status(&options.dir, options.json).await.map_err(localised_error);
+    }
     let answer = call(&options.dir, tessera_api::status::status());
     let status = within(ANSWER_TIMEOUT, answer).await.map_err(localised_error)?;
     if options.json {
@@ -84,6 +87,7 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         queue.coded_last_error.iter().for_each(|error| row("last error", error));
     }
     status.off_site.iter().for_each(|it| row("off-site", off_site::summary(it)));
+    status.standbys.iter().for_each(|it| row("standby", super::standby::summary(it)));
     status.harvests.iter().for_each(|it| row("harvest", harvest::summary(it)));
     status.backlog.iter().flat_map(|it| &it.lines).for_each(|line| row("backlog", line.clone()));
     status.lookup_budget.iter().for_each(|budget| row("budget", allowance::budget_text(budget)));

@@ -39,9 +39,14 @@ pub fn with_known_addresses(config: &Config, mut others: Vec<PeerShown>) -> Vec<
     others
 }
 
-pub async fn checks(config: &Config, others: &[PeerShown]) -> Vec<Check> {
+/// The TCP sockets on which any program of this machine listens.
+pub fn listeners() -> Vec<SocketAddr> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
-    let listeners: Vec<SocketAddr> = tables.iter().flat_map(|table| table.lines().filter_map(listener)).collect();
+    tables.iter().flat_map(|table| table.lines().filter_map(listener)).collect()
+}
+
+pub async fn checks(config: &Config, others: &[PeerShown]) -> Vec<Check> {
+    let listeners = listeners();
     let mut checks: Vec<Check> = config.peer.sockets().filter_map(|own| shared_port(own, &listeners)).collect();
     checks.extend(addresses(config, others));
     if config.core.listen.is_some() {

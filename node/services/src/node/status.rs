@@ -114,6 +114,7 @@ impl Node {
             quarantined: totals.quarantined + totals.variants,
             copies: copies::complete(engine)?,
             off_site: tessera_member::off_site::status(&self.member),
+            standbys: self.standbys.list(),
             peers: self.member.peers_shown()?,
             relays: self.member.relays_shown()?,
             carried: self.member.carried_shown(),

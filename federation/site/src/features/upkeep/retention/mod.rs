@@ -98,6 +98,13 @@ impl Retention {
         })
     }
 
+    /// Whether a plan has deleted the study, unless it is back and this image came after the deletion.
+    pub fn has_deleted(&self, study: &str, received_ms: u64) -> crate::Result<bool> {
+        let is_back = crate::catalogue::study(self.catalogue.view(), study)?.is_some_and(|it| it.objects > 0);
+        let changed_ms = if is_back { received_ms } else { 0 };
+        crate::features::deletions::was_deleted(&self.store, &Item::Study(study.to_owned()), changed_ms)
+    }
+
     fn new_id(&self) -> String {
         hex::encode(self.runtime.random::<6>())
     }
