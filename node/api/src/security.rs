@@ -81,3 +81,27 @@ pub struct BulkExportDecision {
     /// How long the decision holds, 1 to 365. Default: 1.
     pub days: Option<u32>,
 }
+
+operations! {
+    /// The review of restricted mode.
+    pub trait FlaggedUseApi {
+        /// List the accounts, tokens and devices that were used while a restored node could not check for revocations.
+        #[http(Get "/flagged-uses", Audit, Paged)]
+        blocking fn list_flagged_uses() -> Vec<FlaggedUse>;
+    }
+}
+
+#[derive(Default, Serialize, ToSchema)]
+#[non_exhaustive]
+pub struct FlaggedUse {
+    /// As the audit trail names it.
+    pub user: String,
+    pub first: String,
+    /// Up to a minute before the last use.
+    pub last: String,
+    pub has_ingested: bool,
+    pub has_viewed: bool,
+    pub has_used_break_glass: bool,
+    /// The credential or its rights proved to have been revoked or changed.
+    pub is_revoked: bool,
+}

@@ -158,10 +158,12 @@ fn kind_of_account(error: &AccountError) -> Kind {
         | E::CodeRequired
         | E::NewPasswordRequired
         | E::InitialPasswordExpired
+        | E::PasswordLost
         | E::SessionEnded
         | E::InvalidLaunchLink
         | E::InvalidToken => Kind::Unauthenticated,
         E::Locked { .. } => Kind::TooMany,
+        E::RestrictedMode => Kind::Unavailable,
         E::NameTaken(..) => Kind::Conflict,
         E::LaunchNotPermitted
         | E::OutsideLaunch

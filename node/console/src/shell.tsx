@@ -5,7 +5,7 @@ import type { ComponentType } from 'react';
 import { useAbilities } from './abilities';
 import { api, call, type Schema } from './api/client';
 import { Boundary } from './components/boundary';
-import { Failure } from './components/feedback';
+import { Failure, Notice } from './components/feedback';
 import { LanguageSwitch } from './components/language_switch';
 import { Watermark } from './components/watermark';
 import { type TextKey, useText } from './i18n';
@@ -144,7 +144,7 @@ const INLINE_PAGES_MAX = 5;
 
 export function Shell() {
   const { t } = useText();
-  const { session, site_name, is_observer } = useSession();
+  const { session, site_name, is_observer, is_restricted } = useSession();
   const route = useRoute();
   const { may } = useAbilities();
   useDraftGuard();
@@ -177,6 +177,7 @@ export function Shell() {
       <Boundary resetOn={route}><CriticalBanner hasWatermark={page.showsPatients} /></Boundary>
       <main className="stack">
         <Failure error={signOut.error} />
+        {is_restricted && <Notice type="warning" title={t('restrictedMode')} />}
         {may('administration') && page.id !== 'health' && <Boundary><HealthNotice /></Boundary>}
         <h1>{t(page.id)}</h1>
         {/* Each route gets a new element, so nothing of one patient's page can remain on another's. */}

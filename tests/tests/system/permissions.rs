@@ -86,6 +86,7 @@ const API: &[(&str, &str)] = &[
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
+         GET /standbys, POST /standbys/{name}/drill, DELETE /standbys/{name}, \
          POST /setup/sms, POST /setup/sms-trials, \
          POST /setup/inspection, POST /setup/founding, POST /setup/joining, GET /invitation, POST /admissions, \
          GET /expiries, POST /contracts/{id}/renewal, \
@@ -112,6 +113,7 @@ const API: &[(&str, &str)] = &[
          GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
          POST /research/projects/{id}/acknowledgement",
     ),
+    (AUDIT, "GET /flagged-uses"),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),
     ("regulator administrator", "GET /oversight/reports/{number}/file"),
@@ -218,7 +220,7 @@ fn below(root: &str, table: &[(&'static str, &str)]) -> Vec<(&'static str, Strin
     table.iter().flat_map(each).collect()
 }
 
-fn described_routes(client: &Client) -> BTreeSet<String> {
+pub fn described_routes(client: &Client) -> BTreeSet<String> {
     let (description, mut routes) = (client.get("/api/v1/openapi.json").json(), BTreeSet::new());
     for (path, item) in description["paths"].as_object().expect("paths") {
         for (method, operation) in item.as_object().expect("operations") {

@@ -14,6 +14,7 @@ use crate::store::VaultError;
 /// Add a new code here. Never rename or reuse a released one: renaming a variant changes its code.
 const CODES: &[&str] = &[
     "account.approval_required",
+    "account.authenticator_lost",
     "account.code_required",
     "account.disabled",
     "account.export_not_found",
@@ -42,8 +43,10 @@ const CODES: &[&str] = &[
     "account.password_expired",
     "account.password_guessable",
     "account.password_length",
+    "account.password_lost",
     "account.password_unchanged",
     "account.recent_sign_in_required",
+    "account.restricted_mode",
     "account.role_required",
     "account.second_factor_not_asserted",
     "account.second_factor_required",

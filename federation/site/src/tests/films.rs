@@ -91,6 +91,24 @@ fn wrong_codes_lock_a_film_across_a_restart_until_the_desk_unlocks_it() {
 }
 
 #[test]
+fn a_lock_and_its_lifting_survive_a_restore_and_guesses_add_one_entry() {
+    let mut world = World::with_study();
+    let (desk, portal) = services(&world);
+    let film = issue(&desk, &world[A].caller(), None).unwrap();
+    let (backup, entries) = (world.backup_of(A), world[A].base.store.journal_entries().unwrap().len());
+    assert!((0..20).all(|_| ready(portal.sign_in(LinkKind::Film, &film.token, "0000", FROM)).is_err()));
+    assert_eq!(world[A].base.store.journal_entries().unwrap().len(), entries + 1);
+    for expected in [Some("portal.locked"), None] {
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+        let (desk, portal) = services(&world);
+        assert_eq!(error_code(open(&portal, &film)), expected);
+        ok(desk.unlock(&world[A].caller(), &film.status.link.id, None));
+    }
+}
+
+#[test]
 fn only_a_registrar_with_a_reason_issues_a_sensitive_studys_film() {
     let world = World::with_study();
     let (desk, physician) = (services(&world).0, world[A].physician());

@@ -14,6 +14,7 @@ mod clock;
 mod consents;
 mod consultations;
 mod corrections;
+mod credentials;
 mod crosswalk;
 mod deadlines;
 mod delivery;

@@ -3,6 +3,23 @@ import type { Entry } from '.';
 
 export const SECURITY_TEXT = {
   security: ['Security controls', '等保自查'],
+  restrictedMode: [
+    'The server was restored, and is in restricted mode. Images are received, and clinicians can view this hospital’s images and use emergency access; each use is reviewed. Telephone about critical findings and urgent consultations. For the rest, the IT department runs “tessera status” on the server and follows its advice.',
+    '服务器刚刚恢复，现处于受限模式：可接收影像，医护人员可查看本院影像和紧急调阅，使用情况将事后核查。危急值和急会诊请电话联系。如需其他功能，请信息科在服务器上运行“tessera status”并按提示处理。',
+  ],
+  flaggedUses: ['Use in restricted mode', '受限模式使用记录'],
+  flaggedHelp: [
+    'These were used while the restored server could not check for revocations. Check their records of that time, above all of those that proved revoked.',
+    '服务器恢复后、尚无法核实停用情况期间，以下账号、令牌或设备曾被使用。请核查其在该时段的记录，重点是已停用或变更的。',
+  ],
+  flaggedWork: ['Used for', '用途'],
+  flaggedSignIn: ['Sign-in only', '仅登录'],
+  flaggedIngest: ['Ingest', '传入影像或申请'],
+  flaggedViewing: ['Viewing', '查询和查看'],
+  flaggedEmergency: ['Emergency access', '紧急调阅'],
+  flaggedRevoked: ['Proved revoked or changed', '事后发现已停用或变更'],
+  flaggedValid: ['No revocation found', '未发现停用'],
+  flaggedRecords: ['Show records', '查看记录'],
   control: ['Control', '控制项'],
   controlMet: ['Met', '已满足'],
   controlUnmet: ['Not met', '未满足'],

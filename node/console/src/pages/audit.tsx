@@ -11,6 +11,7 @@ import { PagedTable, usePages } from '../components/table';
 import { formatTime, halfWidth } from '../format';
 import { useText } from '../i18n';
 import { downloadTable } from '../i18n/tables';
+import { FlaggedUses, useFlaggedUses } from './security/flagged_uses';
 
 /** `id` differs for each search, so that repeating one reads again. */
 interface Search {
@@ -26,6 +27,8 @@ export function Audit() {
   const [list, setList] = useState<List>('audit');
   const [user, setUser] = useState<string>();
   const [isName, setIsName] = useState(false);
+  const [showsFlagged, setShowsFlagged] = useState(false);
+  const flagged = useFlaggedUses();
   const verify = useMutation({ mutationFn: () => call(api.POST('/audit/verification')) });
   const exportList = useMutation({
     mutationFn: () => call(api.POST(`/${list}/export`, { body: search.body, parseAs: 'blob' })),
@@ -42,9 +45,21 @@ export function Audit() {
     if (!lacksNumber) setSearch({ body: { patient: text('patient'), user: user ?? '' }, id: search.id + 1 });
   }
 
+  function select(tab: string) {
+    setShowsFlagged(tab === 'flagged');
+    if (tab !== 'flagged') setList(tab as List);
+  }
+
+  function showRecordsOf(name: string) {
+    setUser(name);
+    setSearch({ body: { ...search.body, user: name }, id: search.id + 1 });
+    select('audit');
+  }
+
   const tabs = [
     { key: 'audit', label: t('trail'), children: <Trail search={search} /> },
     { key: 'disclosures', label: t('disclosures'), children: <Disclosures search={search} /> },
+    ...(flagged.rows?.length ? [{ key: 'flagged', label: t('flaggedUses'), children: <FlaggedUses pages={flagged} onOpen={showRecordsOf} /> }] : []),
   ];
   return (
     <>
@@ -52,14 +67,14 @@ export function Audit() {
         <Input name="patient" aria-label={t('patientId')} placeholder={t('patientId')} />
         <PeoplePicker allowClear takesUnlisted aria-label={t('user')} placeholder={t('user')} value={user} onChange={setUser} />
         <Button type="primary" htmlType="submit">{t('search')}</Button>
-        <Button disabled={isName} loading={exportList.isPending} onClick={() => exportList.mutate()}>{t('exportCsv')}</Button>
+        <Button disabled={isName || showsFlagged} loading={exportList.isPending} onClick={() => exportList.mutate()}>{t('exportCsv')}</Button>
         <Button loading={verify.isPending} onClick={() => verify.mutate()}>{t('verify')}</Button>
       </form>
       <Failure error={exportList.error} />
       <Failure error={verify.error} />
       {verify.data && <Verification result={verify.data} />}
       {isName ? <Notice type="warning" title={t('auditNeedsId')} />
-        : <Tabs destroyOnHidden items={tabs} activeKey={list} onChange={key => setList(key as List)} />}
+        : <Tabs destroyOnHidden items={tabs} activeKey={showsFlagged ? 'flagged' : list} onChange={select} />}
     </>
   );
 }

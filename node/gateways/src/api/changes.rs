@@ -113,7 +113,8 @@ impl Snapshot {
     fn add_session(&mut self, Backend { node, .. }: &Backend, session: &SignedIn) {
         let (users, principal) = (&node.site.users, &session.account.principal);
         let has_step = users.sign_in.next_step(session).is_some();
-        let state = blake3::hash(format!("{}{principal:?}{has_step}", session.key.csrf_token()).as_bytes());
+        let mode = users.accounts.is_restricted();
+        let state = blake3::hash(format!("{}{principal:?}{has_step}{mode}", session.key.csrf_token()).as_bytes());
         self.answer.stamps.insert(SESSION.to_owned(), stamp(&state.as_bytes()[..4]));
         self.recheck_in = self.recheck_in.min(Duration::from_millis(session.remaining_ms));
         let is_granted = |it: Permission| !has_step && it.role_at(&users.accounts, principal).is_some();

@@ -35,6 +35,8 @@ pub struct SessionState {
     is_host: bool,
     /// The node has the level-3 security profile.
     is_level_3: bool,
+    /// The node was restored, and allows only ingest, own images and emergencies for now.
+    is_restricted: bool,
     session: Option<Session>,
 }
 
@@ -102,6 +104,7 @@ fn state(backend: &Backend, session: Option<SignedIn>) -> Json<SessionState> {
         is_shared: base.config.sites.len() > 1,
         is_host,
         is_level_3: base.config.is_level_3,
+        is_restricted: users.accounts.is_restricted(),
         session,
     })
 }

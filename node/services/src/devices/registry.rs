@@ -180,6 +180,8 @@ impl Registry {
         loop {
             for device in self.devices.all().into_iter().filter(|device| device.host.parse::<IpAddr>().is_err()) {
                 match resolve(&device.host).await {
+                    // Storing the device again would undo a removal that only the ledger knows.
+                    Ok(_) if self.store.may_lack_revocations() => {}
                     Ok(addresses) if addresses != device.addresses => self.readdress(&device, addresses).await,
                     Ok(_) => {}
                     Err(error) => tracing::warn!(title = %device.title, %error, "failed to resolve a device's host"),

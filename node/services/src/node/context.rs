@@ -103,9 +103,11 @@ fn upkeep_operations() -> Vec<Vec<Operation<Context>>> {
         <Context as api::restrictions::RestrictionApi>::operations(),
         <Context as api::restrictions::CarriedApi>::operations(),
         <Context as api::security::SecurityApi>::operations(),
+        <Context as api::security::FlaggedUseApi>::operations(),
         <Context as api::setup::SetupApi>::operations(),
         <Context as api::setup::SmsApi>::operations(),
         <Context as api::setup::FoundingApi>::operations(),
+        <Context as api::standby::StandbyApi>::operations(),
         <Context as api::status::StatusApi>::operations(),
         <Context as api::storage::StorageApi>::operations(),
     ]

@@ -33,6 +33,7 @@ impl Node {
         all.check("keys", || {
             Ok(member.outdated_keys_warning()?.map(|it| tessera_site::finding::Finding::error("keys.outdated", it)))
         });
+        all.check("takeover", || tessera_member::takeover::finding(member));
         all.warn("keys.refused", || member.refused_keys_warning());
         all.warn("relay", || member.relays_sentence());
         all.warn("address", || member.coded_address_warning());
@@ -52,14 +53,18 @@ impl Node {
         all.warn("key-file", || Ok(backup::keys::coded_warning(&self.home, &member.secrets.site)));
         all.warn("scrub", || Ok(archive.coded_scrub_warning()));
         all.warn("tiers", || Ok(archive.cold().coded_warnings()));
+        all.check("images", || Ok(tessera_member::images::findings(archive)));
         all.warn("quarantine.limit", || Ok(aside::coded_warnings(engine, &self.config.dicom)?));
         all.warn("damage.missed", || Ok(missed::coded_warnings(engine)?));
         all.warn("character_set", || Ok(flags::coded_warnings(engine, &archive.devices().all(), now_ms())?));
         all.warn("join_incomplete", || Ok(self.site.joining().warnings()?));
         all.warn("restore_unconfirmed", || Ok(self.unconfirmed_restore_warning()));
+        all.check("records", || Ok(self.uncopied_records_finding()));
         all.warn("restrictions_uncopied", || Ok(self.uncopied_restrictions_warning()?));
         all.warn("restore", || self.operations.coded_restore_warning());
+        all.check("standby", || Ok(tessera_member::standby::Watch::findings(&status.standbys)));
         all.warn("disk.hosting", || Ok(hosting::coded_warnings(member)));
+        all.check("off_site", || off_site::upkeep_findings(member));
         all.warn("off_site", || Ok(off_site::coded_warnings(member)));
     }
 
@@ -67,6 +72,7 @@ impl Node {
     pub(super) fn check_services(&self, all: &mut Report, caller: &Caller) {
         let operations = &self.operations;
         all.warn("accounts", || Ok(tessera_base::accounts_marker::warning(&self.home, &self.site)));
+        all.check("credentials", || Ok(self.site.users.accounts.restore_findings()?));
         all.check("duty", || Ok(self.site.vacant_duties(caller)?));
         all.warn("records.statistics", || Ok(operations.coded_statistics_warning()));
         all.warn("records.figures", || operations.figure_limit_warnings());

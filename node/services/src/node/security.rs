@@ -2,14 +2,15 @@
 
 use tessera_api::off_site::OffSiteStatus;
 use tessera_api::security::{
-    BulkExport, BulkExportDecision, ControlFinding, SecurityApi, SecurityControl, SecurityControls,
+    BulkExport, BulkExportDecision, ControlFinding, FlaggedUse, FlaggedUseApi, SecurityApi, SecurityControl,
+    SecurityControls,
 };
 use tessera_api::{Error, Result};
 use tessera_base::config::Config;
 use tessera_base::time::rfc3339;
 use tessera_policy::Uid;
 use tessera_site::Caller;
-use tessera_site::features::accounts::{self, ExportDecision};
+use tessera_site::features::accounts::{self, ExportDecision, Work};
 
 use super::{Context, Node};
 
@@ -107,6 +108,20 @@ impl SecurityApi for Context {
     async fn announce_export(&self, study: String) -> Result<()> {
         Uid::parse(&study).map_err(|error| Error::invalid("study", error))?;
         Ok(self.site().users.accounts.admit_study_export(&self.caller, &study).await?)
+    }
+}
+
+impl FlaggedUseApi for Context {
+    fn list_flagged_uses(&self) -> Result<Vec<FlaggedUse>> {
+        let row = |it: accounts::FlaggedUse| {
+            let mut row = FlaggedUse::default();
+            [row.has_ingested, row.has_viewed, row.has_used_break_glass] =
+                [Work::Ingest, Work::Viewing, Work::Emergency].map(|work| it.work.contains(&work));
+            (row.first, row.last) = (rfc3339(it.first.0), rfc3339(it.last.0));
+            (row.user, row.is_revoked) = (it.user, it.is_revoked);
+            row
+        };
+        Ok(self.site().users.accounts.flagged_uses(&self.caller)?.into_iter().map(row).collect())
     }
 }
 

@@ -8,7 +8,7 @@ use tessera_consensus::UnixMillis;
 use tessera_storage::engine::Batch;
 
 use super::wire::Entry;
-use super::{LATEST_RESTORE, Newest, RESTRICTIONS, UNAPPLIED, UNPUBLISHED};
+use super::{Newest, RESTRICTIONS, ReplayedLog, UNAPPLIED, UNPUBLISHED};
 use crate::store::Store;
 use crate::{Result, lock};
 
@@ -29,6 +29,12 @@ pub struct Restore {
     pub is_waiting: bool,
     /// The ledger's copy has not been read yet.
     pub awaits_ledger: bool,
+    /// `None` after a rebuild, and for a backup without a change log. It is stored apart, like the next field.
+    #[serde(skip)]
+    pub log: Option<ReplayedLog>,
+    /// The time of the last rollback before a restore with a log.
+    #[serde(skip)]
+    pub earlier_rollback: Option<UnixMillis>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,12 +75,25 @@ impl Store {
         self.restored().is_some_and(|it| it.is_waiting || it.awaits_ledger)
     }
 
+    /// Since its restore, the node has read neither the ledger nor a whole, recent change log, and nobody has confirmed.
+    pub fn may_lack_revocations(&self) -> bool {
+        self.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger && !it.has_short_tail())
+    }
+
     /// Completes when [`Self::restored`] next changes, or entries have been replayed.
     pub fn on_replay(&self) -> EventListener {
         self.journal.replayed.listen()
     }
 
     pub(crate) fn note_restore(&self, has_whole_journal: bool) -> Result<()> {
+        self.begin_restore(has_whole_journal, None)
+    }
+
+    pub(crate) fn note_replay(&self, log: ReplayedLog) -> Result<()> {
+        self.begin_restore(false, self.restored().map_or(Some(log), |earlier| earlier.limit(log)))
+    }
+
+    fn begin_restore(&self, has_whole_journal: bool, log: Option<ReplayedLog>) -> Result<()> {
         let at = UnixMillis(self.time_and_run().0.max(self.restored().map_or(0, |it| it.at.0 + 1)));
         // The backup's own decisions must not pass for later ones by their dates.
         let ahead =
@@ -84,8 +103,16 @@ impl Store {
             Ok(())
         })?;
         let known_until = self.journal_entries()?.iter().filter_map(|it| self.time_of(it)).max();
-        let is_waiting = !has_whole_journal;
-        self.set_restore(Restore { at, known_until, replayed: 0, is_waiting, awaits_ledger: is_waiting })
+        let (is_waiting, earlier_rollback) = (!has_whole_journal, log.and(self.last_rollback()));
+        self.set_restore(Restore {
+            at,
+            known_until,
+            replayed: 0,
+            is_waiting,
+            awaits_ledger: is_waiting,
+            log,
+            earlier_rollback,
+        })
     }
 
     pub(crate) fn set_restore(&self, restore: Restore) -> Result<()> {
@@ -94,7 +121,7 @@ impl Store {
 
     /// The same in one write with `batch`.
     pub(crate) fn submit_restore(&self, restore: Restore, mut batch: Batch) -> Result<()> {
-        LATEST_RESTORE.put(self, &mut batch, &(), &restore);
+        restore.put(self, &mut batch);
         self.submit(batch)?;
         *lock(&self.journal.restore) = Some(restore);
         self.journal.replayed.notify(usize::MAX);
@@ -108,6 +135,7 @@ impl Store {
                 UNPUBLISHED.delete(self, batch, &entry.id());
             }
             match self.newest(&entry.name())? {
+                Some(known) if entry.completes(&known.entry) => self.adopt(batch, entry, source)?,
                 Some(known) if known.entry.at >= entry.at => {}
                 Some(known) if self.is_later(&known, entry, source) => {
                     self.append(batch, Entry { at: entry.at + 1, ..known.entry }, known.run);

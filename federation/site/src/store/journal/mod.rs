@@ -6,6 +6,7 @@
 
 mod files;
 mod merge;
+mod tail;
 pub(crate) mod wire;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -20,6 +21,7 @@ use tessera_storage::engine::Batch;
 pub use self::files::{JournalFiles, MemoryFiles};
 pub use self::merge::Restore;
 pub(crate) use self::merge::Source;
+pub use self::tail::{LogEnd, ReplayedLog};
 use self::wire::{Entry, Kind, Record};
 use super::schema::{self, OnRestore, Schema};
 use super::vault::number_bytes;
@@ -35,13 +37,12 @@ tables! {
     /// Subject: its newest entry in the restriction journal.
     RESTRICTIONS: Table<[u8], Newest> {
         number: Prefix::Restrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Merged from its copies"), correction: Kept,
-        deletion: Never("any backup may need it"),
+        owner: Node, restore: Recovered, correction: Kept, deletion: Never("any backup may need it"),
     }
     /// Journal entry: itself, to be copied to the ledger.
     pub(crate) UNPUBLISHED: Table<[u8], Entry> {
         number: Prefix::UnpublishedRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Queued again"), correction: Kept, deletion: When("it is in the outbox"),
+        owner: Node, restore: Recovered, correction: Kept, deletion: When("it is in the outbox"),
     }
     /// Subject: itself, if its entry is to be replayed.
     pub(crate) UNAPPLIED: Table<[u8], Vec<u8>> {
@@ -51,7 +52,7 @@ tables! {
     /// The latest restore.
     LATEST_RESTORE: Table<(), Restore> {
         number: Prefix::RestrictionState, scope: Node, key: Fixed(b"restore"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Replaced"), correction: Impersonal, deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
     /// That the restrictions of earlier releases were journalled.
     JOURNAL_SEEDED: Table<(), ()> {
@@ -63,7 +64,8 @@ tables! {
 #[derive(Default)]
 pub(crate) struct Journal {
     /// With a random number that identifies this run of the process.
-    runtime: OnceLock<(Arc<dyn Runtime>, u64)>,
+    pub(super) runtime: OnceLock<(Arc<dyn Runtime>, u64)>,
+    pub(super) shipping: super::continuous::Shipping,
     files: OnceLock<Arc<dyn JournalFiles>>,
     /// At least the number of entries that are in no file. It spares other writes a scan.
     unfiled: AtomicUsize,
@@ -89,7 +91,7 @@ impl Store {
     pub(crate) fn open_journal(&self, runtime: &Arc<dyn Runtime>) -> Result<()> {
         let nonce = self.vault.seal_bytes(b"", b"");
         self.journal.runtime.get_or_init(|| (runtime.clone(), self.vault.name_hash(&nonce)));
-        *lock(&self.journal.restore) = LATEST_RESTORE.get(self, &())?;
+        *lock(&self.journal.restore) = Restore::load(self)?;
         Ok(())
     }
 
@@ -107,6 +109,7 @@ impl Store {
             None if is_seed && self.restored().is_some() => entry.at = 0,
             None => {}
         }
+        self.mark_awaited(batch);
         self.append(batch, entry, if is_seed { 0 } else { run });
     }
 
@@ -128,7 +131,7 @@ impl Store {
         RESTRICTIONS.get(self, name)
     }
 
-    fn time_and_run(&self) -> (u64, u64) {
+    pub(super) fn time_and_run(&self) -> (u64, u64) {
         self.journal.runtime.get().map_or((0, 0), |(runtime, run)| (runtime.clocks().wall.0, *run))
     }
 

@@ -16,6 +16,9 @@ const PLAIN_BYTES: usize = 1024;
 /// With the nonce and the authentication tag.
 pub(crate) const PIECE_BYTES: usize = PLAIN_BYTES + 40;
 
+/// Precedes the fingerprint that replaces an account's secret in the ledger. No name or hash contains it.
+pub(crate) const REDACTED: &str = "\0(redacted)\0";
+
 /// Each comment gives the subject and the value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Kind {
@@ -25,7 +28,7 @@ pub(crate) enum Kind {
     Rule,
     /// A part of an account, and its name: the whole account.
     Account,
-    /// The ID of a revoked film, credential or expert link: nothing.
+    /// The ID of a revoked film, credential or expert link: nothing. `locked/` and an ID: whether it is locked.
     RevokedLink,
     /// Consent: the patient and the denial.
     Denial,
@@ -88,6 +91,12 @@ impl Entry {
 
     pub fn id(&self) -> Vec<u8> {
         [self.name(), self.at.to_be_bytes().to_vec()].concat()
+    }
+
+    /// Whether this is the same decision as `known`, with secrets that `known` lacks.
+    pub fn completes(&self, known: &Self) -> bool {
+        let redactions = |it: &Self| it.value.windows(REDACTED.len()).filter(|it| *it == REDACTED.as_bytes()).count();
+        self.kind == Kind::Account && self.at == known.at && redactions(self) < redactions(known)
     }
 
     pub fn read<T: Serialize + DeserializeOwned>(&self) -> Result<T> {

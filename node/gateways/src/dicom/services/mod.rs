@@ -121,6 +121,7 @@ impl Services {
         let requester = Requester::identify(&self.node, sender, service).inspect_err(|_| {
             self.record_forbidden(sender.calling_ae.as_str(), sender.address, sender.called_ae.as_str())
         })?;
+        requester.admit()?;
         let (syntax, sets) = (exchange.context.transfer_syntax.clone(), requester.character_sets.clone());
         let decoded = tokio::task::spawn_blocking(move || identifier::decode_as(&data_set, &syntax, sets)).await?;
         let invalid = if service == Service::Commit { status::INVALID_ARGUMENT } else { status::INVALID_IDENTIFIER };

@@ -10,6 +10,7 @@ use tessera_dicom::dimse::status;
 use tessera_dicom::sink::Sender;
 use tessera_policy::Role;
 use tessera_services::Node;
+use tessera_site::features::accounts::Work;
 use tessera_site::features::audit::Concerning;
 use tessera_site::features::disclosure::Holding;
 use tessera_site::{Caller, SiteError};
@@ -47,6 +48,17 @@ impl Requester {
             character_sets: device.character_set.as_deref().and_then(|sets| CharacterSets::parse(sets).ok()),
             service,
         }))
+    }
+
+    /// Refuses what must wait in restricted mode.
+    pub fn admit(&self) -> Result<(), Outcome> {
+        let (work, status) = match self.service {
+            Service::Worklist | Service::Commit => (Work::Ingest, status::UNABLE_TO_PROCESS),
+            Service::Find => (Work::Other, status::OUT_OF_RESOURCES),
+            _ => (Work::Other, status::CANNOT_PERFORM_SUB_OPERATIONS),
+        };
+        let admitted = self.node.site.users.accounts.admit(Some(&self.caller), work);
+        admitted.map_err(|_| Outcome::new(status, "restricted mode after a restore; try again later"))
     }
 
     /// Fails once the device has been removed or has lost the permission.

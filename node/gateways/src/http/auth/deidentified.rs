@@ -15,7 +15,7 @@ impl Gate {
         let rest = request.uri().path().strip_prefix("/studies").filter(|_| root == "/dicom-web")?;
         let (identity, caller) = [Permission::Research, Permission::CopyReview]
             .into_iter()
-            .find_map(|it| self.check(it, request.method(), request.headers()).ok().flatten())?;
+            .find_map(|it| self.check_credentials(it, request.method(), request.headers()).ok().flatten())?;
         let copies = &self.enforcing()?.site.exchange.copies;
         let is_copy = match rest.split('/').nth(1).map(str::to_owned).or_else(|| parameter(request.uri(), "priorsOf")) {
             Some(uids) => matches!(copies.get(&CopyKey::new(uids.split(',').next()?, &caller.site)), Ok(Some(_))),

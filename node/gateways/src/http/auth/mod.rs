@@ -7,6 +7,7 @@ mod deidentified;
 mod error;
 mod launch;
 mod refusal;
+mod work;
 
 use std::sync::Arc;
 
@@ -16,6 +17,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 use tessera_site::Caller;
+use tessera_site::features::accounts::Work;
 
 pub use credentials::{Authenticator, Identity, bearer_token};
 pub use error::AuthError;
@@ -77,8 +79,19 @@ impl Gate {
     }
 
     /// Who may use a permission with these credentials; `None` if the node grants it to everybody. A launch is
-    /// refused, because only [`Self::require`] confines it. So is an algorithm's token.
+    /// refused, because only [`Self::require`] confines it. So is an algorithm's token, and everybody in
+    /// restricted mode.
     pub fn check(
+        &self,
+        permission: Permission,
+        method: &Method,
+        headers: &HeaderMap,
+    ) -> Result<Option<(Identity, Caller)>, AuthError> {
+        self.admit_work(None, Work::Other)?;
+        self.check_credentials(permission, method, headers)
+    }
+
+    fn check_credentials(
         &self,
         permission: Permission,
         method: &Method,
@@ -117,6 +130,8 @@ async fn admit(
     mut request: Request,
     next: Next,
 ) -> Result<Response, AuthError> {
+    let work = work::of(&request);
+    gate.admit_work(None, work)?;
     let is_step = permission == Permission::OwnAccount
         && matches!(request.uri().path().split('/').nth(1), Some("session" | "account"));
     let admitted = gate.authenticate(permission, is_step, request.method(), request.headers());
@@ -129,6 +144,7 @@ async fn admit(
         return Err(AuthError::Forbidden);
     }
     let (identity, caller) = admitted?.unzip();
+    gate.admit_work(caller.as_ref(), work)?;
     let launch = identity.as_ref().and_then(|it| it.launch.clone());
     if let Some(launch) = &launch {
         request = gate.confine(launch, request).await?;

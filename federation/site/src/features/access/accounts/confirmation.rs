@@ -4,7 +4,7 @@ use tessera_policy::{Confirmation, Role};
 
 use super::directory::key_of;
 use super::hash_queue::Client;
-use super::{AccountError, Accounts, Password, Principal, SignIn};
+use super::{AccountError, Accounts, Password, Principal, SignIn, Work};
 use crate::features::audit::{Action, Concerning};
 use crate::features::emergencies::BreakGlassError;
 use crate::{Caller, Result, lock, message};
@@ -94,7 +94,9 @@ impl SignIn {
         }
         let (user, principal) = (stored.name.clone(), accounts.account(stored).principal);
         match principal.site == caller.site && CONFIRMING_ROLES.iter().any(|role| principal.roles.contains(role)) {
-            true => Ok(Confirmation::SecondPerson(user)),
+            true => {
+                accounts.admit(Some(&principal.caller()), Work::Emergency).map(|()| Confirmation::SecondPerson(user))
+            }
             false => Err(BreakGlassError::InvalidSecondPerson.into()),
         }
     }

@@ -9,7 +9,7 @@ use tessera_consensus::SiteId;
 use tessera_policy::{Role, Title, UserId};
 use tessera_storage::engine::Batch;
 
-use super::exports::Exported;
+use super::export_counts::{self, Exported};
 use super::lockout::Lockout;
 use super::password::Hasher;
 use super::sessions::Sessions;
@@ -31,8 +31,7 @@ tables! {
     /// User name in lower case: the account.
     pub(super) ACCOUNTS: Table<str, Stored> {
         number: Prefix::Accounts, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Account, restore: Recovered("New accounts, roles, credentials and disabling are journalled"),
-        correction: Impersonal, deletion: Never("accounts are only disabled"),
+        owner: Account, restore: Recovered, correction: Impersonal, deletion: Never("accounts are only disabled"),
     }
 }
 
@@ -174,9 +173,9 @@ impl Accounts {
             exist: AtomicBool::new(!ACCOUNTS.is_empty(&store)?),
             hasher: Hasher::new(runtime.clone()),
             sessions: Mutex::new(Sessions::new(config.session_idle_ms)),
-            lockout: Mutex::default(),
+            lockout: Mutex::new(Lockout::open(store.clone(), runtime.clone())?),
             writing: Mutex::default(),
-            exported: Mutex::default(),
+            exported: Mutex::new(export_counts::load(&store, &runtime)?),
             config,
             shares,
             store,

@@ -3,7 +3,6 @@
 //! The refused attempt is the request, so programs need no other call. A request names no patient or study.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::{SiteId, UnixMillis};
@@ -12,7 +11,7 @@ use tessera_storage::engine::Ticket;
 
 use super::directory::key_of;
 use super::tokens::USER_SUFFIX;
-use super::{AccountError, Accounts};
+use super::{AccountError, Accounts, Work};
 use crate::features::audit::Action;
 use crate::store::tables;
 use crate::store::wakeups::{Audience, Topic};
@@ -33,13 +32,10 @@ tables! {
     BULK_EXPORTS: Table<(SiteId, String, ExportKind), BulkExport> {
         number: Prefix::BulkExports, scope: Node,
         key: By(|(site, user, kind)| format!("{}/{site}/{}", *kind as u8, key_of(user)).into_bytes()), format: Frozen,
-        indexes: [], owner: Account, restore: Recovered("Decisions and their use are journalled"),
+        indexes: [], owner: Account, restore: Recovered,
         correction: Impersonal, deletion: Never("the next request replaces it"),
     }
 }
-
-/// By user: the studies of the last 24 hours, and when each was first exported, in monotonic time.
-pub(super) type Exported = BTreeMap<String, BTreeMap<String, UnixMillis>>;
 
 /// The order is part of the disk format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +114,9 @@ impl BulkExport {
 impl Accounts {
     /// Counts a study that leaves as files. Repeating one within 24 hours is free.
     pub async fn admit_study_export(&self, caller: &Caller, study: &str) -> Result<()> {
+        if caller.is_confined {
+            self.admit(Some(caller), Work::Other)?;
+        }
         if !self.limits_exports_of(caller) || self.count_study(caller, study)? {
             return Ok(());
         }
@@ -140,14 +139,7 @@ impl Accounts {
     /// False if the study is one too many.
     fn count_study(&self, caller: &Caller, study: &str) -> Result<bool> {
         let limit = self.open_export(caller, ExportKind::Studies)?.map_or(STUDIES_FREE, |it| it.studies);
-        let (mut exported, now) = (lock(&self.exported), self.runtime.monotonic());
-        let recent = exported.entry(key_of(&caller.user)).or_default();
-        recent.retain(|_, at| now.since(*at) < DAY_MS);
-        if recent.len() < limit as usize {
-            recent.entry(study.to_owned()).or_insert(now);
-        }
-        // Once an approval is withdrawn or has lapsed, what it allowed cannot be repeated.
-        Ok(recent.len() <= limit as usize && recent.contains_key(study))
+        self.count_export(key_of(&caller.user), study, limit as usize)
     }
 
     /// Ends the requests and approvals that a false time has dated.

@@ -8,7 +8,7 @@ use tessera_storage::engine::Batch;
 
 use super::directory::{DISPLAY_NAME_CHARS_MAX, Stored, key_of, role_list};
 use super::steps::Passed;
-use super::{AccountError, Accounts, Activity, SessionKey, SignIn, SignedIn, tokens};
+use super::{AccountError, Accounts, Activity, SessionKey, SignIn, SignedIn, Work, tokens};
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
 use crate::text::Message;
@@ -92,6 +92,8 @@ impl Accounts {
             let (name, second_factor) = match &before {
                 Some(stored) if stored.is_disabled => return Err(AccountError::Disabled.into()),
                 Some(stored) => (stored.name.clone(), stored.second_factor.clone()),
+                // A new account would replace one that was created and disabled after the backup.
+                None if self.is_restricted() => return Err(AccountError::RestrictedMode.into()),
                 None => (self.check_room(&site, 1).and_then(|()| self.free_name(&user.name))?, None),
             };
             let (key, display_name, password_hash) =
@@ -136,6 +138,7 @@ impl SignIn {
             }
         };
         let (key, caller) = (key_of(stored.name.as_str()), accounts.account(stored).principal.caller());
+        accounts.admit(Some(&caller), Work::SignIn)?;
         accounts.audit.log_access(&caller, Action::SignIn, Concerning::Nobody, origin).await?;
         let (session, now) = (SessionKey(hex::encode(accounts.runtime.random::<32>())), accounts.runtime.monotonic());
         let recent_ms = user.authenticated_ago_ms.map_or(0, |ago_ms| RECENT_MS.saturating_sub(ago_ms));

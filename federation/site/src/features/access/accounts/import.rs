@@ -141,7 +141,10 @@ impl Run<'_> {
             None => ImportOutcome::Created,
             Some(old) if !is_same_person(old) => ImportOutcome::NameTaken,
             Some(old) if old.is_disabled => ImportOutcome::Disabled,
-            Some(old) if self.options.reissue && old.password_hash.starts_with(initial::MARK) => {
+            Some(old)
+                if self.options.reissue
+                    && (old.password_hash.starts_with(initial::MARK) || old.has_lost_password()) =>
+            {
                 ImportOutcome::Reissued
             }
             Some(old) if old.roles != it.roles || (it.title.is_some() && old.title != it.title) => {

@@ -4,7 +4,7 @@
 //! random bits, so it needs neither a slow hash nor a limit on guesses.
 
 use super::directory::{Stored, key_of};
-use super::{AccountError, Accounts, Credentials, Password, SignIn, SignedIn};
+use super::{AccountError, Accounts, Credentials, Password, SignIn, SignedIn, Work};
 use crate::features::audit::Action;
 use crate::{DAY_MS, Result, lock};
 
@@ -45,6 +45,7 @@ impl SignIn {
         if let Some(stored) = stored
             && let Some(expires) = expiry(&stored, &credentials.password)
         {
+            accounts.admit(None, Work::Other)?;
             // A longer remainder was computed by a clock that was ahead.
             let remaining_ms = expires.saturating_sub(accounts.runtime.clocks().wall.0);
             if !(1..=(INITIAL_PASSWORD_DAYS + 1) * DAY_MS).contains(&remaining_ms) {

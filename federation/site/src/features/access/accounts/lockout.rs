@@ -1,56 +1,96 @@
 //! Limits the guesses at one user's password and codes. Names without an account are locked alike, so the lock does
-//! not tell which accounts exist. The counts are in memory: only the node's operator can restart it.
+//! not tell which accounts exist. Their counts are not stored, because such a name may be a mistyped password.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use tessera_consensus::UnixMillis;
 
 use super::AccountError;
 use crate::lock;
+use crate::ports::Runtime;
+use crate::store::{Store, tables};
 
 const ATTEMPTS_MAX: u32 = 5;
 /// How long a lock lasts, and after how long failed attempts are forgotten.
 const LOCK_MS: u64 = 15 * 60_000;
 const UNKNOWN_NAMES_MAX: usize = 10_000;
 
+tables! {
+    /// User name in lower case: itself, its failed attempts, and when they are forgotten.
+    FAILED_SIGN_INS: Table<str, (String, u32, UnixMillis)> {
+        number: 593, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Account, restore: Backup,
+        correction: Impersonal, deletion: When("the user signs in or is unlocked"),
+    }
+}
+
 #[derive(Clone, Copy)]
 struct Attempts {
     count: u32,
-    last: UnixMillis,
+    /// Monotonic, so that setting the clock ends no lock.
+    until: UnixMillis,
     has_account: bool,
 }
 
 #[derive(Default)]
-pub(super) struct Lockout(BTreeMap<String, Attempts>);
+pub(super) struct Lockout {
+    names: BTreeMap<String, Attempts>,
+    disk: Option<(Arc<Store>, Arc<dyn Runtime>)>,
+}
 
 impl Lockout {
+    pub fn open(store: Arc<Store>, runtime: Arc<dyn Runtime>) -> crate::Result<Self> {
+        let (wall, now) = (runtime.clocks().wall, runtime.monotonic());
+        let names = FAILED_SIGN_INS.all(&store)?.into_iter().map(|(name, count, until)| {
+            (name, Attempts { count, until: now.plus_ms(until.since(wall).min(LOCK_MS)), has_account: true })
+        });
+        Ok(Self { names: names.collect(), disk: Some((store, runtime)) })
+    }
+
+    /// The attempt's audit record makes it durable. On a full disk, users still sign in and the count is in memory.
+    fn set(&mut self, name: &str, attempts: Attempts) {
+        self.names.insert(name.to_owned(), attempts);
+        let Some((store, runtime)) = self.disk.as_ref().filter(|_| attempts.has_account) else { return };
+        let until = runtime.clocks().wall.plus_ms(attempts.until.since(runtime.monotonic()));
+        let saved = match attempts.count {
+            0 => FAILED_SIGN_INS.remove(store, name),
+            count => FAILED_SIGN_INS.write(store, name, &(name.to_owned(), count, until)),
+        };
+        if let Err(error) = saved {
+            tracing::warn!(%error, "failed to store a count of sign-in attempts");
+        }
+    }
+
     /// Counts an attempt before it is checked, so that parallel attempts cannot exceed the limit.
     pub fn begin(&mut self, name: &str, has_account: bool, now: UnixMillis) -> Result<(), AccountError> {
-        self.0.retain(|_, attempts| now.since(attempts.last) < LOCK_MS);
+        self.names.retain(|_, attempts| now < attempts.until);
         if let Some(retry_in_s) = self.locked_for_s(name, now) {
             return Err(AccountError::Locked { retry_in_s });
         }
-        if self.0.values().filter(|attempts| !attempts.has_account).count() >= UNKNOWN_NAMES_MAX {
-            self.0.retain(|_, attempts| attempts.has_account);
+        if self.names.values().filter(|attempts| !attempts.has_account).count() >= UNKNOWN_NAMES_MAX {
+            self.names.retain(|_, attempts| attempts.has_account);
         }
-        let count = self.0.get(name).map_or(0, |attempts| attempts.count) + 1;
-        self.0.insert(name.to_owned(), Attempts { count, last: now, has_account });
+        let count = self.names.get(name).map_or(0, |attempts| attempts.count) + 1;
+        self.set(name, Attempts { count, until: now.plus_ms(LOCK_MS), has_account });
         Ok(())
     }
 
     /// Takes back an attempt that was no wrong guess.
     pub fn cancel(&mut self, name: &str) {
-        self.0.entry(name.to_owned()).and_modify(|attempts| attempts.count = attempts.count.saturating_sub(1));
+        if let Some(&attempts) = self.names.get(name) {
+            self.set(name, Attempts { count: attempts.count.saturating_sub(1), ..attempts });
+        }
     }
 
     pub fn clear(&mut self, name: &str) {
-        self.0.remove(name);
+        if let Some(&attempts) = self.names.get(name) {
+            self.set(name, Attempts { count: 0, ..attempts });
+        }
     }
 
     pub fn locked_for_s(&self, name: &str, now: UnixMillis) -> Option<u64> {
-        let attempts = self.0.get(name).filter(|attempts| attempts.count >= ATTEMPTS_MAX)?;
-        Some(attempts.last.plus_ms(LOCK_MS).since(now).div_ceil(1_000)).filter(|seconds| *seconds > 0)
+        let attempts = self.names.get(name).filter(|attempts| attempts.count >= ATTEMPTS_MAX)?;
+        Some(attempts.until.since(now).div_ceil(1_000)).filter(|seconds| *seconds > 0)
     }
 }
 

@@ -6,6 +6,7 @@ mod confirmation;
 mod departments;
 mod directory;
 mod duties;
+mod export_counts;
 mod exports;
 mod external;
 mod hash_queue;
@@ -14,8 +15,10 @@ mod initial;
 mod lockout;
 mod password;
 mod present;
+mod redaction;
 mod renewal;
 mod replay;
+mod restricted_mode;
 mod sessions;
 mod sign_in;
 mod steps;
@@ -37,6 +40,8 @@ pub use import::{Employee, ImportOptions, ImportOutcome, Imported};
 pub use initial::INITIAL_PASSWORD_DAYS;
 pub use password::Password;
 pub(crate) use present::present_caller;
+pub(crate) use redaction::without_secrets;
+pub use restricted_mode::{FlaggedUse, Work};
 pub use sessions::{Activity, SessionKey};
 pub use sign_in::{Credentials, SignIn, SignedIn};
 pub use steps::Step;
@@ -138,6 +143,12 @@ pub enum AccountError {
     NotApprover,
     #[error("give a reason of at most 200 characters, 21 to 10000 studies, and 1 to 365 days")]
     InvalidApproval,
+    #[error("a restore lost this account's newest password; ask an administrator to reset it")]
+    PasswordLost,
+    #[error("a restore lost this account's newest authenticator; ask an administrator to remove it")]
+    AuthenticatorLost,
+    #[error("the node was restored, and is in restricted mode; try again later, or ask its operator to confirm")]
+    RestrictedMode,
 }
 
 /// A person or program whose credentials are valid.

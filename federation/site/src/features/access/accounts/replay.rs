@@ -9,11 +9,16 @@ use super::directory::{ACCOUNTS, Stored, key_of};
 use crate::store::journal::wire::{Entry, Kind};
 use crate::{Result, lock};
 
-/// Each copies one part to the first account from the second. Their order is part of the journal's format.
+/// Each copies one part to the first account from the second. Their order is part of the journal's format. A
+/// fingerprint replaces every credential but its own.
 const PARTS: [fn(&mut Stored, Stored); 4] = [
     |to, from| to.is_disabled = from.is_disabled,
     |to, from| (to.site, to.roles, to.title) = (from.site, from.roles, from.title),
-    |to, from| to.password_hash = from.password_hash,
+    |to, from| {
+        if to.redacted().password_hash != from.password_hash {
+            to.password_hash = from.password_hash;
+        }
+    },
     |to, from| {
         // A sign-in uses up a code, which is no change of the authenticator.
         if !to.second_factor.as_ref().zip(from.second_factor.as_ref()).is_some_and(|(it, other)| it.is_same(other)) {

@@ -10,7 +10,7 @@ use super::hash_queue::Client;
 use super::lockout::await_check;
 use super::steps::Passed;
 use super::totp::SecondFactor;
-use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup};
+use super::{Account, AccountError, Accounts, Activity, Password, SessionKey, TotpSetup, Work};
 use crate::features::audit::{Action, Concerning};
 use crate::{Caller, Result, lock, message};
 
@@ -65,6 +65,7 @@ impl SignIn {
                 Some(moved) => Err(moved),
                 None => self.check_code(&key, stored, code).await,
             },
+            None if stored.as_ref().is_some_and(Stored::has_lost_password) => Err(AccountError::PasswordLost.into()),
             None => Err(AccountError::WrongCredentials.into()),
         };
         if let Err(error) = checked {
@@ -76,6 +77,7 @@ impl SignIn {
             }
             return Err(error);
         }
+        accounts.admit(Some(&caller), Work::SignIn)?;
         accounts.audit.log_access(&caller, Action::SignIn, Concerning::Nobody, message!("from {address}")).await?;
         lock(&accounts.lockout).clear(&key);
         let session = SessionKey(hex::encode(accounts.runtime.random::<32>()));
@@ -106,10 +108,16 @@ impl SignIn {
         if stored.second_factor.is_none() {
             return Ok(());
         }
+        if stored.has_lost_authenticator() {
+            return Err(AccountError::AuthenticatorLost.into());
+        }
         let code = code.filter(|code| !code.trim().is_empty()).ok_or(AccountError::CodeRequired)?;
         let now = self.accounts.runtime.clocks().wall;
+        // Only the change log knows which codes the lost database had accepted.
+        let restore = self.accounts.store.restored().filter(|it| it.is_rollback() && it.at <= now);
+        let unknown_until = restore.map(|it| it.at).unwrap_or_default();
         let redeem = |mut stored: Stored| {
-            let used = stored.second_factor.and_then(|factor| factor.redeem(&code, now));
+            let used = stored.second_factor.and_then(|factor| factor.used_until(unknown_until).redeem(&code, now));
             stored.second_factor = Some(used.ok_or(AccountError::WrongCode)?);
             Ok(stored)
         };

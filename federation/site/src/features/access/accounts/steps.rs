@@ -5,7 +5,7 @@ use tessera_consensus::SiteId;
 use tessera_consensus::UnixMillis;
 
 use super::directory::{Stored, key_of};
-use super::{AccountError, Accounts, Activity, SignIn, SignedIn};
+use super::{AccountError, Accounts, Activity, SignIn, SignedIn, Work};
 use crate::features::audit::Action;
 use crate::store::moving::moves;
 use crate::store::tables;
@@ -88,7 +88,8 @@ impl SignIn {
         match passed.unwrap_or_default() {
             Passed { second_factor: false, .. } if session.account.has_totp => Some(Step::Code),
             Passed { second_factor: false, .. } => Some(Step::Authenticator),
-            Passed { password: false, .. } => Some(Step::Password),
+            // No password can be changed in restricted mode, and care must go on.
+            Passed { password: false, .. } if !self.accounts.is_restricted() => Some(Step::Password),
             Passed { warning: false, .. } => Some(Step::Warning),
             _ => None,
         }
@@ -99,8 +100,9 @@ impl SignIn {
         self.require_steps_before(session, Step::Warning)
     }
 
-    /// One factor must not suffice to replace the other.
+    /// One factor must not suffice to replace the other. Nor must one that may have been revoked.
     pub(super) fn require_code(&self, session: &SignedIn) -> Result<()> {
+        self.accounts.admit(None, Work::Other)?;
         self.require_steps_before(session, Step::Authenticator)
     }
 

@@ -26,10 +26,9 @@ const TOKENS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 
 tables! {
     /// A token's hash: the token.
-    TOKENS: Table<[u8; 32], Token> {
+    pub(super) TOKENS: Table<[u8; 32], Token> {
         number: Prefix::Tokens, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
-        owner: Account, restore: Removal("A revoked token stays revoked, and a newer one is lost"),
-        correction: Impersonal, deletion: When("it is revoked"),
+        owner: Account, restore: Removal, correction: Impersonal, deletion: When("it is revoked"),
     }
     /// A token's hash: that it has the launch permission.
     LAUNCH_TOKENS: Table<[u8; 32], bool> {

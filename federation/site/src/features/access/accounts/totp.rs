@@ -4,6 +4,11 @@ use serde::{Deserialize, Serialize};
 use tessera_consensus::UnixMillis;
 use totp_rs::{Builder, Totp};
 
+use super::redaction::fingerprint;
+use crate::store::journal::wire::REDACTED;
+
+const STEP_S: u64 = 30;
+
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct SecondFactor {
     secret: [u8; 20],
@@ -24,8 +29,27 @@ impl SecondFactor {
         Self { secret, last_step: 0 }
     }
 
+    /// Whether `other` has this secret, or its fingerprint.
     pub fn is_same(&self, other: &Self) -> bool {
-        self.secret == other.secret
+        self.secret == other.secret || self.redacted().secret == other.secret
+    }
+
+    pub fn is_lost(&self) -> bool {
+        self.secret.starts_with(REDACTED.as_bytes())
+    }
+
+    /// With a fingerprint in place of the secret, and with every code used up.
+    pub fn redacted(&self) -> Self {
+        let mut secret = self.secret;
+        if !self.is_lost() {
+            secret.copy_from_slice(&[REDACTED.as_bytes(), &fingerprint(&self.secret)].concat());
+        }
+        Self { secret, last_step: u64::MAX }
+    }
+
+    /// With the codes up to this time used up.
+    pub fn used_until(self, time: UnixMillis) -> Self {
+        Self { last_step: self.last_step.max(time.seconds() / STEP_S), ..self }
     }
 
     fn generator(&self) -> Totp {

@@ -156,6 +156,9 @@ impl Retrieval {
         if lock.uid() != request.study {
             return Err(SiteError::inconsistent("a fetch holds the lock of another study"));
         }
+        if caller.is_confined && self.audit.store.may_lack_revocations() {
+            return Err(DisclosureError::NotCaughtUp.into());
+        }
         let (typed, purpose) = (self.input.parse(&request.patient)?, request.purpose);
         let person = self.persons.look_up(caller, &typed, Occasion::Fetch).await?;
         let study = match self.find(caller, &person, request) {

@@ -31,8 +31,8 @@ use crate::features::classification::Classifier;
 use crate::features::consent::ConsentRecords;
 use crate::features::patients::{Identities, PatientInput};
 use crate::features::policy::Policy;
-use crate::features::provenance::Fetcher;
 pub use crate::features::provenance::{Derived, Ground, Permission};
+use crate::features::provenance::{DisclosureError, Fetcher};
 use crate::features::registration::Registrations;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::patient_keys::PatientKeys;
@@ -132,6 +132,14 @@ impl Validity {
         };
         let mut causes = grounds.iter().filter_map(|ground| self.why_void(fetcher, viewer, ground).transpose());
         let first = causes.next().transpose()?;
+        // Restricted mode opens no copy that rests on the patient's consents.
+        let rests_on_consents = |it: &Ground| matches!(it, Ground::Consents { seen, .. } if *seen != WITHOUT_CONSENTS);
+        if matches!((&first, viewer), (None, Viewer::User(Caller { is_confined: true, .. })))
+            && self.store.may_lack_revocations()
+            && grounds.iter().any(rests_on_consents)
+        {
+            return Err(DisclosureError::NotCaughtUp.into());
+        }
         // An undone merge also revokes grants, and the reader must learn that the images may be another person's.
         let is_about_identity = |it: &Closed| matches!(it, Closed::Moved | Closed::Unlinked | Closed::InDoubt);
         Ok(match first {

@@ -5,7 +5,7 @@ use tessera_storage::engine::Batch;
 
 use super::record::{Link, LinkKind, Token, WRONG_CODES_MAX};
 use super::sessions::Session;
-use super::{FilmError, MINUTE_MS, Portal};
+use super::{FilmError, MINUTE_MS, Portal, revocations};
 use crate::catalogue::{declared, retired};
 use crate::features::audit::Action;
 use crate::features::pacs::{self, Confirmation};
@@ -113,6 +113,11 @@ impl Portal {
         };
         let (link, caller) = (self.links.update(&link.id, count).await?, holder_of(&link, None));
         if !link.code.is(&token.code_digest(code)) {
+            if link.is_locked() {
+                let mut batch = Batch::new();
+                revocations::set_locked(&self.links.store, &mut batch, &link.id, true)?;
+                self.links.store.submit(batch)?;
+            }
             let attempts_left = WRONG_CODES_MAX - link.wrong_codes;
             let detail = message!("wrong code from {from}{}", if link.is_locked() { "; now locked" } else { "" });
             self.links.record(&caller, &link, Action::SignInFailed, detail).await;

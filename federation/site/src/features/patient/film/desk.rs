@@ -289,7 +289,8 @@ impl Desk {
 
     pub async fn unlock(&self, caller: &Caller, id: &str, kind: Option<LinkKind>) -> Result<LinkStatus> {
         let link = self.managed(caller, id, kind)?;
-        let batch = self.audited(caller, &link, message!("unlocked {}", link.id))?;
+        let mut batch = self.audited(caller, &link, message!("unlocked {}", link.id))?;
+        super::revocations::set_locked(&self.links.store, &mut batch, &link.id, false)?;
         self.status(self.links.clear_wrong_codes(&link.id, batch).await?)
     }
 

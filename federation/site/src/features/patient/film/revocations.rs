@@ -1,10 +1,11 @@
-//! Journals revoked links. The journal has the last word, so a link from a backup stays revoked.
+//! Journals revoked and locked links. The journal has the last word, so a link from a backup stays revoked.
 
 use tessera_consensus::UnixMillis;
 use tessera_storage::engine::Batch;
 
 use super::Link;
 use super::links::PORTAL_LINKS;
+use super::record::WRONG_CODES_MAX;
 use crate::Result;
 use crate::clock::Clock;
 use crate::store::Store;
@@ -19,10 +20,29 @@ pub(super) fn put(store: &Store, batch: &mut Batch, link: &Link) {
     PORTAL_LINKS.put(store, batch, &link.id, link);
 }
 
+fn lock_subject(id: &str) -> Vec<u8> {
+    format!("locked/{id}").into_bytes()
+}
+
+fn is_locked(store: &Store, id: &str) -> Result<bool> {
+    Ok(store.restriction(Kind::RevokedLink, &lock_subject(id))? == Some(true))
+}
+
+/// Only the desk lifts a lock, so guesses alone cause one entry for a link.
+pub(super) fn set_locked(store: &Store, batch: &mut Batch, id: &str, locked: bool) -> Result<()> {
+    if is_locked(store, id)? != locked {
+        store.restrict(batch, Kind::RevokedLink, &lock_subject(id), &locked);
+    }
+    Ok(())
+}
+
 pub(super) fn get(store: &Store, id: &str) -> Result<Option<Link>> {
     let Some(mut link) = PORTAL_LINKS.get(store, id)? else { return Ok(None) };
     let is_revoked = |id: &str| store.restriction::<()>(Kind::RevokedLink, id.as_bytes()).map(|it| it.is_some());
     link.is_revoked |= is_revoked(id)?;
+    if is_locked(store, id)? {
+        link.wrong_codes = WRONG_CODES_MAX;
+    }
     for expert in &mut link.experts {
         expert.is_revoked |= is_revoked(&expert.id)?;
     }

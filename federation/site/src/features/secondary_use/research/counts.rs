@@ -25,8 +25,12 @@ tables! {
     /// Site: its studies, counted by what research criteria can ask.
     RESEARCH_TALLIES: Table<str, Tally> {
         number: Prefix::ResearchTallies, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again"), correction: Impersonal,
-        deletion: Never("the next count replaces it"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("the next count replaces it"),
+    }
+    /// Holder and asking site: the day, and its number of counts.
+    COUNTS_ASKED: Table<(SiteId, SiteId), (u64, u32)> {
+        number: 595, scope: Node, key: By(encoded), format: Frozen, indexes: [], owner: Node, restore: Backup,
+        correction: Impersonal, deletion: Never("the next day's replaces it"),
     }
 }
 
@@ -145,19 +149,21 @@ impl Research {
         Ok(self.holder.clock.now().0.abs_diff(tally.made.0) < valid_ms.clamp(60_000, DAY_MS))
     }
 
-    fn admits_count(&self, own: &SiteId, asker: &SiteId) -> bool {
-        let (today, mut asked) = (self.holder.clock.now().0 / DAY_MS, lock(&self.asked));
-        asked.retain(|_, it| it.0 == today);
-        let (_, count) = asked.entry((own.clone(), asker.clone())).or_insert((today, 0));
-        *count = count.saturating_add(1);
-        *count <= COUNTS_MAX
+    pub(crate) fn admits_count(&self, own: &SiteId, asker: &SiteId) -> Result<bool> {
+        let (_updating, today) = (lock(&self.updating), self.holder.clock.now().0 / DAY_MS);
+        let (store, key) = (&self.holder.store, (own.clone(), asker.clone()));
+        let asked = COUNTS_ASKED.get(store, &key)?.filter(|it| it.0 == today).map_or(0, |it| it.1);
+        if asked < COUNTS_MAX {
+            COUNTS_ASKED.write(store, &key, &(today, asked + 1))?;
+        }
+        Ok(asked < COUNTS_MAX)
     }
 
     pub(super) async fn count_here(&self, own: &SiteId, asker: &SiteId, criteria: &Criteria) -> Result<Count> {
         if !self.has_contract(own, asker)? {
             return Ok(Count::NoContract);
         }
-        if !self.admits_count(own, asker) {
+        if !self.admits_count(own, asker)? {
             return Ok(Count::LimitReached);
         }
         let (tallied, mut tally) = (self.tallied.listen(), self.tally_of(own)?);

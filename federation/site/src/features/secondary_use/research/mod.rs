@@ -43,8 +43,7 @@ tables! {
     /// A research project's ID and a site: the project as that site knows it.
     RESEARCH_PROJECTS: Table<([u8; 16], SiteId), Project> {
         number: Prefix::ResearchProjects, scope: Node, key: By(|(id, site)| name_of(id, site)), format: Frozen,
-        indexes: [], owner: Node,
-        restore: Recovered("Applications and endings are journalled; a lost approval must be given again"),
+        indexes: [], owner: Node, restore: Recovered,
         correction: Impersonal, deletion: Never("it is the basis of its disclosures"),
     }
 }
@@ -118,8 +117,6 @@ pub struct Research {
     updating: Mutex<()>,
     /// A digest of what each project's researchers were last prompted to ask for.
     prompted: Mutex<BTreeMap<Vec<u8>, [u8; 32]>>,
-    /// By holder and asking site: the day, and its number of counts.
-    asked: Mutex<BTreeMap<(SiteId, SiteId), (u64, u32)>>,
     /// By project and holder: it is over, and its recalls are known here.
     reconciled: Mutex<BTreeSet<Vec<u8>>>,
     to_ask: Trigger,
@@ -140,7 +137,6 @@ impl Research {
             accounts: accounts.clone(),
             updating: Mutex::default(),
             prompted: Mutex::default(),
-            asked: Mutex::default(),
             reconciled: Mutex::default(),
             to_ask: Trigger::default(),
             to_tally: Trigger::default(),

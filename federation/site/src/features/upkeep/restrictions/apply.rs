@@ -17,7 +17,7 @@ tables! {
     /// Subject: itself, if its replayed entry needs a command.
     UNSUBMITTED: Table<[u8], Vec<u8>> {
         number: Prefix::UnsubmittedRestrictions, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Queued again"), correction: Kept, deletion: When("it is in the outbox"),
+        owner: Node, restore: Recovered, correction: Kept, deletion: When("it is in the outbox"),
     }
 }
 
@@ -58,7 +58,7 @@ impl Restrictions {
         };
         // One that fails holds up no other.
         let results = Vec::from_iter(entries.iter().map(|entry| self.store.write_each([entry], apply)));
-        let applied: Result<()> = results.into_iter().collect();
+        let applied: Result<()> = results.into_iter().chain([self.accounts.mark_revoked_uses()]).collect();
         self.changes.local_change();
         self.store.wakeups.announce(
             Audience::Everybody,

@@ -1,4 +1,4 @@
-//! The journal's copy in the ledger, from protocol 3 on.
+//! The journal's copy in the ledger, from protocol 3 on. It is permanent, so it gets no credential.
 
 use std::collections::BTreeSet;
 
@@ -10,6 +10,7 @@ use tessera_storage::engine::Batch;
 
 use super::Restrictions;
 use crate::Result;
+use crate::features::accounts::without_secrets;
 use crate::retry::Round;
 use crate::store::journal::wire::{self, Reader};
 use crate::store::journal::{PAGE, Source, UNPUBLISHED};
@@ -50,8 +51,8 @@ impl Restrictions {
         if UNPUBLISHED.is_empty(&self.store)? || !self.can_publish()? {
             return Ok(Round::Done);
         }
-        let (entries, mut batch) =
-            (UNPUBLISHED.scan(&self.store).take(PAGE).collect::<Result<Vec<_>>>()?, Batch::new());
+        let queued = UNPUBLISHED.scan(&self.store).take(PAGE).map(|entry| without_secrets(entry?));
+        let (entries, mut batch) = (queued.collect::<Result<Vec<_>>>()?, Batch::new());
         entries.iter().for_each(|entry| UNPUBLISHED.delete(&self.store, &mut batch, &entry.id()));
         let draft = |piece| {
             let id: [u8; 16] = self.runtime.random();

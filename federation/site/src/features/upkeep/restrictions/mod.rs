@@ -14,7 +14,7 @@ use std::time::Duration;
 use futures::future;
 
 use crate::catalogue::quarantine::Justification;
-use crate::features::accounts::Accounts;
+use crate::features::accounts::{Accounts, Work};
 use crate::features::audit::{Action, Audit};
 use crate::features::consent::Recorder;
 use crate::features::consultation::referrals::Referrals;
@@ -26,11 +26,13 @@ use crate::features::sensitivity::Sensitivity;
 use crate::ledger::{AccessChanges, Ledger};
 use crate::ports::Runtime;
 use crate::retry::{RETRY_PAUSE_MAX, ROUND_PAUSE, Round, retry_on_error};
-use crate::store::{JournalFiles, Restore, Store};
+use crate::store::{JournalFiles, ReplayedLog, Restore, Store};
 use crate::submission::Commands;
 use crate::{Caller, Result, message};
 
-/// How long the gateways and a confirmation wait for a restored node to catch up.
+/// How long the start waits for other nodes, to spare users a moment of restricted mode.
+const START_WAIT: Duration = Duration::from_secs(5);
+/// How long a confirmation waits for a restored node to catch up.
 const LEDGER_WAIT: Duration = Duration::from_secs(15);
 
 /// [`Site::restrictions`](crate::Site::restrictions) constructs it. Its state is the store's.
@@ -54,21 +56,36 @@ pub struct Restrictions {
 impl Restrictions {
     /// Replays what the files have and the database lacks. Call it once, before the site starts. It may block.
     pub fn open(&self, files: Option<Arc<dyn JournalFiles>>, was_restored: bool) -> Result<()> {
+        self.open_after(files, was_restored, None)
+    }
+
+    /// Like [`Self::open`], at the first start after a restore that has replayed a change log.
+    pub fn open_replayed(&self, files: Option<Arc<dyn JournalFiles>>, log: ReplayedLog) -> Result<()> {
+        self.open_after(files, false, Some(log))
+    }
+
+    fn open_after(
+        &self,
+        files: Option<Arc<dyn JournalFiles>>,
+        was_restored: bool,
+        log: Option<ReplayedLog>,
+    ) -> Result<()> {
         let earlier = self.store.restored().map(|it| it.at);
+        log.into_iter().try_for_each(|log| self.store.note_replay(log))?;
         match files {
             Some(files) => self.store.open_files(files, was_restored)?,
             None if was_restored => self.store.note_restore(false)?,
             None => {}
         }
         if let Some(restore) = self.store.restored().filter(|it| Some(it.at) != earlier) {
-            self.audit.record_gap(restore.at)?;
+            self.audit.record_gap(&restore)?;
         }
         // Care goes on while the worker retries.
         if retry_on_error(self.apply_queued(), "a restriction")? == Round::Retry && !self.store.awaits_confirmation() {
             self.store.note_restore(false)?;
         }
-        if was_restored && self.store.awaits_confirmation() {
-            retry_on_error(self.encounters.close_reported(), "the encounters of the backup")?;
+        if was_restored || log.is_some() {
+            self.close_encounters()?;
         }
         let seeded = self.store.seed_journal(|| {
             self.accounts.seed_journal()?;
@@ -81,10 +98,26 @@ impl Restrictions {
         seeded.or_else(|error| if error.is_disk_full() { Ok(()) } else { Err(error) })
     }
 
+    /// Discharges are not journalled, so a long tail may hide any.
+    fn close_encounters(&self) -> Result<()> {
+        if self.store.restored().is_some_and(|it| (it.is_waiting || it.log.is_some()) && !it.has_short_tail()) {
+            retry_on_error(self.encounters.close_reported(), "the encounters of the backup")?;
+        }
+        Ok(())
+    }
+
+    /// Merges a copy of the journal, which may show that the node worked on after the end of its log.
+    fn merging(&self, merge: impl FnOnce() -> Result<()>) -> Result<()> {
+        let was_short = self.store.restored().is_some_and(|it| it.has_short_tail());
+        let merged = merge();
+        if was_short { merged.and(self.close_encounters()) } else { merged }
+    }
+
     /// Replays the files that an operator has added.
     pub async fn reload(self: &Arc<Self>) -> Result<()> {
         let (replaying, this) = (self.store.journal.replaying.lock().await, self.clone());
-        self.runtime.offload(move || this.store.merge_files(false, false).and_then(|()| this.replay())).await?;
+        let merge = move || this.merging(|| this.store.merge_files(false, false)).and_then(|()| this.replay());
+        self.runtime.offload(merge).await?;
         drop(replaying);
         self.store.sync().await?;
         self.store.update_files().await
@@ -95,19 +128,21 @@ impl Restrictions {
         self.store.journal.damaged_files.load(Ordering::SeqCst)
     }
 
-    /// Lets a restored node replay the ledger's copy before it serves. The wait is bounded, since care needs no core.
+    /// Gives a node in restricted mode a moment to read the ledger before it serves. Any other returns at once.
     pub async fn await_ledger_copy(&self) {
         let read = async {
             loop {
                 let replayed = self.store.on_replay();
-                if !self.must_read_ledger() {
+                if !self.store.may_lack_revocations() {
                     break;
                 }
                 replayed.await;
             }
         };
-        if self.runtime.timeout(LEDGER_WAIT, read).await.is_none() {
-            tracing::warn!("serving before the ledger is read; restrictions that only it holds do not apply yet");
+        // A node on its own waits only for its own core.
+        let is_alone = tessera_consensus::kernel::nodes(self.ledger.state()).is_ok_and(|it| it.len() == 1);
+        if self.runtime.timeout(if is_alone { LEDGER_WAIT } else { START_WAIT }, read).await.is_none() {
+            tracing::warn!("serving in restricted mode until the ledger is read or the operator confirms the restore");
         }
     }
 
@@ -125,10 +160,14 @@ impl Restrictions {
 
     /// The caller states that no restriction is missing. It does nothing unless the node is waiting for that.
     pub async fn confirm(self: &Arc<Self>, caller: &Caller, reason: &str) -> Result<()> {
+        if caller.is_confined {
+            self.accounts.admit(Some(caller), Work::Other)?;
+        }
         let why = Justification::new(&caller.user, reason)?;
         let (_replaying, this) = (self.store.journal.replaying.lock().await, self.clone());
         self.runtime.offload(move || this.replay()).await?;
         let Some(restore) = self.store.restored().filter(|it| it.is_waiting) else { return Ok(()) };
+        self.accounts.mark_revoked_uses()?;
         let unread = if restore.awaits_ledger { " (ledger not read)" } else { "" };
         let detail = message!("{} restrictions replayed: {}{unread}", restore.replayed, why.reason);
         let batch = self.audit.batch(caller, Action::RestoreConfirmed, detail)?;
@@ -142,7 +181,7 @@ impl Restrictions {
     fn replay(&self) -> Result<()> {
         let has_caught_up = self.ledger.progress().caught_up;
         if has_caught_up {
-            self.read_ledger()?;
+            self.merging(|| self.read_ledger())?;
         }
         self.apply_queued()?;
         match self.store.restored().filter(|_| has_caught_up) {

@@ -10,7 +10,7 @@ use tessera_storage::engine::Batch;
 use super::{PERSON, Probe, Sample, Scene};
 use crate::catalogue::{self, LocalPatient};
 use crate::features::accounts::{
-    AccountChange, Credentials, ExportDecision, ExportKind, ExternalUser, Grant, NewToken,
+    AccountChange, Credentials, ExportDecision, ExportKind, ExternalUser, Grant, NewToken, Work,
 };
 use crate::features::audit::{Action, Concerning, DISCLOSURE_GROUNDS};
 use crate::features::consent::GrantScope;
@@ -23,6 +23,7 @@ pub(super) fn samples() -> Vec<Sample> {
     let settle = |scene: &Scene| _ = scene[A].lookups.log.chain_staged().unwrap();
     vec![
         Sample { world: at_level_3, early: node_records, ..Sample::new("accounts and their exports", staff) },
+        Sample::new("accounts: restricted mode", restricted_use),
         Sample { early: classify, settle, ..Sample::new("accounts: consents and disclosures", disclosure) },
     ]
 }
@@ -45,6 +46,8 @@ fn staff(scene: &mut Scene) -> Vec<Probe> {
     let credentials = Credentials { name: "li".into(), password: password(), code: None, address: String::new() };
     let session = ok(users.sign_in.sign_in(credentials));
     ok(users.sign_in.change_password(&session, password(), "黄河 battery staple".to_owned().into()));
+    ready(users.sign_in.begin_totp(&session, password())).map(drop).unwrap_err();
+    ok(users.accounts.admit_study_export(&doctor, EXAMINED));
     let token = NewToken { name: "his".into(), site: None, roles: [Role::Service].into(), days: 30 };
     ok(users.tokens.create_with(operator, token, true));
     let officer = ExternalUser {
@@ -64,6 +67,13 @@ fn staff(scene: &mut Scene) -> Vec<Probe> {
     let demotion = AccountChange { roles: Some([Role::Physician].into()), ..AccountChange::default() };
     ok(users.accounts.change(operator, "zhao", demotion));
     ok(users.audit.set_export_cursor(1));
+    Vec::new()
+}
+
+fn restricted_use(scene: &mut Scene) -> Vec<Probe> {
+    scene[A].base.store.note_restore(false).unwrap();
+    scene[A].users.accounts.admit(Some(&scene[A].physician()), Work::Viewing).unwrap();
+    scene[A].confirm_restrictions();
     Vec::new()
 }
 

@@ -61,6 +61,7 @@ fn research(scene: &mut Scene) -> Vec<Probe> {
     let trial = Trial::apply(scene, B, "hospital-b", "chen");
     trial.consent(scene, PERSON);
     trial.deliver(scene);
+    assert!(scene[A].exchange.research.admits_count(&scene[A].site_id(), &scene[B].site_id()).unwrap());
     ok(scene[A].exchange.research.tally());
     vec![(&["DEIDENTIFIED_COPIES", "DEIDENTIFIED_ORIGINS"], Box::new(move |it| trial.readable(it) == 1))]
 }
