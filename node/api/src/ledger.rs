@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::replica::tiles::Tile;
 
+use crate::images::{MissingImages, WriteOff};
 use crate::operation::operations;
 
 operations! {
@@ -37,6 +38,18 @@ operations! {
         /// Heal damaged images from a backup or the off-site copies.
         #[socket("/backup/repair", anonymous)]
         blocking fn repair(call: RepairCall) -> RepairDone;
+
+        /// List the studies to send again after a restore.
+        #[socket("/images/missing", anonymous)]
+        blocking fn missing_images() -> MissingImages;
+
+        /// Give up missing images that cannot be sent again.
+        #[socket("/images/write-off")]
+        blocking fn write_off_images(call: WriteOff) -> ();
+
+        /// Count the packs that are not yet copied back as lost.
+        #[socket("/images/stop-copying", anonymous)]
+        blocking fn stop_copying_back() -> ();
     }
 }
 

@@ -121,6 +121,7 @@ impl Archive {
             !copy.is_damaged && uids(&copy.description) == uids(&original.description),
             "the copy does not read back"
         );
+        self.carry(&copy)?;
         Ok(copy)
     }
 

@@ -29,7 +29,7 @@ use tessera_dicom::identifiers::{ReceivedUid, Uid};
 use tessera_dicom::source::{in_file, in_memory};
 use tessera_dicom::syntax::TransferSyntax;
 
-use crate::{Archive, ArchiveError, describe, flags};
+use crate::{Archive, ArchiveError, describe, flags, missing};
 
 /// Version of the receipts in the packs.
 const RECEIPT_VERSION: u8 = 1;
@@ -313,6 +313,11 @@ impl Archive {
         receipt: ReceiptId,
         observation: Option<Observation>,
     ) -> Result<Disposition, ArchiveError> {
+        // Filed reports, and what the viewer saves, have no sender that could repeat them.
+        let ObjectRecord { description: it, receipt: sent, .. } = record;
+        if sent.address.is_empty() && missing::may_be_made_here(it) {
+            self.carry(record)?;
+        }
         let disposition = self.file(record, receipt)?;
         self.learn_charset(&record.receipt, observation)?;
         Ok(disposition)

@@ -21,6 +21,7 @@
 //! - [`messages`]: texts for operators about catalogue states
 //! - [`space`]: what nobody needs goes back to the file system
 //! - [`cold`]: reading evicted packs from the off-site copies
+//! - [`missing`]: the images that a restore did not bring
 //! - [`scrubbing`]: looking after the disk, and naming what is damaged
 //! - [`sink`], [`import`]: the doors
 
@@ -50,6 +51,9 @@ pub mod messages;
 pub mod missed;
 #[cfg(test)]
 mod missed_tests;
+pub mod missing;
+#[cfg(test)]
+mod missing_tests;
 mod outside;
 pub mod pin;
 pub mod pixel_layout;
@@ -59,6 +63,7 @@ pub mod query;
 pub mod releasing;
 pub mod reports;
 pub mod review;
+mod salvage;
 pub mod scrubbing;
 pub mod sink;
 pub mod space;
@@ -135,6 +140,8 @@ pub struct Archive {
     config: Config,
     condition: scrubbing::Condition,
     cold: Arc<cold::Cold>,
+    pending: Arc<cold::pending::Pending>,
+    missing: missing::State,
 }
 
 impl Archive {
@@ -157,6 +164,7 @@ impl Archive {
         remotes: Option<Arc<dyn cold::Remotes>>,
     ) -> anyhow::Result<Arc<Self>> {
         let cold = cold::Cold::new(pixels, &config, remotes);
+        let pending = cold::pending::Pending::new(pixels, &config, cold.clone());
         let options = StoreOptions { free_bytes_min: config.archive.free_bytes_min, ..Default::default() };
         let (index, engine) = query::StudyIndex::attach(engine)?;
         let catalogue = Catalogue::new(engine);
@@ -169,7 +177,7 @@ impl Archive {
             noting.submit(batch).map(drop).map_err(StoreError::from)
         };
         let (store, report) =
-            PixelStore::open_with_tier(pixels, site_key, engine, options, Some(cold.clone()), &mut on_recovered)?;
+            PixelStore::open_with_tier(pixels, site_key, engine, options, Some(pending.clone()), &mut on_recovered)?;
         let archive = Arc::new(Self {
             catalogue,
             index,
@@ -184,6 +192,8 @@ impl Archive {
             config,
             condition: scrubbing::Condition::default(),
             cold,
+            pending,
+            missing: missing::State::default(),
         });
         let issuers: Vec<_> = archive.config.site.iter().map(|site| (site.id.clone(), site.issuer.clone())).collect();
         archive.catalogue.upgrade(&issuers)?;

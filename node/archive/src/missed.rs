@@ -125,7 +125,7 @@ pub(super) fn waiting(view: &dyn View, hashes: &BTreeSet<[u8; 32]>) -> Result<BT
 
 impl Archive {
     /// Files what was noted; the note goes with the same write. Returns the number of notes.
-    pub(super) fn file_missed(&self) -> anyhow::Result<u64> {
+    pub fn file_missed(&self) -> anyhow::Result<u64> {
         self.try_unfiled_again()?;
         let own = self.file_notes(TO_FILE, Self::file_own)?;
         // It is known now what the own objects are made of.

@@ -1,4 +1,4 @@
-//! Arguments of `tessera repair`.
+//! Arguments of `tessera repair` and `tessera missing-images`.
 
 use std::path::PathBuf;
 
@@ -23,6 +23,32 @@ pub struct Repair {
     /// First read every local image at full speed, to find damage that the node has not noticed yet
     #[arg(long)]
     pub check_all: bool,
+    /// Print JSON instead of text
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    The node must be running.\n\n\
+    Examples:\n  \
+    tessera missing-images\n  \
+    tessera missing-images --write-off 1.2.3 --reason \"deleted on the scanner\"")]
+pub struct MissingImages {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Give up the missing images of this Study Instance UID, or `all`. The studies stay marked as incomplete
+    #[arg(long, value_name = "STUDY", requires = "reason")]
+    pub write_off: Option<String>,
+    /// Why they cannot be sent again, for the audit trail
+    #[arg(long, value_name = "TEXT", requires = "write_off")]
+    pub reason: Option<String>,
+    /// Who decides [default: your login name]
+    #[arg(long, value_name = "NAME", requires = "write_off")]
+    pub by: Option<String>,
+    /// Count the packs that are not yet copied back as lost, so that `tessera repair` takes them from another backup
+    #[arg(long, conflicts_with = "write_off")]
+    pub stop_copying: bool,
     /// Print JSON instead of text
     #[arg(long)]
     pub json: bool,

@@ -1,7 +1,8 @@
-//! `tessera repair` and `tessera rebuild-archive`.
+//! `tessera repair`, `tessera missing-images` and `tessera rebuild-archive`.
 
 use anyhow::ensure;
 use tessera_api::client;
+use tessera_api::images::WriteOff;
 use tessera_api::ledger::{self, RepairCall, RepairDone};
 use tessera_base::home::Home;
 use tessera_base::say;
@@ -32,7 +33,39 @@ pub async fn repair(options: cli::Repair) -> anyhow::Result<()> {
     Ok(())
 }
 
+pub async fn missing_images(options: cli::MissingImages) -> anyhow::Result<()> {
+    if let Some((study, reason)) = options.write_off.zip(options.reason) {
+        let call = ledger::write_off_images(WriteOff { study: Some(study).filter(|it| it != "all"), reason });
+        super::call(&options.dir, call.by(&options.by.map_or_else(super::own_name, Ok)?)).await?;
+    }
+    if options.stop_copying {
+        super::call(&options.dir, ledger::stop_copying_back()).await?;
+    }
+    let missing = super::call(&options.dir, ledger::missing_images()).await?;
+    if options.json {
+        return super::json(&missing);
+    }
+    missing.studies.iter().for_each(|it| tell!("{}", it.message()));
+    let (studies, others) = (missing.study_count, missing.other_objects);
+    tell!(
+        "Studies to send again: {studies}. Other missing objects: {others}. Packs to copy back: {}.",
+        missing.pending_packs
+    );
+    if missing.is_searching {
+        tell!("the node is still looking for incomplete studies; retry later");
+    }
+    if studies + others > 0 {
+        tell!(
+            "`tessera repair` takes what another copy or a backup has. Give up what cannot be sent with --write-off \
+             and --reason."
+        );
+    }
+    tell!("Studies that came after the last restored record are unknown here: see `tessera restrictions status`.");
+    Ok(())
+}
+
 pub fn rebuild_archive(options: &cli::Dir) -> anyhow::Result<()> {
+    tessera_member::images::check_none_pending(&Home::new(&options.dir))?;
     tessera_member::databases::rebuild_archive(options)?;
     tessera_member::off_site::record_rebuild(&Home::new(&options.dir))
 }

@@ -104,6 +104,7 @@ struct Queue {
     pushes: u64,
     dead: Option<String>,
     closing: bool,
+    wants_roll: bool,
 }
 
 impl Appender {
@@ -120,6 +121,12 @@ impl Appender {
 
     pub(crate) fn check_alive(&self) -> Result<(), StoreError> {
         self.shared.lock().check_alive()
+    }
+
+    /// Begins the next pack once the queue is empty.
+    pub(crate) fn request_roll(&self) {
+        self.shared.lock().wants_roll = true;
+        self.shared.wake.notify_one();
     }
 
     /// Ends the store, as after a failed write of its own: all that follows fails.
@@ -206,12 +213,15 @@ impl Shared {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The next group; `None` when the store closes.
+    /// The next group, which is empty if a roll was requested; `None` when the store closes.
     fn next_group(&self) -> Option<VecDeque<Job>> {
         let mut queue = self.lock();
         while queue.jobs.is_empty() {
             if queue.closing || queue.dead.is_some() {
                 return None;
+            }
+            if std::mem::take(&mut queue.wants_roll) {
+                break;
             }
             queue = self.wake.wait(queue).unwrap_or_else(PoisonError::into_inner);
         }
@@ -289,6 +299,9 @@ impl Writer {
 
     /// Writes a group in runs that fit into the growing pack; on failure gives back what is not durable.
     fn write_group(&mut self, mut group: VecDeque<Job>) -> Result<(), (VecDeque<Job>, StoreError)> {
+        if group.is_empty() {
+            return self.roll().map_err(|error| (group, error));
+        }
         while let Some(first) = group.front() {
             if (self.is_full_for(first.bytes()) || self.shared.growing_inode() != self.inode)
                 && let Err(error) = self.roll()

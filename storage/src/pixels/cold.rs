@@ -24,6 +24,11 @@ const MAGIC: [u8; 8] = *b"TSRcold1";
 pub trait ColdTier: Send + Sync {
     /// Fills `out` with verified bytes of the pack that `locator` describes, or says why that is impossible now.
     fn read_at(&self, locator: &[u8], out: &mut [u8], offset: u64) -> Result<(), String>;
+
+    /// The same for a pack that a restore has not copied back yet.
+    fn read_pending(&self, _pack: u64, _out: &mut [u8], _offset: u64) -> Result<(), String> {
+        Err("no remote store is configured".into())
+    }
 }
 
 /// A pack's bytes outside the store.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::engine::{Engine, View};
@@ -36,6 +36,8 @@ pub(crate) struct Core {
     index_turn: Mutex<()>,
     pub(crate) counters: Counters,
     pub(crate) space: Mutex<Space>,
+    /// False unless a restore has left lacking packs, so that other stores pay nothing for them.
+    pub(crate) has_lacking: AtomicBool,
     next_pack: AtomicU64,
     next_receipt: AtomicU64,
     /// Of objects with smaller receipt numbers there may be tombstones that the start could not read.
@@ -78,6 +80,7 @@ impl Core {
             index_turn: Mutex::default(),
             counters: Counters::default(),
             space: Mutex::default(),
+            has_lacking: AtomicBool::new(false),
             next_pack: AtomicU64::new(1),
             next_receipt: AtomicU64::new(1),
             doubted_until: AtomicU64::new(0),
@@ -179,7 +182,7 @@ impl Core {
         loop {
             let entry = index::entry(self.view(), hash)?;
             let Some(Entry::Live { place, body_bytes, .. }) = entry else { return Ok(None) };
-            if self.packs.readable(place.pack)?.is_some() {
+            if !self.lacks(place)? && self.packs.readable(place.pack)?.is_some() {
                 return Ok(Some((place, body_bytes)));
             }
             // Compaction may have moved the record between the two looks: its new place is in the index by then.

@@ -13,6 +13,9 @@
 //! 's'                         -> highest receipt number in use 8
 //! 'd', 'c'                    -> see `damages`
 //! 'r', 'x'                    -> see `redaction`
+//! 'u'                         -> see `remnants`
+//! 'p', 'm', 'k'               -> see `restored`
+//! 'N', 'n'                    -> see `carried`
 //! ```
 //! Numbers in keys are big-endian, so that they sort; values are little-endian.
 //!
@@ -28,7 +31,7 @@ use crate::pixels::cold::Stub;
 use crate::pixels::error::DamageKind;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::record::{Header, Place, ReceiptId, RecordKind};
-use crate::pixels::redaction;
+use crate::pixels::{carried, redaction, restored};
 
 /// The engine's table that the pixel store owns; open the engine with it.
 pub const OBJECTS: Table = "objects";
@@ -136,6 +139,8 @@ pub(crate) fn entry(view: &dyn View, hash: &ObjectHash) -> Result<Option<Entry>,
 pub(crate) struct IndexChanges {
     entries: BTreeMap<ObjectHash, Entry>,
     redactions: Vec<Vec<u8>>,
+    /// The rows that carry objects which are now deleted.
+    carried: Vec<Vec<u8>>,
 }
 
 impl IndexChanges {
@@ -164,6 +169,7 @@ impl IndexChanges {
             self.entries.insert(header.hash, entry);
             if header.kind == RecordKind::Tombstone {
                 self.redactions.extend(redaction::queue_keys(view, header)?);
+                self.carried.extend(carried::keys(view, &header.hash)?);
             }
         }
         Ok(())
@@ -172,6 +178,9 @@ impl IndexChanges {
     pub(crate) fn put(self, batch: &mut Batch) {
         for key in self.redactions {
             batch.put(OBJECTS, key, Vec::<u8>::new());
+        }
+        for key in self.carried {
+            batch.delete(OBJECTS, key);
         }
         for (hash, entry) in self.entries {
             put_entry(batch, &hash, entry);
@@ -196,6 +205,8 @@ pub(crate) fn delete_watermark(batch: &mut Batch, pack: u64) {
     batch.delete(OBJECTS, watermark_key(pack));
     batch.delete(OBJECTS, end_key(pack));
     batch.delete(OBJECTS, stub_key(pack));
+    batch.delete(OBJECTS, super::remnants::deletion_key(pack));
+    batch.delete(OBJECTS, restored::mark(restored::COMPACTING, pack));
 }
 
 /// What the watermark of `pack` has passed unread, ascending. No more than it has records.
@@ -259,8 +270,13 @@ pub(crate) fn expected_bytes(view: &dyn View, pack: u64) -> Result<u64, EngineEr
 
 /// [`expected_bytes`] of every pack that the index knows.
 pub(crate) fn expected_packs(view: &dyn View) -> Result<BTreeMap<u64, u64>, EngineError> {
+    offsets(view, b"we")
+}
+
+/// Each pack's greatest offset in the rows of these kinds.
+pub(crate) fn offsets(view: &dyn View, kinds: &[u8]) -> Result<BTreeMap<u64, u64>, EngineError> {
     let mut packs = BTreeMap::new();
-    for kind in [b'w', b'e'] {
+    for &kind in kinds {
         for_each_row(view, kind, |key, value| {
             if let (Ok(pack), Some(bytes)) = (key.try_into(), number(value)) {
                 let known = packs.entry(u64::from_be_bytes(pack)).or_insert(0);
@@ -283,7 +299,7 @@ pub(crate) fn for_each_place(view: &dyn View, mut visit: impl FnMut(ObjectHash, 
 }
 
 /// The keys are passed without their kind.
-fn for_each_row(view: &dyn View, kind: u8, mut visit: impl FnMut(&[u8], &[u8])) -> Result<(), EngineError> {
+pub(crate) fn for_each_row(view: &dyn View, kind: u8, mut visit: impl FnMut(&[u8], &[u8])) -> Result<(), EngineError> {
     let mut from = vec![kind];
     loop {
         let page = view.scan(OBJECTS, &from, Some(&[kind + 1]), PAGE)?;

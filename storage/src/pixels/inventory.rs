@@ -12,6 +12,7 @@ use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::index::{self, Entry};
 use crate::pixels::pack::{PackFile, Packs, read_exact_at};
 use crate::pixels::record::{PACK_HEADER_BYTES, Place, decode_pack_header};
+use crate::pixels::restored;
 use crate::pixels::seal::{Keyring, SiteKey};
 use crate::pixels::walk::{Step, Walk};
 
@@ -50,6 +51,11 @@ impl<'a> Inventory<'a> {
 
     pub fn is_evicted(&self, pack: u64) -> Result<bool, StoreError> {
         Ok(index::stub(self.view, pack)?.is_some())
+    }
+
+    /// Whether a pack that has no file is yet to be copied back after a restore.
+    pub fn is_pending(&self, pack: u64) -> Result<bool, StoreError> {
+        Ok(restored::pending_bytes(self.view, pack)?.is_some())
     }
 
     /// The packs in which the store has found damage.

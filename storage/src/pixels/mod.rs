@@ -22,6 +22,7 @@
 //! Hashes and lengths of objects do stand in clear: who steals a disk can confirm that it holds an object that he has.
 
 mod appender;
+mod carried;
 mod cold;
 mod core;
 mod damages;
@@ -38,7 +39,11 @@ mod reclaim;
 mod record;
 mod recovery;
 mod redaction;
+mod remnants;
 mod repair;
+mod restored;
+mod restoring;
+mod salvage;
 mod scrub;
 mod seal;
 mod settlement;
@@ -62,6 +67,9 @@ pub use reclaim::{Pace, PackUsage};
 pub use record::{Place, ReceiptId, RecordKind};
 pub use recovery::{OnRecovered, Recovered, RecoveryReport};
 pub use redaction::Redaction;
+pub use remnants::PackRecords;
+pub use restoring::{IndexedPack, Restoring};
+pub use salvage::{Salvage, Salvaged, Tail};
 pub use scrub::{ScrubCursor, ScrubReport};
 pub use seal::SiteKey;
 pub use store::{ENVELOPE_BYTES_MAX, PixelStore, SMALL_OBJECT_BYTES_MAX, StoreOptions, StoreStats};

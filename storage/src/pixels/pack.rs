@@ -13,9 +13,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use rustix::io::Errno;
 
+use crate::engine::Engine;
 use crate::pixels::cold::{ColdTier, EvictedPack, PackCopy, Stub};
 use crate::pixels::error::StoreError;
 use crate::pixels::record::{PackKind, encode_pack_header};
+use crate::pixels::restored;
 use crate::pixels::seal::Keyring;
 
 /// Pack files that are kept open for reading. Far below the usual limit of 1,024 descriptors.
@@ -37,6 +39,8 @@ pub(crate) struct Packs {
     directory: PathBuf,
     handles: Mutex<Handles>,
     pub(crate) tier: Option<Arc<dyn ColdTier>>,
+    /// Set if the store was opened with pending packs, which only the index knows.
+    pub(crate) index: Option<Arc<dyn Engine>>,
     has_evicted: AtomicBool,
 }
 
@@ -55,7 +59,7 @@ impl Packs {
 
     pub(crate) fn at(store: &Path) -> Self {
         let has_evicted = store.join(COLD).exists().into();
-        Self { directory: store.join(PACKS), handles: Mutex::default(), tier: None, has_evicted }
+        Self { directory: store.join(PACKS), handles: Mutex::default(), tier: None, index: None, has_evicted }
     }
 
     pub(crate) fn path(&self, pack: u64) -> PathBuf {
@@ -169,10 +173,8 @@ impl Packs {
         let file = match open_for_reading(&self.path(pack)) {
             Ok(file) => Arc::new(PackFile::Local(file)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let Some(stub) = Stub::read(&self.stub_path(pack))?.filter(|stub| stub.pack == pack) else {
-                    return Ok(None);
-                };
-                Arc::new(PackFile::Copy(Box::new(EvictedPack { stub, tier: self.tier.clone() })))
+                let Some(remote) = self.open_remote(pack)? else { return Ok(None) };
+                Arc::new(remote)
             }
             Err(error) => return Err(error),
         };
@@ -182,6 +184,15 @@ impl Packs {
         }
         handles.files.insert(pack, (now, Arc::clone(&file)));
         Ok(Some(file))
+    }
+
+    fn open_remote(&self, pack: u64) -> io::Result<Option<PackFile>> {
+        let tier = self.tier.clone();
+        if let Some(stub) = Stub::read(&self.stub_path(pack))?.filter(|stub| stub.pack == pack) {
+            return Ok(Some(PackFile::Copy(Box::new(EvictedPack { stub, tier }))));
+        }
+        let Some(index) = &self.index else { return Ok(None) };
+        restored::open_remote(index.as_ref(), pack, tier).map_err(|error| io::Error::other(StoreError::from(error)))
     }
 
     /// Bytes of a pack's file; zero when there is none.

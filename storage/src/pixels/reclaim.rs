@@ -20,6 +20,7 @@ use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, Place, RecordKind};
+use crate::pixels::restored;
 use crate::pixels::store::{PixelStore, SMALL_OBJECT_BYTES_MAX};
 use crate::pixels::walk::{Step, Walk};
 
@@ -109,7 +110,9 @@ impl PixelStore {
         if !self.can_move(pack, pace)? {
             return Ok(0);
         }
-        let mut moves = Moves::new();
+        let (mut moves, mut begun) = (Moves::new(), Batch::new());
+        begun.put(index::OBJECTS, restored::mark(restored::COMPACTING, pack), []);
+        self.core.engine.submit(begun)?;
         self.for_each_record(pack, |record| {
             let fate = self.fate(&record)?;
             pace(fate.bytes(&record))?;

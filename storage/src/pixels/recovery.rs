@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use crate::engine::{Batch, wait_durable};
 use crate::pixels::cold::Stub;
@@ -25,6 +26,7 @@ use crate::pixels::index::{self, Entry, IndexChanges};
 use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at, read_file_at};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
+use crate::pixels::restored::{self, Bounds};
 use crate::pixels::walk::{Step, Walk};
 
 /// Records between two writes of the watermark during a scan: the work that a crash in the middle repeats.
@@ -88,7 +90,9 @@ impl<'a> Scan<'a> {
     /// Scans all packs and returns the file to append to, with [`Core::growing`] at its end.
     pub(crate) fn run(mut self) -> Result<(File, RecoveryReport), StoreError> {
         self.core.skip_receipt(index::highest_receipt(self.core.engine.as_ref())?);
-        let candidates = self.candidates()?;
+        let bounds = Bounds::read(self.core.engine.as_ref())?;
+        self.core.skip_pack(bounds.reserved);
+        let candidates = self.candidates(bounds)?;
         let newest = candidates.iter().rev().find(|candidate| candidate.kind != Some(PackKind::Single));
         let newest = newest.map(|candidate| candidate.pack);
         let mut growing = None;
@@ -97,6 +101,7 @@ impl<'a> Scan<'a> {
             let end = self.scan_pack(candidate, is_newest)?;
             if is_newest
                 && candidate.kind.is_some()
+                && candidate.pack > bounds.reserved
                 && index::stub(self.core.engine.as_ref(), candidate.pack)?.is_none()
             {
                 growing = Some(Place { pack: candidate.pack, offset: end });
@@ -123,13 +128,16 @@ impl<'a> Scan<'a> {
         Ok(wait_durable(self.core.engine.as_ref(), self.core.engine.submit(batch)?)?)
     }
 
-    fn candidates(&mut self) -> Result<Vec<Candidate>, StoreError> {
+    fn candidates(&mut self, bounds: Bounds) -> Result<Vec<Candidate>, StoreError> {
+        let lacking = restored::marked(self.core.engine.as_ref(), restored::LACKING)?;
+        self.core.has_lacking.store(!lacking.is_empty(), Ordering::SeqCst);
         let present = self.core.packs.list()?;
         let (evicted, known) = (self.core.packs.list_evicted()?, index::expected_packs(self.core.engine.as_ref())?);
         for pack in known.keys().copied() {
             self.core.skip_pack(pack);
             if present.binary_search(&pack).is_err()
                 && evicted.binary_search(&pack).is_err()
+                && (pack > bounds.pending || lacking.contains(&pack))
                 && !self.core.restore_stub(pack)?
             {
                 self.damaged(pack, PACK_HEADER_BYTES as u64, DamageKind::PackShortened);

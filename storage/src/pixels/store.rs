@@ -21,6 +21,7 @@ use crate::pixels::partial;
 use crate::pixels::read::{ObjectReader, OpenRecord, READ_BYTES_MAX};
 use crate::pixels::record::{HEADER_BYTES, Header, PackKind, Place, ReceiptId, RecordKind};
 use crate::pixels::recovery::{self, OnRecovered, RecoveryReport, Scan};
+use crate::pixels::restored::Bounds;
 use crate::pixels::seal::{Keyring, SALT_BYTES, SiteKey, Stream, random_bytes};
 
 /// Largest object that is written through the group-committed pack, bytes. Larger ones get a pack of their own.
@@ -97,6 +98,10 @@ impl PixelStore {
         let keys = Keyring::new(site_key);
         let mut packs = Packs::open(directory)?;
         packs.tier = tier;
+        if Bounds::read(engine.as_ref())?.pending > 0 {
+            packs.index = Some(engine.clone());
+            packs.note_eviction();
+        }
         keyfile::check(directory, &keys, packs.list()?.is_empty())?;
         recovery::clear_incoming(&recovery::prepare(directory, INCOMING)?)?;
         partial::clear_broken(&recovery::prepare(directory, PARTIAL)?)?;

@@ -1,6 +1,6 @@
 //! Finds missing packs and the objects that damage has taken, and clears the notes of damage that is healed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::PoisonError;
 
 use crate::engine::Batch;
@@ -48,9 +48,13 @@ impl PixelStore {
         }
         let (expected, evicted, noted) =
             (index::expected_packs(view)?, packs.list_evicted()?, damages::noted_packs(view)?);
-        let mut space = Space::default();
+        let (mut space, has_pending) = (Space::default(), self.has_pending()?);
         for (pack, expected) in expected {
-            if evicted.binary_search(&pack).is_ok() {
+            let is_absent = has_pending && !packs.exists(pack);
+            if is_absent && self.is_pending(pack)? {
+                continue;
+            }
+            if evicted.binary_search(&pack).is_ok() || (is_absent && self.is_evicted(pack)?) {
                 (space.evicted_packs, space.evicted_bytes) = (space.evicted_packs + 1, space.evicted_bytes + expected);
                 continue;
             }
@@ -81,6 +85,10 @@ impl PixelStore {
     /// Brings a pack's notes up to date, and returns the flaws that matter.
     pub(crate) fn check_pack(&self, pack: u64, reads_all: bool) -> Result<Vec<Flaw>, StoreError> {
         let view = self.core.engine.as_ref();
+        // Its notes stay until it can be verified.
+        if self.is_pending(pack)? {
+            return Ok(Vec::new());
+        }
         self.core.restore_stub(pack)?;
         let notes = damages::notes_of(view, pack)?;
         let checker = Checker { view, keys: &self.core.keys, packs: &self.core.packs };
@@ -98,8 +106,13 @@ impl PixelStore {
 
     /// Lists the damaged packs from `first` on, with their lost objects. If there are any, it scans the whole index.
     pub fn survey(&self, first: u64) -> Result<Vec<DamagedPack>, StoreError> {
+        self.survey_except(first, &BTreeSet::new())
+    }
+
+    /// As [`Self::survey`], without the `skipped` packs.
+    pub fn survey_except(&self, first: u64, skipped: &BTreeSet<u64>) -> Result<Vec<DamagedPack>, StoreError> {
         let (view, mut damaged) = (self.core.engine.as_ref(), BTreeMap::new());
-        for pack in damages::noted_packs(view)?.into_iter().filter(|pack| *pack >= first) {
+        for pack in damages::noted_packs(view)?.into_iter().filter(|pack| *pack >= first && !skipped.contains(pack)) {
             let flaws = self.check_pack(pack, false)?;
             damaged.extend((!flaws.is_empty()).then_some((pack, DamagedPack { pack, flaws, lost: BTreeMap::new() })));
             if damaged.len() == SURVEYED_PACKS_MAX {

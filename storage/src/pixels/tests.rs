@@ -18,6 +18,7 @@ mod large;
 mod partials;
 mod reclaim;
 mod repair;
+mod restored;
 
 const TABLES: &[Table] = &[OBJECTS, "catalogue"];
 const MIB: usize = 1024 * 1024;

@@ -29,6 +29,7 @@ mod handle;
 pub(crate) mod handover;
 pub mod holds;
 mod keys;
+pub mod missing;
 pub mod moves;
 pub mod numberings;
 pub mod outside;

@@ -16,7 +16,7 @@ impl Archive {
 
     /// Whether the PACS did not send all of a study.
     pub fn is_incomplete(&self, study: &StudyRecord) -> Result<bool, AccessError> {
-        Ok(declared::is_incomplete(self.catalogue.view(), &study.description.study)?)
+        Ok(self.lacks_images(&study.description.study)?)
     }
 
     /// Waits until a declared or evicted study is retrieved.

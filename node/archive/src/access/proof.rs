@@ -166,7 +166,7 @@ impl Access {
     /// Whether the holder's PACS did not send all of the study. Blocks for the disk.
     pub fn lacks_images(&self, proof: &StudyAccess) -> Result<bool, AccessError> {
         Ok(match &proof.source {
-            Source::Own(_) => catalogue::declared::is_incomplete(self.view(), &proof.study_uid)?,
+            Source::Own(_) => self.archive.lacks_images(&proof.study_uid)?,
             Source::Copy(copy, _) => self.federated.lacks_images(&proof.study_uid, copy),
             Source::Deidentified(_) => false,
         })

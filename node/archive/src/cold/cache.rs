@@ -71,6 +71,12 @@ impl ChunkCache {
         self.remove(&mut locked(&self.state), id);
     }
 
+    pub(super) fn clear(&self) {
+        let mut state = locked(&self.state);
+        *state = State::default();
+        drop(fs::remove_dir_all(&self.directory));
+    }
+
     fn remove(&self, state: &mut State, id: &[u8; 32]) {
         state.bytes -= state.chunks.remove(id).map_or(0, |(_, bytes)| bytes);
         drop(fs::remove_file(self.path(id)));

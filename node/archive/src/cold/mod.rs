@@ -1,6 +1,7 @@
 //! Reads evicted packs from their off-site copies, a chunk at a time, through a bounded cache.
 
 mod cache;
+pub mod pending;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
@@ -209,14 +210,18 @@ impl Archive {
         &self.cold
     }
 
+    pub fn pending(&self) -> &pending::Pending {
+        &self.pending
+    }
+
     /// Fails if evicted objects cannot be read, so that a gateway says so before it starts to answer. It tries the first,
     /// the last and the documents; during an outage, all. Blocks.
     pub fn check_available(&self, objects: &[ObjectRecord]) -> Result<(), StoreError> {
         let hash = |object: &ObjectRecord| ObjectHash::blake3(object.hash);
         let cold: Vec<_> = objects.iter().filter(|it| self.pixels.is_cold(&hash(it)) == Ok(true)).collect();
-        let has_outage = {
+        let has_outage = self.pending.has_outage() || {
             let failures = locked(&self.cold.failures);
-            self.config.off_site.iter().all(|it| failures.contains_key(&it.name))
+            !failures.is_empty() && self.config.off_site.iter().all(|it| failures.contains_key(&it.name))
         };
         for (index, object) in cold.iter().enumerate() {
             if has_outage || index == 0 || index + 1 == cold.len() || catalogue::moves::is_document(object) {

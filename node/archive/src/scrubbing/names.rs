@@ -54,14 +54,14 @@ impl Archive {
         if with_census {
             self.pixels.census()?;
         }
-        let places: Vec<Place> = self.pixels.damages(PLACES_MAX)?.iter().map(|it| it.place).collect();
+        let places: Vec<Place> = self.disk_damage()?.iter().map(|it| it.place).collect();
         let known = locked(&self.condition().findings).clone();
         let has_moved =
             |it: &DamagedPack| it.lost.values().any(|hash| self.pixels.is_placed_in(hash, it.pack) != Ok(true));
         if places == known.places && !known.packs.iter().any(has_moved) {
             return Ok(());
         }
-        let found = Findings { places, ..self.name(self.pixels.survey(0)?)? };
+        let found = Findings { places, ..self.name(self.pixels.survey_except(0, &self.pixels.lacking_packs()?)?)? };
         for (DamagedStudy { study, instance, .. }, damage) in found.studies.iter().take(SHOWN_MAX) {
             if known.studies.iter().all(|(it, _)| it.study != *study) {
                 tracing::error!(study, instance, %damage, "an object is damaged on this node's disk");
@@ -73,6 +73,13 @@ impl Archive {
             self.catalogue().readmit(&repaired.study, |it| self.has_bytes_of(it))?;
         }
         Ok(())
+    }
+
+    /// What a restore lacks is no fault of the disk: [`crate::missing`] reports it.
+    fn disk_damage(&self) -> anyhow::Result<Vec<Damage>> {
+        let (lacking, mut damages) = (self.pixels.lacking_packs()?, self.pixels.damages(PLACES_MAX)?);
+        damages.retain(|it| !lacking.contains(&it.place.pack()));
+        Ok(damages)
     }
 
     fn has_bytes_of(&self, object: &ObjectRecord) -> bool {
@@ -113,7 +120,7 @@ impl Archive {
 
     /// The warnings about damaged images.
     pub(super) fn image_damage(&self) -> anyhow::Result<Vec<Message>> {
-        let (mut places, findings) = (self.pixels.damages(PLACES_MAX)?, locked(&self.condition().findings).clone());
+        let (mut places, findings) = (self.disk_damage()?, locked(&self.condition().findings).clone());
         if places.is_empty() {
             return Ok(Vec::new());
         }

@@ -63,7 +63,7 @@ function tesseraArrivalBanner() {
     arriving: count => `检查不完整：正在传输，已收到 ${count} 幅图像\nIncomplete study: ${count} images have arrived`,
     interrupted: count =>
       `检查不完整：传输已中断，已收到 ${count} 幅图像\nIncomplete study: the transfer was interrupted at ${count} images`,
-    lacking: () => '图像不完整：PACS 未能传回全部图像，阅片时请注意\nIncomplete study: the PACS did not send every image',
+    lacking: () => '图像不完整：部分图像尚未收到，阅片时请注意\nIncomplete study: some images have not been received',
     outgrown: () => '该检查有新增图像或报告，请重新打开以查看全部内容\nImages or reports were added to this study; open it again to see all of them',
     unknown: () => '暂时无法确认该检查是否已被更正或撤回\nCannot check whether this study has been corrected or withdrawn',
   };

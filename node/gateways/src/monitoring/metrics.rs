@@ -34,6 +34,7 @@ pub fn collect(node: &Node, traffic: &Traffic, started_ms: u64, is_stopping: boo
     disks(&mut out, member);
     backups(&mut out, member);
     tessera_member::off_site::write_metrics(&status.off_site, &mut out);
+    tessera_member::standby::write_metrics(&status.standbys, &mut out);
     member.voters.write(member, &mut out)?;
     node.audit_export.write(member, &mut out)?;
     traffic.write(&mut out);
@@ -101,6 +102,7 @@ fn storage(out: &mut Exposition, member: &Member) {
         "Size of the packs that are only in off-site copies.",
         archive.pixels().space().evicted_bytes,
     );
+    tessera_member::images::write_metrics(archive, out);
     out.gauge("tiers_cache_bytes", "Size of the cache of evicted images.", archive.cold().cached_bytes());
     out.flag("tiers_failing", "Whether evicting or reading back images fails.", !archive.cold().warnings().is_empty());
 }

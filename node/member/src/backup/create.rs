@@ -94,13 +94,16 @@ pub fn run(
         copy(&repository, &sources, Some(&inventory), reserve_bytes, progress)
     });
     source::remove_checkpoints(home, federation)?;
-    let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, .. } } = copied?;
+    let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, has_pending, .. } } = copied?;
     let key_problem = keys::warning(home, site_key);
     let snapshot = Snapshot { node_name: config.name.clone(), created_ms, files };
     let (name, files, bytes) = (repository.write_snapshot(&snapshot)?, snapshot.files.len(), snapshot.bytes());
     drop(snapshot);
-    // Older backups may hold the last good copy of the keys.
-    let pruned = target.keep.filter(|_| key_problem.is_none()).map_or(Ok(0), |keep| pruning::prune(&repository, keep));
+    // Older backups may hold the last good copy of the keys, and of the packs that are not back yet.
+    let pruned = target
+        .keep
+        .filter(|_| key_problem.is_none() && !has_pending)
+        .map_or(Ok(0), |keep| pruning::prune(&repository, keep));
     let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
     let (encrypted, problems) = (repository.is_encrypted(), key_problem.into_iter().chain(report.problems()).collect());
     // A backup that waits for the pin must find the repository unlocked.

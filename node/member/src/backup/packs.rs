@@ -18,7 +18,7 @@ pub(crate) fn path_of(pack: u64) -> String {
     format!("{PACKS}/{pack:010}.pack")
 }
 
-pub(super) fn number_of(path: &str) -> Option<u64> {
+pub(crate) fn number_of(path: &str) -> Option<u64> {
     path.strip_prefix(PACKS)?.strip_prefix('/')?.strip_suffix(".pack")?.parse().ok()
 }
 
@@ -60,6 +60,8 @@ pub(super) struct Checked {
     /// Where the disk may refuse to be read, by pack.
     pub(super) unreadable: BTreeMap<u64, Vec<Range<u64>>>,
     pub(super) evicted_bytes: u64,
+    /// Whether a restore has yet to copy packs back.
+    pub(super) has_pending: bool,
 }
 
 /// Checks every pack, and amends the planned `files`.
@@ -77,6 +79,15 @@ pub(super) fn check(
         let (expected, file) = (expected.get(&pack).copied().unwrap_or(0), files.get_mut(&path_of(pack)));
         if file.is_none() && inventory.is_evicted(pack)? {
             checked.evicted_bytes += expected;
+            continue;
+        }
+        if file.is_none() && inventory.is_pending(pack)? {
+            let is_whole = |it: &&File| it.bytes() == expected && it.chunks.iter().all(|chunk| repository.has(chunk));
+            match previous.files.get(&path_of(pack)).filter(is_whole).filter(|_| previous.lost(pack).is_empty()) {
+                Some(kept) => drop(files.insert(kept.path.clone(), kept.clone())),
+                None => _ = checked.report.pending.insert(pack),
+            }
+            checked.has_pending = true;
             continue;
         }
         let is_short = file.as_ref().is_none_or(|file| file.bytes() < expected);

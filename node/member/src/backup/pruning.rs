@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};
 
+use super::packs::number_of;
+use super::report::Report;
 use super::repository::{Repository, SNAPSHOTS, unless_damaged};
 use super::snapshot::{Chunk, Snapshot};
 use crate::restrictions::GENERATION;
@@ -16,12 +18,13 @@ fn chunks_by_path(snapshot: &Snapshot) -> BTreeMap<&str, &[Chunk]> {
 }
 
 /// The path of a pack that a restore or rebuild between the two backups has lost, wholly or in part.
-fn forgotten_pack(older: &Snapshot, newer: &Snapshot) -> Option<String> {
+fn forgotten_pack(repository: &Repository, older: &Snapshot, newer: &Snapshot) -> Option<String> {
     let after = chunks_by_path(newer);
     if chunks_by_path(older).get(GENERATION) == after.get(GENERATION) {
         return None;
     }
-    let mut packs = older.files.iter().filter(|file| file.is_pack());
+    let pending = Report::of(repository, newer).unwrap_or_default().pending;
+    let mut packs = older.files.iter().filter(|file| number_of(&file.path).is_some_and(|it| !pending.contains(&it)));
     let forgotten = packs.find(|pack| !after.get(pack.path.as_str()).is_some_and(|it| it.starts_with(&pack.chunks)));
     forgotten.map(|pack| pack.path.clone())
 }
@@ -32,7 +35,7 @@ pub(super) fn prune(repository: &Repository, keep: usize) -> anyhow::Result<usiz
     let (mut spared, mut newer) = (BTreeMap::new(), None);
     for name in repository.snapshots()?.into_iter().rev().skip(keep.saturating_sub(1)) {
         let Some(older) = unless_damaged(repository.read_snapshot(&name)).context(FAILED)? else { continue };
-        spared.extend(newer.and_then(|newer| forgotten_pack(&older, &newer)).map(|pack| (name, pack)));
+        spared.extend(newer.and_then(|newer| forgotten_pack(repository, &older, &newer)).map(|pack| (name, pack)));
         newer = Some(older);
     }
     let pruned = repository.prune(keep, &spared.keys().cloned().collect()).context(FAILED)?;

@@ -1,9 +1,10 @@
 //! What a backup found wrong with the node's packs. It is a file of the snapshot, present only if there was anything.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
+use tessera_site::message;
 
 use super::repository::Repository;
 use super::snapshot::Snapshot;
@@ -16,6 +17,9 @@ const NAMED_MAX: usize = 10;
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Report {
     pub(super) packs: BTreeMap<u64, Finding>,
+    /// The packs that the backup lacks because a restore had not copied them back yet.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) pending: BTreeSet<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -42,7 +46,7 @@ impl Report {
         let json = serde_json::to_vec_pretty(self)?;
         let (bytes, content) = (json.len() as u64, Some(json));
         let file = SourceFile { path: PATH.into(), location: PATH.into(), content, bytes, mode: 0o600, modified_ns: 0 };
-        Ok((!self.packs.is_empty()).then_some(file))
+        Ok((!self.packs.is_empty() || !self.pending.is_empty()).then_some(file))
     }
 
     pub(super) fn problems(&self) -> Vec<String> {
@@ -52,7 +56,10 @@ impl Report {
         };
         let more = self.packs.len().saturating_sub(NAMED_MAX);
         let more = (more > 0).then(|| format!("{more} more packs are affected"));
-        self.packs.values().take(NAMED_MAX).map(sentence).chain(more).collect()
+        let pending = Some(self.pending.len()).filter(|packs| *packs > 0).map(|packs| {
+            message!("the backup lacks {packs} image packs that are not yet back from the last restore; back up again when they are").to_string()
+        });
+        self.packs.values().take(NAMED_MAX).map(sentence).chain(more).chain(pending).collect()
     }
 }
 

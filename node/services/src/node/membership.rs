@@ -2,6 +2,7 @@
 
 use data_encoding::BASE64;
 use tessera_api::Result;
+use tessera_api::images::{MissingImages, WriteOff};
 use tessera_api::ledger::{LedgerApi, RepairCall, RepairDone, SurveyAnswers, WitnessesDone};
 use tessera_api::membership::{ChangeDone, MembersDone, MembershipApi, MembershipCall};
 use tessera_consensus::replica::tiles::Tile;
@@ -51,6 +52,18 @@ impl LedgerApi for Context {
 
     fn repair(&self, call: RepairCall) -> Result<RepairDone> {
         Ok(tessera_member::repair::run(&self.node.member, &call)?)
+    }
+
+    fn missing_images(&self) -> Result<MissingImages> {
+        Ok(self.node.archive.missing_images())
+    }
+
+    fn write_off_images(&self, call: WriteOff) -> Result<()> {
+        Ok(tessera_member::images::write_off(&self.node.member, &self.operations.caller(), &call)?)
+    }
+
+    fn stop_copying_back(&self) -> Result<()> {
+        Ok(tessera_member::images::stop_copying(&self.node.member)?)
     }
 
     fn write_checkpoints(&self) -> Result<()> {

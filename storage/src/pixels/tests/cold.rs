@@ -131,6 +131,27 @@ fn only_a_deleted_object_is_redacted_and_a_rebuild_skips_it() {
 }
 
 #[test]
+fn healing_finds_what_was_redacted_long_ago() {
+    let (directory, remote, engine) = (TempDir::new().unwrap(), TempDir::new().unwrap(), new_engine());
+    let (store, stub) = filled(directory.path(), &engine, &remote.path().join("1"));
+    let [deleted, kept] = [0, 1].map(|seed| ObjectHash::of(&sample(seed, 1000)));
+    [5, 6].into_iter().for_each(|now_ms| store.note_deletions(&[deleted], now_ms).unwrap());
+    let row = crate::engine::View::get(&engine, OBJECTS, b"u\0\0\0\0\0\0\0\x01").unwrap();
+    assert_eq!(row.unwrap(), [0, 0, 0, 0, 0, 0, 0, 5]);
+    store.evict(&stub).unwrap();
+    store.settled(store.forget_and_wait(&deleted, b"").unwrap().id);
+    store.redacted(store.redaction(1).unwrap().unwrap()).unwrap();
+    assert_eq!(store.evicted_records(&[1].into()).unwrap()[&1], [(32, deleted), (1176, kept)].into());
+    let pack = fs::read(remote.path().join("1")).unwrap();
+    for (hash, content, expected) in
+        [(deleted, &pack, Some(144..1176)), (deleted, &vec![0; 200], Some(144..2000)), (kept, &pack, None)]
+    {
+        let range = store.deleted_range(&hash, 32..2000, |it| Ok(content[it.start as usize..it.end as usize].to_vec()));
+        assert_eq!(range, Ok::<_, StoreError>(expected));
+    }
+}
+
+#[test]
 fn the_stub_format_is_frozen() {
     let stored = Stub { pack: 2, bytes: 3, locator: vec![4] }.encode();
     let body = b"TSRcold1\x02\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04";

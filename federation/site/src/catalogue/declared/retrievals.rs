@@ -11,7 +11,7 @@ use tessera_storage::engine::{Batch, View};
 use super::{Entry, State, entry, is_declared, pinned_key, put_entry};
 use crate::catalogue::keys::{PAGE, harvest_key as key};
 use crate::catalogue::{
-    CATALOGUE, Catalogue, CatalogueError, Retirement, cache, load, mark_changed, read, reopen, store, study,
+    CATALOGUE, Catalogue, CatalogueError, Retirement, cache, load, mark_changed, missing, read, reopen, store, study,
 };
 
 /// Begins the description of an incomplete study in a consultation or an offer. It is part of the protocol.
@@ -47,7 +47,7 @@ pub struct Job {
 }
 
 pub fn shortfall(view: &dyn View, study: &str) -> Result<Option<Shortfall>, CatalogueError> {
-    read(view, &key(SHORTFALL, &[study]))
+    read(view, &key(SHORTFALL, &[study]))?.map_or_else(|| missing::shortfall(view, study), |it| Ok(Some(it)))
 }
 
 pub fn is_incomplete(view: &dyn View, study: &str) -> Result<bool, CatalogueError> {
@@ -101,7 +101,7 @@ pub fn jobs_after(
 
 /// Forgets a study that is emptied.
 pub(in crate::catalogue) fn forget_retrievals(batch: &mut Batch, study: &str) {
-    for kind in [SHORTFALL, NEW, Lane::Live as u8, Lane::Backlog as u8] {
+    for kind in [SHORTFALL, missing::LOSS, NEW, Lane::Live as u8, Lane::Backlog as u8] {
         batch.delete(CATALOGUE, key(kind, &[study]));
     }
 }
@@ -188,7 +188,7 @@ impl Catalogue {
     /// Marks a study as incomplete or complete. A change is registered at once.
     pub(crate) fn set_shortfall(&self, uid: &str, new: Option<Shortfall>) -> Result<(), CatalogueError> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
-        if shortfall(self.view(), uid)? == new {
+        if read::<Shortfall>(self.view(), &key(SHORTFALL, &[uid]))? == new {
             return Ok(());
         }
         match new {

@@ -169,8 +169,9 @@ impl HolderHost for Host {
     }
 
     fn outage(&self, hash: &Hash) -> Option<Ruling> {
-        let is_cold = self.member.archive.pixels().is_cold(&ObjectHash::blake3(*hash.as_bytes()));
-        (is_cold == Ok(true)).then(|| PinStage::StoreUnavailable.refusal())
+        let (pixels, hash) = (self.member.archive.pixels(), ObjectHash::blake3(*hash.as_bytes()));
+        (pixels.is_cold(&hash) == Ok(true) || pixels.is_missing(&hash) == Ok(true))
+            .then(|| PinStage::StoreUnavailable.refusal())
     }
 
     fn pixel_layout(&self, transfer_syntax: &str, first_group: &[u8]) -> Option<PixelLayout> {

@@ -1,0 +1,70 @@
+//! An archive whose records are ahead of its packs.
+
+use tessera_site::catalogue::copies::{self, CopyState};
+use tessera_site::catalogue::{self, declared};
+use tessera_storage::engine::Batch;
+use tessera_storage::pixels::{Restoring, SiteKey};
+
+use crate::testing::{self, Bench, data_set};
+
+/// Study 1.1 is whole. Study 1.2 lacks one of two objects; study 1.3 and a working copy lack their only one.
+fn restored() -> Bench {
+    let engine = testing::engine();
+    let bench = Bench::default().restart(engine.clone());
+    send(&bench, &["1.1.1", "1.2.1"]);
+    let copied = bench.archive.pixels().durable_end().offset();
+    send(&bench, &["1.2.2", "1.3.1"]);
+    testing::whole(&bench.archive, &testing::copy_id("county-b", 1, 1), &[data_set("1.4", "1.4.1", "")]);
+    let Bench { archive, runtime, folder } = bench;
+    drop(archive);
+    let pack = std::fs::File::options().write(true).open(folder.path().join("packs/0000000001.pack"));
+    pack.and_then(|it| it.set_len(copied)).expect("truncated");
+    Restoring::open(folder.path(), SiteKey::new([7; 32]), &*engine)
+        .and_then(|it| it.finish(&[1].into()))
+        .expect("restored");
+    let archive = testing::open(engine, folder.path());
+    assert!(archive.missing_images().is_searching && archive.lacks_images("1.2").expect("read"));
+    archive.find_newest_missing().and_then(|()| archive.find_all_missing()).expect("found");
+    Bench { archive, runtime, folder }
+}
+
+fn send(bench: &Bench, instances: &[&str]) {
+    instances.iter().for_each(|it| bench.device_sends(&data_set(&it[..3], it, "")));
+}
+
+/// How many studies are listed, and which are marked as incomplete.
+fn state(bench: &Bench) -> (u64, [bool; 3]) {
+    bench.archive.review_missing().and_then(|()| bench.archive.find_damaged_studies()).expect("reviewed");
+    assert_eq!(bench.archive.damage_sentences().expect("sentences"), [""; 0]);
+    let missing = bench.archive.missing_images();
+    assert_eq!((missing.other_objects, bench.archive.pixels().has_lacking()), (0, missing.study_count > 0));
+    (missing.study_count, ["1.1", "1.2", "1.3"].map(|uid| declared::is_incomplete(bench.view(), uid).expect("read")))
+}
+
+#[test]
+fn sending_again_heals_and_a_working_copy_needs_no_operator() {
+    let bench = restored();
+    assert_eq!(state(&bench), (2, [false, true, true]));
+    assert!(copies::all(bench.view()).expect("copies")[0].state == CopyState::Partial);
+    send(&bench, &["1.3.1"]);
+    assert_eq!(state(&bench), (1, [false, true, false]));
+    let listed = bench.archive.missing_images().studies.remove(0);
+    assert_eq!((&*listed.study, &*listed.site, listed.missing_objects, listed.objects), ("1.2", "county-a", 1, 2));
+    send(&bench, &["1.2.1", "1.2.2"]);
+    assert_eq!(state(&bench), (0, [false; 3]));
+}
+
+#[test]
+fn a_study_that_is_written_off_stays_incomplete_until_its_images_come() {
+    let bench = restored();
+    let write_off = |study| bench.archive.write_off_missing(study, &|_, _| Ok(Batch::new()));
+    assert!(write_off(Some("1.1")).is_err());
+    write_off(Some("1.2")).expect("written off");
+    assert_eq!(state(&bench), (1, [false, true, true]));
+    write_off(None).expect("written off");
+    assert_eq!(state(&bench), (0, [false, true, true]));
+    let emptied = catalogue::study(bench.view(), "1.3").expect("read").expect("a study");
+    assert!(emptied.objects == 0 && !emptied.is_declared());
+    send(&bench, &["1.2.2", "1.3.1"]);
+    assert_eq!(state(&bench), (0, [false; 3]));
+}
