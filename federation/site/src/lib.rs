@@ -19,6 +19,7 @@ pub mod finding;
 pub mod ledger;
 pub mod patient_keys;
 pub mod ports;
+mod request_scope;
 mod retry;
 pub mod shares;
 mod site;

@@ -29,6 +29,7 @@ use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{LocalPatient, ObjectRecord, StudyRecord};
 use crate::copy_port::CopyImages;
 use crate::ledger::Changes;
+use crate::request_scope::Scope;
 
 /// Time, tasks and randomness.
 pub trait Runtime: Send + Sync + 'static {
@@ -54,7 +55,8 @@ impl dyn Runtime {
 
     /// Runs work that reads much or computes long without holding up other tasks. A panic continues in the caller.
     pub async fn offload<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let (sender, receiver) = oneshot::channel();
+        let ((sender, receiver), scope) = (oneshot::channel(), Scope::current());
+        let work = move || scope.run(work);
         self.spawn_blocking(Box::new(move || drop(sender.send(catch_unwind(AssertUnwindSafe(work))))));
         match receiver.await {
             Ok(result) => result.unwrap_or_else(|panic| resume_unwind(panic)),

@@ -15,6 +15,7 @@ use futures::FutureExt;
 use tessera_consensus::UnixMillis;
 
 use crate::ports::Runtime;
+use crate::request_scope::Scope;
 use crate::retry::Backoff;
 use crate::{lock, message};
 
@@ -71,7 +72,7 @@ impl Supervisor {
             let mut backoff = Backoff::new(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX);
             loop {
                 let started = this.runtime.monotonic();
-                match AssertUnwindSafe(work(service.clone())).catch_unwind().await {
+                match AssertUnwindSafe(Scope::begin().around(work(service.clone()))).catch_unwind().await {
                     Ok(Ok(())) => return,
                     Ok(Err(error)) => return this.fail(WorkerFailed { worker, cause: format!("{error:#}") }),
                     Err(panic) => this.record_panic(worker, &*panic),
@@ -92,7 +93,7 @@ impl Supervisor {
     ) {
         let this = self.clone();
         self.runtime.spawn(Box::pin(async move {
-            let cause = match AssertUnwindSafe(work).catch_unwind().await {
+            let cause = match AssertUnwindSafe(Scope::begin().around(work)).catch_unwind().await {
                 Ok(Ok(())) => return,
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(panic) => format!("it panicked: {}", panic_message(&*panic)),

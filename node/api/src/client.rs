@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
 
 use crate::operation::{Call, Json};
-use crate::progress::{Line, Progress};
+use crate::progress::{Line, Progress, UNCOPIED_STAGE};
 
 use tessera_site::message;
 
@@ -33,12 +33,20 @@ pub async fn call<R: DeserializeOwned>(
     Ok(serde_json::from_str(exchange(socket, path, body, &mut progress).await?.get())?)
 }
 
+fn warn_uncopied() {
+    let warning =
+        message!("warning: the change is in force, but not yet in the continuous copy; see `tessera off-site status`");
+    tessera_base::say::error(&tessera_base::say::localised(&warning));
+}
+
 async fn exchange(
     socket: &Path,
     path: &str,
     body: String,
     progress: &mut (dyn FnMut(Progress) + Send),
 ) -> anyhow::Result<Json> {
+    tessera_base::restart::wait(socket).await;
+    socket.parent().map(|root| tessera_base::home::Home::new(root).check_not_replaced()).transpose()?;
     let stream = UnixStream::connect(socket).await.map_err(|error| {
         let why = match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused => {
@@ -69,6 +77,7 @@ async fn exchange(
         while let Some(end) = buffer.iter().position(|byte| *byte == b'\n') {
             let line: Vec<u8> = buffer.drain(..=end).collect();
             match serde_json::from_slice(&line).context("cannot parse the node's response")? {
+                Line::Progress(step) if step.stage == UNCOPIED_STAGE => warn_uncopied(),
                 Line::Progress(step) => progress(step),
                 Line::Done(value) => return Ok(value),
                 Line::Error(message) => bail!(message),

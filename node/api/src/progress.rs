@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use utoipa::ToSchema;
 
+/// The last stage of a call whose change is in force, but has not reached the continuous copy.
+pub const UNCOPIED_STAGE: &str = "uncopied";
+
 /// Where a long call tells how far it is. Dropping steps is harmless, so a slow reader never holds up the work.
 #[derive(Clone)]
 pub struct Reporter(Option<mpsc::Sender<Line>>);

@@ -56,6 +56,28 @@ pub struct RestrictionStatus {
     pub lost_disputes: Vec<String>,
     /// The time, doctor and sites of each lost referral within this node, for 14 days after a restore.
     pub lost_referrals: Vec<String>,
+    /// What the latest restore or rebuild may have lost.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tail: Option<LostTail>,
+}
+
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct LostTail {
+    /// Every record from before this time is back. For a backup without a change log, that of its last audit record.
+    pub complete_until: Option<String>,
+    /// How the change log ends: `open`, `closed` by an orderly stop, or at a `gap`. Null without a log.
+    pub log_end: Option<String>,
+    /// Modalities, the HIS and the RIS send again what they sent from this time until `restored_at`.
+    pub resend_from: Option<String>,
+    /// Encounters and invitations stayed open.
+    pub is_short: bool,
+    /// The same in sentences, until the restore is confirmed and three days old.
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub summary: Vec<Message>,
+    /// A line for each of the newest studies whose images the copy lacked.
+    #[schema(value_type = Vec<crate::message::MessageSchema>)]
+    pub incomplete_studies: Vec<Message>,
 }
 
 operations! {

@@ -9,6 +9,7 @@ import { newQueryClient } from './api/client';
 import './app.css';
 import { Boundary } from './components/boundary';
 import { ignoreSecondClicks } from './components/form';
+import { Uncopied } from './components/uncopied';
 import { useText } from './i18n';
 import { addNonceToNewStyles, nonce } from './nonce';
 import { SessionGate } from './session/gate';
@@ -28,6 +29,7 @@ function Console() {
     >
       <QueryClientProvider client={sessionQueries}>
         <Boundary><SessionGate /></Boundary>
+        <Uncopied />
       </QueryClientProvider>
     </ConfigProvider>
   );

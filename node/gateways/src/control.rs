@@ -17,7 +17,7 @@ use axum::routing::post;
 use axum::{Json, Router};
 use futures::{FutureExt, StreamExt};
 use tessera_api::operation::{self, Operation, SocketPath};
-use tessera_api::progress::{Line, Reporter};
+use tessera_api::progress::{Line, Progress, Reporter, UNCOPIED_STAGE};
 use tessera_api::quality::FILE_BODY_BYTES_MAX;
 use tessera_services::{Context, Node};
 use tokio::net::UnixListener;
@@ -50,9 +50,15 @@ fn run(
 ) -> tessera_api::Result<Response> {
     let (sender, receiver) = mpsc::channel(LINES_WAITING_MAX);
     let (operator, arguments) = socket.unpack(request, operation.arguments.len())?;
+    let store = node.site.base.store.clone();
     let answering = (operation.start)(Context::of_operator(node, &operator, Reporter::new(sender.clone())), arguments)?;
     tokio::spawn(async move {
-        let last = match AssertUnwindSafe(answering).catch_unwind().await {
+        let _call = tessera_base::restart::Call::begin();
+        let (answer, is_copied) = store.acknowledge(AssertUnwindSafe(answering).catch_unwind()).await;
+        if !is_copied {
+            drop(sender.send(Line::Progress(Progress { stage: UNCOPIED_STAGE.into(), ..Progress::default() })).await);
+        }
+        let last = match answer {
             Ok(Ok(answer)) => Line::Done(answer),
             Ok(Err(error)) if wants_codes => Line::CodedError(tessera_site::text::Message::of(&error)),
             Ok(Err(error)) => Line::Error(error.to_string()),
@@ -73,5 +79,6 @@ pub fn serve(socket: &Path, router: Router) -> std::io::Result<tokio::task::Join
     }
     let listener = UnixListener::bind(socket)?;
     std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o600))?;
+    tessera_base::restart::finish(socket);
     Ok(tokio::spawn(async move { axum::serve(listener, router).await }))
 }

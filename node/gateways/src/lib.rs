@@ -1,5 +1,6 @@
 //! The node's listeners. They translate requests into calls of its services, and decide nothing.
 
+mod acknowledgement;
 pub mod api;
 mod cds;
 pub mod control;

@@ -14,7 +14,7 @@ use tessera_base::home::{Home, remove_if_there, replace, sync_entry_of};
 use tessera_base::locked;
 use tessera_base::shares;
 use tessera_site::Site;
-use tessera_site::store::JournalFiles;
+use tessera_site::store::{JournalFiles, ReplayedLog};
 use tessera_storage::engine::{Batch, wait_durable};
 
 pub const FOLDER: &str = "restrictions";
@@ -22,7 +22,7 @@ pub const AFTER_RESTORE: &str = "Disclosures, films and registration wait for yo
                                  Start the node, then run `tessera restrictions status`.";
 /// Exists while the folder is the whole journal, and holds the number of its files.
 const COMPLETE: &str = "restrictions.complete";
-/// Exists from a restore or rebuild until the database has recorded it.
+/// Exists from a restore or rebuild until the database has recorded it. It is empty, or a [`ReplayedLog`] in JSON.
 const RESTORED: &str = "restored";
 /// Changes at each restore and rebuild.
 pub(crate) const GENERATION: &str = "archive/generation";
@@ -73,6 +73,12 @@ pub fn import(home: &Home, from: &Path) -> anyhow::Result<usize> {
 pub fn mark_restored(home: &Home) -> anyhow::Result<()> {
     remove_if_there(&home.root().join(COMPLETE))?;
     mark_rebuilt(home)
+}
+
+/// Like [`mark_restored`], for a directory onto which a change log was replayed.
+pub fn mark_replayed(home: &Home, log: ReplayedLog) -> anyhow::Result<()> {
+    mark_restored(home)?;
+    Ok(replace(&home.root().join(RESTORED), &serde_json::to_vec(&log)?, 0o600)?)
 }
 
 /// The database is new, and the journal's files are the original ones.
@@ -192,7 +198,11 @@ pub(crate) fn open(home: &Home, site: &Site) -> anyhow::Result<Arc<Mirror>> {
     let (count, copied, copying) = Default::default();
     let mirror = Arc::new(Mirror { home: home.clone(), count, copied, copying });
     let was_restored = marker.try_exists()?;
-    site.restrictions().open(Some(Arc::new(Folder(mirror.clone()))), was_restored)?;
+    let files: Arc<dyn JournalFiles> = Arc::new(Folder(mirror.clone()));
+    match fs::read(&marker).ok().and_then(|json| serde_json::from_slice(&json).ok()) {
+        Some(log) => site.restrictions().open_replayed(Some(files), log)?,
+        None => site.restrictions().open(Some(files), was_restored)?,
+    }
     if was_restored {
         wait_durable(&**site.base.store.engine(), site.base.store.submit(Batch::new())?)?;
         remove_if_there(&marker)?;

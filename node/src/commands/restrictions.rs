@@ -68,6 +68,13 @@ fn print(status: &RestrictionStatus) {
     if let Some(at) = &status.restored_at {
         tell!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
     }
+    if let Some(tail) = &status.tail {
+        tail.summary.iter().for_each(|line| say!("- {}", localised(line)));
+        if !tail.incomplete_studies.is_empty() {
+            tell!("The copy lacked images of these studies. Have them sent again.");
+        }
+        tail.incomplete_studies.iter().for_each(|line| say!("- {}", localised(line)));
+    }
     if status.damaged_files > 0 {
         tell!(
             "Files that are damaged or another node's: {}. Restrictions of any age may be missing.",
@@ -93,7 +100,10 @@ fn print(status: &RestrictionStatus) {
         );
         tell!("Have a clinician record it again. If the case is lost too, request and report it again first.");
     }
-    if status.awaits_confirmation {
+    if status.awaits_confirmation && status.tail.as_ref().is_some_and(|it| it.is_short) {
+        tell!("If anybody used the old server after its records end, repeat the restrictions that they made.");
+        tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
+    } else if status.awaits_confirmation {
         tell!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
         tell!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
         tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");

@@ -16,8 +16,7 @@ tables! {
     /// The epoch with which the trusted clock last returned from a false time.
     REWOUND_IN: Table<(), Epoch> {
         number: 515, scope: Federation, key: Fixed(b"rewound in"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("The ledger records every rewind"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 

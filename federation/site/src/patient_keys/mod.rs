@@ -57,8 +57,7 @@ tables! {
     /// Identifier and year: the key under which the ledger has that identifier's records.
     pub(crate) PATIENT_KEYS: Table<(Identifier, u16), Vec<u8>> {
         number: Prefix::PatientKeys, scope: Federation, key: By(cache_name), format: Frozen, indexes: [],
-        owner: Patient, restore: Recovered("The core computes a missing key again"), correction: Kept,
-        deletion: Never("revocations must work without the core"),
+        owner: Patient, restore: Recovered, correction: Kept, deletion: Never("revocations must work without the core"),
     }
 }
 

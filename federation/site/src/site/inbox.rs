@@ -31,7 +31,11 @@ impl Inbox {
     /// Answers the node that the transport has authenticated.
     pub async fn receive(&self, from: NodeId, message: &Message) -> SiteReply {
         let code = match self.apply(from, message) {
-            Ok(None) if self.store.sync().await.is_ok() => return SiteReply::Delivered,
+            Ok(None) if self.store.sync().await.is_ok() => {
+                // Also for a repeated message, whose first delivery may still be waiting.
+                self.store.copied().await;
+                return SiteReply::Delivered;
+            }
             Ok(refusal) => refusal.unwrap_or(RefusalCode::HOLDER_FAULT),
             Err(error) => {
                 tracing::error!(%error, "failed to store another site's message");

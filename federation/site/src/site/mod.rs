@@ -298,6 +298,7 @@ impl Site {
         // Revocations depend on these two, so the node must not go on disclosing without them.
         supervisor.spawn_critical("outbox", self.submitter.clone().run());
         supervisor.spawn_critical("consent retry", self.consent.recorder.clone().run_retries());
+        supervisor.spawn("continuous copy", &self.base.store, crate::store::Store::watch_copy);
         supervisor.spawn("restriction journal", &self.restrictions(), crate::features::restrictions::Restrictions::run);
         supervisor.spawn("clock", &self.base.clock, Clock::save_periodically);
         supervisor.spawn("false time", &self.false_time(), |it| it.run());

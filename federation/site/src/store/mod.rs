@@ -3,9 +3,11 @@
 //!
 //! Features read and write through a [`Table`]. The functions that take a [`Prefix`] remain for released programs.
 
+mod continuous;
 mod former;
 mod index;
 pub(crate) mod journal;
+mod memory_copy;
 pub(crate) mod moving;
 pub mod node_tables;
 mod ordered;
@@ -30,8 +32,10 @@ use tessera_consensus::wire::encode;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
 use zeroize::Zeroizing;
 
+pub use continuous::ContinuousCopy;
 pub(crate) use index::{Entry, Index};
-pub use journal::{JournalFiles, MemoryFiles, Restore};
+pub use journal::{JournalFiles, LogEnd, MemoryFiles, ReplayedLog, Restore};
+pub use memory_copy::{CopyLink, MemoryCopy};
 pub(crate) use ordered::Ordered;
 pub use page::{Cursor, Page, Paging};
 pub use prefix::Prefix;

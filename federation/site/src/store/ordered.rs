@@ -22,8 +22,7 @@ tables! {
     /// Table, index and term: the records that have the term, in order.
     ORDERED_ENTRIES: Table<(IndexId, Vec<u8>), ()> {
         number: 256, scope: Node, key: By(encoded), format: Entries, indexes: [],
-        owner: Node, restore: Recovered("Follows its records"), correction: Impersonal,
-        deletion: When("its record is"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: When("its record is"),
     }
     /// Table and index: that it covers the records from before it was declared.
     BUILT_INDEXES: Table<IndexId, ()> {

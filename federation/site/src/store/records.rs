@@ -30,11 +30,14 @@ impl Store {
         let key = self.vault.key_in(table.schema(), name);
         let is_journalled = match (table.schema().restore, content) {
             (OnRestore::Restriction, Some(_)) => true,
-            (OnRestore::Restriction | OnRestore::Removal(_), None) => self.engine.get(VAULT, &key) != Ok(None),
+            (OnRestore::Restriction | OnRestore::Removal, None) => self.engine.get(VAULT, &key) != Ok(None),
             _ => false,
         };
         if is_journalled {
             self.journal_record(batch, &key, name, content.map(<[u8]>::to_vec));
+        }
+        if table.schema().restore == OnRestore::Awaited && content.is_some() {
+            self.mark_awaited(batch);
         }
         self.reindex(batch, table, &key, content);
         self.set_raw(batch, &key, content);

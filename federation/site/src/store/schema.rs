@@ -56,16 +56,18 @@ pub(crate) enum Owner {
     Node,
 }
 
-/// What becomes of the changes since the backup. A text is a sentence for the manual.
+/// The change log restores every table. This says what protects a change that the log lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OnRestore {
     /// The store journals every change, and a restore writes it back.
     Restriction,
     /// The store journals deletions, so a deleted record stays deleted.
-    Removal(&'static str),
-    /// The feature recovers them, from the journal, the ledger, other sites or other records.
-    Recovered(&'static str),
-    /// They are lost.
+    Removal,
+    /// The feature recovers it, from the journal, the ledger, other sites or other records.
+    Recovered,
+    /// A write is acknowledged only once the log has it, or with a warning. So is all that is journalled.
+    Awaited,
+    /// Nothing.
     Backup,
 }
 
@@ -176,7 +178,7 @@ macro_rules! tables {
         $vis:vis $name:ident: Table<$k:ty, $v:ty> {
             number: $number:expr, scope: $scope:ident, key: $key:ident($naming:expr),
             format: $format:ident $(($($version:tt)+))?, indexes: [$($index:expr),*],
-            owner: $owner:ident, restore: $restore:ident $(($how:expr))?, correction: $correction:ident,
+            owner: $owner:ident, restore: $restore:ident, correction: $correction:ident,
             deletion: $deletion:ident($($when:tt)+),
         }
     )+) => {$(
@@ -192,7 +194,7 @@ macro_rules! tables {
                     number: $number as u16,
                     scope: schema::Scope::$scope,
                     owner: schema::Owner::$owner,
-                    restore: schema::OnRestore::$restore $(($how))?,
+                    restore: schema::OnRestore::$restore,
                     correction: schema::OnCorrection::$correction,
                 },
                 key: schema::Key::<$k>::$key($naming),

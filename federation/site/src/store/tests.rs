@@ -114,7 +114,7 @@ fn released_tables_keep_their_numbers_scopes_and_journalling() {
     assert!(numbers(|it| it.scope == Scope::Node).is_disjoint(&per_federation));
     let journalled = [21, 42, 51, 59, 62, 71, 123, 153, 156, 157, 163, 181, 182, 189];
     assert_eq!(numbers(|it| it.restore == OnRestore::Restriction), journalled.into());
-    assert_eq!(numbers(|it| matches!(it.restore, OnRestore::Removal(_))), [61, 154].into());
+    assert_eq!(numbers(|it| matches!(it.restore, OnRestore::Removal)), [61, 154].into());
 }
 
 #[test]

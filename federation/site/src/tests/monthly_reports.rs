@@ -152,3 +152,20 @@ fn a_hospital_previews_only_its_own_rows_and_issues_nothing() {
     assert_eq!(error_code(verify(&world, &sheets)), Some("monthly_report.not_a_report"));
     assert_eq!(error_code(ready(reports.issue(&caller, None, MAY))), Some("monthly_report.regulator_only"));
 }
+
+#[test]
+fn a_restore_does_not_reuse_the_number_of_a_report() {
+    for (tail_ms, expected) in [(None, 2), (Some(0), 2), (Some(2 * crate::DAY_MS), 102)] {
+        let mut world = world();
+        end_may(&world);
+        let (backup, copy) = (world.backup_of(REGULATOR), world.copy_of(REGULATOR));
+        world[REGULATOR].acknowledged(async { Ok(issue(&world, MAY)) });
+        world.executor.advance(tail_ms.unwrap_or(0));
+        match tail_ms {
+            None => world.restore_from(REGULATOR, &backup),
+            Some(_) => world.restore_copy(REGULATOR, &copy),
+        }
+        world.commit();
+        assert_eq!([(); 2].map(|()| issue(&world, MAY).0.basis.number), [expected, expected + 1]);
+    }
+}

@@ -398,3 +398,11 @@ fn a_courses_records_have_their_released_names_and_are_deleted_with_it() {
     ok(site.delete_course(&teacher, &key));
     assert_eq!(stored(), [false; 3]);
 }
+
+#[test]
+fn a_case_stays_published_after_a_replayed_log() {
+    let (mut world, key) = published();
+    let copy = world.copy_of(A);
+    world.recover(A, &copy);
+    assert_eq!(refusal(&world, B, &key), None);
+}

@@ -11,6 +11,9 @@ export const BACKGROUND = { headers: { 'Tessera-Background': '1' } };
 /** Dispatches `stale` when an answer shows that the session has ended or was replaced. */
 export const sessionEvents = new EventTarget();
 
+/** Dispatches `uncopied` when a change is in force, but has not reached the continuous copy. */
+export const copyEvents = new EventTarget();
+
 export class ApiError extends Error {
   constructor(readonly problem: Schema['Problem']) {
     super(problem.message);
@@ -33,6 +36,9 @@ export const api = createClient<paths>({ baseUrl: '/api/v1' });
 api.use({
   onRequest({ request }) {
     if (request.method !== 'GET') request.headers.set('X-CSRF-Token', csrfToken);
+  },
+  onResponse({ response }) {
+    if (response.headers.has('Tessera-Uncopied')) copyEvents.dispatchEvent(new Event('uncopied'));
   },
 });
 

@@ -100,6 +100,16 @@ export const STORAGE_TEXT = {
     '尚未读完联盟账本，向外院提供影像和检查登记仍暂停，云胶片也可能暂不可用。',
   ],
   restoreEncounters: ['The encounters that the HIS opened are closed. Doctors can open them again.', '由 HIS 登记的就诊已全部结束，医师可重新登记。'],
+  restoreTail: ['What to send again', '数据恢复情况与补传范围'],
+  restoreIncomplete: ['The copy lacked images of these studies. Have them sent again', '副本中缺少以下检查的部分图像，请重新发送'],
+  restoreShortTail: [
+    'If anybody used the old server after its records end, first repeat their marks, hidings, erasures and revocations. Otherwise confirm now.',
+    '如果记录截止时间之后仍有人使用原服务器，请先补做其间的敏感标记、隐藏、删除登记和各类撤销；否则可直接确认。',
+  ],
+  changeUncopied: [
+    'Your change is saved and in force, but not yet in the continuous copy. Do not repeat it. Please tell IT.',
+    '本次操作已保存并生效，但尚未写入持续副本。无需重复操作，请告知信息科。',
+  ],
   restoreKnown: [
     'Restored at {time}. Restrictions applied again: {count}. The newest known is from {known}.',
     '恢复时间：{time}。已自动补回 {count} 项限制，已知的最后一项限制发生于 {known}。',

@@ -109,7 +109,10 @@ pub fn description_json() -> serde_json::Result<String> {
 }
 
 pub fn router(backend: Backend, gate: &Gate) -> anyhow::Result<Router> {
-    let (routes, description) = build(|permission, handler| gate.require(permission, handler));
+    let waiting =
+        axum::middleware::from_fn_with_state(backend.node.site.base.store.clone(), crate::acknowledgement::await_copy);
+    let (routes, description) =
+        build(|permission, handler| gate.require(permission, handler.route_layer(waiting.clone())));
     let description = ([(header::CONTENT_TYPE, "application/json")], description.to_pretty_json()?);
     let routes = routes.route("/openapi.json", get(description)).with_state(backend);
     let wrong_method =

@@ -72,6 +72,7 @@ pub async fn start(node: &Node) -> anyhow::Result<()> {
         media: node.media.clone(),
         workload,
     }));
+    let routes = routes.layer(from_fn_with_state(node.site.base.store.clone(), crate::acknowledgement::await_copy));
     tokio::spawn(serve(listener, routes, Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() }, tls));
     Ok(())
 }

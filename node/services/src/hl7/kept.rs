@@ -142,6 +142,9 @@ impl KeptMessages {
         evicted.iter().for_each(|id| self.delete(&mut batch, id));
         HL7_KEPT.put(&self.store, &mut batch, &kept.id, &kept);
         HL7_KEPT_MESSAGES.put(&self.store, &mut batch, &kept.id, &ByteBuf::from(message));
+        if is_waiting {
+            self.store.mark_awaited(&mut batch);
+        }
         self.store.submit(batch)?;
         evicted.iter().for_each(|id| drop(summaries.remove(id)));
         self.evicted.fetch_add(evicted.len(), Ordering::Relaxed);

@@ -18,6 +18,7 @@ mod harvest;
 mod health;
 mod intake;
 mod lists;
+mod lost_tail;
 mod membership;
 mod merges;
 mod messages;
@@ -32,6 +33,7 @@ mod retention;
 mod retention_tests;
 mod review;
 mod security;
+mod standby;
 mod statistics;
 mod status;
 mod storage;
@@ -84,6 +86,7 @@ pub struct Node {
     pub audit_export: Arc<audit_export::Progress>,
     pub films: Arc<Desk>,
     pub backup_jobs: Arc<Jobs>,
+    pub standbys: Arc<tessera_member::standby::Watch>,
     pub http_capacity: Arc<Capacity>,
     pub trust: Arc<crate::trust::Trust>,
     /// Cancelled to make the process start again.
@@ -115,6 +118,7 @@ impl Node {
             harvests: Harvests::new(archive.clone(), &site),
             audit_export: Arc::default(),
             backup_jobs: Jobs::open(member.clone()),
+            standbys: tessera_member::standby::Watch::new(member.clone()),
             trust: crate::trust::Trust::open(member.clone()),
             http_capacity: Capacity::new(config.connections.unwrap_or_default()),
             restart: CancellationToken::new(),

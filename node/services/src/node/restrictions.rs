@@ -23,6 +23,9 @@ impl Node {
         if !restore.is_waiting {
             return Some("this node was restored. Disclosures and registration wait until it has read the ledger, and films may too".into());
         }
+        if let Some(log) = restore.log {
+            return Some(self.unconfirmed_log_warning(&restore, log));
+        }
         let since = restore.known_until.map_or("its backup".into(), |at| rfc3339(at.0));
         Some(message!(
             "this node was restored or rebuilt, and may lack restrictions made after {since}. Disclosures, films and \
@@ -65,6 +68,7 @@ impl RestrictionApi for Context {
             awaits_ledger: restore.is_some_and(|it| it.awaits_ledger),
             damaged_files: self.site().restrictions().damaged_files() as u64,
             has_copy,
+            tail: restore.map(|it| self.lost_tail(&it)).transpose()?,
             lost_disputes: disputes.into_iter().collect(),
             lost_referrals: referrals
                 .map(|it| format!("{} {} ({} → {})", rfc3339(it.at_ms), it.user, it.from, it.to))

@@ -16,8 +16,7 @@ use crate::store::{Store, tables};
 tables! {
     /// A command's public part and sealed body: the month, the site and the counts of its statistics.
     pub(crate) STATISTICS_MARKS: Table<(Vec<u8>, SealedName), Mark> {
-        number: 490, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
-        restore: Recovered("A regulator reads them again from the ledger, except for erased records"),
+        number: 490, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node, restore: Recovered,
         correction: Impersonal, deletion: Never("earlier reports are recomputed with them"),
     }
 }

@@ -62,26 +62,22 @@ tables! {
     /// Month and site: a regulator's totals of studies.
     MONTHLY_VOLUMES: Table<SiteMonth, (SiteMonth, Option<Volume>)> {
         number: 506, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
-        correction: Impersonal, deletion: When("it counts nothing"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: When("it counts nothing"),
     }
     /// How far a regulator has counted the ledger. Releases up to 0.3 kept the totals of studies here too.
     pub(crate) REGULATOR_VOLUMES: Table<(), Totals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"volumes"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
-        correction: Impersonal, deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
     /// Month and site: a regulator's recognition and quality figures.
     MONTHLY_INDICATORS: Table<SiteMonth, (SiteMonth, Indicators)> {
         number: 385, scope: Federation, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
-        correction: Impersonal, deletion: When("it counts nothing"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: When("it counts nothing"),
     }
     /// Those figures as releases up to 0.3 kept them. The first save empties it.
     pub(crate) REGULATOR_INDICATORS: Table<(), Indicators> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"indicators"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again from the ledger, except for erased records"),
-        correction: Impersonal, deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 

@@ -29,20 +29,17 @@ tables! {
     /// Month and site: at a regulator, the counts of disclosures, break-glass cases, consultations and findings.
     MONTHLY_ACTIVITY: Table<SiteMonth, (SiteMonth, Part)> {
         number: 386, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
-        restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there is one for each month and site"),
+        restore: Recovered, correction: Impersonal, deletion: Never("there is one for each month and site"),
     }
     /// How far the ledger was counted. Releases up to 0.3 kept the counts here too.
     pub(crate) ACTIVITY_TOTALS: Table<(), ActivityTotals> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"activity and consultations"), format: Frozen,
-        indexes: [], owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        indexes: [], owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
     /// The counts of critical findings as release 0.3 kept them. The first save empties it.
     RECEIVED_TALLIES: Table<(), BTreeMap<(Series, NodeId), Findings>> {
         number: Prefix::Statistics, scope: Federation, key: Fixed(b"tallies"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 

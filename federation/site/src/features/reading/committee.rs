@@ -44,7 +44,7 @@ tables! {
     /// Committee, hospital and quarter: the hospital's quality report.
     QUALITY_REPORTS: Table<(SiteId, SiteId, Quarter), (SiteId, SiteReport)> {
         number: Prefix::QualityReports, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Each hospital sends its last five quarters every day"), correction: Impersonal,
+        owner: Node, restore: Recovered, correction: Impersonal,
         deletion: Never("there are four a year for each hospital"),
     }
 }

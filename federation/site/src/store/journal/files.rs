@@ -21,7 +21,7 @@ tables! {
     /// How many of the journal's files have been read.
     KNOWN_FILES: Table<(), usize> {
         number: Prefix::RestrictionState, scope: Node, key: Fixed(b"files"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Counted again"), correction: Impersonal, deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 
@@ -84,7 +84,7 @@ impl Store {
         let files = self.journal.files.get_or_init(|| files);
         let queued = UNFILED.count(self)?;
         self.journal.unfiled.fetch_add(queued, Ordering::SeqCst);
-        if was_restored || files.count().map_err(unreadable)? != self.known_files()? {
+        if was_restored || self.awaits_confirmation() || files.count().map_err(unreadable)? != self.known_files()? {
             self.merge_files(was_restored, files.is_complete() && !self.awaits_confirmation())?;
         }
         Ok(())

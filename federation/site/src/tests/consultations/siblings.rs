@@ -318,3 +318,49 @@ fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
     ok(world[A].algorithms().decide(&doctor, Task::Diagnosis, rejection));
     assert_eq!(top().id().to_string(), first);
 }
+
+#[test]
+fn each_acknowledged_finding_and_report_outlasts_the_disk() {
+    let mut world = county();
+    let (id, doctor, expert) = assigned(&world);
+    for (step, version) in [None, None, Some(1), Some(2), Some(3)].into_iter().enumerate() {
+        world.journal(A);
+        let (copy, node, service) = (world.copy_of(A), &world[A], &world[A].exchange.consultations);
+        let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
+        let action = match service.find(&doctor, &id).unwrap().state.critical.first() {
+            None => (&expert, Step::Critical { code: String::new(), text: "气胸".into() }),
+            Some(it) => (&doctor, Step::Acknowledge { finding: it.id, note: String::new() }),
+        };
+        match version {
+            None => _ = node.acknowledged(service.act(action.0, &id, action.1)),
+            Some(_) => assert!(node.acknowledged(service.submit(&expert, &id, written)).0),
+        }
+        world.recover(A, &copy);
+        world[A].file_reports(true);
+        let case = ok(world[A].exchange.consultations.read(&doctor, &id));
+        assert_eq!(Vec::from_iter(case.state.critical.iter().map(|it| it.told.is_some())), [step > 0]);
+        assert_eq!(case.state.signed().filter(|it| !it.is_withdrawn).and_then(|it| it.version), version);
+        assert!(world[A].base.catalogue.lost_reports().unwrap().is_empty());
+    }
+    world[A].tallies.send().unwrap();
+    assert_eq!(super::linkability::counted(&world), (1, 1));
+}
+
+#[test]
+fn the_number_of_a_report_in_a_lost_tail_is_not_reused() {
+    let mut world = county();
+    let (id, doctor, expert) = assigned(&world);
+    let sign = |world: &World| {
+        let (service, written) = (&world[A].exchange.consultations, report("右肺上叶结节。"));
+        assert!(
+            ok(service.submit(&expert, &id, Submission { is_confirmed: true, reason: "笔误".into(), ..written })).0
+        );
+        service.find(&doctor, &id).unwrap().state.last_version
+    };
+    let copy = world.copy_of(A);
+    copy.set_link(crate::store::CopyLink::Unreachable);
+    assert_eq!((sign(&world), ready(world[A].base.store.copied())), (1, false));
+    world.journal(A);
+    world.recover(A, &copy);
+    assert_eq!([sign(&world), sign(&world)], [17, 18]);
+}

@@ -125,3 +125,14 @@ fn a_restore_keeps_the_records_in_step_with_the_decision() {
         assert_records(&scene, &id, true, "decided again");
     }
 }
+
+#[test]
+fn a_citation_returns_from_the_continuous_copy() {
+    let mut scene = Scene::linked();
+    let copy = scene.copy_of(B);
+    let (doctor, id) = prompted(&scene, TWO_PARTS);
+    accept(&scene, &doctor, &id);
+    copy.ship();
+    scene.0.recover(B, &copy);
+    assert_records(&scene, &id, true, "replayed");
+}

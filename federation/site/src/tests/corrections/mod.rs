@@ -3,6 +3,7 @@
 mod aftermath;
 mod archives;
 mod citations;
+mod continuous;
 mod copies;
 mod deidentified;
 mod doubt;

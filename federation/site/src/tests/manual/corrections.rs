@@ -207,7 +207,7 @@ static ALGORITHMS: Grid = Grid {
                 Text("ends, and the algorithm runs again"),
                 Text("stays: it was never shared"),
                 Ends,
-                Text("As in the backup, with the later [decisions and settings](restores.md#what-is-replayed)"),
+                Text("As in the backup, with the later [decisions and settings](restores.md#a-lost-tail)"),
             ],
         ),
         (

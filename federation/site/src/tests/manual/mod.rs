@@ -1,7 +1,6 @@
 //! Compares the manual's generated tables with their sources. `TESSERA_GOLDEN=write` updates the pages.
 
 pub(super) mod corrections;
-mod restores;
 
 fn path(page: &str) -> String {
     format!("{}/../../docs/{page}.md", env!("CARGO_MANIFEST_DIR"))

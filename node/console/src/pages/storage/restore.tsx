@@ -15,6 +15,8 @@ export function RestoreWait() {
   if (!data) return null;
   const lost = (
     <>
+      {!!data.tail?.summary.length && <Notice type={data.tail.is_short ? 'info' : 'warning'} title={t('restoreTail')} lines={data.tail.summary} />}
+      {!!data.tail?.incomplete_studies.length && <Notice type="error" title={t('restoreIncomplete')} lines={data.tail.incomplete_studies} />}
       {!!data.lost_reports.length && <Notice type="error" title={t('restoreLostReports')} lines={data.lost_reports} />}
       {!!data.lost_disputes.length && <Notice type="error" title={t('restoreLostDisputes')} lines={data.lost_disputes} />}
       {!!data.lost_referrals.length && (
@@ -23,11 +25,14 @@ export function RestoreWait() {
     </>
   );
   if (!data.awaits_confirmation) return <>{data.awaits_ledger && <Notice type="warning" title={t('restoreConfirmedEarly')} />}{lost}</>;
-  const lines = [
-    t('restoreEffect'),
+  const steps = data.tail?.is_short ? [t('restoreShortTail')] : [
     t('restoreKnown', { time: formatTime(data.restored_at), count: data.replayed, known: formatTime(data.known_until) }),
     t('restoreRepeat'),
     t('restoreEncounters'),
+  ];
+  const lines = [
+    t('restoreEffect'),
+    ...steps,
     data.awaits_ledger ? t('restoreAwaitsLedger') : '',
     data.damaged_files ? t('restoreDamaged', { count: data.damaged_files }) : '',
   ];

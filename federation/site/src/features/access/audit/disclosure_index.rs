@@ -36,13 +36,12 @@ tables! {
     /// Disclosure: the request, unsigned, as its requester returned it after a restore.
     RETURNED_DISCLOSURES: Table<DisclosureId, RetrievalRequest> {
         number: Prefix::ReturnedDisclosures, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [], owner: Study, restore: Recovered("The requesters return their disclosures"), correction: Kept,
-        deletion: Never("it is evidence"),
+        indexes: [], owner: Study, restore: Recovered, correction: Kept, deletion: Never("it is evidence"),
     }
     /// Patient, user or site: its disclosures, newest first.
     DISCLOSURE_INDEX: Table<Term, ()> {
         number: Prefix::DisclosureIndex, scope: Node, key: By(encoded), format: Entries, indexes: [],
-        owner: Node, restore: Recovered("Follows its records"), correction: Kept, deletion: Never("its records stay"),
+        owner: Node, restore: Recovered, correction: Kept, deletion: Never("its records stay"),
     }
 }
 

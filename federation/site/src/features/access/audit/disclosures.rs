@@ -29,8 +29,7 @@ tables! {
     /// A request's challenge: the patient's identifiers at the time of its disclosure.
     pub(super) DISCLOSED_PATIENTS: Table<Challenge, Vec<Identifier>> {
         number: Prefix::DisclosedPatients, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [], owner: Patient, restore: Recovered("The requesters return their disclosures"), correction: Kept,
-        deletion: Never("it is evidence"),
+        indexes: [], owner: Patient, restore: Recovered, correction: Kept, deletion: Never("it is evidence"),
     }
 }
 

@@ -5,31 +5,31 @@ use tessera_consensus::UnixMillis;
 
 use super::Audit;
 use crate::Result;
-use crate::store::tables;
+use crate::store::{Restore, tables};
 
 tables! {
     /// The number of the first audit record after a restore: the period whose records are lost.
     AUDIT_GAPS: Table<u64, AuditGap> {
         number: Prefix::AuditGaps, scope: Node, key: By(|it| it.to_be_bytes().to_vec()), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("The restore adds its own period"), correction: Impersonal,
-        deletion: Never("it is evidence"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("it is evidence"),
     }
 }
 
 /// The order of fields is part of the disk format.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct AuditGap {
-    /// The time of the last record that was kept, if that is known.
+    /// The end of the change log, or else the time of the last record that was kept, if that is known.
     pub from: Option<UnixMillis>,
     pub until: UnixMillis,
 }
 
 impl Audit {
     /// Call it before the first record after a restore.
-    pub(crate) fn record_gap(&self, until: UnixMillis) -> Result<()> {
+    pub(crate) fn record_gap(&self, restore: &Restore) -> Result<()> {
         let count = self.count()?;
         let last = count.checked_sub(1).and_then(|number| self.log.record(number).ok());
-        let gap = AuditGap { from: last.map(|it| UnixMillis(it.time_ms)), until };
+        let from = last.map(|it| UnixMillis(it.time_ms)).max(restore.log.map(|it| it.until.min(restore.at)));
+        let gap = AuditGap { from, until: restore.at };
         AUDIT_GAPS.write(&self.store, &count, &gap).map(drop)
     }
 

@@ -22,13 +22,12 @@ tables! {
     /// Patient, user or site: its audit records, newest first.
     AUDIT_INDEX: Table<LogTerm, ()> {
         number: Prefix::AuditIndex, scope: Node, key: By(encoded), format: Entries, indexes: [],
-        owner: Node, restore: Recovered("Follows its records"), correction: Kept, deletion: Never("its records stay"),
+        owner: Node, restore: Recovered, correction: Kept, deletion: Never("its records stay"),
     }
     /// How many audit records of earlier releases are not indexed yet.
     AUDIT_INDEX_PROGRESS: Table<(), u64> {
         number: Prefix::IndexProgress, scope: Node, key: Fixed(&[Prefix::AuditIndex as u8]), format: Frozen,
-        indexes: [], owner: Node, restore: Recovered("Indexing continues from the backup"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        indexes: [], owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 

@@ -24,13 +24,12 @@ tables! {
     /// Consent: the identifier that it was recorded under.
     pub(super) CONSENTS: Table<ConsentId, Identifier> {
         number: Prefix::Consents, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen, indexes: [],
-        owner: Patient, restore: Recovered("Denials are journalled"), correction: Kept,
-        deletion: Never("it is evidence"),
+        owner: Patient, restore: Recovered, correction: Kept, deletion: Never("it is evidence"),
     }
     /// Consent: what this node recorded, until the ledger accepts it.
     PENDING_CONSENTS: Table<ConsentId, PendingConsent> {
         number: Prefix::PendingConsents, scope: Federation, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [BY_PATIENT], owner: Patient, restore: Recovered("Denials are journalled"), correction: Follows,
+        indexes: [BY_PATIENT], owner: Patient, restore: Recovered, correction: Follows,
         deletion: When("the ledger has it"),
     }
     /// Consent: that it was revoked at this site, whatever the ledger says.

@@ -34,8 +34,7 @@ tables! {
     /// Study UID: its disclosures that may still be recalled.
     WATCHED_DISCLOSURES: Table<str, Vec<Watch>> {
         number: Prefix::WatchedDisclosures, scope: Federation, key: By(text), format: Frozen,
-        indexes: [OLDEST], owner: Study,
-        restore: Recovered("The requesters return them"), correction: Follows,
+        indexes: [OLDEST], owner: Study, restore: Recovered, correction: Follows,
         deletion: When("the study is erased or deleted and the requesters are told, or after a year"),
     }
 }

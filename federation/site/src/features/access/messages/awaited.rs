@@ -31,8 +31,7 @@ tables! {
     /// The sites that this node has asked for what its latest restore lost, and those that have answered.
     pub(crate) AWAITED_SITES: Table<(), Awaited> {
         number: Prefix::AwaitedSites, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Every site is asked again"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
 

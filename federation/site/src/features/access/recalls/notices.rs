@@ -32,8 +32,7 @@ tables! {
     /// Notice ID: the recall of another hospital's study, and the users who had fetched it.
     RECALL_NOTICES: Table<str, Notice> {
         number: Prefix::RecallNotices, scope: Node, key: By(text), format: Frozen, indexes: [], owner: Patient,
-        restore: Removal("Open notices return without the patient's name, and acknowledged ones stay deleted"),
-        correction: Kept, deletion: When("it is acknowledged"),
+        restore: Removal, correction: Kept, deletion: When("it is acknowledged"),
     }
 }
 

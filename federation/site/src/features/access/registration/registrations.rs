@@ -25,7 +25,7 @@ tables! {
     /// Study UID: its newest registration.
     pub(super) REGISTRATIONS: Table<str, Registration> {
         number: Prefix::Registrations, scope: Federation, key: By(text), format: Frozen, indexes: [], owner: Study,
-        restore: Recovered("Found in the ledger when the study is registered again"), correction: Follows,
+        restore: Recovered, correction: Follows,
         deletion: When("its ledger record is withdrawn after a correction or deletion, or concealed"),
     }
     /// Record and revision: the manifest and its salt.

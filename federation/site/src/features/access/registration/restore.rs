@@ -30,7 +30,7 @@ tables! {
     /// Tag: a registration by this node that is in the ledger and not in the archive.
     MISSING_REGISTRATIONS: Table<Tag, Missing> {
         number: Prefix::MissingRegistrations, scope: Federation, key: By(|tag| tag.to_key().to_vec()), format: Frozen,
-        indexes: [], owner: Node, restore: Recovered("Found in the ledger"), correction: Impersonal,
+        indexes: [], owner: Node, restore: Recovered, correction: Impersonal,
         deletion: When("the study has been sent again"),
     }
     /// How far the ledger was scanned for missing registrations.

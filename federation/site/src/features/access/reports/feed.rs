@@ -18,7 +18,7 @@ tables! {
     /// Study UID and patient ID: a reporting system's messages, without their text.
     REPORT_FEED: Table<StudyRecord, Vec<FeedMessage>> {
         number: Prefix::ReportFeed, scope: Node, key: By(name), format: Frozen, indexes: [], owner: Study,
-        restore: Backup, correction: Checked,
+        restore: Awaited, correction: Checked,
         deletion: With(|store, study: &OwnStudy| under_each_patient(&**store.engine(), &study.0)?),
     }
 }

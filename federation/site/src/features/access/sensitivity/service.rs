@@ -28,8 +28,7 @@ tables! {
     /// How far the stored studies were checked against changed rules.
     SENSITIVITY_SCAN: Table<(), String> {
         number: Prefix::SensitivityScan, scope: Node, key: Fixed(b"cursor"), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("A replayed rule or override starts the check again"), correction: Impersonal,
-        deletion: When("all are checked"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: When("all are checked"),
     }
 }
 

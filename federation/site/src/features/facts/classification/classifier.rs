@@ -21,8 +21,7 @@ tables! {
     /// Site: its rules for sensitive studies.
     pub(crate) SENSITIVITY_RULES: Table<str, Vec<Rule>> {
         number: Prefix::SensitivityRules, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Each rule is journalled"), correction: Impersonal,
-        deletion: Never("there is one for each site"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is one for each site"),
     }
     /// Study UID: its class as it was set by hand.
     pub(crate) SENSITIVITY_OVERRIDES: Table<str, Override> {
@@ -32,8 +31,7 @@ tables! {
     /// Study UID: its visibility in the ledger, unless that is open.
     PUBLISHED_VISIBILITY: Table<str, VisibilityClass> {
         number: Prefix::PublishedVisibility, scope: Federation, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Recovered("The study is registered again"), correction: Impersonal,
-        deletion: When("the study is open again"),
+        owner: Study, restore: Recovered, correction: Impersonal, deletion: When("the study is open again"),
     }
 }
 

@@ -25,13 +25,12 @@ tables! {
     /// Patient ID and identifier: the crosswalk rows about them.
     pub(crate) CROSSWALK: Table<[u8], Vec<Vec<String>>> {
         number: Prefix::Crosswalk, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [], owner: Patient,
-        restore: Recovered("Removed and corrected rows are replayed; new rows are lost"), correction: Follows,
-        deletion: When("its rows are removed"),
+        restore: Recovered, correction: Follows, deletion: When("its rows are removed"),
     }
     /// Identifier, defect or merge: the crosswalk rows that have it.
     CROSSWALK_INDEX: Table<Term, ()> {
         number: Prefix::CrosswalkIndex, scope: Node, key: By(encoded), format: Entries, indexes: [], owner: Patient,
-        restore: Recovered("Follows its rows"), correction: Follows, deletion: When("its rows are removed"),
+        restore: Recovered, correction: Follows, deletion: When("its rows are removed"),
     }
     /// Patient ID and identifier: an operator confirmed the identifier despite its defect.
     CONFIRMED_IDENTIFIERS: Table<CrosswalkRow, ()> {

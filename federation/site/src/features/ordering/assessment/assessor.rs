@@ -51,8 +51,7 @@ tables! {
     /// Study UID: its quality check, items and grades.
     pub(super) ASSESSMENTS: Table<str, Assessment> {
         number: Prefix::Assessments, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Recovered("A published grade returns without its note, at the next assessment"),
-        correction: Kept, deletion: With(|study: &OwnStudy| [&*study.0]),
+        owner: Study, restore: Recovered, correction: Kept, deletion: With(|study: &OwnStudy| [&*study.0]),
     }
     /// Site: the UIDs of the studies that were checked last.
     RECENT_CHECKS: Table<SiteId, Vec<String>> {

@@ -41,8 +41,7 @@ tables! {
     /// Study UID: the assessment that was last queued for the ledger.
     PUBLISHED_ASSESSMENTS: Table<str, Publication> {
         number: Prefix::PublishedAssessments, scope: Federation, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Recovered("Follows the assessment"), correction: Impersonal,
-        deletion: With(|study: &OwnStudy| [&*study.0]),
+        owner: Study, restore: Recovered, correction: Impersonal, deletion: With(|study: &OwnStudy| [&*study.0]),
     }
 }
 

@@ -67,9 +67,9 @@ impl Progress {
 
 impl Examinations {
     pub(super) fn progress(&self) -> MutexGuard<'_, Progress> {
-        let (restored, mut progress) = (self.store.restored(), lock(&self.progress));
+        let (restored, mut progress) = (self.store.restored().filter(|it| !it.has_short_tail()), lock(&self.progress));
         if let Some(restore) = restored.filter(|it| progress.lost.iter().all(|(_, at)| *at != it.at)) {
-            let period = (progress.saved.min(restore.at), restore.at);
+            let period = (restore.log.map_or(progress.saved, |it| it.until).min(restore.at), restore.at);
             progress.lost.push(period);
         }
         progress

@@ -18,8 +18,7 @@ tables! {
     /// Month, site, modality, device and technologist: the results and grades of their studies.
     QUALITY_COUNTS: Table<QualityGroup, (QualityGroup, QualityCounts)> {
         number: Prefix::QualityCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Follows the assessments"), correction: Impersonal,
-        deletion: When("its counts return to zero"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: When("its counts return to zero"),
     }
     /// Month, site and modality: the counts of their prompts and decisions.
     PROMPT_COUNTS: Table<PromptGroup, (PromptGroup, PromptCounts)> {

@@ -95,14 +95,12 @@ tables! {
         number: Prefix::Assignments, scope: Node,
         key: By(|(id, is_from_sibling)| side_name(id.as_bytes(), *is_from_sibling)), format: Frozen,
         indexes: [OPEN_BY_STUDY, BY_TIME, NEWEST],
-        owner: Study, restore: Recovered("The other site returns it"), correction: Checked,
-        deletion: Never("it is the evidence of quality control"),
+        owner: Study, restore: Recovered, correction: Checked, deletion: Never("it is the evidence of quality control"),
     }
     /// Assignment: that only the reviewer's site vouches for it, after a restore.
     pub(super) UNCONFIRMED_REVIEWS: Table<AssignmentId, AssignmentId> {
         number: Prefix::UnconfirmedReviews, scope: Node, key: By(|it| it.as_bytes().to_vec()), format: Frozen,
-        indexes: [], owner: Node, restore: Recovered("Made for each assignment that returns"), correction: Impersonal,
-        deletion: When("its draw is repeated"),
+        indexes: [], owner: Node, restore: Recovered, correction: Impersonal, deletion: When("its draw is repeated"),
     }
 }
 

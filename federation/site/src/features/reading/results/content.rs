@@ -187,7 +187,9 @@ impl Results {
             return Ok(Prepared::Held(Cause::Moved));
         } else {
             // A move that a restore has lost outweighs the clinician's earlier confirmation.
-            let may_have_moved = self.queue.store.restored().is_some()
+            let store = &self.queue.store;
+            let may_have_moved = (store.last_rollback().is_some()
+                || store.restored().is_some_and(|it| it.replayed > 0))
                 && catalogue::holds::is_disputed(self.cases.catalogue.view(), &out.result.study)?;
             let is_confirmed = case.state.identity == Identity::Confirmed && !may_have_moved;
             let is_certain = is_confirmed || self.holds(&[Ground::Undoubted(out.result.study.clone())])?;
@@ -200,7 +202,7 @@ impl Results {
 
     fn withdrawal(&self, to: &Destination, case: &Case, before: Option<Addressee>, out: Outgoing) -> Prepared {
         // Nothing was sent, unless a restore has lost the record of it.
-        if before.is_none() && self.queue.store.restored().is_none() {
+        if before.is_none() && self.queue.store.restored().is_none_or(|it| it.at < case.state.requested) {
             return Prepared::Obsolete;
         }
         addressed(before.or_else(|| self.as_requested(to, case)), out)

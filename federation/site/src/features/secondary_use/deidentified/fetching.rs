@@ -92,13 +92,12 @@ impl Copies {
     }
 
     pub(super) fn is_confirmed_within(&self, copy: &DeidentifiedCopy, ms: u64) -> bool {
-        self.holder.clock.now().0.abs_diff(copy.confirmed.0) < ms
-            && copy.restore == self.store.restored().map(|it| it.at)
+        self.holder.clock.now().0.abs_diff(copy.confirmed.0) < ms && copy.restore >= self.store.last_rollback()
     }
 
     fn is_due(&self, copy: &DeidentifiedCopy) -> bool {
-        copy.state == State::Arriving
-            || (copy.state == State::Ready && !copy.is_at_holder() && !self.is_confirmed_within(copy, DAY_MS))
+        let is_fresh = self.is_confirmed_within(copy, DAY_MS) && copy.restore == self.store.restored().map(|it| it.at);
+        copy.state == State::Arriving || (copy.state == State::Ready && !copy.is_at_holder() && !is_fresh)
     }
 
     /// Each usage has its own worker, so that no learner waits for a research set. An unreachable holder holds up no other.

@@ -18,8 +18,7 @@ tables! {
     /// A de-identified copy's UID and recipient: a delivery that a restore has lost.
     LOST_DELIVERIES: Table<CopyKey, (DeidentifiedCopy, SiteId)> {
         number: Prefix::LostDeliveries, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [],
-        owner: Copy, restore: Recovered("Written from the journal"), correction: Impersonal,
-        deletion: When("the delivery is recalled"),
+        owner: Copy, restore: Recovered, correction: Impersonal, deletion: When("the delivery is recalled"),
     }
 }
 

@@ -51,8 +51,7 @@ tables! {
     /// A de-identified copy's UID and site: its state.
     DEIDENTIFIED_COPIES: Table<CopyKey, DeidentifiedCopy> {
         number: Prefix::DeidentifiedCopies, scope: Node, key: By(CopyKey::bytes), format: Frozen,
-        indexes: [LISTS, review::HELD], owner: Copy,
-        restore: Recovered("A lost delivery is recalled, and a running project gets its copies again"),
+        indexes: [LISTS, review::HELD], owner: Copy, restore: Recovered,
         correction: Checked, deletion: Never("it shows what was recalled"),
     }
     /// A de-identified copy at its holder: its original, grounds, review and recipients.
@@ -218,6 +217,7 @@ impl Copies {
     fn save(&self, copy: &DeidentifiedCopy, origin: Option<&Origin>, mut batch: Batch) -> Result<()> {
         DEIDENTIFIED_COPIES.put(&self.store, &mut batch, &copy.key, copy);
         if copy.is_closed() {
+            self.store.mark_awaited(&mut batch);
             deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
             DEIDENTIFIED_ORIGINS.delete(&self.store, &mut batch, &copy.key);
         } else if let Some(origin) = origin {

@@ -24,7 +24,9 @@ pub use wire::{Basis, Report};
 
 use self::document::Packed;
 use self::restatements::{Restatements, counts_of, reported_months};
-use self::wire::{Counts, MONTHLY_REPORT_TABLES, MONTHLY_REPORTS, NEWEST_FIRST, Previous, REPORTED_COUNTS};
+use self::wire::{
+    Counts, LAST_REPORT_NUMBER, MONTHLY_REPORT_TABLES, MONTHLY_REPORTS, NEWEST_FIRST, Previous, REPORTED_COUNTS,
+};
 use crate::features::audit::{Action, Audit};
 use crate::features::overview::{Area, OverviewError, Overviews, month_text, months_needed};
 use crate::features::register::{Checkpoint, Recomputed, Register, Snapshot};
@@ -35,6 +37,8 @@ use crate::{Base, Caller, Result, message};
 
 /// Rules and wording may differ between releases.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
+/// The numbers that are left out for reports which may have been issued while the continuous copy was unreachable.
+const NUMBERS_SKIPPED: u64 = 100;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "monthly_report.", serialize_all = "snake_case")]
@@ -103,7 +107,7 @@ impl MonthlyReports {
     pub async fn issue(self: &Arc<Self>, caller: &Caller, area: Option<Area>, month: u32) -> Result<Report> {
         self.require_regulator()?;
         let _turn = self.drafting.lock().await;
-        let number = self.newest("")?.map_or(1, |it| it.basis.number + 1);
+        let number = self.next_number()?;
         let (this, caller) = (self.clone(), caller.clone());
         let prepare = move || this.staged(&caller, this.draft(&caller, number, area, month)?);
         let (report, batch) = self.runtime.offload(prepare).await?;
@@ -138,7 +142,7 @@ impl MonthlyReports {
         self.require_regulator()?;
         let claimed = sheets.values().flatten().flat_map(|(_, cells)| cells).find_map(|it| Basis::from_code(it));
         let claimed = claimed.ok_or(MonthlyReportError::NotAReport)?;
-        // A node that was rebuilt or restored gives numbers again.
+        // A restore that lost the journal too may have given a number again.
         let is_same = |it: &Basis| (it.checkpoint.size, it.issued) == (claimed.checkpoint.size, claimed.issued);
         let stored = MONTHLY_REPORTS.get(&self.store, &claimed.number)?.map(|it| it.basis).filter(is_same);
         let (is_stored, basis) = (stored.is_some(), stored.unwrap_or(claimed));
@@ -157,6 +161,14 @@ impl MonthlyReports {
 
     fn require_regulator(&self) -> Result<()> {
         if self.ledger.is_observer() { Ok(()) } else { Err(MonthlyReportError::RegulatorOnly.into()) }
+    }
+
+    fn next_number(&self) -> Result<u64> {
+        let newest = self.newest("")?.map(|it| it.basis);
+        let last = LAST_REPORT_NUMBER.get(&self.store, &())?.max(newest.as_ref().map(|it| it.number)).unwrap_or(0);
+        let restore = self.store.restored().filter(|it| it.log.is_some() && !it.has_short_tail());
+        let may_lack_some = restore.is_some_and(|restore| newest.is_none_or(|it| it.issued < restore.at));
+        Ok(last + 1 + if may_lack_some { NUMBERS_SKIPPED } else { 0 })
     }
 
     fn newest(&self, term: &str) -> Result<Option<Report>> {
@@ -239,6 +251,7 @@ impl MonthlyReports {
         let (store, Basis { number, area, month, .. }) = (&self.store, &report.basis);
         let detail = message!("issued monthly report {number} for {}, {}", report.area_name, month_text(*month));
         let mut batch = self.audit.batch(caller, Action::Export, detail)?;
+        LAST_REPORT_NUMBER.put(store, &mut batch, &(), number);
         MONTHLY_REPORTS.put(store, &mut batch, number, &report);
         MONTHLY_REPORT_TABLES.put(store, &mut batch, number, &Packed::new(document));
         for (month, counts) in counts {

@@ -21,6 +21,11 @@ tables! {
         number: 500, scope: Federation, key: By(encoded), format: Frozen, indexes: [NEWEST_FIRST],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("an issued report is a record"),
     }
+    /// The number of the last monthly report that was issued.
+    pub(super) LAST_REPORT_NUMBER: Table<(), u64> {
+        number: 602, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Restriction, correction: Impersonal, deletion: Never("there is only one"),
+    }
     /// Number: a monthly report's tables.
     pub(super) MONTHLY_REPORT_TABLES: Table<u64, Packed> {
         number: 501, scope: Federation, key: By(encoded), format: Frozen, indexes: [],

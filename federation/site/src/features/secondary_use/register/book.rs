@@ -32,20 +32,17 @@ tables! {
     /// How far the ledger was counted for oversight, and the state of each node.
     REGISTER_HEAD: Table<(), Head> {
         number: 491, scope: Federation, key: Fixed(b"head"), format: Frozen, indexes: [], owner: Node,
-        restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there is only one"),
+        restore: Recovered, correction: Impersonal, deletion: Never("there is only one"),
     }
     /// Month and group of sites: each site's counts for oversight.
     REGISTER_CELLS: Table<(u32, u8), Shard> {
         number: 492, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
-        restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there are at most 64 for each month"),
+        restore: Recovered, correction: Impersonal, deletion: Never("there are at most 64 for each month"),
     }
     /// Month: the state of each node at its end.
     REGISTER_PERIODS: Table<u32, Period> {
         number: 493, scope: Federation, key: By(encoded), format: Frozen, indexes: [], owner: Node,
-        restore: Recovered("Counted again from the ledger"), correction: Impersonal,
-        deletion: Never("there is one for each month"),
+        restore: Recovered, correction: Impersonal, deletion: Never("there is one for each month"),
     }
 }
 

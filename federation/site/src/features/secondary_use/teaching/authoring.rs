@@ -26,9 +26,7 @@ tables! {
     /// Teaching case: its author, and its text and check until its de-identified copy closes.
     pub(super) TEACHING_CASES: Table<Key, Record> {
         number: Prefix::TeachingCases, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Copy,
-        restore: Recovered("A withdrawal is journalled; other changes are lost, and each case needs a new check"),
-        correction: Checked, deletion: When("its author withdraws it"),
+        owner: Copy, restore: Recovered, correction: Checked, deletion: When("its author withdraws it"),
     }
 }
 
@@ -65,7 +63,7 @@ pub(super) struct Record {
 pub(super) struct Check {
     pub by: Person,
     pub basis: String,
-    /// The latest restore before it. A later one may have lost a withdrawal, and so voids the check.
+    /// The latest restore before it. A later rollback may have lost a withdrawal, and so voids the check.
     pub restore: Option<UnixMillis>,
 }
 

@@ -67,11 +67,11 @@ impl Teaching {
     }
 
     pub(super) fn stage(&self, record: &Record) -> Stage {
-        let restore = self.store.restored().map(|it| it.at);
+        let rollback = self.store.last_rollback();
         match &record.content {
             None => Stage::Closed,
             Some(it) if it.heading.audience == Audience::Private => Stage::Private,
-            Some(_) if record.check.as_ref().is_some_and(|it| it.restore == restore) => Stage::Published,
+            Some(_) if record.check.as_ref().is_some_and(|it| it.restore >= rollback) => Stage::Published,
             Some(_) => Stage::Unchecked,
         }
     }

@@ -122,7 +122,7 @@ impl Joining {
 
     /// Whether the archive database was rebuilt since the node left that federation.
     fn has_lost_keys(&self, id: FederationId) -> Result<bool> {
-        let is_restored = self.store.restored().is_some() && !self.ledger.is_observer();
+        let is_restored = self.store.last_rollback().is_some() && !self.ledger.is_observer();
         Ok(is_restored && PATIENT_KEYS.is_empty(&self.store.in_federation(id))?)
     }
 

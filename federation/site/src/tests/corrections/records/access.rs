@@ -122,7 +122,7 @@ fn registration(scene: &mut Scene) -> Vec<Probe> {
 
 /// After a restore, one of the lost studies is sent again.
 fn resend_and_reject(scene: &Scene) {
-    if scene[A].base.store.restored().is_some() {
+    if scene[A].base.store.last_rollback().is_some() {
         scene[A].store_quiet(scan(LATER[0], "W"));
         scene.publish(A);
     }

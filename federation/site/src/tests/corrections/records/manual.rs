@@ -11,13 +11,15 @@ const HEADER: &str = "# Stored records
 
 These are the records that a node keeps beside its images and their catalogue. One test takes each table through a
 restore, a move, an undone merge, an erasure and a deletion. [Corrections](../corrections.md) and
-[Restrictions after a restore](../restores.md) say what users see.
+[Records after a restore](../restores.md) say what users see.
 
 A number with F is kept for each federation. A table has version 0 unless it states another.
-The restore column is about changes since the backup. The correction column names the events that affected the test's
+The change log restores every table. The column for a lost tail is about changes that the log or the backup lacks:
+*recovered* ones return, wholly or in part, from the journal, the ledger or other hospitals, and *awaited* ones are
+acknowledged only once the log has them, or with a warning. The correction column names the events that affected the test's
 records: *closed* records stay stored, but are no longer shown or used.
 ";
-const COLUMNS: &str = "| Number | Key and value | Owner | Restore | Correction | Deleted |
+const COLUMNS: &str = "| Number | Key and value | Owner | Lost tail | Correction | Deleted |
 | --- | --- | --- | --- | --- | --- |
 ";
 
@@ -34,9 +36,11 @@ fn row(table: &dyn AnyTable, corrected: &Corrected) -> String {
     let scope = if it.scope == Scope::Federation { " F" } else { "" };
     let version = table.version().filter(|it| *it > 0).map(|it| format!(", version {it}")).unwrap_or_default();
     let restore = match it.restore {
-        OnRestore::Restriction => "Replayed from the journal",
-        OnRestore::Removal(how) | OnRestore::Recovered(how) => how,
-        OnRestore::Backup => "As in the backup",
+        OnRestore::Restriction => "Journalled",
+        OnRestore::Removal => "Removals are journalled",
+        OnRestore::Recovered => "Recovered",
+        OnRestore::Awaited => "Awaited",
+        OnRestore::Backup => "Lost",
     };
     let correction = match it.correction {
         OnCorrection::Checked => format!("Closed by: {events}"),

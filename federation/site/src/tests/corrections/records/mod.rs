@@ -7,6 +7,7 @@ mod delivery;
 mod manual;
 mod ordering;
 mod reading;
+mod replay;
 mod secondary_use;
 mod upkeep;
 
@@ -127,8 +128,10 @@ impl Findings {
         for (id @ (name, _), content) in made.iter().filter(|(id, content)| old.get(id) != Some(content)) {
             match table(name).schema().restore {
                 OnRestore::Restriction => self.require(restored.contains_key(id), name, sample, "lost in a restore"),
-                OnRestore::Backup => self.require(restored.get(id) != Some(content), name, sample, "was recovered"),
-                OnRestore::Removal(_) | OnRestore::Recovered(_) => {}
+                OnRestore::Backup | OnRestore::Awaited => {
+                    self.require(restored.get(id) != Some(content), name, sample, "was recovered")
+                }
+                OnRestore::Removal | OnRestore::Recovered => {}
             }
         }
         scene.journal(sample.at);
@@ -200,7 +203,7 @@ impl Findings {
         let is_corrected = matches!(it.correction, OnCorrection::Checked | OnCorrection::Follows);
         if !self.sampled.contains(it.name) {
             Some("no sample has a record")
-        } else if matches!(it.restore, OnRestore::Recovered(_)) && !self.recovered.contains(it.name) {
+        } else if it.restore == OnRestore::Recovered && !self.recovered.contains(it.name) {
             Some("no record was recovered after a restore")
         } else if is_corrected && !self.corrected.contains_key(it.name) {
             Some("no correction closed or changed a record")
@@ -227,6 +230,7 @@ fn every_table_does_what_its_declaration_and_the_reference_state() {
     for sample in samples.concat().iter().filter(|it| only.as_ref().is_none_or(|part| it.name.contains(part))) {
         println!("sample `{}`", sample.name);
         findings.restore(sample);
+        findings.replay(sample);
         findings.correct(sample);
     }
     for (table, it) in schema::all().iter().map(|it| (*it, it.schema())) {

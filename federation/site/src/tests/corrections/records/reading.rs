@@ -135,7 +135,7 @@ fn referral(scene: &mut Scene) -> Vec<Probe> {
 
 /// A restored regulator gets the reports on the next day.
 fn report_figures(scene: &Scene) {
-    if scene[REGULATOR].base.store.restored().is_some() {
+    if scene[REGULATOR].base.store.last_rollback().is_some() {
         scene.executor.advance(DAY_MS);
         scene.commit();
     }

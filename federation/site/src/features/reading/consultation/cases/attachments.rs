@@ -25,8 +25,7 @@ tables! {
     /// Case, a file's hash and a number: that part of the attached file.
     ATTACHMENTS: Table<(ConsultationId, Digest, u32), ByteBuf> {
         number: Prefix::Attachments, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Requested again from the other node"), correction: Kept,
-        deletion: With(|case: &Case| parts_of(case)),
+        owner: Case, restore: Recovered, correction: Kept, deletion: With(|case: &Case| parts_of(case)),
     }
 }
 

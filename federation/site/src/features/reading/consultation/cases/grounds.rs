@@ -30,8 +30,7 @@ tables! {
     /// Study UID: its cases, each with the patient ID that the study had then.
     pub(crate) STUDY_CONSULTATIONS: Table<str, Vec<(ConsultationId, LocalPatient)>> {
         number: Prefix::StudyConsultations, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Study, restore: Recovered("Follows the cases that return"), correction: Kept,
-        deletion: With(|study: &OwnStudy| [&*study.0]),
+        owner: Study, restore: Recovered, correction: Kept, deletion: With(|study: &OwnStudy| [&*study.0]),
     }
     /// Case and study UID: the facts that make the study that of the case's patient.
     pub(crate) CASE_GROUNDS: Table<(ConsultationId, Uid), Vec<Ground>> {

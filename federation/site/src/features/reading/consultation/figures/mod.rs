@@ -27,7 +27,7 @@ tables! {
     /// Month, sites, service and reader: the counts and fees of their cases.
     pub(super) CONSULTATION_COUNTS: Table<Group, (Group, Counts)> {
         number: Prefix::ConsultationCounts, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        owner: Node, restore: Recovered, correction: Impersonal,
         deletion: Never("the figures keep counting deleted cases"),
     }
 }

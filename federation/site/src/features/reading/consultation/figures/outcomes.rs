@@ -30,7 +30,7 @@ tables! {
     /// Case: its share of the figures of reading quality.
     CASE_OUTCOMES: Table<ConsultationId, Share> {
         number: Prefix::CaseOutcomes, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
-        indexes: [BY_MONTH], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        indexes: [BY_MONTH], owner: Case, restore: Recovered, correction: Impersonal,
         deletion: With(|id: &ConsultationId| [id]),
     }
     /// That the figures of reading quality include the cases of earlier releases.
@@ -41,7 +41,7 @@ tables! {
     /// Month, sites, service, reader and modality: the figures of reading quality.
     OUTCOME_TOTALS: Table<OutcomeGroup, (OutcomeGroup, Outcomes)> {
         number: Prefix::OutcomeTotals, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        owner: Node, restore: Recovered, correction: Impersonal,
         deletion: Never("the figures keep counting deleted cases"),
     }
 }

@@ -32,7 +32,7 @@ tables! {
     /// Case and version: a signed report that is yet to be stored with its study.
     FILINGS: Table<Filing, Filing> {
         number: Prefix::Filings, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Queued again when the report returns from the expert's site"),
+        owner: Case, restore: Recovered,
         correction: Impersonal, deletion: When("the report is filed, withdrawn or void"),
     }
 }

@@ -34,13 +34,12 @@ tables! {
     /// Case: its log, with the request and every report.
     pub(crate) CONSULTATIONS: Table<ConsultationId, Record> {
         number: Prefix::Consultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Other nodes return the cases in which they take part"), correction: Follows,
-        deletion: With(|id: &ConsultationId| [id]),
+        owner: Case, restore: Recovered, correction: Follows, deletion: With(|id: &ConsultationId| [id]),
     }
     /// Case: that it is open, or needs attention.
     pub(super) ACTIVE_CONSULTATIONS: Table<ConsultationId, ConsultationId> {
         number: Prefix::ActiveConsultations, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
-        indexes: [], owner: Case, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        indexes: [], owner: Case, restore: Recovered, correction: Impersonal,
         deletion: With(|id: &ConsultationId| [id]),
     }
     /// Case: the alerts that its readers at this node's other sites have not seen.

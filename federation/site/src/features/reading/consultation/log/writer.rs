@@ -114,6 +114,18 @@ fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, ex
     }
 }
 
+/// Whether an entry waits for the continuous copy: reports, signatures, critical findings, and whatever restricts.
+fn is_awaited(entry: &Entry) -> bool {
+    match entry.event {
+        Event::Reported(_) | Event::Critical { .. } | Event::Acknowledged { .. } | Event::Phoned { .. } => true,
+        Event::Cancelled { .. } | Event::Ended(..) => true,
+        _ => {
+            entry.is_dispute()
+                || matches!(entry.annotation().as_deref(), Some(Annotation::Signed(_) | Annotation::ReportWithdrawn(_)))
+        }
+    }
+}
+
 impl Case {
     pub(super) fn is_active_at(&self, config: &SiteConfig) -> bool {
         let (state, is_here) = (&self.state, |person: &Person| config.is_own(&person.site));
@@ -157,6 +169,9 @@ impl CaseWriter {
         };
         let parties = (&by.site, &request.requester.site);
         self.send(&mut change.batch, parties, change.record.id, Body::Step(Box::new(entry.clone())))?;
+        if is_awaited(&entry) {
+            self.store.mark_awaited(&mut change.batch);
+        }
         change.record.pending.push(entry);
         Ok(())
     }
@@ -179,6 +194,9 @@ impl CaseWriter {
         });
         let state = state.ok_or_else(|| SiteError::inconsistent("a consultation has no request"))?;
         record.counted = record.counted.max(record.log.len() as u32);
+        if new.iter().any(|(entry, _)| is_awaited(entry)) {
+            self.store.mark_awaited(&mut batch);
+        }
         let drafts = self.count(&mut batch, &record, &state, &new)?;
         for (entry, effect) in &new {
             if record.is_own {

@@ -62,7 +62,8 @@ pub(crate) fn prevailing<'a>(own: impl Iterator<Item = &'a Assignment>) -> Optio
 
 /// Whether an invitation is older than the owner's restore, which may have lost its withdrawal.
 pub(crate) fn was_restored(store: &Store, it: &Assignment) -> bool {
-    it.is_invited() && store.restored().is_some_and(|restored| it.at < restored.at)
+    let latest = store.restored().filter(|it| !it.has_short_tail()).map(|it| it.at);
+    it.is_invited() && latest.or_else(|| store.last_rollback()).is_some_and(|restored| it.at < restored)
 }
 
 pub(super) fn invitation(state: &CaseState, expert: Person) -> Event {

@@ -23,8 +23,7 @@ tables! {
     /// Site: at a regulator, the counts of the referrals that it has sent.
     REPORTED_REFERRALS: Table<SiteId, SiteFigures> {
         number: Prefix::ReferralFigures, scope: Node, key: By(|site| text(site.as_str())), format: Frozen, indexes: [],
-        owner: Node, restore: Recovered("Each hospital sends them every day"), correction: Impersonal,
-        deletion: Never("there is one for each site"),
+        owner: Node, restore: Recovered, correction: Impersonal, deletion: Never("there is one for each site"),
     }
 }
 

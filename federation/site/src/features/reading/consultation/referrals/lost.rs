@@ -40,6 +40,9 @@ impl Referrals {
         if store.restored().is_none_or(|it| !it.is_waiting && it.at.0 + NAMED_MS < self.clock.now().0) {
             return Ok(lost);
         }
+        if store.last_rollback().is_none() && store.restored().is_some_and(|it| it.replayed == 0) {
+            return Ok(lost);
+        }
         for entry in store.journal_entries()?.iter().filter(|it| it.kind == Kind::SentReferral) {
             let sent: Sent = entry.read()?;
             if (caller.may_see(sent.from.as_str()) || caller.may_see(sent.to.as_str()))

@@ -58,13 +58,12 @@ tables! {
     REFERRALS: Table<ConsultationId, Referral> {
         number: Prefix::Referrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen,
         indexes: [watch::BY_STUDY, watch::BY_PATIENT, watch::SHARING, PENDING],
-        owner: Referral, restore: Recovered("The other node returns it, and the journal keeps an ended one closed"),
-        correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
+        owner: Referral, restore: Recovered, correction: Follows, deletion: With(|referral: &Referral| [referral.id()]),
     }
     /// Referral: that it is open, unseen or recently changed.
     RECENT_REFERRALS: Table<ConsultationId, ConsultationId> {
         number: Prefix::RecentReferrals, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
-        owner: Referral, restore: Recovered("Follows the referrals that return"), correction: Impersonal,
+        owner: Referral, restore: Recovered, correction: Impersonal,
         deletion: With(|referral: &Referral| [referral.id()]),
     }
 }

@@ -25,8 +25,7 @@ tables! {
     /// Hold ID: a dispute whose legal hold is not placed yet.
     pub(crate) DISPUTES: Table<str, Dispute> {
         number: Prefix::Disputes, scope: Node, key: By(text), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Queued again when the case's log returns"), correction: Kept,
-        deletion: When("its hold is placed"),
+        owner: Case, restore: Recovered, correction: Kept, deletion: When("its hold is placed"),
     }
 }
 

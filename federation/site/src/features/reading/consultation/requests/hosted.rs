@@ -97,10 +97,10 @@ impl Requests {
         Ok(study.is_declared() || declared::is_arriving(view, uid)? || (is_retrieved && !declared::was_new(view, uid)?))
     }
 
-    /// When this node was restored, if that was recent.
+    /// When this node was rolled back, if that was recent.
     fn recent_restore_ms(&self) -> Option<u64> {
-        let restore = self.store.restored()?;
-        (self.clock.now().since(restore.at) < HOSTED_DAYS_MAX as u64 * DAY_MS).then_some(restore.at.0)
+        let at = self.store.last_rollback()?;
+        (self.clock.now().since(at) < HOSTED_DAYS_MAX as u64 * DAY_MS).then_some(at.0)
     }
 
     /// Whether a township's study arrived after a restore, which may have lost the township's hosting.

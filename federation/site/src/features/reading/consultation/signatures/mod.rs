@@ -43,7 +43,7 @@ tables! {
     /// Case and report version: the roots and the certificate with which its signature was first verified.
     ACCEPTED_SIGNATURES: Table<(ConsultationId, u32), Accepted> {
         number: Prefix::AcceptedSignatures, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Verified again when the case returns"), correction: Kept,
+        owner: Case, restore: Recovered, correction: Kept,
         deletion: With(|case: &Case| case.state.reports.iter().filter_map(|it| Some((case.id(), it.version?)))),
     }
 }

@@ -48,7 +48,7 @@ tables! {
     /// Case and version: a report that awaits its certificate signature or time stamp.
     SIGNINGS: Table<(ConsultationId, u32), Job> {
         number: Prefix::Signings, scope: Node, key: By(encoded), format: Frozen, indexes: [],
-        owner: Case, restore: Recovered("Queued again when the case returns"), correction: Impersonal,
+        owner: Case, restore: Recovered, correction: Impersonal,
         deletion: With(|case: &Case| case.state.reports.iter().filter_map(|it| Some((case.id(), it.version?)))),
     }
 }

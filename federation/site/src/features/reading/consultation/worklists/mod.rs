@@ -42,13 +42,13 @@ tables! {
     /// Site or reader: the number of cases in their list.
     CONSULTATION_LIST_LENGTHS: Table<ExpertKey, u64> {
         number: Prefix::ConsultationLists, scope: Node, key: By(|list| encoded(&(list, None::<u64>))), format: Frozen,
-        indexes: [], owner: Node, restore: Recovered("Follows the cases that return"), correction: Impersonal,
+        indexes: [], owner: Node, restore: Recovered, correction: Impersonal,
         deletion: Never("there is one for each site and reader"),
     }
     /// Site or reader, and a place in their list: the case's ID.
     CONSULTATION_LISTS: Table<(ExpertKey, u64), ConsultationId> {
         number: Prefix::ConsultationLists, scope: Node, key: By(|(list, slot)| encoded(&(list, Some(slot)))),
-        format: Frozen, indexes: [], owner: Node, restore: Recovered("Follows the cases that return"),
+        format: Frozen, indexes: [], owner: Node, restore: Recovered,
         correction: Impersonal, deletion: Never("lists skip deleted cases"),
     }
 }
