@@ -10,7 +10,7 @@ use super::Dir;
 #[derive(Args)]
 #[command(after_help = "\
     The node may be running. Backing up to the same directory again copies only what is new.\n\
-    To schedule backups, add a [backup] section to the configuration.\n\n\
+    To schedule backups and a continuous copy, run `tessera off-site setup`.\n\n\
     Example:\n  \
     tessera backup --to /mnt/backup/tessera --passphrase-file /etc/tessera/backup.passphrase")]
 pub struct Backup {
@@ -35,7 +35,7 @@ pub struct Backup {
 
 #[derive(Args)]
 #[command(after_help = "\
-    --list, --verify and --drill do not touch --dir or any node.\n\n\
+    --list, --verify and --drill do not touch --dir or any node. Repeat an interrupted restore to continue it.\n\n\
     Examples:\n  \
     tessera restore --from /mnt/backup/tessera --drill\n  \
     tessera restore --from /mnt/backup/tessera --dir /var/lib/tessera\n  \
@@ -72,6 +72,21 @@ pub struct Restore {
     /// Restore even if parts of the image files are damaged, and list the studies to send again
     #[arg(long, group = "mode")]
     pub skip_damaged_images: bool,
+    /// List every snapshot of a continuous copy [default: the newest ten, and the last of each hour]
+    #[arg(long, requires = "list")]
+    pub all: bool,
+    /// Use only this backup or copy, even if one of the node's continuous copies is newer
+    #[arg(long)]
+    pub only: bool,
+    /// Copy all images before returning [default for a backup, and for a copy that has moved]
+    #[arg(long, conflicts_with = "serve_first")]
+    pub copy_first: bool,
+    /// Return once the records are back; the node copies the images while it serves [default for a continuous copy]
+    #[arg(long, group = "mode")]
+    pub serve_first: bool,
+    /// Do not replace the node's signing keys after a restore from a continuous copy
+    #[arg(long)]
+    pub keep_keys: bool,
 }
 
 #[derive(Args)]

@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use tessera_base::say::{coded, say};
 use tessera_base::time::rfc3339;
-use tessera_member::backup::report;
-use tessera_member::backup::restore::Backup;
-use tessera_member::backup::upgrade::{self, Opened};
+use tessera_member::Member;
+use tessera_member::backup::upgrade::Opened;
 use tessera_services::hl7::Gateway;
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -22,9 +21,14 @@ fn tell(text: impl Into<Message>) {
     say!("{}", localised(&text.into()));
 }
 
-pub(super) fn drill(backup: Backup, options: &cli::Restore) -> anyhow::Result<()> {
-    let (began, taken) = (Instant::now(), rfc3339(backup.snapshot.created_ms));
-    let opened = open(backup, options).map_err(|error| {
+pub(super) fn report(
+    opened: anyhow::Result<Opened>,
+    began: Instant,
+    taken_ms: u64,
+    options: &cli::Restore,
+) -> anyhow::Result<()> {
+    let taken = rfc3339(taken_ms);
+    let opened = opened.and_then(check_readable).map_err(|error| {
         anyhow::Error::msg(message!("the upgrade drill failed, so do not upgrade: {}", coded(&error)))
     })?;
     tell(message!(
@@ -62,12 +66,11 @@ pub(super) fn drill(backup: Backup, options: &cli::Restore) -> anyhow::Result<()
     Ok(())
 }
 
-fn open(backup: Backup, options: &cli::Restore) -> anyhow::Result<Opened> {
-    let lacking = report::incompleteness(backup.repository, &backup.snapshot)?;
-    anyhow::ensure!(lacking.is_empty(), lacking.join("; "));
-    let opened = upgrade::run(backup, &options.scratch.clone().unwrap_or_else(std::env::temp_dir), |it| {
-        Gateway::open(&it.config, it.site.clone(), it.archive.clone()).map(drop)
-    })?;
+pub(super) fn open_services(member: &Member) -> anyhow::Result<()> {
+    Gateway::open(&member.config, member.site.clone(), member.archive.clone()).map(drop)
+}
+
+fn check_readable(opened: Opened) -> anyhow::Result<Opened> {
     let unreadable = opened.tables.iter().filter(|it| it.1.unreadable > 0);
     let unreadable = Vec::from_iter(unreadable.map(|(name, it)| format!("{name} {}/{}", it.unreadable, it.records)));
     if !unreadable.is_empty() {

@@ -64,7 +64,7 @@ fn a_copy_in_a_directory_outlasts_an_outage_damage_and_the_restore_of_an_older_b
     node.kill();
     fs::remove_dir_all(&node.directory).expect("lost");
     node.run(&["restore", "--from", &nas]).exits_with(1).says("add --sheet");
-    node.run(&["restore", "--from", &backup]).success();
+    node.run(&["restore", "--from", &backup, "--only"]).success();
     node.start();
     let status = await_copy(&node);
     let newer = status["off_site"][0]["preserved"][0].as_str().expect("a preserved snapshot");

@@ -87,7 +87,7 @@ fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_re
     node.run(&["restore", "--from", &to, "--drill"]).success().says("3 evicted objects");
     node.kill();
     fs::remove_dir_all(&node.directory).expect("destroyed");
-    node.run(&["restore", "--from", &to]).success();
+    node.run(&["restore", "--from", &to, "--only"]).success();
     node.start();
     assert_readable(&node, &scratch, "restored", &samples);
 
@@ -161,7 +161,7 @@ fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study(
 
     node.kill();
     fs::remove_dir_all(&node.directory).expect("destroyed");
-    node.run(&["restore", "--from", &backup]).success();
+    node.run(&["restore", "--from", &backup, "--only"]).success();
     node.start();
     // The journal has brought back the approvers' accounts, so DICOMweb needs a sign-in.
     node.run(&["ae", "add", "WS", "--address", "127.0.0.1", "--allow", "get"]).success();

@@ -19,7 +19,7 @@ pub fn cycles(tree: &Tree) -> Vec<String> {
 
 fn imports<'a>(tree: &'a Tree, folder: &str) -> Imports<'a> {
     let mut imports = Imports::new();
-    for (path, text) in tree.rust_files().filter(|(path, _)| !path.ends_with("tests.rs")) {
+    for (path, text) in tree.rust_files().filter(|(path, _)| !path.ends_with("tests.rs") && !path.contains("/tests/")) {
         let Some(path) = path.strip_prefix(folder) else { continue };
         let module = path.split(['/', '.']).next().unwrap_or(path);
         let depth = path.trim_end_matches("/mod.rs").split('/').count();
@@ -83,6 +83,7 @@ fn finds_a_cycle_however_the_import_is_written() {
         ("c.rs", "/// See [`crate::a`].", false),
         ("c.rs", "#[cfg(test)]\nmod tests {\n    use crate::a;\n}", false),
         ("c/tests.rs", "use crate::a;", false),
+        ("c/tests/more.rs", "use crate::a;", false),
     ] {
         let path = format!("node/base/src/{path}");
         let (a, b) = (("node/base/src/a.rs", "use crate::b;"), ("node/base/src/b/x.rs", "use crate::c::C;"));

@@ -14,7 +14,8 @@ use tessera_consensus::replica::Replica;
 use tessera_site::catalogue::{self, ObjectRecord};
 use tessera_storage::pixels::{ObjectHash, SiteKey};
 
-use super::restore::{Backup, claim};
+use super::restore::Backup;
+use super::target::claim;
 use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::member::open_ledger;
@@ -32,9 +33,13 @@ pub struct Drilled {
     pub damaged_studies: Vec<String>,
 }
 
-pub fn run(backup: &Backup, scratch: &Path) -> anyhow::Result<Drilled> {
+pub(crate) fn scratch_directory(scratch: &Path) -> anyhow::Result<tempfile::TempDir> {
     let directory = tempfile::Builder::new().prefix("tessera-drill-").tempdir_in(scratch);
-    let directory = directory.with_context(|| format!("cannot create a directory in {}", scratch.display()))?;
+    directory.with_context(|| format!("cannot create a directory in {}", scratch.display()))
+}
+
+pub fn run(backup: &Backup, scratch: &Path) -> anyhow::Result<Drilled> {
+    let directory = scratch_directory(scratch)?;
     let home = Home::new(directory.path());
     // The marker stays, so that nobody can start what a killed drill leaves behind.
     let _claim = claim(&home)?;
@@ -47,12 +52,17 @@ pub fn run(backup: &Backup, scratch: &Path) -> anyhow::Result<Drilled> {
 
 /// Audits the ledger of a stopped node, and decrypts every current object of its own studies.
 pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
+    Ok(read_objects(home, false)?.0)
+}
+
+/// If it `counts_missing` objects, which a restored log names before they were copied, those are not damage.
+pub(crate) fn read_objects(home: &Home, counts_missing: bool) -> anyhow::Result<(Drilled, u64)> {
     let (config, secrets) = (Config::read(&home.config())?, home.load_secrets()?);
     let replica = Arc::new(open_ledger(home, installed(home)?.1)?);
     audit_ledger(&replica).context("the ledger in the backup is corrupt")?;
     let engine = Arc::new(open_archive(home, &secrets.site)?);
     let archive = Archive::open(engine, &home.pixels(), SiteKey::new(*secrets.site), config)?;
-    let (view, mut after) = (archive.catalogue().view(), String::new());
+    let (view, mut after, mut missing) = (archive.catalogue().view(), String::new(), 0);
     let mut drilled = Drilled { ledger_entries: replica.size().0, ..Drilled::default() };
     while let page = catalogue::studies_after(view, &after, PAGE_STUDIES)?
         && !page.is_empty()
@@ -67,6 +77,11 @@ pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
             };
             let mut all = catalogue::objects_of(view, &after, None)?;
             all.retain(|it| !is_in_pacs(it));
+            if counts_missing {
+                let is_missing =
+                    |it: &mut ObjectRecord| archive.pixels().is_missing(&ObjectHash::blake3(it.hash)) == Ok(true);
+                missing += all.extract_if(.., is_missing).count() as u64;
+            }
             let (evicted, objects): (Vec<_>, Vec<_>) = all.into_iter().partition(is_cold);
             drilled.evicted_objects += evicted.len() as u64;
             (drilled.studies, drilled.objects) = (
@@ -78,7 +93,7 @@ pub fn read_back(home: &Home) -> anyhow::Result<Drilled> {
             }
         }
     }
-    Ok(drilled)
+    Ok((drilled, missing))
 }
 
 pub(super) fn audit_ledger(replica: &Arc<Replica>) -> anyhow::Result<()> {

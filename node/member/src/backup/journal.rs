@@ -1,14 +1,18 @@
 //! Copies the journal of restrictions off site, apart from the snapshots, so that a restore of any gets all of it.
 
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 
 use anyhow::Context;
 use tessera_base::home::{Home, replace};
+use tessera_base::locked;
 
 use super::repository::{Repository, names_in, unless_damaged};
+use super::workers;
 
 /// The folder's name, in the node's directory and in the copy.
 pub(crate) const JOURNAL: &str = crate::restrictions::FOLDER;
+const DOWNLOAD_THREADS: usize = 8;
 
 fn entries(names: impl IntoIterator<Item = String>) -> BTreeSet<String> {
     let is_entry =
@@ -36,15 +40,17 @@ fn read(repository: &Repository, name: &str) -> anyhow::Result<Option<Vec<u8>>> 
 
 /// Reads the entries that `home` lacks and stores them there. Returns what is wrong with the damaged ones.
 pub fn download(repository: &Repository, home: Option<&Home>) -> anyhow::Result<Vec<String>> {
-    let (present, mut damaged) = (home.map(local).transpose()?.unwrap_or_default(), Vec::new());
-    for name in remote(repository)?.difference(&present) {
+    let (present, damaged) = (home.map(local).transpose()?.unwrap_or_default(), Mutex::new(BTreeSet::new()));
+    workers::for_each_on(DOWNLOAD_THREADS, remote(repository)?.difference(&present), |name, _| {
         match (read(repository, name)?, home) {
-            (None, _) => damaged.push(format!("{JOURNAL}/{name} is damaged in the copy, so a restriction may be lost")),
+            (None, _) => locked(&damaged).extend([name.clone()]),
             (Some(content), Some(home)) => replace(&home.root().join(JOURNAL).join(name), &content, 0o600)?,
             _ => {}
         }
-    }
-    Ok(damaged)
+        Ok(())
+    })?;
+    let damaged = std::mem::take(&mut *locked(&damaged)).into_iter();
+    Ok(damaged.map(|name| format!("{JOURNAL}/{name} is damaged in the copy, so a restriction may be lost")).collect())
 }
 
 /// Uploads the entries that are missing in the copy and, if it `reads` them all, the damaged ones.

@@ -4,6 +4,7 @@
 //! finds a consistent set of files, [`create`] copies what is new, and [`restore`] and [`drill`] read it back.
 
 pub mod create;
+pub(crate) mod download;
 pub mod drill;
 pub mod growth;
 pub mod jobs;
@@ -20,6 +21,7 @@ pub mod schedule;
 pub mod snapshot;
 pub mod source;
 pub mod store;
+pub(crate) mod target;
 #[cfg(test)]
 mod tests;
 pub mod upgrade;

@@ -43,7 +43,7 @@ fn in_snapshot(repository: &Repository, name: &str) -> anyhow::Result<Vec<u8>> {
 }
 
 /// Gives a restored directory the newest keys that its repository has.
-pub(super) fn recover(home: &Home, repository: &Repository) -> anyhow::Result<()> {
+pub(crate) fn recover(home: &Home, repository: &Repository) -> anyhow::Result<()> {
     // An older snapshot is often chosen because the newest is damaged.
     let newest = repository.snapshots()?.iter().rev().find_map(|name| in_snapshot(repository, name).ok());
     install(home, newest.into_iter().chain(repository.directory().and_then(read))).map(drop)

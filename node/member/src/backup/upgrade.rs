@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::Context;
 use tessera_archive::Archive;
 use tessera_base::config::Config;
 use tessera_base::home::{Home, remove_if_there};
@@ -16,7 +15,8 @@ use tessera_site::catalogue;
 use tessera_site::store::TableCount;
 use tessera_storage::pixels::SiteKey;
 
-use super::restore::{Backup, claim};
+use super::restore::Backup;
+use super::target::claim;
 use crate::databases::open_archive;
 use crate::founding::installed;
 use crate::member::Member;
@@ -38,17 +38,22 @@ pub struct Opened {
 
 /// `open_services` opens what the layers above keep in the same databases. Blocks, and needs a tokio runtime.
 pub fn run(
-    mut backup: Backup,
+    backup: Backup,
     scratch: &Path,
     open_services: impl FnOnce(&Member) -> anyhow::Result<()>,
 ) -> anyhow::Result<Opened> {
-    let directory = tempfile::Builder::new().prefix("tessera-drill-").tempdir_in(scratch);
-    let directory = directory.with_context(|| scratch.display().to_string())?;
+    let directory = super::drill::scratch_directory(scratch)?;
     let home = Home::new(directory.path());
     // The marker stays, so that nobody can start what a killed drill leaves behind.
     let _claim = claim(&home)?;
-    backup.snapshot.files.retain(|it| !it.is_pack());
-    backup.unpack(&home, false)?;
+    backup.unpack_records(&home)?;
+    open_and_read(home, open_services)
+}
+
+pub(crate) fn open_and_read(
+    home: Home,
+    open_services: impl FnOnce(&Member) -> anyhow::Result<()>,
+) -> anyhow::Result<Opened> {
     // It would name the backup directory, to which the journal of restrictions is mirrored.
     remove_if_there(&home.backup_state())?;
     let began = Instant::now();

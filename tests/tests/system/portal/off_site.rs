@@ -29,6 +29,9 @@ fn s3_returns_a_node_whose_disk_is_deleted_during_ingest_with_every_restriction(
     node.run(&["ae", "add", "OLD_CT", "--address", &format!("127.0.0.1:{}", node.dicom)]).success();
     node.run(&["off-site", "sheet", "--out", &sheet]).success();
     await_copy(node);
+    // Records alone cause no snapshot.
+    fs::write(node.directory.join("notes.txt"), "a small file").expect("written");
+    await_copy(node);
     let ca = s3.ca_file().display().to_string();
     let restore = ["restore", "--sheet", &sheet, "--ca-file", &ca];
     let list = node.run(&[&restore[..], &["--list"]].concat()).success().stdout;

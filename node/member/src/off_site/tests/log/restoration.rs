@@ -1,0 +1,130 @@
+//! Restores that are interrupted, follow a node, or meet a gap.
+
+use std::fs;
+use std::sync::atomic::Ordering::Relaxed;
+
+use tessera_base::home::Home;
+use tessera_base::locked;
+use tessera_storage::{Engine, Pairs};
+
+use super::{Bench, DATABASES, DAY_MS, Node, open, rows};
+use crate::backup::manifest::pack_path;
+use crate::restoration::{Position, Restoration, Source};
+
+struct Machine(tempfile::TempDir);
+
+impl Machine {
+    fn new() -> Self {
+        Self(tempfile::tempdir().expect("a folder"))
+    }
+
+    fn resume(&self) -> Restoration {
+        Restoration::open(&Home::new(self.0.path())).expect("opened")
+    }
+
+    fn advance(&self, bench: &Bench) -> Position {
+        let mut restoration = self.resume();
+        restoration.advance(&source(bench)).expect("advanced");
+        restoration.position().expect("a position")
+    }
+
+    fn rows(&self) -> [Pairs; 2] {
+        rows(&DATABASES.map(|name| open(&self.0.path().join(name))))
+    }
+}
+
+fn source(bench: &Bench) -> Source {
+    Source::new("a", bench.repository())
+}
+
+fn fail_request(bench: &Bench, number: usize) {
+    bench.link.fails_at.store(bench.link.requests.load(Relaxed) + number, Relaxed);
+}
+
+/// Since the last call.
+fn chunks_read(bench: &Bench) -> usize {
+    std::mem::take(&mut *locked(&bench.link.read)).iter().filter(|it| it.starts_with("chunks/")).count()
+}
+
+#[test]
+fn an_outage_at_any_request_is_an_error_and_the_restore_continues_after_it() {
+    let bench = Bench::new();
+    let expected = Node::open(&bench, None).run(|node, _| {
+        assert!(node.ship(1) < node.ship(2));
+        rows(&node.engines)
+    });
+    for number in 1.. {
+        let machine = Machine::new();
+        fail_request(&bench, number);
+        let was_interrupted = machine.resume().complete(&source(&bench), &[]).is_err();
+        bench.link.fails_at.store(0, Relaxed);
+        if !was_interrupted {
+            assert_eq!(machine.rows(), expected, "request {number}");
+            if number > 12 {
+                break;
+            }
+        }
+        let (has_base, _) = (machine.resume().position().is_some(), chunks_read(&bench));
+        assert_eq!(machine.advance(&bench).gap, None);
+        assert!(machine.rows() == expected && !(has_base && chunks_read(&bench) > 0), "request {number}");
+    }
+}
+
+#[test]
+fn the_records_need_no_request_for_a_pack_and_a_large_pack_resumes() {
+    let (bench, machine) = (Bench::new(), Machine::new());
+    Node::open(&bench, None).run(|_, copier| {
+        bench.append(2, 64 << 20);
+        assert!(copier.round(2).expect("a round"));
+    });
+    let manifest = bench.repository().read_manifest(&bench.newest()).expect("a manifest");
+    let (mut restoration, _) = (machine.resume(), chunks_read(&bench));
+    restoration.complete(&source(&bench), &[]).expect("restored");
+    assert!(chunks_read(&bench) <= manifest.files.len());
+    // Two pages, the small pack, and 16 chunks of the large one.
+    fail_request(&bench, 18);
+    assert!(restoration.copy_images(true).is_err() && !machine.0.path().join(pack_path(2)).exists());
+    assert!(chunks_read(&bench) >= 18);
+    assert!(restoration.copy_images(false).expect("copied").is_empty() && chunks_read(&bench) <= 13);
+    assert!(fs::read(machine.0.path().join(pack_path(2))).expect("a pack") == fs::read(bench.path(2)).expect("a pack"));
+}
+
+#[test]
+fn a_follower_gets_small_files_stops_at_a_gap_and_passes_it_with_the_next_base() {
+    let (bench, machine) = (Bench::new(), Machine::new());
+    let [old, new] = ["old", "new"].map(|it| bench.home.root().join(it));
+    fs::write(&old, "a").expect("written");
+    Node::open(&bench, None).run(|node, copier| {
+        node.ship(1);
+        machine.advance(&bench);
+        let (before, lost) = (rows(&node.engines), node.ship(2));
+        node.ship(3);
+        fs::rename(&old, &new).and_then(|()| fs::write(bench.segment(lost), "damaged")).expect("changed");
+        copier.round(2).expect("a round");
+        let position = machine.advance(&bench);
+        assert_eq!((position.segment, position.gap.map(|it| it.from_ms)), (lost - 1, Some(position.time_ms)));
+        assert!(machine.rows()[0].starts_with(&before[0]) && machine.rows()[0].len() < 3);
+        assert_eq!(["old", "new"].map(|it| machine.0.path().join(it).exists()), [false, true]);
+
+        node.engines.iter().for_each(|engine| engine.purge().expect("purged"));
+        copier.round(1 + DAY_MS).expect("a round");
+        node.ship(4);
+        assert_eq!((machine.advance(&bench).gap, machine.rows()), (None, rows(&node.engines)));
+    });
+}
+
+#[test]
+fn an_older_snapshot_replaces_an_unfinished_restore_of_the_newest() {
+    let (bench, machine) = (Bench::new(), Machine::new());
+    let older = Node::open(&bench, None).run(|node, copier| {
+        let older = bench.newest();
+        node.ship(1);
+        bench.append(1, 10);
+        copier.round(2).expect("a round");
+        older
+    });
+    machine.advance(&bench);
+    assert_eq!(machine.rows()[0].len(), 1);
+    machine.resume().complete_at(&source(&bench), &older).expect("restored");
+    assert_eq!(machine.rows()[0].len(), 0);
+}
