@@ -109,18 +109,18 @@ pub fn begins_one(federation: FederationId, command: &Command) -> bool {
     command.body.stream.node.hash() == federation.hash()
 }
 
-/// The core from now on. Its seats are new ones, in this order.
+/// The core from now on. Its seats are new ones, in this order, each with the given key or its node's present one.
 fn install(
     epoch: Epoch,
-    members: impl Iterator<Item = (NodeId, String)>,
+    members: impl Iterator<Item = (NodeId, String, Option<PublicKey>)>,
     state: &mut Transaction<'_>,
 ) -> Result<(), EngineError> {
     // Two epochs may begin behind the same one, when the first certifies nothing: their seats differ all the same.
     let first = (u64::from(epoch.0) << 16) + 1;
     let mut seats = Vec::new();
-    for (raft_id, (id, address)) in (first..).zip(members) {
+    for (raft_id, (id, address, kept)) in (first..).zip(members) {
         let CoreMember { checkpoint_key, .. } = signer(state, id)?.expect("who was found fit for a core has a record");
-        seats.push(CoreSeat { raft_id, node: id, address, checkpoint_key });
+        seats.push(CoreSeat { raft_id, node: id, address, checkpoint_key: kept.unwrap_or(checkpoint_key) });
     }
     let old = core(state)?.seats;
     let is_in = |seats: &[CoreSeat], node: &NodeId| seats.iter().any(|seat| seat.node == *node);
@@ -140,7 +140,7 @@ pub(super) fn hand_over(next: &NextCore, entry: LedgerIndex, state: &mut Transac
     let before = core(state)?;
     let end = End { entry, is_handover: true, next: next.epoch(), before };
     state.put(end_key(end.before.epoch), encode(&end));
-    install(end.next, next.members.iter().map(|member| (member.node, member.address.clone())), state)
+    install(end.next, next.members.iter().map(|member| (member.node, member.address.clone(), None)), state)
 }
 
 /// The core whose epoch a recovery may end behind `size` entries: the present one, or, while that has certified nothing, the one
@@ -175,9 +175,9 @@ pub(super) fn begin(
         .filter(|decided| recovery.leaf(federation, decided) == *leaf && decided.base.checkpoint().size.0 == index.0);
     let Some(decided) = decided else { return refused };
     let address = |node: &NodeId| before.seats.iter().find(|seat| seat.node == *node).map(|seat| seat.address.clone());
-    let members: Vec<_> =
-        decided.next.members().iter().map(|member| (member.node, address(&member.node).unwrap_or_default())).collect();
-    install(decided.next.epoch(), members.into_iter(), state)?;
+    // Followers check the next core by the seats' keys, before they can know of a takeover.
+    let seat = |it: &CoreMember| (it.node, address(&it.node).unwrap_or_default(), Some(it.checkpoint_key));
+    install(decided.next.epoch(), decided.next.members().iter().map(seat), state)?;
     let mut newest = time(state)?.max(leaf.time);
     if recovery.rewinds() {
         let highest = newest.max(decided.base.time());

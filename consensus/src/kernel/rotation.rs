@@ -3,23 +3,29 @@
 //! Its next signing keys are in an entry that it signs with the present one, with the proof that it holds them. They count
 //! from the entry behind that on. Those before stay with its record: what they signed stays signed.
 //!
-//! Invariants: no key serves twice, at one node or at two. The keys of a core node stay for as long as it is in the core, whose
-//! certificates they sign; it leaves the core first. The sealing key stays for good: what others sealed to it must remain
-//! readable. A node whose directory somebody else has read joins anew.
+//! Invariants: no key serves twice, at one node or at two. A seat keeps its checkpoint key, so a core node leaves the core
+//! first, except in a [`TAKEOVER`]. The sealing key stays for good: what others sealed to it must remain readable. A node
+//! whose directory somebody else has read joins anew.
 
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::EngineError;
 
-use super::{Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, encode, key, node, nodes};
-use crate::ids::{FederationId, LedgerIndex, NodeId};
+use super::{
+    Entry, NodeRecord, Rejection, Standing, StateRead, Verdict, core, encode, epochs, gates, key, node, nodes,
+};
+use crate::checkpoint::threshold;
+use crate::ids::{Epoch, FederationId, LedgerIndex, NodeId};
 use crate::keys::{Context, KeyError, PublicKey, Signature, SigningKey};
 use crate::state::Transaction;
-use crate::wire::v1::{Command, NodeKeys, PUBLIC_BYTES_MAX};
+use crate::wire::v1::{Command, CommandBody, NodeKeys, PUBLIC_BYTES_MAX, sealed_name};
 use crate::wire::{DecodeError, decode};
 
 const VERSION: u8 = 1;
 /// Earlier keys that a record keeps; the oldest go first.
 const EARLIER_MAX: usize = 64;
+/// The sealed body of a rotation with which another machine takes the node over. Protocols before 4 ignore it.
+pub const TAKEOVER: &[u8] = b"takeover";
+const CORE_TAKEOVER_PROTOCOL: u32 = 4;
 
 /// The public part of an entry with which a node changes its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +109,33 @@ pub fn rotated_at(
     Ok(changes.find(|(keys, _)| **keys == next.keys).map(|(_, before)| before.until))
 }
 
+/// Whether a rotation is a [`TAKEOVER`].
+pub fn is_takeover(rotation: &CommandBody) -> bool {
+    rotation.sealed == Some(sealed_name(TAKEOVER))
+}
+
+/// Whether the node has replaced its keys in the present epoch. If it has a seat, only its old machine could use that.
+pub fn has_vacated_seat(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<bool, EngineError> {
+    let Some(since) = node(state, id)?.and_then(|record| record.keys_since()) else { return Ok(false) };
+    let mut earlier = (0..core(state)?.epoch.0).rev();
+    let last_end = earlier.find_map(|epoch| epochs::end(state, Epoch(epoch)).transpose()).transpose()?;
+    Ok(last_end.is_none_or(|end| end.entry < since))
+}
+
+/// Whether the ledger accepts the node's [`TAKEOVER`]. A vacated seat still counts towards the size of the core, so no
+/// quorum shrinks, and the other seats must be able to form one.
+pub fn may_rotate(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<bool, EngineError> {
+    let seats = core(state)?.seats;
+    if seats.iter().all(|seat| seat.node != *id) {
+        return Ok(true);
+    }
+    let mut remaining = 0;
+    for seat in seats.iter().filter(|seat| seat.node != *id) {
+        remaining += usize::from(!has_vacated_seat(state, &seat.node)?);
+    }
+    Ok(gates::protocol(state)? >= CORE_TAKEOVER_PROTOCOL && remaining >= threshold(seats.len()))
+}
+
 /// Whether one of these keys is, or was, another's, or is there twice.
 pub(super) fn is_taken(keys: &NodeKeys, nodes: &[NodeRecord]) -> bool {
     let each = |keys: &NodeKeys| [keys.command, keys.checkpoint, keys.transport, keys.sealing];
@@ -120,7 +153,8 @@ pub(super) fn rotate(
 ) -> Result<Verdict, EngineError> {
     let reject = |why| Ok(Verdict::Rejected(why));
     let Ok(next) = NextKeys::from_bytes(&entry.body.public) else { return reject(Rejection::MALFORMED) };
-    if core(state)?.seats.iter().any(|seat| seat.node == entry.node) {
+    let has_seat = core(state)?.seats.iter().any(|seat| seat.node == entry.node);
+    if has_seat && !(is_takeover(entry.body) && may_rotate(state, &entry.node)?) {
         return reject(Rejection::CORE_NODE);
     }
     let mut record = entry.origin.clone();

@@ -11,6 +11,7 @@ mod raft_simulated;
 mod recovery;
 mod roles;
 mod spreading;
+mod takeover;
 mod tiles;
 mod witness;
 mod world;

@@ -26,6 +26,8 @@ pub fn peer_id(transport: &PublicKey) -> Option<PeerId> {
 struct Entries {
     by_node: BTreeMap<NodeId, PeerId>,
     by_peer: HashMap<PeerId, NodeId>,
+    /// By the transport key before the present one.
+    former: HashMap<PeerId, NodeId>,
     connected: BTreeSet<NodeId>,
     /// How often the last connection to a member was lost.
     losses: HashMap<NodeId, u64>,
@@ -51,6 +53,11 @@ impl Directory {
         self.read(|entries| entries.by_peer.get(peer).copied())
     }
 
+    /// The node whose previous key this is. The peer may be a machine that was replaced.
+    pub fn former(&self, peer: &PeerId) -> Option<NodeId> {
+        self.read(|entries| entries.former.get(peer).copied())
+    }
+
     pub fn peer(&self, node: &NodeId) -> Option<PeerId> {
         self.read(|entries| entries.by_node.get(node).copied())
     }
@@ -65,13 +72,14 @@ impl Directory {
     }
 
     pub fn peers(&self) -> BTreeSet<PeerId> {
-        self.read(|entries| entries.by_peer.keys().copied().collect())
+        self.read(|entries| entries.by_peer.keys().chain(entries.former.keys()).copied().collect())
     }
 
     pub fn replace(&self, members: &[(NodeId, PeerId)]) {
         self.write(|entries| {
             entries.by_node = members.iter().copied().collect();
-            entries.by_peer = members.iter().map(|(node, peer)| (*peer, *node)).collect();
+            let peers = members.iter().map(|(node, peer)| (*peer, *node));
+            (entries.by_peer, entries.former) = peers.partition(|(peer, node)| entries.by_node[node] == *peer);
         });
     }
 
@@ -88,6 +96,10 @@ impl Directory {
     /// Returns when the connections to a member have ended, since now. Who only reads from a stream is not told of it: yamux
     /// wakes nobody when this side closes a connection, as it does with those that are dead.
     pub async fn lost(&self, peer: &PeerId) {
+        // Those of a previous key are not counted, and a restore may need it to reach its partner through a relay.
+        while self.former(peer).is_some() {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
         let losses = |entries: &Entries| {
             let node = entries.by_peer.get(peer)?;
             Some((entries.losses.get(node).copied().unwrap_or_default(), entries.connected.contains(node)))

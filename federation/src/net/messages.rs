@@ -29,6 +29,11 @@ pub(super) trait Request: Format + Send + Sync + 'static {
     /// For a whole exchange, including the other site's decision.
     const TIMEOUT: Duration;
     const MALFORMED: Self::Reply;
+
+    /// Whether a node may ask this with its previous transport key.
+    fn is_open_to_former_key(&self) -> bool {
+        false
+    }
 }
 
 impl Request for SiteRequest {
@@ -43,6 +48,10 @@ impl Request for StorageRequest {
     const PROTOCOL: StreamProtocol = StreamProtocol::new("/tessera/storage/1");
     const TIMEOUT: Duration = Duration::from_secs(90);
     const MALFORMED: StorageReply = StorageReply::Refused(StorageRefusal::Malformed);
+
+    fn is_open_to_former_key(&self) -> bool {
+        matches!(self, Self::Get { .. } | Self::List { .. })
+    }
 }
 
 pub(super) async fn write(stream: &mut Stream, message: &impl Format) -> io::Result<()> {
@@ -90,14 +99,17 @@ where
     let mut incoming = control.accept(R::PROTOCOL).map_err(|error| NetError::Stream(error.to_string()))?;
     let places = Places::new(EXCHANGES_MAX, EXCHANGES_OF_MEMBER_MAX);
     while let Some((peer, stream)) = incoming.next().await {
-        let Some((node, place)) = directory.node(&peer).and_then(|node| Some((node, places.take_for(node).ok()?)))
+        let former = directory.former(&peer);
+        let Some((node, place)) =
+            former.or(directory.node(&peer)).and_then(|node| Some((node, places.take_for(node).ok()?)))
         else {
             continue;
         };
         let answer = answer.clone();
         let exchange = async move {
             let (_place, mut stream) = (place, streams::greet(stream).await?);
-            let reply = match read(&mut stream).await {
+            let reply = match read::<R>(&mut stream).await {
+                Ok(request) if former.is_some() && !request.is_open_to_former_key() => return stream.close().await,
                 Ok(request) => answer(node, request).await,
                 // It may be a request of a later release.
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => R::MALFORMED,

@@ -100,7 +100,8 @@ pub const PING_INTERVAL_MS: u64 = 15_000;
 pub struct Peer {
     /// Its transport key: who proves to hold it is this member.
     pub transport: PublicKey,
-    /// The one before, if it has changed: by that it is let in too, since it may have been away when its new one began to count.
+    /// The one before, if it has changed: with that it may only follow the ledger, which tells it of the change,
+    /// and read its copy at a partner.
     pub earlier: Option<PublicKey>,
     /// libp2p multiaddresses; empty when it only dials out.
     pub addresses: Vec<String>,

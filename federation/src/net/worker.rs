@@ -250,6 +250,8 @@ impl Worker {
         let now: BTreeSet<PeerId> = members.iter().map(|(_, peer, _)| *peer).collect();
         let names: Vec<(NodeId, PeerId)> = members.iter().map(|(node, peer, _)| (*node, *peer)).collect();
         self.directory.replace(&names);
+        let replaced = Vec::from_iter(self.up.keys().copied().filter(|peer| self.directory.former(peer).is_some()));
+        replaced.into_iter().for_each(|peer| self.peer_down(peer));
         let admission = &mut self.swarm.behaviour_mut().admission;
         for new in now.difference(&before) {
             admission.allow_peer(*new);
@@ -319,7 +321,7 @@ impl Worker {
     }
 
     fn peer_up(&mut self, peer: PeerId) {
-        // Admission let it in, so it is in the directory, unless it was removed in this very moment.
+        // Admission let it in, so it is in the directory, unless it was just removed or has its previous key.
         let Some(node) = self.directory.node(&peer) else { return };
         self.dialer.connected(&peer, self.now_ms());
         self.up.insert(peer, node);
@@ -408,7 +410,8 @@ impl Worker {
         request: Box<super::PeerRequest>,
         channel: ResponseChannel<PeerReply>,
     ) {
-        let Some(from) = self.directory.node(&peer) else { return };
+        let follower = || self.directory.former(&peer).filter(|_| matches!(*request, super::PeerRequest::Follow(_)));
+        let Some(from) = self.directory.node(&peer).or_else(follower) else { return };
         let Ok(place) = self.request_places.take_for(from) else {
             let busy = PeerReply::Refused(RequestRefusal::Busy);
             // Too late for the peer is no matter here.

@@ -86,17 +86,19 @@ async fn requests_are_answered_whoever_dialled() {
 /// It gets what says that its keys have changed only from those that let it in.
 #[tokio::test(flavor = "multi_thread")]
 async fn who_was_away_when_its_key_changed_is_let_in_by_the_one_before() {
-    let mut north = Node::start("north", 1, Door::Open).await;
+    let north = Node::start("north", 1, Door::Open).await;
     let mut south = Node::start("south", 2, Door::OnlyOut).await;
     let (node, peer) = south.peer();
     let next = Peer { transport: SigningKey::from_seed([77; 32]).public(), earlier: Some(peer.transport), ..peer };
     north.net.set_members(BTreeMap::from([(node, next)])).await.expect("the network runs");
     south.admit(&[&north]).await;
-    north.up(vec![node]).await;
     south.up(vec![north.me.node]).await;
-    let (asked, _streams) = (north.me.node, answering(north));
+    let (asked, north_net, _streams) = (north.me.node, north.net.clone(), answering(north));
     let answer = south.net.request(asked, checkpoint_request()).await;
     assert!(matches!(answer, Ok(PeerReply::Follow(_))), "{answer:?}");
+    // It may be a machine that was replaced, so it gets nothing else and does not pass for the node.
+    assert!(south.net.request(asked, PeerRequest::IndexKey).await.is_err());
+    assert!(north_net.connected().is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
