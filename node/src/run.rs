@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use futures::FutureExt;
+use futures::{FutureExt, TryFutureExt};
 use tessera_archive::{Archive, scrubbing, space};
 use tessera_base::config::Config;
 use tessera_base::ending::{self, Ending};
@@ -22,7 +22,7 @@ use tessera_gateways::dicom::listeners;
 use tessera_gateways::monitoring::Endpoints;
 use tessera_gateways::{control, portal, web};
 use tessera_member::rotation::{self, BeginAnew};
-use tessera_member::{Member, core, databases, following, founding, membership, recovery, retention};
+use tessera_member::{Member, core, databases, following, founding, membership, recovery, retention, takeover};
 use tessera_services::audit_export::Exporter;
 use tessera_services::sms::SmsGateway;
 use tessera_services::webhook::Webhook;
@@ -52,7 +52,7 @@ pub async fn run(options: cli::Node) -> anyhow::Result<()> {
     // Never released before the process ends, because the databases close last. Their own lock refuses a second node.
     std::mem::forget(home.occupy());
     let started = tokio::select! {
-        started = start(home.clone()) => started,
+        started = crate::standby::until_promoted(&home).and_then(|()| start(home.clone())) => started,
         signal = ending.asked() => {
             tracing::info!(signal, "shutting down before startup completed");
             return Ok(());
@@ -104,12 +104,14 @@ impl Running {
         if let Err(error) = self.member.site.base.clock.save() {
             tracing::warn!(error = format!("{error:#}"), "failed to save the clock's lower bound");
         }
-        let Some(gateway) = self.gateway else { return };
-        match tokio::time::timeout(ASSOCIATIONS_END_MAX, gateway).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(%error, "the DICOM gateway did not shut down cleanly"),
-            Err(_) => tracing::warn!("an association did not close within {ASSOCIATIONS_END_MAX:?}; dropping it"),
+        if let Some(gateway) = self.gateway {
+            match tokio::time::timeout(ASSOCIATIONS_END_MAX, gateway).await {
+                Ok(Ok(())) => {}
+                Ok(Err(error)) => tracing::error!(%error, "the DICOM gateway did not shut down cleanly"),
+                Err(_) => tracing::warn!("an association did not close within {ASSOCIATIONS_END_MAX:?}; dropping it"),
+            }
         }
+        self.member.copies.close().await;
     }
 }
 
@@ -117,20 +119,25 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     home.check_finished()?;
     home.check_in_service()?;
     let config = Config::read(&home.config())?;
+    takeover::check_copies(&home, &config).await?;
     let secrets = home.load_secrets()?;
     founding::sites::include_new_sites(&home, &config, &secrets)?;
     let (own, genesis) = founding::installed(&home)?;
     let archive = {
         let (home, config, key) = (home.clone(), config.clone(), secrets.site.clone());
         tokio::task::spawn_blocking(move || {
+            tessera_member::off_site::keep_changes(&home, &config, &home.database())?;
             let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home, &key)?);
             let remotes = tessera_member::tiers::direct_remotes(&home, &config, &key);
             Archive::open_with_remotes(engine, &home.pixels(), SiteKey::new(*key), config, Some(remotes))
         })
         .await??
     };
+    takeover::begin_epoch(&home, &secrets, &genesis)?;
+    tessera_member::off_site::keep_changes(&home, &config, &home.ledger(genesis.federation_id()))?;
     recovery::finish(&home, &secrets, &own, &genesis, &**archive.engine())?;
     let member = Member::open(home.clone(), config.clone(), secrets, &own, genesis, archive.clone())?;
+    tessera_member::images::connect(&member);
     tessera_member::security_profile::reinstate(&member)?;
     member.site.restrictions().record_profile().await?;
     let node = Node::open(member.clone())?;
@@ -156,7 +163,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     tasks.spawn(watch_disks(member.clone()));
     tasks.spawn(tessera_member::audit::audit(member.clone()));
     let stop = CancellationToken::new();
-    start_workers(&node, stop.clone())?;
+    start_work(&node, &mut tasks, stop.clone()).await?;
     node.films.service.start(&node.site.supervisor);
     member.site.restrictions().await_ledger_copy().await;
     tessera_member::security_profile::reinstate(&member)?;
@@ -185,6 +192,24 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     }
     tracing::info!(name = config.name, node = member.node.short(), "the node is running");
     Ok(Running { member, tasks, gateway, stop })
+}
+
+/// Starts the workers, unless this machine was replaced. Fails with [`BeginAnew`] if a takeover gets its keys promptly.
+async fn start_work(
+    node: &Node,
+    tasks: &mut JoinSet<anyhow::Result<()>>,
+    stop: CancellationToken,
+) -> anyhow::Result<()> {
+    let member = &node.member;
+    takeover::check_partners(member).await?;
+    start_workers(node, stop)?;
+    tasks.spawn(takeover::watch(member.clone()));
+    member.site.supervisor.spawn("key replacement", member, takeover::replace_keys);
+    tokio::select! {
+        biased;
+        waited = takeover::await_keys(member) => waited,
+        Some(ended) = tasks.join_next() => ended.context("a node task panicked")?,
+    }
 }
 
 /// Starts the tasks that are restarted if they panic. Those in [`Running::tasks`] end the process instead, because Raft
@@ -223,8 +248,12 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);
     supervisor.spawn("eviction", member, tessera_member::tiers::run);
+    supervisor.spawn("copying back", member, tessera_member::images::copy_back);
+    supervisor.spawn("missing images", archive, tessera_archive::missing::run);
+    supervisor.spawn("carried objects", member, tessera_member::images::release_carried);
     supervisor.spawn("cold prefetch", archive, tessera_archive::cold::run_prefetches);
     supervisor.spawn("off-site copy", member, tessera_member::off_site::run);
+    supervisor.spawn("standby watch", &node.standbys, tessera_member::standby::Watch::run);
     supervisor.spawn("disk use", &node.backup_jobs, tessera_member::backup::jobs::Jobs::run);
     supervisor.spawn("database purge", member, tessera_member::purging::run);
     supervisor.spawn("partner storage", member, tessera_member::hosting::expire);

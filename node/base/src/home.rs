@@ -130,6 +130,10 @@ impl Home {
     pub fn moving(&self) -> PathBuf {
         self.root.join("moving")
     }
+    /// Exists once another machine has taken the node over, and says what to do.
+    pub fn replaced(&self) -> PathBuf {
+        self.root.join("replaced.txt")
+    }
     pub fn backup_state(&self) -> PathBuf {
         self.root.join("backup.json")
     }
@@ -314,12 +318,22 @@ impl Home {
         if is_foreign { Err(HomeError::NotOwner(self.root.clone())) } else { Ok(()) }
     }
 
-    /// Refuses a directory that is being restored or moved.
+    /// Refuses the directory of a machine that was replaced.
+    pub fn check_not_replaced(&self) -> Result<(), HomeError> {
+        let path = self.replaced();
+        if !path.exists() {
+            return Ok(());
+        }
+        let source = fs::read_to_string(&path).map_or_else(|error| error, std::io::Error::other);
+        Err(HomeError::Io { path, source })
+    }
+
+    /// Refuses a directory that is being restored or moved, or was replaced.
     pub fn check_in_service(&self) -> Result<(), HomeError> {
         match (self.restoring().exists(), self.moving().exists()) {
             (true, _) => Err(HomeError::Restoring(self.root.clone())),
             (_, true) => Err(HomeError::Moving(self.root.clone())),
-            _ => Ok(()),
+            _ => self.check_not_replaced(),
         }
     }
 

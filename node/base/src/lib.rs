@@ -13,6 +13,7 @@ pub mod home;
 pub mod http_client;
 pub mod password;
 pub mod ports;
+pub mod restart;
 pub mod roles;
 pub mod runtimes;
 pub mod say;

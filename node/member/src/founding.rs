@@ -417,7 +417,7 @@ fn invited(home: &Home, secrets: &Secrets, genesis: &Genesis, role: Role, anew: 
 /// Another hospital needs nothing but the genesis: the core that it names, or what followed that, proves all the rest.
 pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
-    let (_, genesis) = installed(&home)?;
+    let (own, genesis) = installed(&home)?;
     ensure!(
         genesis.joins.len() > 1,
         "cannot invite to a single-node federation: first create one with other hospitals (`tessera ticket`, `found`, \
@@ -428,6 +428,13 @@ pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
     tell!("Federation {}", genesis.federation_id());
     tell!("The other hospital runs: tessera join {}", options.out.display());
     tell!("Read the federation ID out to its operator, then approve the ticket you receive: tessera approve FILE");
+    let key = home.load_secrets().ok().map(|it| it.transport.public());
+    if let Some(key) = key.filter(|it| *it != own.join.keys.transport && genesis.joins.contains(&own))
+        && let Some(address) = Config::read(&home.config())?.peer.announced().first()
+    {
+        let line = format!("known_addresses = [\"{}={}@{address}\"]", own.join.name, hex::encode(key.as_bytes()));
+        tell!("This node's keys have changed since the founding. The other hospital adds under [peer]: {line}");
+    }
     Ok(())
 }
 

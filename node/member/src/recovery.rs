@@ -37,9 +37,10 @@ use tessera_storage::engine::{Batch, Engine, wait_durable};
 use crate::arguments;
 use crate::databases::open_archive;
 use crate::founding::installed;
+use crate::member::claim::{self, Claim, KeyState, Replaced};
 use crate::member::epochs::{directory, keep, waiting};
-use crate::member::open_ledger;
-use crate::member::seat::{GUARD, admit_to_recovery, forgotten, give_up_seat};
+use crate::member::seat::{GUARD, admit_to_recovery, forfeit_seat, forgotten, give_up_seat};
+use crate::member::{open_ledger, seat_keys};
 
 /// The guard record as it was before the epoch was ended: it says what was signed last, should a statement be made again.
 const ENDED: &str = "guard.ended";
@@ -148,7 +149,8 @@ fn write_statement(
     let is_first = guard.last().is_none_or(|(signed, _)| signed.epoch == ends);
     let before = if !is_first && kept.try_exists()? { Some(read_guard(&kept)?) } else { None };
     let name = member.name.clone();
-    let identity = Identity { node, federation, name, checkpoint_key: secrets.checkpoint.clone() };
+    let checkpoint_key = seat_keys::of_seat(home, secrets, &member.checkpoint_key);
+    let identity = Identity { node, federation, name, checkpoint_key };
     let knowledge = Knowledge { certified: &certified, present: begun, guard: &guard, before: before.as_ref() };
     let (statement, ended) = end_epoch(&identity, knowledge, next, UnixMillis(now_ms()), options.reason.clone())?;
     let statement = if rewinds { tessera_consensus::recovery::rewind(&identity, statement) } else { statement };
@@ -162,6 +164,10 @@ fn write_statement(
     replace(&path, &ended.to_bytes(), 0o600)?;
     for (epoch, directory) in unknown {
         admit_to_recovery(&**archive, &vault, epoch, directory)?;
+    }
+    // The operator has declared that the old machine never runs again.
+    if options.restored && claim::is_pending(home) {
+        Claim::update(home, |claim| claim.keys = KeyState::Kept)?;
     }
     hand_out(&options.out, &statement.to_bytes(), true)?;
     Ok(statement)
@@ -392,6 +398,14 @@ fn carry_out(
         }
         let old = signed_in(&of_epochs[0].1, &of_epochs[1].1)?;
         let guard = if old.join(GUARD).try_exists()? { read_guard(&old.join(GUARD))? } else { SigningGuard::new() };
+        // A statement ends the epoch in its author's guard first. If not in this one, another machine has the next seat.
+        let stated = decision.recovery.statements().find(|it| it.node == own.node_id());
+        if let Some(stated) = stated.filter(|it| remembers && guard.last().is_some_and(|last| last.0.epoch < it.begins))
+        {
+            let replaced = Replaced::record(home, stated.time.0, None);
+            forfeit_seat(archive, &vault, present, "another machine has run as this node")?;
+            return Err(replaced.into());
+        }
         let ended = decision.recovery.guard_for(&decided, guard);
         replace(&old.join(GUARD), &ended.to_bytes(), 0o600)?;
         let new = directory(home, federation, next);

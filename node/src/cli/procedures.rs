@@ -1,4 +1,4 @@
-//! Arguments of `tessera guide` and `tessera rotate-keys`.
+//! Arguments of `tessera guide`, `tessera rotate-keys` and `tessera reclaim`.
 
 use std::path::PathBuf;
 
@@ -44,4 +44,13 @@ pub struct RotateKeys {
     /// Give a stopped, restored node the keys of a later rotation: the file rotated-keys, or its directory
     #[arg(long, value_name = "PATH")]
     pub import: Option<PathBuf>,
+}
+
+#[derive(Args)]
+pub struct Reclaim {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// The other machine is stopped, and the records made on it may be lost
+    #[arg(long)]
+    pub confirm: bool,
 }

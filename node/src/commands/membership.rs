@@ -174,3 +174,9 @@ pub async fn change(dir: &cli::Dir, wanted: MembershipCall) -> anyhow::Result<()
     }
     Ok(())
 }
+
+pub fn reclaim(options: &cli::Reclaim) -> anyhow::Result<()> {
+    let lines = tessera_member::takeover::reclaim(&Home::new(&options.dir.dir), options.confirm)?;
+    lines.iter().for_each(|line| say!("{}", tessera_base::say::localised(line)));
+    Ok(())
+}

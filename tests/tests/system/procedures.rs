@@ -102,7 +102,7 @@ fn an_off_site_snapshot_from_before_a_rotation_gets_the_new_keys() {
     let keys = fs::read(&file).expect("keys");
     node.kill();
     fs::remove_dir_all(&node.directory).expect("destroyed");
-    in_chinese(node, &["restore", "--sheet", &sheet, "--backup", first]).success().says("已恢复并校验");
+    in_chinese(node, &["restore", "--sheet", &sheet, "--backup", first, "--keep-keys"]).success().says("已恢复并校验");
     node.launch();
     await_keys(node, &keys);
 }

@@ -112,12 +112,20 @@ pub fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
 
 /// The addresses that a list of `NAME=host:port` gives for one node.
 pub fn known<'a>(list: &'a [String], name: &'a str) -> impl Iterator<Item = Endpoint> + 'a {
-    list.iter().filter_map(|item| parse_known(item).ok()).filter(move |(of, _)| *of == name).map(|(_, at)| at)
+    list.iter().filter_map(|item| parse_known(item).ok()).filter(move |it| it.0 == name).map(|it| it.1)
 }
 
-fn parse_known(item: &str) -> Result<(&str, Endpoint), String> {
-    let (name, address) = item.split_once('=').ok_or_else(|| format!("{item:?} is not NAME=host:port"))?;
-    Ok((name.trim(), dialable(address.trim())?))
+/// The transport key in an item `NAME=KEY@host:port`.
+pub fn known_key(list: &[String], name: &str) -> Option<[u8; 32]> {
+    list.iter().filter_map(|item| parse_known(item).ok()).filter(|it| it.0 == name).find_map(|it| it.2)
+}
+
+fn parse_known(item: &str) -> Result<(&str, Endpoint, Option<[u8; 32]>), String> {
+    let malformed = || format!("{item:?} is not NAME=host:port");
+    let (name, rest) = item.split_once('=').ok_or_else(malformed)?;
+    let (key, address) = rest.split_once('@').map_or((None, rest), |(key, address)| (Some(key), address));
+    let key = key.map(|it| hex::FromHex::from_hex(it.trim()).map_err(|_| malformed())).transpose()?;
+    Ok((name.trim(), dialable(address.trim())?, key))
 }
 
 fn dialable(text: &str) -> Result<Endpoint, String> {
@@ -245,6 +253,7 @@ mod tests {
         let others = [
             ("[peer]\nannounce = ['0.0.0.0:4400']", "peer.announce: other nodes cannot connect"),
             ("[peer]\nannounce = ['a:0']", "peer.announce: other nodes cannot connect"),
+            ("[peer]\nknown_addresses = ['b=12@b:4400']", "peer.known_addresses: \"b=12@b:4400\" is not NAME="),
             ("[peer]\nknown_addresses = ['b:4400']", "peer.known_addresses: \"b:4400\" is not NAME="),
             ("[peer]\nrelays = ['a，b']", "peer.relays: "),
             ("[peer]\nproxy = 'http://proxy:3128'", "peer.proxy: "),

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use anyhow::{bail, ensure};
 use tessera_base::config::PeerConfig;
-use tessera_base::config::address::{Endpoint, known, multiaddress};
+use tessera_base::config::address::{Endpoint, known, known_key, multiaddress};
 use tessera_consensus::NodeId;
 use tessera_consensus::kernel::addresses::{self, Addresses};
 use tessera_consensus::kernel::{self, KIND_ADDRESSES, NodeRecord};
+use tessera_consensus::keys::{KeyAlgorithm, PublicKey};
 use tessera_consensus::wire::v1::Role;
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
@@ -73,6 +74,14 @@ impl Member {
         let known = known(&self.config.peer.known_addresses, &node.join.join.name).map(|at| at.to_string());
         let published = addresses::of(self.replica.view(), node)?.peer;
         Ok(published.into_iter().chain(known).map(|address| multiaddress(&address)).collect())
+    }
+
+    /// The operator may know a newer key than this ledger, which cannot grow if every node in it has replaced its keys.
+    pub(super) fn transport_key(&self, node: &NodeRecord) -> PublicKey {
+        known_key(&self.config.peer.known_addresses, &node.join.join.name)
+            .map(|bytes| PublicKey::from_parts(KeyAlgorithm::Ed25519, bytes))
+            .filter(|key| node.all_keys().all(|keys| keys.transport != *key))
+            .unwrap_or(node.keys.transport)
     }
 
     /// The core nodes that are no longer at the address of their seat.

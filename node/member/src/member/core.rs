@@ -31,6 +31,7 @@ use tessera_consensus::grpc::tls::{self, Allowed, Peer};
 use tessera_consensus::grpc::watermark::FileWatermark;
 use tessera_consensus::grpc::{self, Call, GrpcCore};
 use tessera_consensus::kernel::membership::changed_at;
+use tessera_consensus::kernel::rotation::has_vacated_seat;
 use tessera_consensus::kernel::{self, epochs};
 use tessera_consensus::raft::cluster::{CoreSetup, Timing, seats};
 use tessera_consensus::raft::intake::SubmitResult;
@@ -206,6 +207,9 @@ impl CoreService for Service {
     }
 
     async fn blind_evaluate(&self, peer: Peer, request: Vec<u8>) -> Result<Vec<u8>, ServiceError> {
+        if has_vacated_seat(self.member.replica.view(), &peer.node).unwrap_or(true) {
+            return Err(ServiceError::Unavailable("a takeover has replaced the keys of its seat".into()));
+        }
         let request = BlindRequest::from_bytes(&request).map_err(|error| ServiceError::Invalid(error.to_string()))?;
         let member = self.member.clone();
         let answer =
@@ -338,6 +342,9 @@ async fn start(member: &Arc<Member>, epoch: Epoch) -> anyhow::Result<Option<Part
     }
     if !member.take_seat(&directory)? {
         return Ok(None);
+    }
+    if has_vacated_seat(member.replica.view(), &member.node)? {
+        return lost(member, &"a takeover has replaced the keys of its seat", true);
     }
     let (identity, allowed) = (tls::Identity::new(&member.secrets.transport)?, allowed(member)?);
     let transport = GrpcTransport::on(runtimes::of_raft(), identity, allowed.clone());
@@ -479,7 +486,7 @@ impl Driver {
             node: member.node,
             federation: member.replica.federation(),
             name: own.name.clone(),
-            checkpoint_key: member.secrets.checkpoint.clone(),
+            checkpoint_key: super::seat_keys::of_seat(&member.home, &member.secrets, &own.checkpoint_key),
         };
         let certifier = Certifier::new(identity, record, member.replica.certificate(), UnixMillis(now_ms()));
         let certifier = certifier.agreeing(locked(member.site.base.clock.state()).agreed());

@@ -39,7 +39,10 @@ const FAREWELL: Duration = Duration::from_millis(300);
 pub async fn admit(member: &Member) -> anyhow::Result<()> {
     let peer = |(id, record): (NodeId, NodeRecord)| {
         let earlier = record.earlier.last().map(|earlier| earlier.keys.transport);
-        anyhow::Ok((id, Peer { transport: record.keys.transport, earlier, addresses: member.peer_addresses(&record)? }))
+        anyhow::Ok((
+            id,
+            Peer { transport: member.transport_key(&record), earlier, addresses: member.peer_addresses(&record)? },
+        ))
     };
     let mut active: BTreeMap<_, _> = active_peers(member)?.into_iter().map(peer).collect::<anyhow::Result<_>>()?;
     for ticket in unknown_nodes(member)? {
@@ -308,6 +311,7 @@ impl Member {
             self.ledger().progress().caught_up,
             "this node has not caught up with the federation yet; retry when it has"
         );
+        require!(!self.is_replacing_keys()?, "this node is replacing its keys after a takeover; retry in a minute");
         Ok(self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))?)
     }
 
@@ -345,6 +349,10 @@ impl Member {
             "this hospital runs a single-node federation: found one with other hospitals first (`tessera ticket`, \
              `found`, `join`)"
         );
+        if matches!(call, MembershipCall::Promote { .. }) && super::claim::holds_fence(&self.home) {
+            // The node may just have restarted with its new keys.
+            _ = tokio::time::timeout(CERTIFICATION_WAIT, self.ledger().caught_up()).await;
+        }
         let proposed = self.proposed(&call)?;
         let what = self.change_in_words(&proposed.change)?;
         if let Some(obstacle) = proposed.change.obstacle(self.replica.view())? {

@@ -13,6 +13,7 @@ pub mod addresses;
 pub mod audit;
 mod batch_ends;
 mod briefing;
+pub(crate) mod claim;
 pub mod convictions;
 mod copied;
 pub mod core;
@@ -35,6 +36,7 @@ pub(crate) mod rotation_file;
 #[cfg(test)]
 mod safety_tests;
 pub mod seat;
+pub(crate) mod seat_keys;
 mod site_setup;
 pub mod sites;
 pub mod status;
@@ -92,6 +94,7 @@ pub struct Member {
     pub archive: Arc<Archive>,
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
+    pub copies: Arc<crate::copy_progress::Copies>,
     pub voters: voters::Voters,
     rollbacks: Mutex<rollbacks::Rollbacks>,
     pub restrictions: Arc<crate::restrictions::Mirror>,
@@ -174,7 +177,12 @@ impl Member {
         let site = Arc::new(site_setup::open(&secrets, role, &replica, store, &transfers)?);
         let restrictions = crate::restrictions::open(&home, &site)?;
         former::carry_over(&home, &site)?;
+        let copies = Arc::new(crate::copy_progress::Copies::new(&config.off_site));
+        if !config.off_site.is_empty() {
+            site.base.store.attach_copy(copies.clone());
+        }
         Ok(Arc::new(Self {
+            copies,
             voters: voters::Voters::default(),
             rollbacks: Mutex::default(),
             restrictions,

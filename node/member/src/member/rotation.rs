@@ -8,20 +8,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use tessera_consensus::kernel::rotation::NextKeys;
+use tessera_base::restart;
+use tessera_consensus::Lane;
+use tessera_consensus::kernel::rotation::{NextKeys, may_rotate};
 use tessera_consensus::kernel::{self, KIND_KEYS};
 use tessera_consensus::wire::v1::Role;
 use tessera_federation::blind::SealingKey;
 use tessera_site::features::audit::Action;
+use tessera_site::submission::CommandContext;
 use tessera_site::text::Message;
 use tessera_site::{Caller, message};
 use tessera_storage::engine::{Batch, wait_durable};
 
-use super::rotation_file;
+use super::{claim, rotation_file, seat_keys};
 use crate::member::Member;
 
-/// So that who asked hears that it is done.
-const FAREWELL: Duration = Duration::from_millis(300);
 const DEPOSIT_WAIT: Duration = Duration::from_secs(5);
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
 const REMEDY: &str = "stop it and run `tessera rotate-keys --import PATH` with the file rotated-keys of the last \
@@ -109,6 +110,19 @@ impl Member {
         if let Some(why) = self.rotation_obstacle()? {
             bail!(why);
         }
+        let next = self.save_next_keys().await?;
+        Ok(match self.submit_next_keys(caller, &next, None).await? {
+            true => "the new keys are certified; the node is restarting with them".into(),
+            false => "the new keys are saved and pending; the node restarts when they are certified".into(),
+        })
+    }
+
+    /// Whether a takeover will replace the keys as soon as the core is reachable. A voter would lose its seat.
+    pub(crate) fn is_replacing_keys(&self) -> anyhow::Result<bool> {
+        Ok(claim::is_pending(&self.home) && self.core().is_none() && may_rotate(self.replica.view(), &self.node)?)
+    }
+
+    pub(crate) async fn save_next_keys(&self) -> anyhow::Result<NextKeys> {
         let next = self.home.begin_rotation(&self.secrets).context("cannot save the new keys")?;
         let (owner, directory) = ((self.replica.federation(), self.node), self.restrictions.directory());
         rotation_file::record(&self.home, owner, &self.secrets, &next).context("cannot save the new keys")?;
@@ -117,29 +131,35 @@ impl Member {
         // A share that hangs must not hold up a rotation. `tessera rotate-keys` says if the file has not arrived.
         drop(tokio::time::timeout(DEPOSIT_WAIT, answer).await);
         let signs = [&next.command, &next.checkpoint, &next.transport];
-        let next = NextKeys::sign(
-            self.replica.federation(),
-            &self.node,
-            SealingKey::from_seed(&self.secrets.sealing).public(),
-            signs,
-        );
+        let sealing = SealingKey::from_seed(&self.secrets.sealing).public();
+        Ok(NextKeys::sign(self.replica.federation(), &self.node, sealing, signs))
+    }
+
+    /// Returns whether they were certified in time. The command stays in the outbox otherwise.
+    pub(crate) async fn submit_next_keys(
+        &self,
+        caller: &Caller,
+        next: &NextKeys,
+        sealed: Option<Vec<u8>>,
+    ) -> anyhow::Result<bool> {
         let audit = &self.site.users.audit;
         let batch = audit.batch(caller, Action::MembershipChanged, "key rotation")?;
-        audit.durable(self.enqueue_with(KIND_KEYS, next.to_bytes(), batch)?).await?;
-        Ok(match tokio::time::timeout(CERTIFICATION_WAIT, self.until_next_keys_count()).await {
-            Ok(done) => done.map(|()| "the new keys are certified; the node is restarting with them".into())?,
-            Err(_) => "the new keys are saved and pending; the node restarts when they are certified".into(),
-        })
+        let draft = CommandContext::None.draft(Lane::Urgent, KIND_KEYS, next.to_bytes(), sealed);
+        audit.durable(self.site.base.commands.enqueue(vec![draft], batch)?).await?;
+        Ok(tokio::time::timeout(CERTIFICATION_WAIT, self.until_next_keys_count()).await.ok().transpose()?.is_some())
     }
 }
 
 /// Ends the node when its next keys count: it begins anew with them.
 pub async fn take_next_keys(member: Arc<Member>) -> anyhow::Result<()> {
     member.until_next_keys_count().await?;
-    tokio::time::sleep(FAREWELL).await;
+    restart::announce(&member.home.socket()).await;
     // The next life must find the ledger that knows these keys.
     let ledger = member.replica.engine().clone();
     tokio::task::spawn_blocking(move || wait_durable(&*ledger, ledger.submit(Batch::new())?)).await??;
+    if member.replica.core()?.member(&member.node).is_some() {
+        seat_keys::retain(&member.home, &member.secrets)?;
+    }
     member.home.finish_rotation()?;
     Err(BeginAnew.into())
 }

@@ -90,6 +90,9 @@ pub(crate) fn install(home: &Home, owner: Owner, files: impl IntoIterator<Item =
     let own = read(home.root()).and_then(opened).map_or(0, |it| it.number);
     let newest = files.into_iter().filter_map(opened).max_by_key(|it| it.number);
     let Some(newest) = newest.filter(|it| it.number > own) else { return Ok(false) };
+    if !super::epochs::epochs_on_disk(home, owner.0)?.is_empty() {
+        super::seat_keys::retain(home, &secrets)?;
+    }
     home.resume_rotation(&newest.present, &newest.next)?;
     replace(&home.root().join(FILE), &newest.sealed, 0o600)?;
     Ok(true)

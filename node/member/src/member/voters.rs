@@ -190,7 +190,9 @@ async fn watch_epoch(member: &Member) -> anyhow::Result<()> {
     while let core = member.replica.core()?
         && core.epoch() == epoch
     {
-        let is_in_core = core.member(&member.node).is_some();
+        // After a takeover, the others do not accept this node's new key before the next epoch.
+        let has_vacated = tessera_consensus::kernel::rotation::has_vacated_seat(member.replica.view(), &member.node)?;
+        let is_in_core = core.member(&member.node).is_some() && !has_vacated;
         let others = seats(&member.replica)?.into_values().filter(|other| is_in_core && other.node != member.node);
         let moved = member.moved_core_nodes()?;
         let located =

@@ -7,13 +7,14 @@ use tessera_base::config::OffSiteConfig;
 use tessera_base::home::Home;
 use tessera_base::http_client::HttpClient;
 
+use super::fence::Guarded;
 use super::s3::S3;
 use super::sheet::{Location, RecoveryKey};
 use crate::backup::repository::Repository;
 use crate::backup::store::{Directory, Store};
 use crate::member::Member;
 
-fn store_at(home: &Home, config: &OffSiteConfig) -> anyhow::Result<Box<dyn Store>> {
+pub(super) fn store_at(home: &Home, config: &OffSiteConfig) -> anyhow::Result<Box<dyn Store>> {
     Ok(match Location::of(home, config)? {
         Location::Directory(root) => Box::new(Directory::new(root).with_short_timeout()),
         Location::S3(bucket) => {
@@ -30,7 +31,7 @@ pub(super) fn repository(member: &Arc<Member>, config: &OffSiteConfig) -> anyhow
         Some(name) => Box::new(crate::partner::PartnerStore::of_member(member, name, &key.for_partner())?),
         None => store_at(&member.home, config)?,
     };
-    Ok(Repository::off_site(store, &config.location(), &key.for_content()))
+    Ok(Guarded::repository(&member.home, store, &config.location(), &key.for_content()))
 }
 
 pub fn open(member: &Arc<Member>, config: &OffSiteConfig) -> anyhow::Result<Repository> {
@@ -39,6 +40,6 @@ pub fn open(member: &Arc<Member>, config: &OffSiteConfig) -> anyhow::Result<Repo
 
 /// Opens a directory or S3 copy without a running node.
 pub fn open_at(home: &Home, site_key: &[u8; 32], config: &OffSiteConfig) -> anyhow::Result<Repository> {
-    Repository::off_site(store_at(home, config)?, &config.location(), &RecoveryKey::of(site_key).for_content())
+    Guarded::repository(home, store_at(home, config)?, &config.location(), &RecoveryKey::of(site_key).for_content())
         .existing()
 }

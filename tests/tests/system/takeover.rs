@@ -1,0 +1,103 @@
+//! A new machine takes a node over, and the old one returns.
+
+use std::fs;
+use std::path::PathBuf;
+
+use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Scratch, entries_of, small_objects, warns};
+
+use crate::off_site::{add_section, await_copy};
+
+fn add_copy(node: &Node, scratch: &Scratch) -> PathBuf {
+    let nas = scratch.path().join("nas");
+    add_section(node, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{}'\ninterval_ms = 200\n", nas.display()));
+    nas
+}
+
+fn start_restored(node: &mut Node) {
+    node.start();
+    node.await_status("the takeover", |it| !warns(it, "keys are still valid") && !warns(it, "not caught up"));
+    node.run(&["restrictions", "confirm", "--reason", "checked", "--without-ledger"]).success();
+}
+
+/// Continues in a new directory, and returns the old one.
+fn take_over(node: &mut Node, name: &str) -> PathBuf {
+    let new = node.directory.with_file_name(name);
+    let sheet = new.with_extension("sheet").display().to_string();
+    await_copy(node);
+    node.run(&["off-site", "sheet", "--out", &sheet]).success();
+    node.kill();
+    let old = std::mem::replace(&mut node.directory, new);
+    node.run(&["restore", "--sheet", &sheet]).success().says("Never start it as a trial");
+    start_restored(node);
+    old
+}
+
+/// Starts the old directory in place of the present one, which it returns.
+fn assert_replaced(node: &mut Node, old: PathBuf) -> PathBuf {
+    node.kill();
+    let new = std::mem::replace(&mut node.directory, old);
+    let said = node.start_in_vain();
+    assert!(said.contains("本机不再运行") && said.contains("tessera standby import"), "{said}");
+    node.run(&["status"]).exits_with(1).says("tessera reclaim");
+    new
+}
+
+/// Sends a study, which must become the ledger's `number`th.
+fn register(node: &Node, scratch: &Scratch, number: u8) {
+    node.send(&small_objects(&scratch.folder(&format!("study-{number}")), number.into(), 1, 1, node.seat.issuer));
+    node.await_status("its entry", |it| entries_of(it, "study") == u64::from(number) && it["outbox_pending"] == 0);
+}
+
+#[test]
+fn a_core_node_gets_new_keys_and_a_new_seat_and_the_ledger_stops_its_old_machine() {
+    let scratch = Scratch::new();
+    let nodes = [A, B, C].map(|it| Node::init(&scratch, ALLIANCE[it]));
+    let nas = add_copy(&nodes[C], &scratch);
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    let Federation { nodes, scratch } = &mut federation;
+    let old = take_over(&mut nodes[C], "new");
+    for at in [C, A] {
+        nodes[at].run(&["promote", ALLIANCE[C].name]).success();
+    }
+    register(&nodes[C], scratch, 1);
+    nodes[B].kill();
+    register(&nodes[C], scratch, 2);
+    nodes[B].start();
+
+    let (node, away) = (&mut nodes[C], scratch.path().join("away"));
+    let invitation = scratch.path().join("invitation").display().to_string();
+    node.run(&["invite", "--out", &invitation]).success().says("known_addresses");
+    fs::rename(&nas, &away).expect("unmounted");
+    let new = assert_replaced(node, old);
+    fs::rename(&away, &nas).expect("mounted");
+    node.run(&["reclaim", "--confirm"]).success();
+    start_restored(node);
+    register(node, scratch, 3);
+    assert_replaced(node, new);
+}
+
+#[test]
+fn a_lone_node_is_taken_over_twice_and_then_founds_a_federation() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    add_copy(&node, &scratch);
+    node.start();
+    await_copy(&node);
+    register(&node, &scratch, 1);
+    take_over(&mut node, "second");
+    register(&node, &scratch, 2);
+    let second = take_over(&mut node, "trial");
+    assert_eq!(entries_of(&await_copy(&node), "study"), 2);
+    node.run(&["reclaim", "--confirm"]).exits_with(1).says("nothing to reclaim");
+
+    assert_replaced(&mut node, second);
+    node.run(&["reclaim"]).exits_with(1).says("--confirm");
+    node.run(&["reclaim", "--confirm"]).success();
+    start_restored(&mut node);
+    register(&node, &scratch, 3);
+    await_copy(&node);
+    node.kill();
+    let nodes = vec![node, Node::init(&scratch, ALLIANCE[D])];
+    let federation = Federation::of(scratch, nodes, &[]);
+    federation.nodes[1].await_status("the studies", |it| entries_of(it, "study") == 3);
+}
