@@ -267,6 +267,11 @@ pub trait Engine: View + 'static {
     fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
         Err(EngineError::Io { detail: format!("{}: this engine cannot write a checkpoint", directory.display()) })
     }
+
+    /// The write batches of the database beneath this engine, if it keeps them.
+    fn changes(&self) -> Option<&dyn crate::changes::Changes> {
+        None
+    }
 }
 
 /// Blocks the calling thread until `ticket` is durable. For plain threads: never on an async executor, and with

@@ -54,6 +54,13 @@ impl HotRows {
         table.insert(KeyBytes::from_slice(key), value.to_vec());
     }
 
+    /// Follows a write whose rows are unknown.
+    pub fn clear(&self) {
+        let mut rows = self.lock();
+        rows.writes += 1;
+        rows.tables.clear();
+    }
+
     /// Follows a write that the database has taken, before whoever wrote it goes on.
     pub fn follow(&self, written: &Tables) {
         let mut rows = self.lock();

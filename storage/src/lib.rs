@@ -4,12 +4,14 @@
 //!   later, and the caller is told when: so a simulated crash can fall between the write and the sync.
 //! - [`memory`]: the simulator's disk, deterministic, with faults on command.
 //! - `rocks` (feature `rocksdb`): the real one.
+//! - [`changes`]: its write batches, for a copy elsewhere.
 //! - [`twin`]: tables that are replaced as a whole.
 //! - `conformance` (feature of that name): the suite that every engine passes.
 //! - [`pixels`]: content-addressed objects, append-only, encrypted at rest.
 //!
 //! Not here: what keys and values mean. Table names and key layouts belong to the crates that own the data.
 
+pub mod changes;
 #[cfg(any(test, feature = "conformance"))]
 pub mod conformance;
 pub mod engine;

@@ -19,7 +19,9 @@
 //!
 //! Not here: column families per caller, merge operators, TTL. Tables are fixed at open.
 
+mod history;
 mod read_only;
+mod replication;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -36,7 +38,9 @@ use rocksdb::{
 };
 use self_cell::self_cell;
 
+use self::history::History;
 pub use self::read_only::ReadOnlyTable;
+use crate::changes::Changes;
 use crate::engine::{Batch, DurableCallback, Engine, EngineError, Operation, Pairs, Table, Ticket, View, check_tables};
 use crate::flusher::Flusher;
 use crate::hot::HotRows;
@@ -119,6 +123,11 @@ struct Store {
     hot: HotRows,
     db: DB,
     tables: Vec<Table>,
+    /// These include the tables that were not asked for.
+    families: BTreeSet<String>,
+    history: Option<History>,
+    /// The sequence number of the newest durable change.
+    durable_sequence: AtomicU64,
     directory: PathBuf,
     reserve_bytes: u64,
     /// Free space was below the reserve when last looked at.
@@ -163,12 +172,19 @@ impl RocksEngine {
         let exists = Self::exists(directory)?;
         let existing = if exists { integrity::check(directory, &database, &table_options)? } else { Vec::new() };
         database.create_if_missing(!exists);
+        let has_same_tables = exists && tables.iter().all(|table| existing.iter().any(|name| name == table));
+        let keeps_changes = history::configure(directory, &mut database);
         let names: BTreeSet<String> =
             existing.into_iter().chain(tables.iter().map(|table| (*table).to_owned())).collect();
-        let descriptors = names.into_iter().map(|name| ColumnFamilyDescriptor::new(name, table_options.clone()));
+        let descriptors = names.iter().map(|name| ColumnFamilyDescriptor::new(name, table_options.clone()));
         let db = DB::open_cf_descriptors(&database, directory, descriptors)
             .map_err(|error| open_error(directory, &error))?;
+        let sequence = db.latest_sequence_number();
+        let history = keeps_changes.then(|| History::begin(directory, sequence, has_same_tables)).transpose();
         let store = Arc::new(Store {
+            history: history.map_err(|error| integrity::io_error(directory, &error))?,
+            durable_sequence: AtomicU64::new(sequence),
+            families: names,
             unwritten: Unwritten::default(),
             hot: HotRows::default(),
             db,
@@ -306,6 +322,10 @@ impl Store {
             synced.note(written).map_err(|error| self.synced_error(&error))?;
             self.note_manifest(synced);
         }
+        self.durable_sequence.store(written, Ordering::SeqCst);
+        if let Some(history) = &self.history {
+            history.expire(&self.directory, self.low_space.load(Ordering::Relaxed));
+        }
         self.look_at_free_space()
     }
 
@@ -371,10 +391,18 @@ impl Store {
 
     fn hand_on(&self) -> Result<(), EngineError> {
         self.unwritten.hand_on(|tables, bytes| {
-            self.db.write(self.compose(tables, bytes)?).map_err(|error| engine_error(&error))?;
+            self.write(self.compose(tables, bytes)?)?;
             self.hot.follow(tables);
             Ok(())
         })
+    }
+
+    /// One thread writes at a time.
+    fn write(&self, batch: WriteBatch) -> Result<(), EngineError> {
+        if let Some(history) = &self.history {
+            history.keep(self.db.latest_sequence_number() + 1, &batch);
+        }
+        self.db.write(batch).map_err(|error| engine_error(&error))
     }
 
     fn compose(&self, tables: &Tables, bytes: usize) -> Result<WriteBatch, EngineError> {
@@ -491,7 +519,7 @@ impl Engine for RocksEngine {
     fn purge(&self) -> Result<(), EngineError> {
         self.hand_on()?;
         let store = &self.store;
-        let handles = store.tables.iter().map(|table| store.handle(table)).collect::<Result<Vec<_>, _>>()?;
+        let handles = Vec::from_iter(store.families.iter().filter_map(|name| store.db.cf_handle(name)));
         store.check_compaction_room(&handles)?;
         // A write-ahead log is deleted only when every table has been flushed.
         handles.iter().try_for_each(|handle| store.db.flush_cf(handle)).map_err(|error| engine_error(&error))?;
@@ -500,7 +528,11 @@ impl Engine for RocksEngine {
         for handle in handles {
             store.db.compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
         }
-        Ok(())
+        history::remove_logs(&store.directory, Duration::ZERO).map_err(|it| integrity::io_error(&store.directory, &it))
+    }
+
+    fn changes(&self) -> Option<&dyn Changes> {
+        self.store.history.is_some().then_some(self)
     }
 
     fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {

@@ -92,6 +92,10 @@ impl Engine for TwinEngine {
         self.engine.checkpoint(directory)
     }
 
+    fn changes(&self) -> Option<&dyn crate::changes::Changes> {
+        self.engine.changes()
+    }
+
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
         let is_swapped = *self.is_swapped();
         let names: Vec<Table> = tables.iter().map(|table| name(self.pairs, is_swapped, table)).collect();

@@ -105,6 +105,10 @@ impl Engine for NotifyingEngine {
         self.engine.checkpoint(directory)
     }
 
+    fn changes(&self) -> Option<&dyn tessera_storage::changes::Changes> {
+        self.engine.changes()
+    }
+
     fn tidy(&self, tables: &[Table]) -> Result<(), EngineError> {
         self.engine.tidy(tables)
     }

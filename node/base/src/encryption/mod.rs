@@ -111,4 +111,8 @@ impl Engine for Encrypted {
     fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
         self.inner.checkpoint(directory)
     }
+
+    fn changes(&self) -> Option<&dyn tessera_storage::changes::Changes> {
+        self.inner.changes()
+    }
 }

@@ -62,4 +62,8 @@ impl Engine for IndexingEngine {
     fn checkpoint(&self, directory: &Path) -> Result<(), EngineError> {
         self.inner.checkpoint(directory)
     }
+
+    fn changes(&self) -> Option<&dyn tessera_storage::changes::Changes> {
+        self.inner.changes()
+    }
 }
