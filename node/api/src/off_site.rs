@@ -14,6 +14,18 @@ pub struct OffSiteStatus {
     pub copied_at: Option<u64>,
     /// An upper bound of the age of the oldest image that the copy lacks; 0 if it lacks none.
     pub unprotected_seconds: u64,
+    /// An upper bound of the age of the oldest record that the copy lacks, in whole seconds.
+    #[serde(default)]
+    pub records_behind_seconds: u64,
+    /// The copy can restore every record from before this time. Unix seconds.
+    #[serde(default)]
+    pub records_copied_at: Option<u64>,
+    /// The number of the change log's newest segment.
+    #[serde(default)]
+    pub segment: u64,
+    /// What the node has uploaded since it started.
+    #[serde(default)]
+    pub written_bytes: u64,
     pub is_behind: bool,
     /// Images that the running round has yet to upload.
     pub pending_bytes: u64,

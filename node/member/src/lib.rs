@@ -2,8 +2,10 @@
 
 pub mod arguments;
 pub mod backup;
+mod copy_progress;
 pub mod databases;
 pub mod founding;
+pub mod images;
 pub mod index_keys;
 mod member;
 pub mod moving;
@@ -11,8 +13,11 @@ pub mod off_site;
 pub mod partner;
 pub mod recovery;
 pub mod repair;
+pub mod restoration;
 pub mod restrictions;
 pub mod security_profile;
+pub mod standby;
+pub mod takeover;
 pub mod testing;
 pub mod tiers;
 

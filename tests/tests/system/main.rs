@@ -82,7 +82,6 @@ mod repair;
 mod reports;
 mod research;
 mod restore;
-mod restore;
 mod restricted_mode;
 mod retention;
 mod search;

@@ -37,7 +37,7 @@ pub struct OffSiteConfig {
     pub ca_file: Option<PathBuf>,
     /// Average upload bandwidth, in bytes per second (at least 16000). If unset, it is unlimited.
     pub bytes_per_second: Option<u64>,
-    /// Milliseconds between snapshots (100 to 3600000).
+    /// Milliseconds between comparisons of the node with its copy (100 to 3600000). New records and images go sooner.
     pub interval_ms: u64,
     /// How many daily snapshots to keep (1 to 366).
     pub keep_days: usize,

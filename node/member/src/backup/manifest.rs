@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Mutex;
 
 use anyhow::ensure;
@@ -12,12 +13,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_base::locked;
 use tessera_base::time::rfc3339;
-use tessera_consensus::wire::decode;
+use tessera_consensus::wire::{decode, encode};
 
 use super::repository::{Repository, SNAPSHOTS};
 use super::snapshot::{Chunk, File, Snapshot};
 use super::source::PACKS;
 use super::workers;
+pub use crate::copy_progress::Position;
 
 /// How many consecutive pack numbers share a page.
 pub const SHELF_PACKS: u64 = 1024;
@@ -40,6 +42,31 @@ pub struct Manifest {
     pub files: BTreeMap<String, Entry>,
     /// By pack number divided by [`SHELF_PACKS`]: the page of a [`Shelf`], and the size of its packs.
     pub shelves: BTreeMap<u64, (Chunk, u64)>,
+}
+
+/// Ties a snapshot to the change log. It is stored after the [`Manifest`]; release 0.3 wrote none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Mark {
+    /// Where the replay over the snapshot's databases begins.
+    pub base: Position,
+    /// How far the log had come. The snapshot has every image that the log names up to here.
+    pub end: Position,
+    pub base_ms: u64,
+    /// When the databases had last been purged.
+    pub purged_ms: u64,
+    /// The ledger's directory.
+    pub ledger: String,
+    /// The directories and files that change only with the base: databases and signing guards.
+    pub folders: Vec<String>,
+    /// Table files of the next base, which may be incomplete. A restore leaves them out.
+    pub staged: BTreeSet<String>,
+}
+
+impl Mark {
+    pub fn is_in_base(&self, path: &str) -> bool {
+        self.folders.iter().any(|folder| Path::new(path).starts_with(folder))
+    }
 }
 
 pub type Shelf = BTreeMap<u64, Entry>;
@@ -95,7 +122,28 @@ impl Repository {
     }
 
     pub fn read_manifest(&self, name: &str) -> anyhow::Result<Manifest> {
-        self.read_sealed(&format!("{SNAPSHOTS}/{name}"))
+        Ok(self.read_manifest_at(&format!("{SNAPSHOTS}/{name}"))?.0)
+    }
+
+    /// A snapshot without the [staged](Mark::staged) files.
+    pub fn read_restorable(&self, name: &str) -> anyhow::Result<(Manifest, Option<Mark>)> {
+        let (mut manifest, mark) = self.read_manifest_at(&format!("{SNAPSHOTS}/{name}"))?;
+        manifest.files.retain(|path, _| mark.as_ref().is_none_or(|mark| !mark.staged.contains(path)));
+        Ok((manifest, mark))
+    }
+
+    pub(crate) fn read_manifest_at(&self, path: &str) -> anyhow::Result<(Manifest, Option<Mark>)> {
+        self.read_sealed_with(path, |content| match decode::<(Manifest, Mark)>("snapshot", content, content.len()) {
+            Ok((manifest, mark)) => Some((manifest, Some(mark))),
+            Err(_) => Some((decode("snapshot", content, content.len()).ok()?, None)),
+        })
+    }
+
+    /// Returns its size.
+    pub(crate) fn write_manifest(&self, name: &str, manifest: &Manifest, mark: Option<&Mark>) -> anyhow::Result<usize> {
+        let content = [encode(manifest), mark.map(encode).unwrap_or_default()].concat();
+        let bytes = content.len();
+        self.write_sealed_bytes(&format!("{SNAPSHOTS}/{name}"), content).map(|()| bytes)
     }
 
     pub(crate) fn read_page<T: Serialize + DeserializeOwned>(&self, page: &Chunk) -> anyhow::Result<T> {

@@ -32,6 +32,8 @@ use super::store::{Directory, Store};
 
 const HEADER: &str = "tessera-backup.json";
 const OFF_SITE_HEADER: &str = "tessera-off-site.json";
+/// The name of the copy that is set up with the backups, and its default folder among them.
+pub const CONTINUOUS: &str = "continuous";
 const LOCK: &str = "lock";
 const CHUNKS: &str = "chunks";
 pub(crate) const SNAPSHOTS: &str = "snapshots";
@@ -153,7 +155,7 @@ pub(crate) fn create_directory(path: &Path) -> anyhow::Result<()> {
 }
 
 /// Whether a directory holds nothing but these names and what a new file system has.
-pub(super) fn is_empty_but_for(directory: &Path, allowed: &[&str]) -> anyhow::Result<bool> {
+pub(crate) fn is_empty_but_for(directory: &Path, allowed: &[&str]) -> anyhow::Result<bool> {
     Ok(names_in(directory)?.iter().all(|name| name == "lost+found" || allowed.contains(&name.as_str())))
 }
 
@@ -199,7 +201,7 @@ impl Repository {
         shares::check_mounted(root)?;
         create_directory(root)?;
         ensure!(
-            Self::exists(root) || is_empty_but_for(root, &[LOCK, &format!("{HEADER}.new")])?,
+            Self::exists(root) || is_empty_but_for(root, &[LOCK, CONTINUOUS, &format!("{HEADER}.new")])?,
             message!("{} is not empty and has no {HEADER}: choose an empty directory", root.display())
         );
         let file = fs::File::options().append(true).create(true).open(root.join(LOCK));
@@ -249,6 +251,11 @@ impl Repository {
         let keys = header.encryption.as_ref().map(unlock).transpose()?;
         let store = Box::new(Directory::new(root));
         Ok((Self { root: root.to_owned(), store, is_off_site: false, keys, _lock: held }, header))
+    }
+
+    /// Lets backups go on while the node reads its pending packs here. They prune nothing meanwhile.
+    pub(crate) fn unlocked(self) -> Self {
+        Self { _lock: None, ..self }
     }
 
     pub fn root(&self) -> &Path {
@@ -337,17 +344,24 @@ impl Repository {
 
     /// Stores a value under a name, preceded by its ID.
     pub(crate) fn write_sealed(&self, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
-        let mut content = encode(value);
+        self.write_sealed_bytes(name, encode(value))
+    }
+
+    pub(crate) fn write_sealed_bytes(&self, name: &str, mut content: Vec<u8>) -> anyhow::Result<()> {
         let id = self.id_of(&content);
         self.encrypt(&id, &mut content);
         self.store.put(name, &[&id[..], &content].concat())
     }
 
     pub(crate) fn read_sealed<T: Serialize + DeserializeOwned>(&self, name: &str) -> anyhow::Result<T> {
+        self.read_sealed_with(name, |content| decode("snapshot", content, content.len()).ok())
+    }
+
+    pub(crate) fn read_sealed_with<T>(&self, name: &str, parse: impl FnOnce(&[u8]) -> Option<T>) -> anyhow::Result<T> {
         let mut stored = self.get(name)?;
         let id = stored.first_chunk::<32>().copied().inspect(|id| drop(stored.drain(..id.len())));
         let is_intact = id.is_some_and(|id| self.verify(&id, &mut stored));
-        let value = is_intact.then(|| decode("snapshot", &stored, stored.len()).ok()).flatten();
+        let value = is_intact.then(|| parse(&stored)).flatten();
         Ok(value.ok_or_else(|| Damaged(self.root.join(name), "is corrupt"))?)
     }
 
@@ -362,7 +376,7 @@ impl Repository {
 
     pub fn read_snapshot(&self, name: &str) -> anyhow::Result<Snapshot> {
         if self.is_off_site {
-            return self.expand(&self.read_manifest(name)?, false, Err);
+            return self.expand(&self.read_restorable(name)?.0, false, Err);
         }
         let snapshot: Snapshot = self.read_sealed(&format!("{SNAPSHOTS}/{name}"))?;
         ensure!(snapshot.is_well_formed(), Damaged(self.root.join(SNAPSHOTS).join(name), "is corrupt"));

@@ -14,12 +14,14 @@ use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use tessera_base::home::Home;
 use tessera_consensus::{FederationId, kernel};
+use tessera_storage::rocks::RocksEngine;
 
 use crate::member::{Member, epochs};
 
 pub(crate) const PACKS: &str = "archive/pixels/packs";
 /// Transient files, and those that describe this directory and not its data.
-const SKIPPED: [&str; 17] = [
+const SKIPPED: [&str; 22] = [
+    super::target::WORK,
     tessera_base::fallback::FAILURE,
     tessera_base::fallback::WORKING,
     tessera_base::setup_link::FILE,
@@ -32,11 +34,15 @@ const SKIPPED: [&str; 17] = [
     "archive/pixels/LOCK",
     "archive/pixels/cache",
     "archive/pixels/cold",
+    "archive/pixels/returning",
     "archive/pixels/suspect",
     "off-site",
     "backup-report.json",
     "backup.json",
+    "standby",
     "survey.json",
+    "replaced.txt",
+    "restarting",
 ];
 const CHECKPOINT_EXTENSIONS: [&str; 2] = ["checkpoint", "checkpoint.tmp"];
 /// Files up to this size are read at once, because the node may replace them.
@@ -165,6 +171,12 @@ pub fn capture(
     Ok(files)
 }
 
+/// Whether a database keeps its changes there, which only this directory's off-site copies need.
+fn is_kept_for_copy(path: &Path) -> bool {
+    let keeps = |database: &&Path| RocksEngine::change_files(database).iter().any(|it| it == path);
+    path.parent().filter(keeps).is_some_and(|database| database.join("CURRENT").exists())
+}
+
 /// Lists all but the packs, the `open` databases and checkpoints, and reads the small files.
 pub(crate) fn small_files(home: &Home, open: &[PathBuf]) -> anyhow::Result<Vec<SourceFile>> {
     let root = home.root();
@@ -172,6 +184,7 @@ pub(crate) fn small_files(home: &Home, open: &[PathBuf]) -> anyhow::Result<Vec<S
     let is_skipped = |path: &Path| {
         SKIPPED.iter().chain([&PACKS]).any(|skipped| path == Path::new(skipped))
             || open.contains(&root.join(path))
+            || is_kept_for_copy(&root.join(path))
             || (CHECKPOINT_EXTENSIONS.iter().any(|end| path.to_string_lossy().ends_with(&format!(".{end}")))
                 && !root.join(path).is_file())
     };

@@ -10,6 +10,15 @@ pub(crate) fn for_each<T>(
     items: impl Iterator<Item = T> + Send,
     work: impl Fn(T, &mut Vec<u8>) -> anyhow::Result<()> + Sync,
 ) -> anyhow::Result<()> {
+    for_each_on(THREADS, items, work)
+}
+
+/// The same on so many threads, for requests whose latency counts.
+pub(crate) fn for_each_on<T>(
+    threads: usize,
+    items: impl Iterator<Item = T> + Send,
+    work: impl Fn(T, &mut Vec<u8>) -> anyhow::Result<()> + Sync,
+) -> anyhow::Result<()> {
     let (items, has_failed) = (Mutex::new(items), AtomicBool::new(false));
     let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
     let run = || {
@@ -20,7 +29,7 @@ pub(crate) fn for_each<T>(
         Ok(())
     };
     std::thread::scope(|scope| {
-        let threads = [(); THREADS].map(|()| scope.spawn(run));
+        let threads = Vec::from_iter((0..threads).map(|_| scope.spawn(run)));
         threads.into_iter().try_for_each(|thread| thread.join().unwrap_or_else(|it| std::panic::resume_unwind(it)))
     })
 }

@@ -33,6 +33,12 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     }
 }
 
+/// When the archive database and the ledger were last purged; 0 if that is unknown.
+pub(crate) fn databases_ms(home: &tessera_base::home::Home) -> u64 {
+    let json = std::fs::read(home.purge_state()).unwrap_or_default();
+    serde_json::from_slice::<Purged>(&json).map_or(0, |purged| purged.databases_ms)
+}
+
 fn purge_due(member: &Member) -> anyhow::Result<()> {
     let (path, now) = (member.home.purge_state(), now_ms());
     let stored: Option<Purged> = std::fs::read(&path).ok().and_then(|json| serde_json::from_slice(&json).ok());

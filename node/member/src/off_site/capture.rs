@@ -6,14 +6,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use tessera_archive::cold::RemoteCopy;
+use tessera_base::config::Config;
+use tessera_base::home::Home;
 use tessera_consensus::kernel;
+use tessera_storage::changes::Changes;
 use tessera_storage::pixels::{Inventory, SiteKey};
+use tessera_storage::{EngineError, RocksEngine};
 
 use super::packs::modified_ns;
 use crate::backup::journal::JOURNAL;
+use crate::backup::manifest::Mark;
+use crate::backup::repository::Repository;
 use crate::backup::snapshot::ChunkId;
 use crate::backup::source::{self, PACKS, SourceFile};
-use crate::member::{Member, epochs};
+use crate::member::seat::GUARD;
+use crate::member::{Member, epochs, purging};
 
 /// Why a pack is not on the disk.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,10 +43,29 @@ pub(super) trait Source {
     fn absence(&self, pack: u64) -> anyhow::Result<Absence>;
     /// The chunks, in any copy, from which the node reads a pack. Empty unless it is evicted.
     fn evicted_chunks(&self, pack: u64) -> anyhow::Result<Vec<ChunkId>>;
+    /// The chunks of an evicted pack in the copy `name`, if it was evicted to there.
+    fn evicted_to(&self, _pack: u64, _name: &str) -> anyhow::Result<Option<RemoteCopy>> {
+        Ok(None)
+    }
     /// Verifies the records that overlap `ranges`, and returns the damage to those that are still needed.
     fn flaws(&self, pack: u64, ranges: &[Range<u64>]) -> anyhow::Result<Vec<Range<u64>>>;
-    /// Everything but the packs, in the order that [`source`] explains.
+    /// Everything but the packs and the base.
     fn capture(&self, target: &str) -> anyhow::Result<Captured>;
+}
+
+/// What the change log and its bases are made from.
+pub(super) trait Databases {
+    /// Of the archive database and the ledger.
+    fn changes(&self) -> anyhow::Result<[&dyn Changes; 2]>;
+    /// Changes with every record that should be shipped soon. An idle ledger's renewed certificates can wait.
+    fn activity(&self) -> [u64; 3];
+    fn extent(&self) -> [u64; 3];
+    /// Fails if another machine has taken the node over.
+    fn check_fence(&self, repository: &Repository) -> anyhow::Result<()>;
+    /// The paths of a base, and the time of the last purge.
+    fn layout(&self) -> anyhow::Result<Mark>;
+    /// The files of a base, in the order that [`source`] explains.
+    fn checkpoint(&self, target: &str) -> anyhow::Result<Captured>;
 }
 
 /// Dropping it removes its checkpoints.
@@ -56,7 +82,7 @@ impl Drop for Captured {
 
 impl Captured {
     /// The checkpoint lies beside its database, where hard links work.
-    fn add<E: std::error::Error + Send + Sync + 'static>(
+    pub fn add<E: std::error::Error + Send + Sync + 'static>(
         &mut self,
         (root, target): (&Path, &str),
         database: &Path,
@@ -94,15 +120,20 @@ impl Source for Member {
         Ok(RemoteCopy::of_locator(&stub.locator)?.into_iter().flat_map(|it| it.chunks).map(|(id, _)| id).collect())
     }
 
+    fn evicted_to(&self, pack: u64, name: &str) -> anyhow::Result<Option<RemoteCopy>> {
+        let Some(stub) = self.archive.pixels().stub(pack)? else { return Ok(None) };
+        Ok(RemoteCopy::of_locator(&stub.locator)?.into_iter().find(|it| it.name == name))
+    }
+
     fn flaws(&self, pack: u64, ranges: &[Range<u64>]) -> anyhow::Result<Vec<Range<u64>>> {
         let inventory = Inventory::new(&self.home.pixels(), SiteKey::new(*self.secrets.site), &**self.archive.engine());
         let flaws = inventory.check(pack, &|record| overlaps(ranges, record))?.into_iter();
         Ok(flaws.filter(|flaw| flaw.is_needed && overlaps(ranges, &flaw.range)).map(|flaw| flaw.range).collect())
     }
 
-    fn capture(&self, target: &str) -> anyhow::Result<Captured> {
-        let (home, federation) = (&self.home, self.replica.federation());
-        let mut skipped = source::databases(home, federation)?;
+    fn capture(&self, _: &str) -> anyhow::Result<Captured> {
+        let (home, mut skipped) = (&self.home, base_paths(self)?);
+        skipped.extend(guards(self)?.iter().map(|guard| guard.with_extension("new")));
         skipped.push(home.root().join(JOURNAL));
         let mut captured = Captured { files: source::small_files(home, &skipped)?, checkpoints: Vec::new() };
         // A directory that is being deleted must not become the newest snapshot.
@@ -116,6 +147,69 @@ impl Source for Member {
                 key_file.unprotect(content)?;
                 file.bytes = content.len() as u64;
             }
+        }
+        Ok(captured)
+    }
+}
+
+fn guards(member: &Member) -> anyhow::Result<Vec<PathBuf>> {
+    let (home, federation) = (&member.home, member.replica.federation());
+    let epochs = epochs::epochs_on_disk(home, federation)?.into_iter();
+    Ok(epochs.map(|epoch| epochs::directory(home, federation, epoch).join(GUARD)).collect())
+}
+
+fn base_paths(member: &Member) -> anyhow::Result<Vec<PathBuf>> {
+    Ok([source::databases(&member.home, member.replica.federation())?, guards(member)?].concat())
+}
+
+/// Has a closed database keep its changes if the node has a copy, and drop them otherwise.
+pub fn keep_changes(home: &Home, config: &Config, database: &Path) -> anyhow::Result<()> {
+    // Opening the database explains that it is missing or in use.
+    if database == home.database() && home.evidence_of_earlier_start().is_some() && !database.join("CURRENT").exists() {
+        return Ok(());
+    }
+    match RocksEngine::keep_changes(database, !config.off_site.is_empty()) {
+        Err(EngineError::Locked { .. }) => Ok(()),
+        outcome => Ok(outcome?),
+    }
+}
+
+impl Databases for Member {
+    fn changes(&self) -> anyhow::Result<[&dyn Changes; 2]> {
+        let both = self.archive.engine().changes().zip(self.replica.engine().changes());
+        both.map(Into::into).context("the databases keep no changes")
+    }
+
+    fn activity(&self) -> [u64; 3] {
+        let written = self.archive.engine().changes().map_or(0, |changes| changes.written());
+        [written, self.replica.size().0, self.replica.certified_size().0]
+    }
+
+    fn extent(&self) -> [u64; 3] {
+        extent(self)
+    }
+
+    fn check_fence(&self, repository: &Repository) -> anyhow::Result<()> {
+        super::fence::check(repository, &self.home)
+    }
+
+    fn layout(&self) -> anyhow::Result<Mark> {
+        let relative = |path: PathBuf| anyhow::Ok(path.strip_prefix(self.home.root())?.display().to_string());
+        Ok(Mark {
+            purged_ms: purging::databases_ms(&self.home),
+            ledger: relative(self.home.ledger(self.replica.federation()))?,
+            folders: base_paths(self)?.into_iter().map(relative).collect::<anyhow::Result<_>>()?,
+            ..Mark::default()
+        })
+    }
+
+    fn checkpoint(&self, target: &str) -> anyhow::Result<Captured> {
+        let (home, federation) = (&self.home, self.replica.federation());
+        let mut captured = Captured { files: Vec::new(), checkpoints: Vec::new() };
+        for location in guards(self)?.into_iter().filter(|guard| guard.exists()) {
+            let (path, content) = (location.strip_prefix(home.root())?.to_owned(), fs::read(&location)?);
+            let (bytes, modified_ns) = (content.len() as u64, modified_ns(&location.metadata()?));
+            captured.files.push(SourceFile { path, location, content: Some(content), bytes, mode: 0o600, modified_ns });
         }
         let place = (home.root(), target);
         captured.add(place, &home.database(), |to| self.archive.engine().checkpoint(to))?;

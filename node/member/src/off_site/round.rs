@@ -1,7 +1,10 @@
 //! One round of copying.
 //!
-//! Packs are dropped from the snapshot before the databases are captured, and measured afterwards, so the databases
-//! refer to nothing that the snapshot lacks. Bytes that the copy has are never read again: local damage cannot spread.
+//! Packs are dropped from the snapshot before the end of the change log is noted, and measured afterwards, so the log up
+//! to there refers to nothing that the snapshot lacks. Bytes that the copy has are never read again: local damage cannot
+//! spread.
+
+mod base;
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
@@ -10,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 
-use super::capture::{Absence, Source, overlaps};
+use super::capture::{Absence, Databases, Source, overlaps};
 use super::packs::Packs;
-use super::state::Resend;
-use super::upload::{BATCH_CHUNKS, Job, fingerprint, read};
+use super::state::{BASE_REQUEST, Resend};
+use super::upload::{BATCH_BYTES, BATCH_CHUNKS, Job, fingerprint, read};
 use super::writer::Writer;
 use crate::backup::manifest::{Entry, SHELF_PACKS};
 use crate::backup::repository::unless_damaged;
@@ -28,11 +31,15 @@ const APPENDS_MAX: u64 = 256;
 pub(super) struct Copier<'t> {
     pub writer: Writer<'t>,
     source: &'t dyn Source,
+    pub databases: Option<&'t dyn Databases>,
+    next_base: Option<base::Base>,
     packs: Packs,
     /// Packs that changed in the last round, and may have changed again.
     recent: BTreeSet<u64>,
     /// Each round also compares one shelf in turn, for changes that leave no trace in the directory.
     next_shelf: u64,
+    /// Set for the rounds between two intervals, which leave that out.
+    pub is_quick: bool,
 
     /// Damage to the copy that this round has yet to mend.
     resends: Vec<Resend>,
@@ -52,7 +59,20 @@ fn extends(file: &SourceFile, entry: &Entry) -> bool {
 impl<'t> Copier<'t> {
     pub fn new(writer: Writer<'t>, source: &'t dyn Source, root: &Path) -> Self {
         let ((recent, resends, jobs), packs) = (Default::default(), Packs::new(root));
-        Self { writer, source, packs, recent, next_shelf: 0, resends, jobs, began_ms: 0, is_complete: false }
+        Self {
+            writer,
+            source,
+            databases: None,
+            next_base: None,
+            is_quick: false,
+            packs,
+            recent,
+            next_shelf: 0,
+            resends,
+            jobs,
+            began_ms: 0,
+            is_complete: false,
+        }
     }
 
     /// Returns whether the copy now has everything from before the call. It has not if a file vanished meanwhile.
@@ -63,22 +83,29 @@ impl<'t> Copier<'t> {
         (self.began_ms, self.is_complete, self.resends) = (now_ms, true, resends.clone());
         self.writer.manifest.preserved.retain(|name| !released.contains(name));
         let (mut due, pending_bytes) = self.survey()?;
-        target.update(|state| state.pending_bytes = pending_bytes)?;
+        target.progress.set(|it| it.pending_bytes = pending_bytes);
         self.writer.committed_at = Instant::now();
 
-        let mut captured = self.source.capture(&target.config.name)?;
+        let is_base_requested = target.folder.path(BASE_REQUEST).exists();
+        let files = std::mem::take(&mut self.source.capture(&target.config.name)?.files);
+        match self.databases {
+            Some(databases) => self.send_with_base(databases, files)?,
+            None => self.send_files(files)?,
+        }
         self.recent.extend(self.packs.changes().map_or_else(|| self.packs.list(), Ok)?);
         self.recent.insert(self.source.durable_end().pack);
         due.extend(&self.recent);
-        self.send_files(std::mem::take(&mut captured.files))?;
-        drop(captured);
         due.into_iter().try_for_each(|pack| self.send_pack(pack))?;
         self.upload_until(0)?;
         self.writer.commit(now_ms, self.is_complete)?;
 
         resends.iter().filter(|it| !self.resends.contains(it)).try_for_each(|it| target.folder.remove(&it.file()))?;
         let missing = self.writer.manifest.missing.len() + self.writer.manifest.flaws.len();
-        target.update(|state| (state.pending_bytes, state.missing_packs) = (0, missing as u64))?;
+        target.update(|state| state.missing_packs = missing as u64)?;
+        target.progress.set(|it| it.pending_bytes = 0);
+        if is_base_requested {
+            target.folder.remove(BASE_REQUEST)?;
+        }
         Ok(self.is_complete)
     }
 
@@ -87,12 +114,14 @@ impl<'t> Copier<'t> {
         let growing = self.source.durable_end().pack;
         let mut changed = std::mem::take(&mut self.recent);
         let last_shelf = self.writer.manifest.shelves.keys().max().map_or(0, |it| *it).max(growing / SHELF_PACKS);
-        self.next_shelf = (self.next_shelf + 1) % (last_shelf + 1);
+        self.next_shelf = (self.next_shelf + u64::from(!self.is_quick)) % (last_shelf + 1);
         let shelves: BTreeSet<u64> = match self.packs.changes() {
             Some(changes) => {
                 changed.extend(changes);
+                // A pack that a restore lacked stops being needed without a trace in the directory.
+                changed.extend(self.writer.manifest.missing.iter().rev().take(SHELF_PACKS as usize));
                 let damaged = self.resends.iter().filter_map(|it| Some(it.pack? / SHELF_PACKS));
-                damaged.chain([self.next_shelf]).collect()
+                damaged.chain((!self.is_quick).then_some(self.next_shelf)).collect()
             }
             None => self.packs.list()?.iter().map(|pack| pack / SHELF_PACKS).chain(0..=last_shelf).collect(),
         };
@@ -126,6 +155,9 @@ impl<'t> Copier<'t> {
         let file = self.packs.file(pack)?;
         let absence = file.is_none().then(|| self.source.absence(pack)).transpose()?;
         let mut entry = before.clone().map(|entry| Entry { is_evicted: absence == Some(Absence::Evicted), ..entry });
+        if entry.is_none() && absence == Some(Absence::Evicted) {
+            entry = super::upkeep::entry_from_stub(self.source, self.writer.uploader.target, pack)?;
+        }
         match (&file, absence) {
             (Some(file), _) => entry = entry.filter(|entry| !self.writer.has_diverged || extends(file, entry)),
             (_, Some(Absence::Unneeded)) => {
@@ -153,7 +185,8 @@ impl<'t> Copier<'t> {
 
     fn send_files(&mut self, files: Vec<SourceFile>) -> anyhow::Result<()> {
         let paths: BTreeSet<&Path> = files.iter().map(|file| file.path.as_path()).collect();
-        self.writer.manifest.files.retain(|path, _| paths.contains(Path::new(path)));
+        let is_in_base = |path: &str| self.writer.mark.as_ref().is_some_and(|mark| mark.is_in_base(path));
+        self.writer.manifest.files.retain(|path, _| is_in_base(path) || paths.contains(Path::new(path)));
         for file in files {
             let path = file.path.to_str();
             let path =
@@ -242,7 +275,9 @@ impl<'t> Copier<'t> {
             }
         }
         self.jobs.push(Job { pack, source, chunks, unreadable: None });
-        self.upload_until(BATCH_CHUNKS)
+        // What was just verified is uploaded while it is still in the page cache.
+        let queued: u64 = self.jobs.iter().map(|job| job.source.bytes.saturating_sub(job.sent())).sum();
+        self.upload_until(if queued < BATCH_BYTES { BATCH_CHUNKS } else { 0 })
     }
 
     /// Uploads until at most `left` files are queued.
@@ -250,7 +285,11 @@ impl<'t> Copier<'t> {
         while self.jobs.len() > left {
             let bytes = self.writer.uploader.advance(&mut self.jobs)?;
             if self.jobs[0].pack.is_some() {
-                self.writer.uploader.target.update(|it| it.pending_bytes = it.pending_bytes.saturating_sub(bytes))?;
+                self.writer
+                    .uploader
+                    .target
+                    .progress
+                    .set(|it| it.pending_bytes = it.pending_bytes.saturating_sub(bytes));
             }
             for mut job in std::mem::take(&mut self.jobs) {
                 match (job.entry(), job.pack) {

@@ -15,6 +15,7 @@ use crate::backup::snapshot::{Chunk, ChunkId};
 
 const STATE: &str = "state.json";
 pub(super) const CHECK_REQUEST: &str = "check";
+pub(super) const BASE_REQUEST: &str = "base";
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -30,7 +31,12 @@ pub(super) struct State {
     /// The extent of the packs at `copied_ms`, and when they were last seen to have it.
     pub extent: Option<[u64; 3]>,
     pub protected_ms: u64,
-    pub pending_bytes: u64,
+    /// The change log that this directory writes, a segment that it has reached, and its size since the base.
+    pub lineage: Option<u64>,
+    pub segment: u64,
+    pub log_bytes: u64,
+    /// The lineage of the last complete snapshot.
+    pub based_lineage: Option<u64>,
     pub stored_bytes: u64,
     pub missing_packs: u64,
     pub preserved: Vec<String>,
@@ -126,7 +132,7 @@ pub fn release(home: &Home, name: &str, snapshot: &str) -> anyhow::Result<()> {
 /// Lets a restored node continue from its snapshot.
 pub fn record_restore(home: &Home, name: &str, snapshot: &str) -> anyhow::Result<()> {
     let folder = Folder::of(home, name);
-    folder.save(&State { heads: vec![snapshot.to_owned()], ..folder.load() })
+    folder.save(&State { heads: vec![snapshot.to_owned()], lineage: None, ..folder.load() })
 }
 
 /// Keeps a restored node from starting a new copy in a directory that is not mounted yet.
@@ -138,11 +144,16 @@ pub fn expect_copy(home: &Home, config: &OffSiteConfig) -> anyhow::Result<()> {
 pub fn record_rebuild(home: &Home) -> anyhow::Result<()> {
     names_in(&home.root().join("off-site"))?.iter().try_for_each(|name| {
         let folder = Folder::of(home, name);
-        folder.save(&State { heads: Vec::new(), ..folder.load() })
+        folder.save(&State { heads: Vec::new(), lineage: None, ..folder.load() })
     })
 }
 
 /// Has the worker read the whole copy back and replace what is damaged.
 pub fn request_check(home: &Home, name: &str) -> anyhow::Result<()> {
     Folder::of(home, name).write(CHECK_REQUEST, b"")
+}
+
+/// Has the worker capture the databases anew, so that a restore needs none of the change log so far.
+pub fn request_base(home: &Home, name: &str) -> anyhow::Result<()> {
+    Folder::of(home, name).write(BASE_REQUEST, b"")
 }

@@ -13,6 +13,7 @@ use super::state::Folder;
 use crate::member::Member;
 
 const LAG_MAX_MS: u64 = 60_000;
+const RECORDS_LAG_SECONDS_MAX: u64 = 10;
 
 pub fn status(member: &Member) -> Vec<OffSiteStatus> {
     member.config.off_site.iter().map(|config| status_of(member, config)).collect()
@@ -27,7 +28,11 @@ fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
     let (home, folder, location) = (&member.home, Folder::of(&member.home, &config.name), config.location());
     let state = Some(folder.load()).filter(|state| state.location == location).unwrap_or_default();
     let age_ms = |at: u64| if at == 0 { 1 } else { now_ms().saturating_sub(at).max(1) };
-    let unprotected_ms = if state.extent == Some(extent(member)) { 0 } else { age_ms(state.protected_ms) };
+    let progress = member.copies.of(&config.name).get();
+    let images_ms = progress.images_at.map_or(u64::MAX, |at| at.elapsed().as_millis() as u64 + 1);
+    let unprotected_ms =
+        if state.extent == Some(extent(member)) { 0 } else { age_ms(state.protected_ms).min(images_ms) };
+    let records_ms = Some(progress.records_ms).filter(|at| *at > 0).or(state.copied_ms);
     let kind = match (&config.directory, &config.partner) {
         (Some(_), _) => "directory",
         (_, Some(_)) => "partner",
@@ -40,12 +45,16 @@ fn status_of(member: &Member, config: &OffSiteConfig) -> OffSiteStatus {
         copied_at: state.copied_ms.map(|at| at / 1000),
         unprotected_seconds: unprotected_ms.div_ceil(1000),
         is_behind: state.copied_ms.is_none_or(|at| age_ms(at) > LAG_MAX_MS.max(3 * config.interval_ms)),
-        pending_bytes: state.pending_bytes,
+        records_behind_seconds: age_ms(records_ms.unwrap_or(state.protected_ms)) / 1000,
+        records_copied_at: records_ms.map(|at| at / 1000),
+        segment: progress.position.map_or(state.segment, |end| end.number),
+        written_bytes: progress.written_bytes,
+        pending_bytes: progress.pending_bytes,
         stored_bytes: state.stored_bytes,
         checked_at: state.checked_ms.map(|at| at / 1000),
         damaged_chunks: folder.resends().len() as u64,
         missing_packs: state.missing_packs,
-        failure: state.failures.into_iter().flatten().next(),
+        failure: state.failures.into_iter().flatten().next().or(progress.log_failure),
         preserved: state.preserved,
         has_sheet: Sheet::of(home, &member.secrets.site, config).is_ok_and(|sheet| sheet.is_printed(home)),
     }
@@ -63,6 +72,13 @@ pub fn coded_warnings(member: &Member) -> Vec<Message> {
             (None, _) => warn("is not yet complete".into()),
             (_, 0) => warn("is behind: it has all images, but not the newest state of the databases".into()),
             _ => warn(message!("is behind: the oldest unprotected image is {unprotected_seconds} s old")),
+        }
+        if copy.records_copied_at.is_some() && copy.records_behind_seconds > RECORDS_LAG_SECONDS_MAX {
+            warn(message!(
+                "lacks the records of the last {} s, which a restore would lose. Check the link to the copy and its \
+                 free space",
+                copy.records_behind_seconds
+            ));
         }
         if *damaged_chunks > 0 {
             warn(message!("has {damaged_chunks} damaged chunks. The node replaces those that it has on its own disk"));
@@ -96,6 +112,9 @@ pub fn write_metrics(copies: &[OffSiteStatus], out: &mut Exposition) {
         out.by("copy", name, help, copies.iter().map(|copy| (&copy.name, value(copy))));
     };
     gauge("off_site_unprotected_seconds", "Age of the oldest image that the copy lacks.", |it| it.unprotected_seconds);
+    let help = "Age of the oldest record that the copy lacks.";
+    gauge("off_site_records_behind_seconds", help, |it| it.records_behind_seconds);
+    gauge("off_site_written_bytes", "Uploaded since the node started.", |it| it.written_bytes);
     let help = "The time up to which the copy is complete, in Unix time; 0 if it never was.";
     gauge("off_site_copied_timestamp_seconds", help, |it| it.copied_at.unwrap_or(0));
     gauge("off_site_pending_bytes", "Images that the running round has yet to upload.", |it| it.pending_bytes);

@@ -1,6 +1,8 @@
 //! Rounds against a real directory, with packs that the test appends to, loses and compacts.
 
 mod golden;
+mod log;
+mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -50,6 +52,7 @@ impl Remote {
 impl Store for Remote {
     fn put(&self, name: &str, content: &[u8]) -> anyhow::Result<()> {
         assert!(self.0.get(name)?.is_none(), "{name} is written twice");
+        assert!(tessera_federation::wire::v3::is_object_name(name), "a partner would refuse {name}");
         // The answer is lost, and not the request.
         self.0.put(name, content).and(self.reach().map(drop))
     }
@@ -175,7 +178,13 @@ impl Bench {
     }
 
     fn thin(&self) {
-        assert!(super::thinning::thin(&self.repository(), self, |_| true, 2).expect("thinned"));
+        let newest = self.repository().read_manifest(&self.newest()).expect("a manifest");
+        self.thin_at(newest.created_ms).expect("thinned").expect("its own");
+    }
+
+    fn thin_at(&self, now_ms: u64) -> anyhow::Result<Option<u64>> {
+        let expiry = super::expiry::Expiry { wall_ms: now_ms, certain_ms: now_ms, days: 2 };
+        super::thinning::thin(&self.repository(), self, |_| true, expiry)
     }
 }
 
@@ -211,7 +220,7 @@ fn broken_links_compaction_and_thinning_leave_every_snapshot_whole_and_nothing_e
         assert!(manifest.preserved.is_empty() && bench.restored(&name) == expected[&manifest.created_ms], "{name}");
         days.insert(manifest.created_ms / DAY_MS);
     }
-    assert_eq!(days, (17..=40).collect());
+    assert_eq!(days, (38..=40).collect());
     assert_eq!(*locked(&bench.link.read), files_below(bench.remote.path()).into_keys().collect());
 }
 
@@ -433,10 +442,10 @@ fn the_next_thinning_finishes_one_that_broke_at_any_request() {
     let bench = Bench::new();
     let (target, repository) = (bench.target(), bench.repository());
     let mut copier = bench.copier(&target);
-    // Of these hours, the first keeps only its first snapshot, which lacks pack 2.
-    for (pack, at_ms) in [(1, 1), (2, 1_000), (2, 2_000), (3, DAY_MS), (3, 2 * DAY_MS)] {
+    // The first day keeps only its first and last snapshots, which lack pack 2.
+    for (pack, at_ms) in [(1, 1), (2, 1_000), (2, 2_000), (3, 3_000), (3, 2 * DAY_MS)] {
         bench.append(pack, 100);
-        if at_ms == DAY_MS {
+        if at_ms == 3_000 {
             bench.remove(2, Absence::Unneeded);
         }
         copier.round(at_ms).expect("a round");
@@ -449,7 +458,7 @@ fn the_next_thinning_finishes_one_that_broke_at_any_request() {
     for fails_at in 1..=requests {
         before.iter().for_each(|(name, content)| fs::write(root.join(name), content).expect("written"));
         link.fails_at.store(link.requests.load(Relaxed) + fails_at, Relaxed);
-        drop(super::thinning::thin(&repository, &bench, |_| true, 2));
+        drop(bench.thin_at(2 * DAY_MS));
         link.fails_at.store(0, Relaxed);
         assert!(repository.snapshots().expect("names").iter().all(|name| !bench.restored(name).is_empty()));
         bench.thin();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
@@ -18,16 +18,22 @@ use crate::backup::repository::Repository;
 use crate::backup::snapshot::Chunk;
 use crate::backup::source::SourceFile;
 use crate::backup::workers;
+use crate::copy_progress::Shared;
 
 /// Small enough to fetch for one cold image.
 const CHUNK_BYTES: u64 = 4 << 20;
 pub(super) const BATCH_CHUNKS: usize = 24;
+pub(super) const BATCH_BYTES: u64 = BATCH_CHUNKS as u64 * CHUNK_BYTES;
+/// Uploads at a time. On a limited link, more of them would delay the change log.
+const STREAMS: usize = 8;
+const LIMITED_STREAMS: usize = 3;
 const TAIL_BYTES: u64 = 4096;
 
 /// What the threads that work for one copy share.
 pub(super) struct Target {
     pub config: OffSiteConfig,
     pub folder: Folder,
+    pub progress: Arc<Shared>,
     /// The journal's files that the copy has.
     pub journal: Mutex<BTreeSet<String>>,
     state: Mutex<State>,
@@ -44,7 +50,19 @@ impl Target {
             state = State { heads: state.heads, ..State::at(config) };
         }
         let (state, free_at) = (Mutex::new(state), Mutex::new(Instant::now()));
-        Self { config: config.clone(), folder, journal: Mutex::default(), state, free_at, stopped: Default::default() }
+        Self {
+            config: config.clone(),
+            folder,
+            progress: Arc::default(),
+            journal: Mutex::default(),
+            state,
+            free_at,
+            stopped: Default::default(),
+        }
+    }
+
+    pub fn interval(&self) -> Duration {
+        Duration::from_millis(self.config.interval_ms)
     }
 
     pub fn state(&self) -> State {
@@ -75,8 +93,9 @@ impl Target {
         Ok(())
     }
 
-    /// When an upload of this size may begin.
+    /// Counts an upload of this size, and returns when it may begin.
     pub fn reserve(&self, bytes: usize, now: Instant) -> Instant {
+        self.progress.set(|it| it.written_bytes += bytes as u64);
         let Some(rate) = self.config.bytes_per_second else { return now };
         let mut free_at = locked(&self.free_at);
         let begins = now.max(*free_at);
@@ -162,7 +181,9 @@ impl Uploader<'_> {
         });
         let mut pieces: Vec<(usize, u64, Option<io::Result<Chunk>>)> = pieces.take(BATCH_CHUNKS).collect();
         let unreadable_from = Mutex::new(vec![u64::MAX; jobs.len()]);
-        workers::for_each(pieces.iter_mut(), |(index, offset, outcome), content| {
+        let is_limited = self.target.config.bytes_per_second.is_some() || self.target.config.partner.is_some();
+        let streams = pieces.len().min(if is_limited { LIMITED_STREAMS } else { STREAMS });
+        workers::for_each_on(streams, pieces.iter_mut(), |(index, offset, outcome), content| {
             if locked(&unreadable_from)[*index] < *offset {
                 return Ok(());
             }

@@ -1,4 +1,5 @@
-//! The threads of each copy. Rounds, the journal, the check and the thinning each have one, so that none delays another.
+//! The threads of each copy. The change log, rounds, the journal, the check and the thinning each have one, so that none
+//! delays another.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,19 +12,23 @@ use tokio::task::JoinSet;
 
 use super::capture::extent;
 use super::check::{Sample, check};
+use super::log::{self, Shipper};
+use super::pace::Pace;
 use super::round::Copier;
 use super::state::CHECK_REQUEST;
 use super::upload::Target;
 use super::writer::Writer;
-use super::{location, thinning};
+use super::{location, upkeep};
 use crate::backup::journal;
 use crate::backup::repository::{Repository, create_directory};
 use crate::backup::source::resolve;
 use crate::member::Member;
+use crate::member::claim::Claim;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_PAUSE: Duration = Duration::from_secs(20);
-const THINNING_INTERVAL: Duration = Duration::from_secs(3600);
+const THINNING_INTERVAL: Duration = Duration::from_secs(600);
+const CHECK_PAUSE_MAX: Duration = Duration::from_secs(3600);
 const CHECK_INTERVAL_MS: u64 = 24 * 3_600_000;
 
 struct Task {
@@ -43,13 +48,22 @@ impl Drop for Running {
 }
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
-    let running = Running(member.config.off_site.iter().map(|it| Arc::new(Target::new(&member.home, it))).collect());
+    let target = |config| {
+        let mut target = Target::new(&member.home, config);
+        target.progress = member.copies.of(&target.config.name);
+        let log_bytes = target.state().log_bytes;
+        target.progress.set(|it| it.log_bytes = log_bytes);
+        Arc::new(target)
+    };
+    let running = Running(member.config.off_site.iter().map(target).collect());
     let mut threads = JoinSet::new();
     for target in &running.0 {
         for (index, work) in [Task::copy, Task::copy_journal, Task::check, Task::thin].into_iter().enumerate() {
             let task = Task { member: member.clone(), target: target.clone(), index };
             threads.spawn_blocking(move || work(&task));
         }
+        let (member, target) = (member.clone(), target.clone());
+        threads.spawn_blocking(move || ship(&member, &target));
     }
     // A thread ends only by a panic. The supervisor may start new ones once all have stopped.
     let ended = threads.join_next().await;
@@ -61,9 +75,33 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     }
 }
 
+/// Its failures stay in memory, so that it never waits for the state's file.
+fn ship(member: &Arc<Member>, target: &Target) {
+    let (mut shipper, mut opened, mut pause) = (Shipper::new(target, &**member), None, Duration::ZERO);
+    while target.wait_until(Instant::now() + pause).is_ok() {
+        // The first round creates the copy.
+        if opened.is_none() && !target.state().was_used {
+            pause = POLL_INTERVAL / 10;
+            continue;
+        }
+        let repository = opened.take().map_or_else(|| location::open(member, &target.config), Ok);
+        match repository.and_then(|repository| shipper.step(&repository).map(|()| repository)) {
+            Ok(repository) => (opened, pause) = (Some(repository), Duration::ZERO),
+            Err(error) => {
+                let error = say::whole(&error);
+                if target.progress.get().log_failure.is_none() {
+                    tracing::warn!(name = target.config.name, error, "failed to ship the change log; will retry");
+                }
+                target.progress.set(|it| it.log_failure = Some(error));
+                pause = POLL_INTERVAL.min(target.interval());
+            }
+        }
+    }
+}
+
 impl Task {
     fn interval(&self) -> Duration {
-        Duration::from_millis(self.target.config.interval_ms)
+        self.target.interval()
     }
 
     fn open(&self) -> anyhow::Result<Repository> {
@@ -96,21 +134,45 @@ impl Task {
 
     fn copy(&self) {
         let (mut idle, mut may_take_over): (Option<Copier>, _) = (None, true);
-        self.repeat(RETRY_PAUSE.min(self.interval() * 5), || {
-            let (began_ms, extent) = (now_ms(), Some(extent(&self.member)));
-            if self.target.state().extent == extent {
-                self.target.update(|state| state.protected_ms = began_ms)?;
+        let mut pace = Pace::new(&self.member, &self.target);
+        let mut step = || {
+            let mut copier = idle.take();
+            if let Some(copier) = &mut copier {
+                copier.is_quick = !pace.wait(copier)?;
+            } else {
+                let (began_ms, extent) = (now_ms(), Some(extent(&self.member)));
+                if self.target.state().extent == extent {
+                    self.target.update(|state| state.protected_ms = began_ms)?;
+                }
             }
-            let mut copier = idle.take().map_or_else(|| self.begin(may_take_over), Ok)?;
-            let is_complete = copier.round(began_ms)?;
+            let mut copier = copier.map_or_else(|| self.begin(may_take_over), Ok)?;
+            self.round(&mut copier)?;
             (idle, may_take_over) = (Some(copier), false);
-            self.send_journal()?;
-            if !is_complete {
-                return Ok(self.interval() / 4);
-            }
-            self.target.update(|it| (it.copied_ms, it.protected_ms, it.extent) = (Some(began_ms), began_ms, extent))?;
-            Ok(self.interval())
+            anyhow::Ok(Duration::ZERO)
+        };
+        self.repeat(RETRY_PAUSE.min(self.interval() * 5), || {
+            let outcome = step();
+            self.target.progress.set(|it| (it.round_at, it.has_round_failed) = (None, outcome.is_err()));
+            outcome
         });
+    }
+
+    fn round(&self, copier: &mut Copier) -> anyhow::Result<()> {
+        let (began, began_ms, extent) = (Some(Instant::now()), now_ms(), Some(extent(&self.member)));
+        self.target.progress.set(|it| (it.round_at, it.has_round_failed) = (began, false));
+        if !copier.round(began_ms)? {
+            return Ok(());
+        }
+        self.target.progress.set(|it| (it.images_at, it.extent) = (began, extent));
+        self.send_journal()?;
+        let progress = self.target.progress.get();
+        let records_ms = progress.records_ms.max(copier.writer.mark.as_ref().map_or(0, |mark| mark.end.until_ms));
+        self.target.update(|it| {
+            (it.copied_ms, it.protected_ms, it.extent) = (Some(began_ms.min(records_ms)), began_ms, extent);
+            if let Some(end) = progress.position.filter(|end| Some(end.lineage) == it.lineage) {
+                (it.segment, it.log_bytes) = (end.number, progress.log_bytes);
+            }
+        })
     }
 
     fn begin(&self, may_take_over: bool) -> anyhow::Result<Copier<'_>> {
@@ -130,8 +192,8 @@ impl Task {
             // Starting again in an empty mount point would fill the system's disk.
             ensure!(
                 !was_used,
-                "it is gone. Check that its disk is mounted. To start a new copy, which gets no evicted \
-                 images, stop the node and delete {}",
+                "it is gone. Check that its disk is mounted. To start a new copy, which gets evicted \
+                 images only from other copies, stop the node and delete {}",
                 target.folder.path("").display()
             );
             repository.initialise()?;
@@ -147,10 +209,16 @@ impl Task {
         for damage in downloaded? {
             tracing::warn!(damage, "cannot read a restriction from the off-site copy");
         }
+        // The last upload of a fenced machine may arrive late.
+        let may_take_over = may_take_over || Claim::read(&member.home)?.fences;
         let mut writer = Writer::open(target, repository, may_take_over)?;
         writer.manifest.node_name.clone_from(&member.config.name);
         writer.manifest.had_key_file = member.secrets.key_file.is_some();
-        Ok(Copier::new(writer, &**member, member.home.root()))
+        let lineage = writer.lineage().filter(|it| Some(*it) == target.state().based_lineage);
+        target.progress.set(|it| it.lineage = lineage);
+        let mut copier = Copier::new(writer, &**member, member.home.root());
+        copier.databases = Some(&**member);
+        Ok(copier)
     }
 
     fn copy_journal(&self) {
@@ -180,12 +248,13 @@ impl Task {
 
     fn check(&self) {
         let folder = &self.target.folder;
-        self.repeat(THINNING_INTERVAL, || {
+        self.repeat(CHECK_PAUSE_MAX, || {
             let (state, is_requested) = (self.target.state(), folder.path(CHECK_REQUEST).exists());
             let is_due = state.checked_ms.is_none_or(|at| at.abs_diff(now_ms()) >= CHECK_INTERVAL_MS);
             if state.copied_ms.is_some() && (is_due || is_requested) {
                 let repository = self.open()?;
                 journal::mend(&repository, &self.member.home, is_requested)?;
+                log::check(&repository, folder)?;
                 let damaged = check(&repository, folder, if is_requested { Sample::ALL } else { Sample::DAILY })?;
                 tracing::info!(
                     name = self.target.config.name,
@@ -207,10 +276,8 @@ impl Task {
 
     fn thin(&self) {
         self.repeat(THINNING_INTERVAL, || {
-            let is_own = |name: &String| self.target.state().heads.contains(name);
             let has_begun = self.target.state().stored_bytes > 0;
-            let is_done =
-                has_begun && thinning::thin(&self.open()?, &*self.member, is_own, self.target.config.keep_days)?;
+            let is_done = has_begun && upkeep::thin(&self.member, &self.target, &self.open()?)?;
             Ok(if is_done { THINNING_INTERVAL } else { RETRY_PAUSE })
         });
     }

@@ -7,22 +7,28 @@ use anyhow::ensure;
 use tessera_consensus::wire::encode;
 
 use super::upload::{Target, Uploader};
-use crate::backup::manifest::{self, Chunks, Entry, Manifest, SHELF_PACKS, Shelf};
+use crate::backup::manifest::{self, Chunks, Entry, Manifest, Mark, Position, SHELF_PACKS, Shelf};
 use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
 use crate::backup::workers;
 
 const INLINE_CHUNKS_MAX: usize = 2;
 const CACHED_SHELVES_MAX: usize = 16;
+/// A snapshot is written after so many segments, so that the loss of the log's end is noticed.
+const UNMARKED_SEGMENTS_MAX: u64 = 360;
 const FOREIGN_HEAD: &str = "its newest snapshot is not the one that this node wrote. Check that its disk is mounted \
     and that no other copy of this node runs, then restart the node";
 
 pub(super) struct Writer<'t> {
     pub uploader: Uploader<'t>,
     pub manifest: Manifest,
+    /// `None` while the manifest has no whole base.
+    pub mark: Option<Mark>,
+    /// Becomes the end in the mark when a snapshot is written.
+    pub log_end: Option<Position>,
     /// Whether the copy has data that this directory never held, as after a restore of an older backup.
     pub has_diverged: bool,
     pub committed_at: Instant,
-    committed: Option<Manifest>,
+    committed: Option<(Manifest, Option<Mark>)>,
     head: Option<String>,
     newest_complete: Option<String>,
     shelves: BTreeMap<u64, Shelf>,
@@ -39,12 +45,15 @@ impl<'t> Writer<'t> {
         let newest = newest_intact(&repository, names.iter())?;
         let base = newest_intact(&repository, names.iter().filter(|name| own.contains(name)))?;
         let has_diverged = is_foreign || (head.is_some() && base.is_none());
-        let preserved = newest.as_ref().map(|it| it.preserved.clone()).unwrap_or_default();
+        let preserved = newest.as_ref().map(|it| it.0.preserved.clone()).unwrap_or_default();
         // A snapshot whose upload timed out may still arrive, so its number is not used again.
         let serial = head.iter().chain(&own).filter_map(|it| manifest::serial(it)).max().unwrap_or(0).saturating_add(1);
+        let (manifest, mark) = base.or(newest).unwrap_or_default();
         let mut writer = Self {
             uploader: Uploader { target, repository, serial },
-            manifest: Manifest { preserved, ..base.or(newest).unwrap_or_default() },
+            manifest: Manifest { preserved, ..manifest },
+            mark: mark.filter(|_| !has_diverged),
+            log_end: None,
             has_diverged,
             committed_at: Instant::now(),
             committed: None,
@@ -100,9 +109,30 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
+    pub fn lineage(&self) -> Option<u64> {
+        self.mark.as_ref().map(|mark| mark.base.lineage)
+    }
+
+    fn is_committed(&self) -> bool {
+        let is_same = |(manifest, mark): &(Manifest, Option<Mark>)| *manifest == self.manifest && *mark == self.mark;
+        self.changed.is_empty() && self.committed.as_ref().is_some_and(is_same)
+    }
+
+    /// Whether it differs from the last complete snapshot.
+    pub fn is_changed(&self) -> bool {
+        !self.is_committed() || self.head != self.newest_complete
+    }
+
     /// Writes the changed pages and then the snapshot, unless nothing has changed.
     pub fn commit(&mut self, created_ms: u64, is_complete: bool) -> anyhow::Result<()> {
-        let is_same = self.changed.is_empty() && self.committed.as_ref() == Some(&self.manifest);
+        let (is_changed, log_end) = (self.is_changed(), self.log_end.filter(|it| Some(it.lineage) == self.lineage()));
+        if let Some((mark, end)) = self.mark.as_mut().zip(log_end)
+            && is_complete
+            && (is_changed || end.number >= mark.end.number + UNMARKED_SEGMENTS_MAX)
+        {
+            mark.end = end;
+        }
+        let is_same = self.is_committed();
         self.committed_at = Instant::now();
         if is_same && (!is_complete || self.head == self.newest_complete) {
             return Ok(());
@@ -112,15 +142,24 @@ impl<'t> Writer<'t> {
         self.manifest.created_ms = created_ms;
         let (target, name) = (self.uploader.target, manifest::name(self.uploader.serial, created_ms, is_complete));
         target.update(|state| state.heads.push(name.clone()))?;
-        self.uploader.repository.write_sealed(&format!("{SNAPSHOTS}/{name}"), &self.manifest)?;
+        let bytes = self.uploader.repository.write_manifest(&name, &self.manifest, self.mark.as_ref())?;
+        target.reserve(bytes, Instant::now());
         target.update(|state| {
             state.heads = vec![name.clone()];
+            if is_complete {
+                state.based_lineage = self.lineage();
+            }
+            if let Some(end) = log_end.filter(|end| Some(end.lineage) == state.lineage) {
+                state.segment = state.segment.max(end.number);
+            }
             (state.stored_bytes, state.preserved) = (self.manifest.bytes(), self.manifest.preserved.clone());
         })?;
         if is_complete {
             self.newest_complete = Some(name.clone());
+            target.progress.set(|it| (it.snapshot, it.lineage) = (name.clone(), self.lineage()));
         }
-        (self.head, self.committed, self.has_diverged) = (Some(name), Some(self.manifest.clone()), false);
+        (self.head, self.committed, self.has_diverged) =
+            (Some(name), Some((self.manifest.clone(), self.mark.clone())), false);
         self.uploader.serial = self.uploader.serial.saturating_add(1);
         Ok(())
     }
@@ -147,6 +186,7 @@ impl<'t> Writer<'t> {
 fn newest_intact<'n>(
     repository: &Repository,
     names: impl DoubleEndedIterator<Item = &'n String>,
-) -> anyhow::Result<Option<Manifest>> {
-    names.rev().find_map(|name| unless_damaged(repository.read_manifest(name)).transpose()).transpose()
+) -> anyhow::Result<Option<(Manifest, Option<Mark>)>> {
+    let read = |name| repository.read_manifest_at(&format!("{SNAPSHOTS}/{name}"));
+    names.rev().find_map(|name| unless_damaged(read(name)).transpose()).transpose()
 }
