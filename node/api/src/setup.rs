@@ -153,7 +153,8 @@ pub struct SetupOverview {
 pub struct SettingsChange {
     /// The version that was edited.
     pub version: String,
-    /// A key that names a file takes the file's content.
+    /// A key that names a file takes the file's content. A node's first `backup.to` also sets up a continuous copy in
+    /// that directory. The flag `backup.continuous` declines it or adds it later, and `off_site.*` puts it elsewhere.
     pub values: SettingValues,
     /// Keys to remove. `portal` removes that section, and `hl7.sender` or `results` the entry.
     #[serde(default)]

@@ -144,7 +144,8 @@ pub struct Config {
     pub transfers: Option<TransfersConfig>,
     /// The patient portal for cloud films and consents. Without this section, it is off.
     pub portal: Option<PortalConfig>,
-    /// Scheduled backups. The section is optional.
+    /// Scheduled backups. `tessera off-site setup` writes this section and a continuous copy, without which a dead
+    /// server loses everything since the last backup. The section is optional.
     pub backup: Option<BackupConfig>,
     /// Continuous, encrypted copies of the images and databases in other places. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

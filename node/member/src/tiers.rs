@@ -1,6 +1,8 @@
 //! Evicts old packs whose off-site copies have been read back, and keeps sampling those copies afterwards.
 
+mod healing;
 mod redaction;
+mod sources;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -18,9 +20,10 @@ use tessera_site::catalogue::{cache, copies};
 use tessera_storage::pixels::{ObjectHash, StoreError, Stub};
 use zeroize::Zeroizing;
 
+use self::healing::Healing;
 use crate::backup::packs::path_of;
-use crate::backup::repository::{Repository, unless_damaged};
-use crate::backup::snapshot::{Chunk, File};
+use crate::backup::repository::{Damaged, Repository, unless_damaged};
+use crate::backup::snapshot::{Chunk, ChunkId, File};
 use crate::member::Member;
 use crate::off_site;
 
@@ -29,6 +32,8 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(3600);
 const RETRY_STEPS: u32 = 60;
 /// A step ends after so many packs that are not ready, and the next one continues there.
 const POSTPONED_MAX: usize = 8;
+/// Reads report so many damaged chunks between two steps.
+const DAMAGED_MAX: usize = 1024;
 
 type Opener = Box<dyn Fn(&OffSiteConfig) -> anyhow::Result<Repository> + Send + Sync>;
 
@@ -37,11 +42,13 @@ struct Repositories {
     configs: Vec<OffSiteConfig>,
     opener: Opener,
     open: Mutex<BTreeMap<String, Arc<Repository>>>,
+    /// Chunks that reads have found damaged, until healing takes them.
+    damaged: Mutex<BTreeSet<ChunkId>>,
 }
 
 impl Repositories {
     fn new(config: &Config, opener: Opener) -> Arc<Self> {
-        Arc::new(Self { configs: config.off_site.clone(), opener, open: Mutex::default() })
+        Arc::new(Self { configs: config.off_site.clone(), opener, open: Mutex::default(), damaged: Mutex::default() })
     }
 
     /// Reopens the repository after an error, which also picks up a new secret key.
@@ -58,8 +65,12 @@ impl Repositories {
 impl Remotes for Repositories {
     fn read_chunk(&self, name: &str, id: [u8; 32], bytes: u32) -> anyhow::Result<Vec<u8>> {
         let mut content = Vec::new();
-        self.with(name, |repository| repository.read_chunk(&Chunk { id, bytes }, &mut content))?;
-        Ok(content)
+        let read = self.with(name, |repository| repository.read_chunk(&Chunk { id, bytes }, &mut content));
+        let mut damaged = locked(&self.damaged);
+        if read.as_ref().is_err_and(|error| error.is::<Damaged>()) && damaged.len() < DAMAGED_MAX {
+            damaged.insert(id);
+        }
+        read.map(|()| content)
     }
 }
 
@@ -84,6 +95,7 @@ struct Evictor {
     failed: BTreeMap<u64, (Instant, String)>,
     /// When and why packs could not be redacted.
     unredacted: BTreeMap<u64, (Instant, String)>,
+    healing: Healing,
 }
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
@@ -101,6 +113,7 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
         scanned_for: Duration::ZERO,
         failed: BTreeMap::new(),
         unredacted: BTreeMap::new(),
+        healing: Healing::default(),
     };
     loop {
         tokio::time::sleep(pause).await;
@@ -112,13 +125,17 @@ impl Evictor {
     /// Returns the pause before the next step.
     fn step(&mut self) -> Duration {
         let outcome = self.sample().and_then(|()| self.evict_one());
+        let mut healing = std::mem::take(&mut self.healing);
+        let healed = self.heal_one(&mut healing);
+        let healed = healed.inspect_err(|error| tracing::warn!(error = say::whole(error), "failed to heal the copies"));
+        self.healing = healing;
         let redacted = self.redact_one();
         let [failure, unredacted] = [&self.failed, &self.unredacted]
             .map(|packs| packs.first_key_value().map(|(pack, (_, why))| format!("pack {pack}: {why}")));
         let cold = self.member.archive.cold();
         cold.set_eviction_failure(outcome.as_ref().err().map(say::whole).or(failure));
         cold.set_redaction_failure(redacted.as_ref().err().map(say::whole).or(unredacted));
-        if outcome.unwrap_or(false) || redacted.unwrap_or(false) {
+        if outcome.unwrap_or(false) || redacted.unwrap_or(false) || healed.unwrap_or(false) {
             return Duration::ZERO;
         }
         cold.retry_failures();

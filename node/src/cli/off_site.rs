@@ -8,6 +8,8 @@ use super::{Dir, Listing};
 
 #[derive(Subcommand)]
 pub enum OffSite {
+    /// Set up daily backups and the continuous copy, or add the copy to existing backups
+    Setup(BackupSetup),
     /// Show how current each copy is
     Status(Listing),
     /// Write the recovery sheet, which restores an empty machine; print it and lock it away
@@ -28,6 +30,28 @@ pub enum OffSite {
         /// The snapshot, as `tessera status` names it
         snapshot: String,
     },
+}
+
+#[derive(Args)]
+#[command(after_help = "\
+    The backups and the copy each need as much space as the node's data. Restart the node afterwards.\n\n\
+    Example:\n  \
+    tessera off-site setup --backups /var/backups/tessera --passphrase-file /etc/tessera/backup.passphrase")]
+pub struct BackupSetup {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Directory for the daily backups, on another disk [default: backup.to in the configuration]
+    #[arg(long, value_name = "DIR")]
+    pub backups: Option<PathBuf>,
+    /// File with the passphrase that encrypts the backups; the copy is always encrypted
+    #[arg(long, value_name = "FILE", requires = "backups")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Directory for the continuous copy [default: `continuous` in the backups' directory]
+    #[arg(long, value_name = "DIR")]
+    pub copy: Option<PathBuf>,
+    /// Set up only the daily backups
+    #[arg(long, conflicts_with = "copy", requires = "backups")]
+    pub no_copy: bool,
 }
 
 #[derive(Args)]

@@ -176,6 +176,7 @@ fn settings_are_tried_audited_and_taken_back_if_the_node_cannot_start() {
             "setup.portal_without_https",
         ),
         (json!({"backup.to": hospital.node.directory}), "setup.cannot_back_up"),
+        (json!({"off_site.directory": hospital.node.directory}), "setup.cannot_copy"),
     ] {
         assert_eq!(hospital.post("/setup/settings", hospital.change(values)).code(), code);
     }
@@ -200,6 +201,7 @@ fn settings_are_tried_audited_and_taken_back_if_the_node_cannot_start() {
     hospital.await_unmet("https", &["certificate-trusted"]);
     hospital.save(json!({"backup.to": backups, "backup.passphrase_file": PASSWORD}));
     hospital.await_unmet("backups", &["backup-drilled"]);
+    assert_eq!(hospital.get("/storage")["off_site"][0]["location"], json!(backups.join("continuous")));
     let trail = hospital.post("/audit/search", json!({})).text;
     assert!(trail.contains("backup.to") && !trail.contains(PASSWORD) && !trail.contains("PRIVATE"), "{trail}");
 }

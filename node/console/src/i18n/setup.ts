@@ -22,6 +22,20 @@ export const SETUP_TEXT = {
     'HTTPS、DICOM 端口和短信设置对本服务器上的所有医院生效，这些医院之间无需签订协议。HIS 对接、云胶片和备份由运维人员设置。',
   ],
   setupHelp: ['Work from the top. Saving settings restarts the node, and everybody must sign in again.', '请从上到下逐项完成。保存设置时节点会自动重启，所有用户需重新登录。'],
+  setupCopyOn: ['Turn on the continuous copy', '开启持续副本'],
+  setupCopyAdvice: ['Without a continuous copy, a dead server loses everything since the last backup.', '没有持续副本时，服务器损坏将丢失上次备份之后的全部数据。'],
+  setupCopyHelp: [
+    'The continuous copy saves every change within seconds. Besides the backups, it needs room for all images (now {size}) and the databases. Keep it in:',
+    '持续副本会在几秒内保存每一项变更。除备份之外，它另需容纳全部影像（目前 {size}）和数据库的空间。存放位置：',
+  ],
+  setupCopyWithBackups: [
+    'The copy shares a disk with the backups. Unless that is in another building, add a copy elsewhere against fire.',
+    '持续副本与备份在同一块磁盘上。若该磁盘也在本机房，请另设一份异地副本以防火灾。',
+  ],
+  setupSheetHelp: [
+    'Only the recovery sheet restores the copy. Run this on the server, print the result, and lock it away outside the server room:',
+    '没有恢复单就无法从副本恢复。请在服务器上运行下面的命令，将结果打印后锁存在机房之外：',
+  ],
   setupRestarting: ['Saved. The node is restarting; sign in again when it is back.', '已保存，节点正在重启，稍后请重新登录。'],
   setupContinueAt: ['In a few seconds, continue at {origin}', '请在几秒后打开 {origin} 继续'],
   setupReverted: ['The node could not start with the last change, and has returned to the settings before it.', '上次修改的设置导致节点无法启动，已自动恢复为修改前的设置。'],

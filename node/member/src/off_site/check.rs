@@ -36,8 +36,8 @@ pub(super) fn check(repository: &Repository, folder: &Folder, sample: Sample) ->
         count += chunks.len();
         chunks.iter().try_for_each(|chunk| folder.write(&Resend { pack, id: chunk.id }.file(), b""))
     };
-    for entry in choose(manifest.files.values(), sample.files) {
-        report(None, damaged(repository, entry, sample)?)?;
+    for (path, entry) in choose(manifest.files.iter(), sample.files) {
+        report(None, still_damaged(repository, entry, sample, || Ok(newest()?.files.remove(path)))?)?;
     }
     for number in choose(manifest.shelves.keys(), sample.shelves) {
         let Some((page, _)) = newest()?.shelves.remove(number) else { continue };
@@ -46,7 +46,8 @@ pub(super) fn check(repository: &Repository, folder: &Folder, sample: Sample) ->
             continue;
         };
         for (pack, entry) in choose(shelf.iter(), sample.packs) {
-            report(Some(*pack), damaged(repository, entry, sample)?)?;
+            let now = || Ok(repository.read_shelf(&newest()?, *number)?.remove(pack));
+            report(Some(*pack), still_damaged(repository, entry, sample, now)?)?;
         }
     }
     Ok(count)
@@ -69,6 +70,24 @@ pub fn sample_evicted(repository: &Repository, manifest: &Manifest) -> anyhow::R
     Ok(count)
 }
 
+/// What was thinned during the check is no damage, so an entry that has changed is read as it is `now`.
+fn still_damaged(
+    repository: &Repository,
+    entry: &Entry,
+    sample: Sample,
+    now: impl FnOnce() -> anyhow::Result<Option<Entry>>,
+) -> anyhow::Result<Vec<Chunk>> {
+    let found = damaged(repository, entry, sample)?;
+    if found.is_empty() {
+        return Ok(found);
+    }
+    match now()? {
+        Some(now) if now == *entry => Ok(found),
+        Some(now) => damaged(repository, &now, Sample::ALL),
+        None => Ok(Vec::new()),
+    }
+}
+
 fn damaged(repository: &Repository, entry: &Entry, sample: Sample) -> anyhow::Result<Vec<Chunk>> {
     let chunks = match (unless_damaged(repository.read_chunks(&entry.chunks))?, &entry.chunks) {
         (None, Chunks::Page(page)) => return Ok(vec![*page]),
@@ -77,6 +96,10 @@ fn damaged(repository: &Repository, entry: &Entry, sample: Sample) -> anyhow::Re
     let (mut damaged, mut content) = (Vec::new(), Vec::new());
     for chunk in choose(chunks.into_iter(), sample.chunks) {
         damaged.extend(unless_damaged(repository.read_chunk(&chunk, &mut content))?.is_none().then_some(chunk));
+        // Healing reads all of an evicted pack.
+        if entry.is_evicted && !damaged.is_empty() {
+            break;
+        }
     }
     Ok(damaged)
 }

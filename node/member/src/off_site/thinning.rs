@@ -3,56 +3,83 @@
 //! Whatever names a chunk is deleted after it, so the next pass finishes an interrupted one, even on another machine.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use tessera_base::locked;
 
 use super::capture::Source;
+use super::expiry::Expiry;
 use crate::backup::manifest::{self, Chunks, Entry, Manifest, Shelf};
 use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
 use crate::backup::snapshot::{Chunk, ChunkId};
 use crate::backup::workers;
 
-/// Where the day and the hour are in a snapshot's name.
-const DAY: std::ops::Range<usize> = 11..19;
-const HOUR: std::ops::Range<usize> = 11..22;
-const SNAPSHOTS_PER_PASS_MAX: usize = 1024;
+const SNAPSHOTS_PER_PASS_MAX: usize = 4096;
 /// Snapshots that are no longer listed, and whose chunks may remain.
 const THINNED: &str = "thinned";
 
-/// All snapshots of the last two hours, and the first of 24 hours and of `days` days. Only periods with a snapshot
-/// count, so neither a wrong clock nor a long outage expires them all.
-fn retained(names: &[String], days: usize) -> BTreeSet<&String> {
-    let complete: Vec<&String> = names.iter().filter(|name| manifest::is_complete(name)).collect();
-    let hours = complete.chunk_by(|one, other| one[HOUR] == other[HOUR]).rev().take(24).collect::<Vec<_>>();
-    let days = complete.chunk_by(|one, other| one[DAY] == other[DAY]).rev().take(days);
-    let firsts = hours.iter().copied().chain(days).map(|period| period[0]);
-    firsts.chain(hours.iter().take(2).flat_map(|hour| hour.iter().copied())).chain(names.last()).collect()
-}
-
-/// Deletes nothing if a page that stays cannot be read. Returns false if the newest snapshot is not the node's `own`.
+/// Deletes nothing if a page that stays cannot be read. Returns the time of the oldest snapshot that is left, or `None`
+/// if the newest is not the node's `own`.
 pub(super) fn thin(
     repository: &Repository,
     source: &dyn Source,
     own: impl Fn(&String) -> bool,
-    days: usize,
-) -> anyhow::Result<bool> {
+    expiry: Expiry,
+) -> anyhow::Result<Option<u64>> {
     let names = repository.manifests()?;
-    let Some(head) = names.last().filter(|head| own(head)) else { return Ok(false) };
-    let (preserved, retained) = (repository.read_manifest(head)?.preserved, retained(&names, days));
-    let doomed = names.iter().filter(|name| !retained.contains(name) && !preserved.contains(name));
+    let Some(head) = names.last().filter(|head| own(head)) else { return Ok(None) };
+    let (mut spared, retained) = (expiry.held(repository)?, expiry.retained(&names));
+    spared.extend(repository.read_manifest(head)?.preserved);
+    let doomed = names.iter().filter(|name| !retained.contains(name) && !spared.contains(*name));
     let doomed: BTreeSet<&String> = doomed.take(SNAPSHOTS_PER_PASS_MAX).collect();
     let unfinished = BTreeSet::from_iter(repository.store().list(THINNED)?);
-    if doomed.is_empty() && unfinished.is_empty() {
-        return Ok(true);
+    if !doomed.is_empty() || !unfinished.is_empty() {
+        delete(repository, source, &names, &doomed, &unfinished)?;
     }
-    let (mut dead, mut live) = (Reached::default(), Reached::default());
+    let oldest = names.iter().find(|name| !doomed.contains(name)).unwrap_or(head);
+    Ok(Some(repository.read_manifest(oldest)?.created_ms))
+}
+
+/// Finds what an earlier machine had uploaded for a snapshot that it never wrote, and whose serial number `writer`
+/// has since used. `None` if `writer` has no snapshot yet.
+pub(super) fn abandoned(repository: &Repository, writer: u32) -> anyhow::Result<Option<BTreeSet<ChunkId>>> {
+    let names = repository.manifests()?;
     for name in &names {
-        match repository.read_manifest(name) {
-            read if doomed.contains(name) => dead.add_manifest(unless_damaged(read)?.unwrap_or_default()),
-            read => live.add_manifest(read?),
+        let serial = manifest::serial(name);
+        let own = [serial.unwrap_or(0).to_be_bytes(), writer.to_be_bytes()].concat();
+        let Manifest { files, shelves, .. } = unless_damaged(repository.read_manifest(name))?.unwrap_or_default();
+        let chunks = files.into_values().flat_map(|entry| match entry.chunks {
+            Chunks::Inline(chunks) => chunks,
+            Chunks::Page(page) => vec![page],
+        });
+        if chunks.chain(shelves.into_values().map(|(page, _)| page)).any(|chunk| chunk.id.starts_with(&own)) {
+            let is_only = names.iter().filter(|other| manifest::serial(other) == serial).count() == 1;
+            let ids = repository.chunks_with(&own[..size_of::<u32>()])?;
+            return Ok(Some(ids.into_iter().filter(|id| is_only && !id.starts_with(&own)).collect()));
         }
     }
-    for name in &unfinished {
-        let read = repository.read_sealed::<Manifest>(&format!("{THINNED}/{name}"));
-        dead.add_manifest(unless_damaged(read)?.unwrap_or_default());
+    Ok(None)
+}
+
+fn delete(
+    repository: &Repository,
+    source: &dyn Source,
+    names: &[String],
+    doomed: &BTreeSet<&String>,
+    unfinished: &BTreeSet<String>,
+) -> anyhow::Result<()> {
+    let [dead, live] = [(); 2].map(|()| Mutex::new(Reached::default()));
+    workers::for_each(names.iter(), |name, _| {
+        match repository.read_manifest(name) {
+            read if doomed.contains(name) => locked(&dead).add_manifest(unless_damaged(read)?.unwrap_or_default()),
+            read => locked(&live).add_manifest(read?),
+        }
+        Ok(())
+    })?;
+    let [mut dead, mut live] = [&dead, &live].map(|it| std::mem::take(&mut *locked(it)));
+    for name in unfinished {
+        let read = repository.read_manifest_at(&format!("{THINNED}/{name}"));
+        dead.add_manifest(unless_damaged(read)?.unwrap_or_default().0);
     }
     let mut shelves = BTreeSet::new();
     for (number, pages) in std::mem::take(&mut dead.shelves) {
@@ -85,13 +112,12 @@ pub(super) fn thin(
             kept.iter().try_for_each(|version| live.add_chunks(repository, version))?;
         }
     }
-    let roots = unlist(repository, &doomed, &unfinished)?;
+    let roots = unlist(repository, doomed, unfinished)?;
     live.ids.append(&mut live.pages);
     for level in [dead.ids, dead.pages, shelves] {
         workers::for_each(level.difference(&live.ids), |id, _| repository.delete_chunk(id))?;
     }
-    roots.iter().try_for_each(|name| repository.store().delete(name))?;
-    Ok(true)
+    workers::for_each(roots.iter(), |name, _| repository.store().delete(name))
 }
 
 /// Moves snapshots out of the list, so that every listed one stays whole. Returns what to delete after the chunks.

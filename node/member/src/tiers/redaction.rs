@@ -48,7 +48,7 @@ impl Evictor {
         let redaction = pixels.redaction(pack)?.context("its stub is missing")?;
         let mut outcome: anyhow::Result<()> = Ok(());
         for copy in RemoteCopy::of_locator(&redaction.stub.locator)? {
-            outcome = outcome.and(self.redact_copy(&copy, &redaction.ranges).with_context(|| copy.name.clone()));
+            outcome = outcome.and(self.redact_copy(pack, &copy, &redaction.ranges).with_context(|| copy.name.clone()));
         }
         outcome?;
         tracing::info!(pack, records = redaction.ranges.len(), "evicted pack redacted");
@@ -56,11 +56,14 @@ impl Evictor {
     }
 
     /// Goes on after a damaged chunk, but not in an outage.
-    fn redact_copy(&self, copy: &RemoteCopy, ranges: &[Range<u64>]) -> anyhow::Result<()> {
+    fn redact_copy(&self, pack: u64, copy: &RemoteCopy, ranges: &[Range<u64>]) -> anyhow::Result<()> {
         let mut outcome = Ok(());
         for (chunk, parts) in split(&copy.chunks, ranges) {
             match self.repositories.with(&copy.name, |it| it.redact(&chunk, &parts)) {
-                Err(error) if error.is::<Damaged>() => outcome = Err(error),
+                Err(error) if error.is::<Damaged>() => {
+                    crate::off_site::resend(&self.member.home, &copy.name, pack, &chunk);
+                    outcome = Err(error);
+                }
                 redacted => redacted?,
             }
             self.member.archive.cold().uncache(&chunk.id);

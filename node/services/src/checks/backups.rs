@@ -8,6 +8,8 @@ use tessera_member::off_site;
 use tessera_site::finding::Finding;
 use tessera_site::message;
 
+use super::{Check, Verdict, found};
+
 const DAY_MS: u64 = 86_400_000;
 /// For a new node's first backup, and between two backups.
 const GRACE_MS: u64 = 3 * DAY_MS;
@@ -41,6 +43,13 @@ pub fn findings(config: &Config, home: &Home) -> Vec<Finding> {
     let times = Vec::from_iter(copies.filter_map(|it| off_site::copied_ms(home, it)).chain(backup));
     let interval_ms = config.backup.as_ref().map_or(0, |it| u64::from(it.every_minutes) * 60_000);
     judge(&times, interval_ms, is_new(home), now_ms()).into_iter().collect()
+}
+
+/// It is no finding, because the copy may have been declined, and an upgrade must not fail a health check.
+pub(super) fn advice(config: &Config) -> Option<Check> {
+    let says = "without a continuous copy, a dead server loses everything since the last backup; `tessera off-site \
+                setup` adds one, which needs as much space again";
+    (config.backup.is_some() && config.off_site.is_empty()).then(|| found("configuration", Verdict::Good, says))
 }
 
 fn judge(times: &[u64], interval_ms: u64, is_new: bool, now_ms: u64) -> Option<Finding> {

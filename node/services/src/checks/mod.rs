@@ -4,7 +4,7 @@
 pub(crate) mod alerts;
 pub(crate) mod backups;
 pub(crate) mod certificates;
-mod folders;
+pub(crate) mod folders;
 pub(crate) mod hl7;
 pub(crate) mod index_keys;
 pub(crate) mod machine;
@@ -13,7 +13,7 @@ pub(crate) mod portal;
 mod probe;
 mod report;
 pub(crate) mod security;
-mod setup;
+pub(crate) mod setup;
 
 use std::path::Path;
 use std::time::Duration;
@@ -36,7 +36,7 @@ const NAMED_MAX: usize = 10;
 pub type StartupCheck = (&'static str, fn(&Config, &Path) -> anyhow::Result<()>);
 type FileCheck = fn(&Config, &Home) -> Vec<Finding>;
 
-const STARTUP_CHECKS: [StartupCheck; 3] = [
+pub(crate) const STARTUP_CHECKS: [StartupCheck; 3] = [
     ("results", |config, directory| crate::results::destinations(config, directory).map(drop)),
     ("hl7", |config, directory| crate::hl7::acceptor(config, directory).map(drop)),
     ("monitoring", |config, directory| alerts::webhook(config, directory).map(drop)),
@@ -66,5 +66,5 @@ fn next_start(home: &Home, gateways: &[StartupCheck]) -> Vec<Check> {
         check(&config, home.root()).err().map(|error| found(name, Verdict::Wrong, say::coded(&error)))
     });
     let read = found("configuration", Verdict::Good, home.config().display().to_string());
-    [read, machine::keys(home)].into_iter().chain(unusable).collect()
+    [read, machine::keys(home)].into_iter().chain(backups::advice(&config)).chain(unusable).collect()
 }

@@ -18,12 +18,16 @@ const KEYS: &str = "peer.listen peer.announce peer.proxy peer.relays peer.carrie
     consultation.sms_duty_phone consultation.sms_secret_file consultation.sms_emergency_text \
     sms.critical_body sms.emergency_body sms.ready_body sms.corrected_body sms.code_body sms.name_chars_max \
     portal.listen portal.public_url portal.trusted_proxies portal.tls_certificate portal.tls_key \
-    backup.to backup.at backup.keep backup.passphrase_file";
+    backup.to backup.at backup.keep backup.passphrase_file backup.continuous \
+    off_site.directory off_site.endpoint off_site.bucket off_site.prefix off_site.region off_site.virtual_hosted \
+    off_site.access_key_id off_site.secret_key_file off_site.ca_file";
 /// The beginnings of the keys that a shared node's first site may change. The others could send another site's
 /// messages, results, film links or backups elsewhere.
 const HOST_KEYS: [&str; 3] = ["consultation.sms_", "sms.", "dicom."];
 /// Sections that repeat.
-const LISTS: [&str; 2] = ["hl7.sender", "results"];
+const LISTS: [&str; 3] = ["hl7.sender", "results", "off_site"];
+/// Sections that an administrator may remove.
+const REMOVABLE: [&str; 3] = ["portal", "hl7.sender", "results"];
 
 pub fn is_for_host(key: &str) -> bool {
     HOST_KEYS.iter().any(|start| key.starts_with(*start))
@@ -53,7 +57,7 @@ pub fn entries(list: &serde_json::Value, prefix: &str) -> Vec<SettingValues> {
 }
 
 pub fn check_keys(change: &SettingsChange) -> Result<()> {
-    let unset = change.unset.iter().filter(|key| key.as_str() != "portal" && !LISTS.contains(&key.as_str()));
+    let unset = change.unset.iter().filter(|key| !REMOVABLE.contains(&key.as_str()));
     match change.values.0.keys().chain(unset).find(|key| known(key).is_none()) {
         Some(key) => Err(invalid(key, "it cannot be changed in the console")),
         None => Ok(()),
@@ -159,6 +163,7 @@ mod tests {
             (json!({"backup.to": "relative"}), vec![], 0, Err(Some("backup.to"))),
             (portal, vec![], 0, Err(Some("portal.listen"))),
             (json!({"http.guarded_by_others": true}), vec![], 0, Err(None)),
+            (json!({}), vec!["off_site"], 0, Err(None)),
             (json!({}), vec!["dicom"], 0, Err(None)),
         ];
         for (values, unset, entry, expected) in table {

@@ -1,6 +1,7 @@
 //! The set-up in the browser. A change to the node's directory is validated, written and audited, and then the node
 //! restarts.
 
+mod backups;
 mod checks;
 mod contracts;
 mod document;
@@ -22,6 +23,7 @@ use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
 use tessera_site::text::Message;
 
+pub use self::backups::set_up_backups;
 use crate::node::{Context, Node};
 use crate::operations::settle;
 use crate::sms::{SmsGateway, Variables};

@@ -5,26 +5,25 @@ use std::path::{Path, PathBuf};
 
 use tessera_api::setup::{HttpsChange, SettingValue, SettingValues, SettingsChange};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::config::Config;
 use tessera_base::config::address::Endpoint;
-use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::{remove_if_there, write_new};
-use tessera_base::shares::{self, SHORT};
 use tessera_base::{fallback, tls};
-use tessera_member::backup::repository::{Passphrase, Repository};
-use tessera_member::backup::source::resolve;
 use tessera_site::text::Message;
 
-use super::{document, refused};
+use super::{backups, document, refused};
 use crate::node::Node;
 
 const PASSPHRASE: &str = "backup.passphrase_file";
 /// A change holds the content of these files, never a path.
-const FILES: [&str; 6] = [
+const FILES: [&str; 8] = [
     "http.tls_certificate",
     "http.tls_key",
     "portal.tls_certificate",
     "portal.tls_key",
     "consultation.sms_secret_file",
+    "off_site.secret_key_file",
+    "off_site.ca_file",
     PASSPHRASE,
 ];
 
@@ -37,11 +36,12 @@ pub fn version(config: &Config) -> String {
     blake3::hash(config.to_toml().as_bytes()).to_string()
 }
 
-pub fn change(node: &Node, change: SettingsChange) -> Result<Vec<Message>> {
+pub fn change(node: &Node, mut change: SettingsChange) -> Result<Vec<Message>> {
     document::check_keys(&change)?;
     if change.version != version(&stored(node)?) {
         return Err(Error::new(Kind::Conflict, "setup.outdated", "the settings have changed; read them again"));
     }
+    backups::add_copy(&stored(node)?, &mut change)?;
     save(node, change)
 }
 
@@ -137,13 +137,10 @@ fn try_out(node: &Node, config: &Config) -> Result<()> {
         }
     }
     try_certificates(node, config).map_err(|error| refused("setup.invalid_certificate", error))?;
-    let target = |it: &BackupConfig| (it.to.clone(), it.passphrase_file.clone());
-    match &config.backup {
-        Some(backup) if Some(target(backup)) != node.config.backup.as_ref().map(target) => {
-            try_backup(node, backup).map_err(|error| refused("setup.cannot_back_up", error).with_field("backup.to"))
-        }
-        _ => Ok(()),
-    }
+    let (home, site_key) = (&node.home, &node.member.secrets.site);
+    backups::try_backup(home, site_key, &node.config, config)
+        .map_err(|error| refused("setup.cannot_back_up", error).with_field("backup.to"))?;
+    backups::try_copy(home, site_key, &stored(node)?, config).map_err(|error| refused("setup.cannot_copy", error))
 }
 
 fn try_certificates(node: &Node, config: &Config) -> anyhow::Result<()> {
@@ -160,11 +157,4 @@ fn try_certificates(node: &Node, config: &Config) -> anyhow::Result<()> {
         tls::acceptor_of("portal", &root.join(certificate), &root.join(key))?;
     }
     Ok(())
-}
-
-fn try_backup(node: &Node, backup: &BackupConfig) -> anyhow::Result<()> {
-    let is_inside = shares::run(&backup.to, SHORT, resolve)??.starts_with(resolve(node.home.root())?);
-    anyhow::ensure!(!is_inside, "it is inside the node's directory");
-    let passphrase = backup.passphrase_file.as_deref().map(Passphrase::read).transpose()?;
-    Repository::open_for_backup(&backup.to, &node.member.secrets.site, passphrase.as_ref()).map(drop)
 }

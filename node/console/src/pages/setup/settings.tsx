@@ -54,13 +54,13 @@ function parsed({ kind }: Setting, value: Typed[string]): Schema['SettingValue']
   return kind === 'list' ? halfWidth(value).split(/[\s,、]+/).filter(Boolean) : halfWidth(value) || undefined;
 }
 
-export function SettingsForm({ settings, stored, entry }: { settings: Setting[]; stored?: Values; entry?: number }) {
+export function SettingsForm({ settings, stored, fixed, entry }: { settings: Setting[]; stored?: Values; fixed?: Values; entry?: number }) {
   const { term } = useText();
   const { overview, save } = useSetup();
   const before = stored ?? overview.values;
 
   function submit(typed: Typed) {
-    const [values, unset]: [Values, string[]] = [{}, []];
+    const [values, unset]: [Values, string[]] = [{ ...fixed }, []];
     for (const setting of settings) {
       const value = parsed(setting, typed[setting.key]);
       if (value !== undefined) values[setting.key] = value;

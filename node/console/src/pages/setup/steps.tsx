@@ -12,6 +12,7 @@ import { Tokens } from '../admin/tokens';
 import { Policies } from '../policies/page';
 import { Backups } from '../storage/backups';
 import { usePolled } from '../storage/polling';
+import { BackupForm, SheetCommands } from './copy';
 import { PEM_FILES, pemText, RemoveSection, type Setting, SettingsForm, SettingsList } from './settings';
 import { SmsGateway } from './sms';
 import { useSetup } from './state';
@@ -38,12 +39,6 @@ const PORTAL: Setting[] = [
   { key: 'portal.trusted_proxies', kind: 'list' },
   { key: 'portal.tls_certificate', kind: 'file' },
   { key: 'portal.tls_key', kind: 'file' },
-];
-const BACKUP: Setting[] = [
-  { key: 'backup.to', required: true, suggested: '/var/backups/tessera' },
-  { key: 'backup.at', required: true, suggested: '02:00' },
-  { key: 'backup.keep', kind: 'number', required: true, suggested: 14 },
-  { key: 'backup.passphrase_file', kind: 'secret' },
 ];
 
 export function HttpsStep() {
@@ -108,9 +103,14 @@ export function PortalStep() {
 export function BackupStep() {
   const query = usePolled('storage', () => call(api.GET('/storage', BACKGROUND)));
   return (
-    <>
-      <SettingsForm settings={BACKUP} />
-      <Loaded query={query}>{overview => overview.backups.is_scheduled && <Backups overview={overview} onStarted={() => query.refetch()} />}</Loaded>
-    </>
+    <Loaded query={query}>
+      {storage => (
+        <>
+          <SheetCommands storage={storage} />
+          <BackupForm storage={storage} />
+          {storage.backups.is_scheduled && <Backups overview={storage} onStarted={() => query.refetch()} />}
+        </>
+      )}
+    </Loaded>
   );
 }

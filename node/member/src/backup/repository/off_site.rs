@@ -58,6 +58,13 @@ impl Repository {
         self.store.delete(&self.chunk_name(id))
     }
 
+    /// The IDs that begin with `prefix`, which is long enough to select one folder.
+    pub(crate) fn chunks_with(&self, prefix: &[u8]) -> anyhow::Result<Vec<ChunkId>> {
+        let names = self.store.list(&self.chunk_folder(prefix))?;
+        let ids = names.iter().filter_map(|name| ChunkId::try_from(hex::decode(name).ok()?).ok());
+        Ok(ids.filter(|id| id.starts_with(prefix)).collect())
+    }
+
     /// Deletes the chunks whose IDs begin with `prefix`, which is long enough to select one folder.
     pub(crate) fn delete_chunks_with(&self, prefix: &[u8]) -> anyhow::Result<()> {
         let (folder, prefix) = (self.chunk_folder(prefix), hex::encode(prefix));

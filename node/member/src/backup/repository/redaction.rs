@@ -1,7 +1,7 @@
-//! Replaces an off-site chunk with a *version* in which deleted objects are zeros.
+//! Replaces an off-site chunk with a *version* in which deleted objects are zeros, or damage is healed.
 //!
 //! Versions are found by the chunk's ID, so every snapshot and backup that names the chunk still reads the rest of it.
-//! Nothing is overwritten, and nothing is deleted until its replacement has been read back.
+//! Nothing is overwritten, and nothing readable is deleted until its replacement has been read back.
 
 use std::ops::Range;
 
@@ -54,6 +54,24 @@ impl Repository {
         Ok(None)
     }
 
+    /// Writes the version after `versions`, reads it back, and returns its name.
+    fn write_version(&self, chunk: &Chunk, versions: &[String], mut content: Vec<u8>) -> anyhow::Result<String> {
+        let next = versions.iter().find_map(|name| serial(name)).unwrap_or(0).saturating_add(1);
+        let name = format!("{}/{next:010}-{:032x}", folder(&chunk.id), rand::random::<u128>());
+        let last_block = content.chunks(ZEROS.len()).rposition(|block| !ZEROS.starts_with(block));
+        content.truncate(last_block.map_or(0, |block| (block + 1) * ZEROS.len()));
+        self.encrypt(&id_of_version(&name), &mut content);
+        self.store.put(&name, &content)?;
+        self.get_verified(&name, &id_of_version(&name)).map(|_| name)
+    }
+
+    /// Replaces a chunk that is damaged or missing. What is left of it goes first: it may hold deleted objects, and
+    /// nothing would look for it once the chunk reads well.
+    pub(crate) fn heal(&self, chunk: &Chunk, content: Vec<u8>) -> anyhow::Result<()> {
+        self.delete_chunk(&chunk.id)?;
+        self.write_version(chunk, &[], content).map(drop)
+    }
+
     /// Zeroes ranges within a chunk. Repeat it after an error.
     pub(crate) fn redact(&self, chunk: &Chunk, ranges: &[Range<usize>]) -> anyhow::Result<()> {
         let (original, versions) = (self.chunk_name(&chunk.id), self.versions(&chunk.id)?);
@@ -64,13 +82,7 @@ impl Repository {
         let mut content = before.clone();
         ranges.iter().for_each(|range| content[range.clone()].fill(0));
         if content != before {
-            let next = versions.iter().find_map(|name| serial(name)).unwrap_or(0).saturating_add(1);
-            kept = format!("{}/{next:010}-{:032x}", folder(&chunk.id), rand::random::<u128>());
-            let last_block = content.chunks(ZEROS.len()).rposition(|block| !ZEROS.starts_with(block));
-            content.truncate(last_block.map_or(0, |block| (block + 1) * ZEROS.len()));
-            self.encrypt(&id_of_version(&kept), &mut content);
-            self.store.put(&kept, &content)?;
-            self.get_verified(&kept, &id_of_version(&kept))?;
+            kept = self.write_version(chunk, &versions, content)?;
         }
         versions.iter().chain([&original]).filter(|name| **name != kept).try_for_each(|name| self.store.delete(name))
     }

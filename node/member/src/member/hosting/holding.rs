@@ -229,12 +229,13 @@ impl Holding {
     /// Removes abandoned uploads, and the deleted objects whose delay is over at a time that has certainly passed.
     pub fn expire(&self, passed_ms: u64) -> io::Result<()> {
         let is_over = |day: &String| day.parse().is_ok_and(|day: u64| day + DELETION_DELAY_DAYS < passed_ms / DAY_MS);
+        for day in names_in(&self.root.join(DELETED))?.into_iter().filter(is_over) {
+            let day = self.root.join(DELETED).join(day);
+            // A day has up to a hundred thousand segments of the change log, and new ones must not wait for them all.
+            names_in(&day)?.iter().try_for_each(|name| self.change(|used| remove(&day.join(name), used)))?;
+            fs::remove_dir(day)?;
+        }
         self.change(|used| {
-            for day in names_in(&self.root.join(DELETED))?.into_iter().filter(is_over) {
-                let day = self.root.join(DELETED).join(day);
-                names_in(&day)?.iter().try_for_each(|name| remove(&day.join(name), used))?;
-                fs::remove_dir(day)?;
-            }
             self.for_each_file(INCOMING, |file, _| match file.metadata()?.modified()?.elapsed() {
                 Ok(idle) if idle > UPLOAD_IDLE_MAX => remove(&file, used),
                 _ => Ok(()),
