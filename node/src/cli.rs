@@ -36,6 +36,7 @@ mod restrictions;
 mod results;
 mod retention;
 mod site;
+mod standby;
 mod tools;
 mod transfers;
 mod users;
@@ -60,20 +61,21 @@ pub use media::VerifyMedia;
 pub use merges::{Merge, MergeDecision};
 pub use monthly_reports::MonthlyReports;
 pub use node::{Doctor, LogFormat, Node, Status};
-pub use off_site::{NamedCopy, OffSite};
+pub use off_site::{BackupSetup, FromSheet, NamedCopy, OffSite};
 pub use oversight::OversightCommand;
 pub use partner::Partner;
 pub use patients::{Crosswalk, Decide, Erase, Fetch, History, Import, Lookups, Quarantine};
 pub use patients::{QuarantineCommand, QuarantineList};
-pub use procedures::{Guide, Procedure, RotateKeys};
+pub use procedures::{Guide, Procedure, Reclaim, RotateKeys};
 pub use quality::{PeerReview, Quality, Report};
 pub use recognition::{Acting, Deciding, Mapping, Recognition, TableFile};
 pub use recovery::Recovery;
-pub use repair::Repair;
+pub use repair::{MissingImages, Repair};
 pub use restrictions::Restrictions;
 pub use results::Results;
 pub use retention::Retention;
 pub use site::SiteCommand;
+pub use standby::{NewStandby, Standby};
 pub use tessera_member::arguments::{Dir, Found, Init, Invite, Join, Move, Ticket};
 pub use tessera_tools::bench::Bench;
 pub use tessera_tools::demo::Demo;
@@ -151,8 +153,13 @@ pub enum Command {
     /// Show and check the continuous off-site copies, and print their recovery sheets
     #[command(subcommand)]
     OffSite(OffSite),
+    /// Keep a second machine ready to take over, and promote it
+    #[command(subcommand)]
+    Standby(Standby),
     /// Heal a running node's damaged images from a backup or an off-site copy
     Repair(Repair),
+    /// List the studies to send again after a restore, or write them off
+    MissingImages(MissingImages),
     /// Show whether the node trusts its clock, or confirm the time
     Clock(Clock),
     /// Check and confirm a restored node's restrictions
@@ -285,6 +292,8 @@ pub enum Command {
     Demote(NodeNamed),
     /// Replace the node's signing keys; its node ID stays the same
     RotateKeys(RotateKeys),
+    /// Take the node back from a machine that replaced this one by mistake
+    Reclaim(Reclaim),
     /// Show the steps of a procedure, and how far this node is
     Guide(Guide),
     /// Export the certified ledger as transparency log files

@@ -5,6 +5,7 @@
 mod access;
 mod allowance;
 mod backup;
+mod backup_setup;
 mod clock;
 mod consent;
 mod consult;
@@ -34,10 +35,12 @@ mod quarantine;
 mod recognition;
 mod recovery;
 mod repair;
+mod restore;
 mod restrictions;
 mod results;
 mod retention;
 mod site;
+mod standby;
 mod status;
 mod transfers;
 mod upgrade;
@@ -87,6 +90,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Protocol(it) => membership::change(&it.dir, MembershipCall::Protocol { version: it.version }).await,
         Command::ProtectIndex(dir) => membership::protect_index(&dir).await,
         Command::RotateKeys(options) => membership::rotate_keys(options).await,
+        Command::Reclaim(options) => membership::reclaim(&options),
         Command::Guide(options) => guide::run(options).await,
         Command::Promote(Promote { dir, node, instead_of }) => {
             membership::change(&dir, MembershipCall::Promote { node, instead_of }).await
@@ -108,12 +112,14 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Expiries(options) => expiries::list(options).await,
         Command::Doctor(options) => doctor::run(options).await,
         Command::RebuildArchive(dir) => repair::rebuild_archive(&dir),
+        Command::MissingImages(options) => repair::missing_images(options).await,
         Command::Repair(options) => repair::repair(options).await,
         Command::Backup(options) => backup::backup(options).await,
-        Command::Restore(options) => backup::restore(options).await,
+        Command::Restore(options) => restore::run(options).await,
         Command::Clock(options) => clock::run(options).await,
         Command::Restrictions(command) => restrictions::run(command).await,
         Command::OffSite(command) => off_site::run(command).await,
+        Command::Standby(command) => standby::run(command).await.map_err(crate::locale::localised_error),
         Command::Move(command) => tessera_member::moving::run(command),
         Command::ProtectKeys(options) => key_file::run(&options),
         Command::User(command) => users::user(command).await,

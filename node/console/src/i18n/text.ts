@@ -34,6 +34,7 @@ import { TEACHING_TEXT } from './teaching';
 import { RECOGNITION_TEXT } from './recognition_text';
 import { SETUP_TEXT } from './setup';
 import { CLOCK_TEXT } from './clock';
+import { STANDBY_TEXT } from './standby';
 import { STORAGE_TEXT } from './storage';
 import { CAPTURE_TEXT } from './captures';
 import { UPLOAD_TEXT } from './upload';
@@ -41,6 +42,7 @@ import { VIEWING_TEXT } from './viewing';
 
 export const TEXT = {
   ...CLOCK_TEXT,
+  ...STANDBY_TEXT,
   ...STORAGE_TEXT,
   ...SETUP_TEXT,
   ...CAPTURE_TEXT,

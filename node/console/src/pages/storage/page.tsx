@@ -6,9 +6,11 @@ import { DataTable } from '../../components/table';
 import { Tiles } from '../../components/tiles';
 import { formatBytes } from '../../format';
 import { useText } from '../../i18n';
+import { CopyAdvice } from '../setup/copy';
 import { Backups, OffSite } from './backups';
 import { usePolled } from './polling';
 import { RestoreWait, Undelivered } from './restore';
+import { Standbys } from './standbys';
 
 /** Time enough to buy a disk. */
 const WARNING_DAYS = 90;
@@ -24,6 +26,8 @@ export function Storage() {
             <Disk overview={overview} />
             <Backups overview={overview} onStarted={() => query.refetch()} />
             <OffSite copies={overview.off_site} />
+            <CopyAdvice storage={overview} />
+            <Standbys />
             <Damage studies={overview.damaged} />
           </>
         )}
