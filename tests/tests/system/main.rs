@@ -81,6 +81,7 @@ mod rehearsal;
 mod repair;
 mod reports;
 mod research;
+mod restoration;
 mod restore;
 mod restricted_mode;
 mod retention;

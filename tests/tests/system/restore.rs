@@ -1,151 +1,185 @@
-//! Restores from the change log: every row, an interruption, a gap, and the choice between backups and copies.
+//! An old copy of a hospital's directory, put back as an administrator would after a disk failure: what the ledger has
+//! stays, what only the copy lacks is said, nothing is applied twice, nobody is accused, and work goes on.
+//!
+//! The copy is taken of a node that is down, with a registration in its outbox that the ledger gets later. A hospital
+//! that follows, and one of the core, which loses its seat besides: what it said in its later life it has forgotten.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::path::PathBuf;
 
-use rocksdb::{DB, IteratorMode, Options};
+use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, Node, Scratch, files_below, flip, kept_exactly, large_object, largest, small_objects, warns,
+    A, ALLIANCE, B, C, D, Examination, Federation, Node, copy_directory, entries_of, put_back, study_entries, warns,
 };
 
-use crate::off_site::add_section;
+/// What no log of any node may say: a backup that was put back is no fault.
+const ACCUSATIONS: [&str; 6] = ["evidence", "refused a command", "onflict", "iverge", "differs", "panicked"];
 
-fn path(scratch: &Scratch, name: &str) -> String {
-    scratch.path().join(name).display().to_string()
+struct Case {
+    federation: Federation,
+    /// Whose directory is put back, and another hospital, which looks at it.
+    restored: usize,
+    other: usize,
+    examinations: Vec<Examination>,
+    copy: PathBuf,
 }
 
-/// A running node, and the recovery sheet of its first copy.
-fn start(scratch: &Scratch, copies: &[&str]) -> (Node, String) {
-    let (mut node, sheet) = (Node::init(scratch, ALLIANCE[A]), path(scratch, "sheet"));
-    for name in copies {
-        let directory = path(scratch, name);
-        add_section(&node, &format!("[[off_site]]\nname = '{name}'\ndirectory = '{directory}'\ninterval_ms = 200\n"));
+/// Registered before the copy; in the copy's outbox; after the copy; after it was put back.
+const BEFORE: usize = 0;
+const WAITING: usize = 1;
+const AFTER: usize = 2;
+const NEW: usize = 3;
+/// For a core node's copy, when all else is over.
+const LAST: usize = 4;
+
+impl Case {
+    fn new(restored: usize, other: usize) -> Case {
+        let federation = Federation::found(&ALLIANCE, &[]);
+        let phantom = federation.phantom(&["--patients", "24", "--slices", "6"]);
+        let mut examinations = phantom.examinations(federation.nodes[restored].seat.issuer);
+        assert!(examinations.len() > LAST, "the phantom made {} examinations", examinations.len());
+        // The one that is split needs more than one object.
+        examinations.sort_by_key(|examination| std::cmp::Reverse(examination.files.len()));
+        let copy = federation.scratch.path().join("copy");
+        Case { federation, restored, other, examinations, copy }
     }
-    node.start();
-    await_copies(&node);
-    node.run(&["off-site", "sheet", "--name", copies[0], "--out", &sheet]).success();
-    (node, sheet)
-}
 
-fn await_copies(node: &Node) {
-    let now = UNIX_EPOCH.elapsed().expect("a clock").as_secs();
-    node.await_status("every copy is current", |status| {
-        status["off_site"].as_array().is_some_and(|all| all.iter().all(|it| it["copied_at"].as_u64() > Some(now)))
-    });
-}
-
-/// By table and key.
-type Rows = BTreeMap<(String, Box<[u8]>), Box<[u8]>>;
-
-fn read_archive(directory: &Path) -> (DB, Rows) {
-    let (folder, mut options, mut rows) = (directory.join("archive/db"), Options::default(), Rows::new());
-    options.set_track_and_verify_wals_in_manifest(true);
-    let tables = DB::list_cf(&options, &folder).expect("the tables");
-    let database = DB::open_cf_for_read_only(&options, &folder, &tables, false).expect("a database");
-    for table in tables {
-        let all = database.iterator_cf(database.cf_handle(&table).expect("a table"), IteratorMode::Start);
-        rows.extend(all.map(|row| row.expect("a row")).map(|(key, value)| ((table.clone(), key), value)));
+    /// The node whose directory is put back.
+    fn node(&self) -> &Node {
+        &self.federation.nodes[self.restored]
     }
-    (database, rows)
-}
 
-/// Only a row that the original wrote after its last shipped batch may differ.
-fn assert_same_rows(original: &Path, restored: &Path) {
-    let ((original, expected), (restored, found)) = (read_archive(original), read_archive(restored));
-    let (shipped, mut later) = (restored.latest_sequence_number(), Vec::new());
-    let unshipped = original.latest_sequence_number().checked_sub(shipped).expect("only the log has written");
-    assert!(unshipped < 20 && found.len() > 40, "{unshipped} writes are lost, and {} rows restored", found.len());
-    if unshipped > 0 {
-        for batch in original.get_updates_since(shipped).expect("the log") {
-            later.extend_from_slice(batch.expect("a batch").1.data());
+    fn send(&self, files: &[PathBuf]) {
+        self.node().send(files);
+    }
+
+    fn patient(&self, which: usize) -> String {
+        self.examinations[which].patient(self.node().seat.issuer)
+    }
+
+    fn study(&self, which: usize) -> &[PathBuf] {
+        &self.examinations[which].files
+    }
+
+    /// The object counts under which another hospital sees this study: one for each record that stands.
+    fn seen_by_other(&self, which: usize) -> Vec<u64> {
+        let examination = &self.examinations[which];
+        let history = self.federation.nodes[self.other].history(&self.patient(which));
+        let of_it = history.iter().filter(|study| study["study_uid"] == examination.study.as_str());
+        of_it.map(|study| study["objects"].as_u64().expect("a count")).collect()
+    }
+
+    /// Everything up to the moment in which the old copy runs again. Returns the study entries of the ledger.
+    fn until_put_back(&mut self) -> u64 {
+        let (first, rest) = self.study(BEFORE).split_at(self.study(BEFORE).len() / 2);
+        let (first, rest) = (first.to_vec(), rest.to_vec());
+        self.send(&first);
+        // One core node alone gives no keys, so the next patient is looked up before the outage.
+        self.node().history(&self.patient(WAITING));
+        self.federation.settle();
+        for core in [B, C] {
+            self.federation.nodes[core].kill();
+        }
+        self.send(self.study(WAITING));
+        let waits = |status: &Value| status["receiving"] == 0 && status["outbox_pending"] == 1;
+        self.node().await_status("a registration that waits", waits);
+        self.federation.nodes[self.restored].kill();
+        copy_directory(&self.node().directory, &self.copy);
+        for node in [B, C, self.restored] {
+            self.federation.nodes[node].start();
+        }
+        self.federation.settle();
+        self.send(self.study(AFTER));
+        self.send(&rest);
+        let entries = study_entries(&self.federation.settle());
+        self.federation.nodes[self.restored].kill();
+        put_back(&self.copy, &self.node().directory);
+        self.federation.nodes[self.restored].start();
+        entries
+    }
+
+    fn nobody_is_accused(&self) {
+        for node in &self.federation.nodes {
+            let log = node.log();
+            for word in ACCUSATIONS {
+                let said: Vec<&str> = log.lines().filter(|line| line.contains(word)).collect();
+                assert!(said.is_empty(), "{} says {word:?}: {said:?}", node.seat.name);
+            }
         }
     }
-    for row in expected.keys().chain(found.keys()) {
-        assert!(expected.get(row) == found.get(row) || memchr::memmem::find(&later, &row.1).is_some(), "{row:?}");
+
+    /// From the moment in which the old copy runs again to the end.
+    fn goes_on(&self, entries: u64) {
+        assert_eq!(entries, 4, "two registered, one that waited, one late series");
+
+        // The copy's own outbox held what the ledger has: it is not applied again.
+        let states = self.federation.settle();
+        assert_eq!(study_entries(&states), entries, "something was registered twice");
+        assert!(states.iter().all(|status| status["state_digest"] == states[0]["state_digest"]), "the states differ");
+        let lost = |status: &Value| warns(status, "2 studies that this hospital registered");
+        let status = self.node().await_status("what the copy lacks to be said", lost);
+        assert!(warns(&status, "older backup"), "{status:#}");
+        let all = [self.study(BEFORE).len(), self.study(WAITING).len(), self.study(AFTER).len()].map(|n| n as u64);
+        for (which, objects) in [BEFORE, WAITING, AFTER].into_iter().zip(all) {
+            assert_eq!(self.seen_by_other(which), [objects], "what the ledger has remains");
+        }
+
+        // New work goes on, and what the copy has is served.
+        self.send(self.study(NEW));
+        assert_eq!(study_entries(&self.federation.settle()), entries + 1);
+        let patient = self.patient(WAITING);
+        self.federation.allow(self.restored, self.other, &patient);
+        let to = self.federation.scratch.path().join("fetched").display().to_string();
+        let study = &self.examinations[WAITING].study;
+        let done = self.federation.nodes[self.other].ask(&["fetch", study, "--id", &patient, "--to", &to]);
+        assert_eq!(done["objects"], all[1]);
+
+        // What is sent again is whole again, once for each study, and the warning goes.
+        self.send(self.study(AFTER));
+        self.send(self.study(BEFORE));
+        let states = self.federation.settle();
+        assert!(!warns(&states[self.restored], "older backup"), "{:#}", states[self.restored]);
+        for (which, objects) in [BEFORE, WAITING, AFTER].into_iter().zip(all) {
+            assert_eq!(self.seen_by_other(which), [objects], "each once, and whole");
+        }
+        assert_eq!(entries_of(&states[self.other], "study"), entries + 3, "two new revisions");
+        self.nobody_is_accused();
     }
 }
 
 #[test]
-fn every_row_of_a_killed_node_returns_and_an_interrupted_restore_continues() {
-    let scratch = Scratch::new();
-    let (mut node, sheet) = start(&scratch, &["nas"]);
-    let mut images = small_objects(&scratch.folder("images"), 1, 3, 3, node.seat.issuer);
-    images.push(large_object(&scratch.path().join("large.dcm"), 2, 20, "P-9", node.seat.issuer));
-    node.send(&images);
-    node.await_status("the registrations", |status| tessera_tests::study_entries(std::slice::from_ref(status)) >= 4);
-    node.run(&["sensitive", "set", &images[0].study, "--visibility", "open", "--reason", "asked"]).success();
-    await_copies(&node);
-    node.kill();
-    let original = scratch.path().join("original");
-    fs::rename(&node.directory, &original).expect("moved away");
-
-    let (chunk, _) = largest(&scratch.path().join("nas/chunks"), "");
-    flip(&chunk, 100);
-    node.run(&["restore", "--sheet", &sheet, "--copy-first"]).exits_with(1).says("run it again to continue");
-    assert!(node.start_in_vain().contains("unfinished restore"));
-    assert_same_rows(&original, &node.directory);
-
-    flip(&chunk, 100);
-    node.run(&["restore", "--sheet", &sheet]).success().says("complete until").says("The images are still in");
-    node.start();
-    node.run(&["restrictions", "confirm", "--reason", "nothing is missing"]).success();
-    kept_exactly(&node, &images, &scratch.folder("retrieved"));
-}
-
-fn last_segment(copy: &str) -> PathBuf {
-    let is_segment = |file: &PathBuf| file.file_name().is_some_and(|name| name.len() == 12);
-    files_below(&Path::new(copy).join("log")).into_iter().rfind(is_segment).expect("a segment")
+fn an_old_copy_of_a_hospital_put_back_loses_nothing_doubles_nothing_and_accuses_nobody() {
+    let mut case = Case::new(D, A);
+    let entries = case.until_put_back();
+    case.goes_on(entries);
+    assert!(!warns(&case.node().status().expect("it runs"), "no longer a voter"), "it never had one");
 }
 
 #[test]
-fn the_newest_reachable_state_is_restored_and_a_gap_is_filled_or_reported() {
-    let scratch = Scratch::new();
-    let (mut node, sheet) = start(&scratch, &["one", "two"]);
-    let [one, two, backup] = ["one", "two", "backup"].map(|it| path(&scratch, it));
-    let images = small_objects(&scratch.folder("images"), 1, 2, 1, node.seat.issuer);
-    node.run(&["backup", "--to", &backup]).success();
-    node.send(&images[..1]);
-    await_copies(&node);
-    let segment = last_segment(&one);
-    node.send(&images[1..]);
-    await_copies(&node);
-    node.kill();
-    let restore = |options: &[&str]| {
-        drop(fs::remove_dir_all(&node.directory));
-        node.run(&[&["restore"], options].concat())
-    };
-    restore(&["--from", &backup]).success().says("is newer, and is restored instead");
-    assert!(!restore(&["--from", &backup, "--only"]).success().stdout.contains("continuous copy"));
+fn an_old_copy_of_a_core_node_put_back_goes_on_as_a_member_and_neither_votes_nor_signs() {
+    let mut case = Case::new(A, D);
+    let entries = case.until_put_back();
+    let says_so = |status: &Value| warns(status, "is no longer a voter") && warns(status, "neither votes nor signs");
+    case.node().await_status("the loss of its seat to be said", says_so);
+    case.node().run(&["status"]).success().says("is no longer a voter").says("neither votes nor signs");
+    case.goes_on(entries);
 
-    fs::remove_file(segment).expect("lost");
-    for check in ["--verify", "--drill"] {
-        restore(&["--sheet", &sheet, check]).exits_with(1).says("has a gap: the records from 20");
-    }
-    let filled = restore(&["--sheet", &sheet]).success().says("The copy two reaches further than one");
-    assert!(!filled.stderr.contains("has a gap"), "{}", filled.stderr);
+    // With one of the two others down there is no majority, though two of the three run.
+    let before = case.federation.settle();
+    case.federation.nodes[B].kill();
+    case.send(case.study(LAST));
+    let waits = |status: &Value| status["outbox_pending"] == 1 && warns(status, "nothing was certified for");
+    let status = case.node().await_status("a registration that waits", waits);
+    assert_eq!(status["certified_size"], before[A]["certified_size"], "it signed: {status:#}");
+    let c = case.federation.nodes[C]
+        .await_status("the core to stand still", |status| warns(status, "nothing was certified for"));
+    assert_eq!(c["ledger_size"], before[C]["ledger_size"], "it voted: {c:#}");
 
-    let away = path(&scratch, "away");
-    fs::remove_dir_all(&two).and_then(|()| fs::rename(&one, &away)).expect("unmounted");
-    restore(&["--from", &backup]).success().says("The copy one may hold newer data").says("This loses the records");
-    fs::rename(&away, &one).expect("mounted");
-    restore(&["--sheet", &sheet]).success().says("The copy two may hold newer data").says("has a gap");
-    node.start();
-    node.await_status("the node reports the gap", |status| warns(status, "has a gap"));
-}
-
-#[test]
-fn a_backup_serves_before_its_images_are_copied() {
-    let scratch = Scratch::new();
-    let (mut node, backup) = (Node::init(&scratch, ALLIANCE[A]), path(&scratch, "backup"));
-    node.start();
-    let images = [large_object(&scratch.path().join("large.dcm"), 2, 20, "P-9", node.seat.issuer)];
-    node.send(&images);
-    node.run(&["backup", "--to", &backup]).success();
-    node.kill();
-    fs::remove_dir_all(&node.directory).expect("lost");
-    node.run(&["restore", "--from", &backup, "--serve-first"]).success().says("The images are still in");
-    node.start();
-    kept_exactly(&node, &images, &scratch.folder("retrieved"));
+    // Not for a while only: it has lost it for good, also after another start.
+    case.federation.nodes[A].kill();
+    case.federation.nodes[A].start();
+    case.federation.nodes[B].start();
+    let after = case.federation.settle();
+    assert!(says_so(&after[A]), "{:#}", after[A]);
+    assert_eq!(case.seen_by_other(LAST), [case.study(LAST).len() as u64], "what waited arrives once");
+    case.nobody_is_accused();
 }
