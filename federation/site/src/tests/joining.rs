@@ -55,7 +55,7 @@ fn denials_in_force_are_carried_through_two_joins_and_lifted_ones_are_not() {
 fn a_denial_is_carried_although_a_crash_took_it_from_the_former_replica() {
     let mut world = World::with_study();
     // Release 0.3 reported a command before its entry was durable.
-    let durable = world[A].host.crashed().ledger_disk;
+    let durable = world[A].host.ledger_disk.crash(0).auto_flush(true);
     let denial = deny(&world, A, 1);
     world.commit_times(2);
     world.restart_with(A, |host| host.ledger_disk = durable);
@@ -75,7 +75,11 @@ fn a_command_leaves_the_outbox_only_once_its_entry_is_durable() {
     assert!(futures::FutureExt::now_or_never(&mut reporting).is_none());
     disk.flush_all();
     super::harness::ok(reporting);
-    assert!(tessera_federation::machine::consent(&disk.crash(0), &denial).unwrap().is_some());
+    assert!(
+        tessera_federation::machine::consent(&disk.crash(0) as &dyn tessera_storage::engine::View, &denial)
+            .unwrap()
+            .is_some()
+    );
 }
 
 #[test]

@@ -179,6 +179,10 @@ impl Sheet {
         ))
     }
 
+    pub(crate) fn is_of_same_node(&self, other: &Self) -> bool {
+        self.key.0 == other.key.0
+    }
+
     fn fingerprint(&self) -> [u8; 32] {
         blake3::derive_key("tessera off-site 1: printed sheet", &encode(self))
     }

@@ -97,6 +97,7 @@ export function OffSite({ copies }: { copies: Schema['OffSiteStatus'][] }) {
             ['offSiteLocation', row => <>{row.name} · {term('offSiteKind', row.kind)}<p className="muted prose">{row.location}</p></>],
             ['state', row => <Badge status={stateOf(row) === 'offSiteCurrent' ? 'success' : 'error'} text={t(stateOf(row))} />],
             ['offSiteCopied', row => formatTime(1000 * (row.copied_at ?? 0))],
+            ['recordsLag', row => (row.records_behind_seconds ? duration(row.records_behind_seconds) : '—')],
             ['offSiteUnprotected', row => (row.unprotected_seconds ? duration(row.unprotected_seconds) : '—')],
             ['size', row => formatBytes(row.stored_bytes)],
             ['offSiteChecked', row => formatTime(1000 * (row.checked_at ?? 0))],
