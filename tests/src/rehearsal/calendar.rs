@@ -60,6 +60,13 @@ pub fn now() -> String {
     format!("{}{:02}{:02}{:02}", date(now / DAY_SECONDS), now / 3600 % 24, now / 60 % 60, now % 60)
 }
 
+/// As the API writes a time, so that the two compare as text.
+pub fn utc_now() -> String {
+    let now = utc_seconds();
+    let (day, time) = (date(now / DAY_SECONDS), format!("{:02}:{:02}:{:02}", now / 3600 % 24, now / 60 % 60, now % 60));
+    format!("{}-{}-{}T{time}Z", &day[..4], &day[4..6], &day[6..])
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

@@ -16,8 +16,8 @@ use super::population::{Events, Plan};
 use super::questions::{self, Backlog};
 use super::truth::{Doctor, Site, Truth};
 use super::{
-    Attempt, End, backlog, calendar, consoles, count, in_parallel, ledger, lock, oversight, planted, resources, text,
-    year,
+    Attempt, End, backlog, calendar, consoles, count, death, in_parallel, ledger, lock, oversight, planted, resources,
+    text, year,
 };
 use crate::let_pass;
 
@@ -57,12 +57,11 @@ struct Day<'a> {
     end: &'a End,
 }
 
-/// The nodes' IDs, and the sizes before the first round.
+/// The nodes' IDs, and the ledger's size before the first round.
 struct Morning {
     county: String,
     city: String,
     ledger_size: u64,
-    record_bytes: f64,
 }
 
 impl Morning {
@@ -72,7 +71,6 @@ impl Morning {
             county: text(&status(Host::County)?["node"]),
             city: text(&status(Host::City)?["node"]),
             ledger_size: count(&status(Host::Core)?["ledger_size"]),
-            record_bytes: resources::record_bytes(driver),
         })
     }
 }
@@ -90,14 +88,29 @@ impl Day<'_> {
         let harvest_began = journal.second();
         self.join_with_backlog()?;
         let morning = Morning::of(driver)?;
-        (0..plan.rounds.len()).for_each(|round| self.round(round));
-        let growth = (resources::record_bytes(driver) - morning.record_bytes) / 1e3 / self.county_visits() as f64;
+        let growth = self.rounds()? / 1e3 / self.county_visits() as f64;
         journal.figure("Disk growth a county visit, without images and ledger", format!("{growth:.1} kB of files"));
         let ended = self.end_day(harvest_began);
         resources::report_memory(driver);
         self.stop();
         self.report_storage(&morning);
         ended
+    }
+
+    /// Returns the bytes by which the county's records have grown, on all of its machines.
+    fn rounds(&mut self) -> Attempt<f64> {
+        let (driver, plan, mut growth) = (self.driver, self.plan, 0.0);
+        for round in 0..plan.rounds.len() {
+            let before = resources::record_bytes(driver);
+            self.round(round);
+            growth += resources::record_bytes(driver) - before;
+            if let Some(death) = plan.deaths.iter().find(|it| it.after_round == round) {
+                let mut old = death::rehearse(driver, self.alliance, &mut self.truth, death)?;
+                self.compare(death.events());
+                self.alliance.bring_back(driver, &mut old, death.successor)?;
+            }
+        }
+        Ok(growth)
     }
 
     /// Deadlines are stored with their cases. The shortest is a minute, which then passes during the rounds.
@@ -134,8 +147,12 @@ impl Day<'_> {
         self.compare_lists(Backlog::Registered);
         if options.idle_seconds > 0 {
             journal.note("the consoles are idle");
+            let copied = || driver.status(Host::County).map(|it| count(&it["off_site"][0]["written_bytes"]) as f64);
+            let before = copied()?;
             let (elapsed, cpu) = resources::cost_of(driver, || let_pass(seconds(options.idle_seconds)));
             journal.figure("Idle, % of a core", resources::by_node(|node| 100.0 * cpu[node] / elapsed));
+            let daily = (copied()? - before) / 1e6 / elapsed * calendar::DAY_SECONDS as f64;
+            journal.figure("Idle, MB a day to the county's copy", format!("{daily:.0}"));
         }
         oversight::inspect(driver, self.alliance, &mut self.truth)?;
         questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
@@ -149,7 +166,7 @@ impl Day<'_> {
     /// The backfill overlaps the day, so their entries are told apart by their authors.
     fn report_storage(&self, morning: &Morning) {
         let (journal, visits) = (&self.driver.journal, self.county_visits());
-        let entries = ledger::entries(&self.driver.endpoint(Host::Core).directory);
+        let entries = ledger::entries(&self.driver.endpoint(Host::Core).directory());
         let county = ledger::written_by(&entries, &morning.county).filter(|it| it.index >= morning.ledger_size);
         journal.figure(&format!("Ledger, a county visit (of {visits})"), ledger::cost(county, visits));
         let studies = Vec::from_iter(self.truth.studies().filter(|it| it.exam.site == Site::City));
@@ -225,8 +242,13 @@ impl Day<'_> {
         let (visits, readings) = (after.0 - before.0, after.1 - before.1);
         let name = format!("Processor ms a visit in round {} ({visits} visits, {readings} readings)", round + 1);
         driver.journal.figure(&name, resources::by_node(|node| cpu[node] * 1e3 / visits as f64));
+        self.compare(events.iter());
+    }
+
+    fn compare<'e>(&self, events: impl Iterator<Item = &'e Box<dyn Event>>) {
+        let driver = self.driver;
         driver.journal.note("comparing");
-        self.compare_histories(events.iter());
+        self.compare_histories(events);
         self.compare_lists(Backlog::MayWait);
         if let Err(problem) = await_ledger(driver) {
             driver.journal.differ(Kind::Request, "replication", vec![problem]);

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::journal::{Journal, Kind};
 use super::options::{Options, seconds};
+use super::sent::{Item, Sent};
 use super::truth::{Exam, Person, Site};
 use super::wire::http::{Pool, Request};
 use super::wire::{dicom, hl7};
@@ -63,7 +64,7 @@ pub fn reader(township: Site) -> String {
 }
 
 pub struct Endpoint {
-    pub directory: PathBuf,
+    directory: Mutex<PathBuf>,
     pub dicom: u16,
     pub http: Pool,
     feed: Mutex<hl7::Feed>,
@@ -74,7 +75,17 @@ pub struct Endpoint {
 impl Endpoint {
     pub fn new(node: &Node, hl7: u16) -> Endpoint {
         let (http, feed) = (Pool::new(node.http), Mutex::new(hl7::Feed::new(hl7)));
-        Endpoint { directory: node.directory.clone(), dicom: node.dicom, http, feed, process: Mutex::default() }
+        let directory = Mutex::new(node.directory.clone());
+        Endpoint { directory, dicom: node.dicom, http, feed, process: Mutex::default() }
+    }
+
+    pub fn directory(&self) -> PathBuf {
+        lock(&self.directory).clone()
+    }
+
+    /// Another machine has taken the address.
+    pub fn move_to(&self, node: &Node) {
+        lock(&self.directory).clone_from(&node.directory);
     }
 
     /// `None` from before the node is killed until it answers again.
@@ -113,11 +124,13 @@ pub struct Driver {
     pub endpoints: Vec<Endpoint>,
     pacs: Pool,
     pub accounts: BTreeMap<String, Account>,
+    pub sent: Mutex<Sent>,
 }
 
 impl Driver {
     pub fn new(options: &Options, endpoints: Vec<Endpoint>, pacs: u16, accounts: BTreeMap<String, Account>) -> Driver {
-        Driver { options: options.clone(), journal: Journal::new(), endpoints, pacs: Pool::new(pacs), accounts }
+        let (pacs, sent) = (Pool::new(pacs), Mutex::default());
+        Driver { options: options.clone(), journal: Journal::new(), endpoints, pacs, accounts, sent }
     }
 
     pub fn endpoint(&self, host: Host) -> &Endpoint {
@@ -153,10 +166,23 @@ impl Driver {
     }
 
     pub fn hl7(&self, kind: &str, site: Site, person: Person, segments: &str) -> Attempt {
-        let message = hl7::message(kind, site, person, segments);
-        self.retry(|| {
-            let mut feed = lock(&self.endpoint(self.host_of(site)).feed);
-            self.timed(&format!("HL7 {kind}"), || feed.send(&message))
+        let (host, message) = (self.host_of(site), Item::Message(hl7::message(kind, site, person, segments)));
+        self.send(&format!("HL7 {kind}"), host, &message)?;
+        // An acknowledged report must survive without being sent again.
+        if host == Host::County && kind != "ORU^R01" {
+            lock(&self.sent).keep(message);
+        }
+        Ok(())
+    }
+
+    pub fn send(&self, name: &str, host: Host, item: &Item) -> Attempt {
+        let endpoint = self.endpoint(host);
+        self.retry(|| match item {
+            Item::Message(message) => {
+                let mut feed = lock(&endpoint.feed);
+                self.timed(name, || feed.send(message))
+            }
+            Item::Image(exam, image) => self.timed(name, || dicom::store(endpoint.dicom, exam, image)),
         })
     }
 
@@ -164,8 +190,12 @@ impl Driver {
     pub fn scan(&self, exam: &Exam) -> Attempt {
         if exam.site != Site::City {
             lock(&self.journal.turnaround).on_scan(exam);
-            let (port, image) = (self.endpoint(self.host_of(exam.site)).dicom, dicom::image(exam));
-            return self.retry(|| self.timed("C-STORE", || dicom::store(port, exam, &image)));
+            let (host, image) = (self.host_of(exam.site), Item::Image(*exam, dicom::image(exam)));
+            self.send("C-STORE", host, &image)?;
+            if host == Host::County {
+                lock(&self.sent).keep(image);
+            }
+            return Ok(());
         }
         let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };
         self.retry(|| parse(&self.pacs.send(&request).map_err(|error| format!("Orthanc: {error}"))?).map(drop))

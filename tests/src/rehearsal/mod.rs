@@ -1,13 +1,14 @@
 //! A county's day on real nodes, compared with a truth that is computed from the manual: see docs/rehearsal.md.
 //!
 //! `population` plans `events`. Each is performed through the `driver` and recorded in the `truth`, from which
-//! `questions` derives the right answers. `day` and `year` have the sequence.
+//! `questions` derives the right answers. `day`, `death` and `year` have the sequence.
 
 mod alliance;
 mod backlog;
 mod calendar;
 mod consoles;
 mod day;
+mod death;
 mod driver;
 mod events;
 mod journal;
@@ -19,6 +20,7 @@ mod planted;
 mod population;
 mod questions;
 mod resources;
+mod sent;
 mod truth;
 mod turnaround;
 mod wire;

@@ -49,6 +49,7 @@ options! {
     rounds: 4, 6, "Parts of the day, each with an outage and a comparison";
     round_seconds: 4, 120, "The time over which a round's events are spread";
     outage_seconds: 3, 40, "The length of an outage; 0 for none";
+    deaths: 2, 2, "Of the county's server: the first with a standby, the second with S3 alone; 0 needs no S3";
     idle_seconds: 0, 60, "The time for which idle consoles are measured after the day";
     workers: 8, 24, "Events that can be in progress at once";
     round_trip_ms: 10, 40, "Between any two nodes";
@@ -86,6 +87,9 @@ impl Options {
         }
         if options.rounds < ROUNDS_MIN || options.townships == 0 || options.workers == 0 {
             return Err(format!("a rehearsal needs at least {ROUNDS_MIN} rounds, one township and one worker"));
+        }
+        if options.deaths > 2 {
+            return Err("the county's server dies at most twice".into());
         }
         Ok(options)
     }

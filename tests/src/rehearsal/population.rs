@@ -39,6 +39,32 @@ pub struct Plan {
     pub first: Events,
     pub late: Late,
     pub rounds: Vec<Events>,
+    pub deaths: Vec<Death>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Successor {
+    Standby,
+    /// It restores from S3, which the old server did not reach in its last moments.
+    EmptyMachine,
+}
+
+/// The county's server dies between two rounds.
+pub struct Death {
+    pub after_round: usize,
+    pub successor: Successor,
+    /// The township that gets the last reports and critical findings.
+    pub township: Site,
+    /// These must survive without the old disk.
+    pub acknowledged: Events,
+    /// These follow, and the copy may lack them.
+    pub tail: Events,
+}
+
+impl Death {
+    pub fn events(&self) -> impl Iterator<Item = &Box<dyn Event>> {
+        self.acknowledged.iter().chain(&self.tail)
+    }
 }
 
 /// Two cases before the rounds: one is never read, and the other's critical finding is never acknowledged.
@@ -73,6 +99,7 @@ impl Plan {
                 first: Vec::new(),
                 late: Late::default(),
                 rounds,
+                deaths: Vec::new(),
             },
             chance: Chance::seeded(options.seed as u64),
             truth: Truth::default(),
@@ -90,6 +117,11 @@ impl Plan {
                 let (person, round) = (planner.person(), planner.chance.below(options.rounds - ROUNDS_MIN + 1));
                 story(&mut planner, person, round);
             }
+        }
+        for (index, successor) in
+            [Successor::Standby, Successor::EmptyMachine].into_iter().enumerate().take(options.deaths)
+        {
+            planner.add_death(options.rounds / 2 - 1 + index, successor);
         }
         planner.add_single_visits(options);
         planner.add_backlog(options.backlog);
@@ -193,6 +225,37 @@ impl Planner {
         let report = self.visit(1, second, site, CHEST_CT, Intent::Examine);
         let steps = [0, 1].map(|round| std::mem::take(&mut self.plan.rounds[round]));
         self.plan.late = Late { report: Some(report), finding: Some(finding), steps };
+    }
+
+    /// A report comes last before one death and a restriction before the other, so that no later change ships them.
+    fn add_death(&mut self, round: usize, successor: Successor) {
+        let township = self.township();
+        let [own, told, untold] = [Site::County, township, township].map(|site| {
+            let person = self.person();
+            self.visit(round, person, site, HEAD_CT, Intent::Examine)
+        });
+        let mut acknowledged: Events = vec![
+            self.opt_out_after(round, township),
+            Box::new(LateReport(own)),
+            Box::new(Reading { exam: told, finding: Finding::Acknowledged }),
+            Box::new(Reading { exam: untold, finding: Finding::Unacknowledged }),
+        ];
+        self.readings += 2;
+        let (person, mut tail) = (self.person(), Events::new());
+        if successor == Successor::EmptyMachine {
+            acknowledged.reverse();
+            tail.push(self.opt_out_after(round, township));
+        }
+        tail.push(Box::new(Scan(self.exam(person, township, CHEST_CT))));
+        self.plan.deaths.push(Death { after_round: round, successor, township, acknowledged, tail });
+    }
+
+    /// In the next round, the city asks for this patient's study.
+    fn opt_out_after(&mut self, round: usize, site: Site) -> Box<dyn Event> {
+        let person = self.person();
+        self.earlier(person, Site::County, CHEST_CT, 14);
+        self.visit(round + 1, person, Site::City, CHEST_CT, Intent::Accept);
+        Box::new(OptOut { person, site })
     }
 
     /// New patients make up the day's numbers. The first comes too late to be read.
@@ -341,7 +404,11 @@ mod tests {
 
     fn truth_of(plan: &Plan) -> Truth {
         let (mut truth, morning) = (Truth::default(), plan.late.steps.iter().chain([&plan.past, &plan.first]));
-        morning.chain(&plan.rounds).flatten().for_each(|it| it.record(&mut truth));
+        morning.flatten().for_each(|it| it.record(&mut truth));
+        for (round, events) in plan.rounds.iter().enumerate() {
+            let last = plan.deaths.iter().filter(|it| it.after_round == round).flat_map(Death::events);
+            events.iter().chain(last).for_each(|it| it.record(&mut truth));
+        }
         truth
     }
 

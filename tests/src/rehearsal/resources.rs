@@ -39,7 +39,7 @@ pub fn watch(driver: &Driver, end: &End) {
             let endpoint = driver.endpoint(host);
             usage.cpu_seconds = endpoint.cpu_seconds();
             usage.memory_mb = endpoint.process().and_then(memory_mb).unwrap_or_default();
-            usage.disk_mb = bytes_below(&endpoint.directory) as f64 / 1e6;
+            usage.disk_mb = bytes_below(&endpoint.directory()) as f64 / 1e6;
         }
         driver.journal.report().samples.push(sample);
         // It fails while the regulator is down, and the chart then has no point.
@@ -68,12 +68,12 @@ pub fn report_memory(driver: &Driver) {
 
 /// The county's files without its images and reports, and without the ledger, which grows with the city's backlog too.
 pub fn record_bytes(driver: &Driver) -> f64 {
-    let bytes = |folder| bytes_below(&driver.endpoint(Host::County).directory.join(folder)) as f64;
+    let bytes = |folder| bytes_below(&driver.endpoint(Host::County).directory().join(folder)) as f64;
     bytes("") - bytes("archive/pixels") - bytes("federation")
 }
 
 /// Unlike the files, it has no logs or overwritten rows. The node must have ended.
 pub fn database_bytes(driver: &Driver) -> f64 {
-    let stored = crate::stored_below(&driver.endpoint(Host::County).directory.join("archive/db"));
+    let stored = crate::stored_below(&driver.endpoint(Host::County).directory().join("archive/db"));
     stored.iter().map(|it| it.bytes.len() as f64).sum()
 }

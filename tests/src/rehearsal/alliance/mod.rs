@@ -1,5 +1,6 @@
 //! Sets up the nodes and the PACS, and causes their outages. Only this module uses the command line.
 
+mod dead_server;
 mod procedures;
 
 use std::collections::BTreeMap;
@@ -16,7 +17,7 @@ use super::oversight::directory;
 use super::truth::{Doctor, Site};
 use super::wire::dicom::modality_title;
 use super::wire::links::Links;
-use crate::{Client, Federation, Node, Orthanc, Role, Scratch, Seat, free_port, let_pass};
+use crate::{Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, free_port, let_pass};
 
 /// In the order of [`Host`]. The core is a node of its own, so that both hospitals can lose it.
 const SEATS: [Seat; 4] = [
@@ -41,6 +42,9 @@ pub fn outage_of(options: &Options, round: usize) -> (Host, Host) {
 }
 
 pub struct Alliance {
+    /// These two end before the federation's folder is deleted.
+    standby: Option<Node>,
+    s3: Option<S3>,
     pub federation: Federation,
     pub pacs: Orthanc,
     links: Links,
@@ -59,11 +63,13 @@ impl Alliance {
         // Orthanc collects all matches before it sends one, and a node cancels after this many.
         let settings = json!({"LimitFindResults": 1000});
         let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
-        let mut alliance = Alliance { federation: Federation::of(scratch, nodes, &[]), pacs, links };
+        let s3 = (options.deaths > 0).then(|| dead_server::add_copy(&scratch, &nodes[Host::County as usize]));
+        let mut alliance = Alliance { standby: None, s3, federation: Federation::of(scratch, nodes, &[]), pacs, links };
         let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
         let sites = sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string())));
         let accounts = sites.flat_map(|(host, site)| alliance.add_accounts(host, &site, options, doctors)).collect();
         alliance.prepare(options);
+        alliance.standby = alliance.s3.is_some().then(|| alliance.start_standby());
         let driver = Driver::new(options, endpoints, alliance.pacs.http_port, accounts);
         Host::ALL.into_iter().for_each(|host| alliance.publish_process(&driver, host));
         (alliance, driver)

@@ -8,7 +8,7 @@ use crate::{Node, Role, Seat};
 
 impl Alliance {
     /// Returns what the command printed. A failure ends the rehearsal with a difference.
-    fn attempt(&self, host: Host, arguments: &[&str]) -> Attempt<String> {
+    pub(super) fn attempt(&self, host: Host, arguments: &[&str]) -> Attempt<String> {
         let done = self.node(host).run(arguments);
         match done.code {
             Some(0) => Ok(done.stdout),
@@ -16,7 +16,7 @@ impl Alliance {
         }
     }
 
-    fn path(&self, name: &str) -> String {
+    pub(super) fn path(&self, name: &str) -> String {
         self.federation.scratch.path().join(name).display().to_string()
     }
 
@@ -30,7 +30,7 @@ impl Alliance {
         hosts.iter().for_each(|host| self.publish_process(driver, *host));
     }
 
-    fn stop(&mut self, driver: &Driver, host: Host) {
+    pub fn stop(&mut self, driver: &Driver, host: Host) {
         driver.endpoint(host).set_process(None);
         self.federation.nodes[host as usize].kill();
     }
@@ -137,6 +137,10 @@ impl Alliance {
         Ok(self.attempt(Host::County, &["token", "add", name])?.trim().to_owned())
     }
 
+    pub fn revoke_token(&self, name: &str) -> Attempt {
+        self.attempt(Host::County, &["token", "revoke", name]).map(drop)
+    }
+
     pub fn renew_token(&self, name: &str) -> Attempt {
         self.attempt(Host::County, &["token", "renew", name]).map(drop)
     }
@@ -154,6 +158,7 @@ impl Alliance {
             self.federation.nodes[host as usize].own_clock();
             self.node(host).set_clock(ahead_s);
         }
+        self.remove_copy();
         calendar::go_to(day);
         self.start(driver, hosts);
         let clock = self.node(Host::Core).ask(&["clock"]);

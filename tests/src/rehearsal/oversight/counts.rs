@@ -105,6 +105,7 @@ pub fn key_requests(truth: &Truth, options: &Options, host: Host) -> RangeInclus
         unstored += if is_visitor { all - own } else { 0 };
     }
     let kills = (0..options.rounds).filter(|round| outage_of(options, *round).0 == host).count();
+    let kills = kills + if host == Host::County { options.deaths } else { 0 };
     let visits = truth.orders().filter(|it| Host::of(it.exam.site) == host).count();
     let in_flight = (KEYS_IN_FLIGHT * options.rounds).min(needed / 4);
     needed as u64..=(needed + kills * unstored + in_flight + 2 * visits) as u64

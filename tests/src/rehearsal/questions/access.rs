@@ -3,10 +3,11 @@
 use serde_json::json;
 
 use super::Question;
-use crate::rehearsal::driver::office;
+use crate::rehearsal::driver::{Host, office};
 use crate::rehearsal::journal::Kind;
 use crate::rehearsal::list;
 use crate::rehearsal::truth::{Doctor, Exam, Person, Site, Truth};
+use crate::rehearsal::wire::http::Request;
 
 const OPENED: &str = "opened";
 const REFUSED: &str = "refused";
@@ -18,6 +19,16 @@ pub fn opt_out(truth: &Truth, person: Person) -> Question {
     Question::new(Kind::Access, format!("opt-out of {patient}"), expected, move |driver| {
         let consents = driver.user(office(Site::County)).post("/consents/search", &json!({"patient": patient}))?;
         Ok(vec![list(&consents).iter().any(|it| it["state_code"] == "denial").to_string()])
+    })
+}
+
+/// The status that the county gives to a program's request.
+pub fn token_status(secret: &str, expected: u16) -> Question {
+    let headers = format!("Authorization: Bearer {secret}\r\n");
+    Question::new(Kind::Access, format!("token that must get {expected}"), [expected.to_string()], move |driver| {
+        let request = Request { method: "GET", path: "/api/v1/consultations", headers: &headers, body: &[] };
+        let reply = driver.endpoint(Host::County).http.send(&request).map_err(|error| error.to_string())?;
+        Ok(vec![reply.status.to_string()])
     })
 }
 

@@ -67,6 +67,14 @@ pub fn requested_cases(truth: &Truth, site: Site) -> Question {
     })
 }
 
+pub fn reported_cases(truth: &Truth, site: Site) -> Question {
+    let expected = cases_of(truth, site).filter(|study| study.finding.is_some()).map(|study| true_case(&study.exam));
+    Question::new(Kind::Worklist, format!("reported cases of {site}"), expected, move |driver| {
+        let cases = driver.user(Doctor::first(site)).pages("/consultations?all=true")?;
+        Ok(cases.iter().filter(|case| case["state"] == "reported").map(listed_case).collect())
+    })
+}
+
 /// A case outside hosting, as one of its sites shows it to this user: its state, and its expert's site while it is open.
 pub fn case(id: &str, user: String, expected: &str) -> Question {
     let path = format!("/consultations/{id}");

@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-pub use access::{fetch, granted_fetch, opt_out};
+pub use access::{fetch, granted_fetch, opt_out, token_status};
 pub use expiries::{expiries, token};
 pub use figures::{critical_tally, figures, quality_figures, reading_figures, recognition_figures};
-pub use lists::{case, case_alerts, lists, modality_worklist, pool, requested_cases};
+pub use lists::{case, case_alerts, lists, modality_worklist, pool, reported_cases, requested_cases};
 pub use overview::{View, overview, repeats};
 pub use patients::{histories, history, offer, standing_offers};
 
