@@ -214,7 +214,7 @@ bench-research: release ## De-identification, compared with gdcmanon; counts of 
 
 bench-scale: release ## Start, memory and audit searches with 450,000 and 4.5 million studies (ARGS="--studies 450000"); the off-site copy
 	$(RELEASE) bench scale $(ARGS)
-	tests/bench-off-site.sh $(RELEASE)
+	tests/bench-off-site.sh $(RELEASE) --megabytes 4000
 
 bench-access: release ## Policy decision, a history of 200 studies at 20 sites, and time until a policy is in force
 	@tests/bootstrap.sh test

@@ -64,7 +64,7 @@ async fn create(root: &Path, dicom: SocketAddr, http: SocketAddr) -> anyhow::Res
 pub struct Alone {
     pub dicom: SocketAddr,
     pub http: SocketAddr,
-    dir: PathBuf,
+    pub dir: PathBuf,
     process: Child,
 }
 
@@ -97,12 +97,17 @@ impl Alone {
     }
 
     async fn spawn(dir: PathBuf, ports: [SocketAddr; 2]) -> anyhow::Result<Self> {
-        let log = File::create(dir.join("node.log"))?;
-        let mut node = node_until_we_end(&std::env::current_exe()?, &dir);
-        let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start a node")?;
-        let mut alone = Self { dicom: ports[0], http: ports[1], dir, process };
+        let mut alone = Self::launch(dir, ports)?;
         alone.wait().await?;
         Ok(alone)
+    }
+
+    /// Does not wait for an answer, which a standby gives only once it is promoted.
+    pub fn launch(dir: PathBuf, ports: [SocketAddr; 2]) -> anyhow::Result<Self> {
+        let log = File::create(dir.with_extension("log"))?;
+        let mut node = node_until_we_end(&std::env::current_exe()?, &dir);
+        let process = node.stdout(log.try_clone()?).stderr(log).spawn().context("cannot start a node")?;
+        Ok(Self { dicom: ports[0], http: ports[1], dir, process })
     }
 
     async fn wait(&mut self) -> anyhow::Result<()> {
@@ -110,7 +115,7 @@ impl Alone {
         while self.status().await.is_err() {
             let ended = self.process.try_wait()?.is_some();
             if ended || begun.elapsed() > Duration::from_secs(START_SECONDS_MAX) {
-                bail!("the node did not start; its log:\n{}", std::fs::read_to_string(self.dir.join("node.log"))?);
+                bail!("the node did not start; its log:\n{}", std::fs::read_to_string(self.dir.with_extension("log"))?);
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }

@@ -34,9 +34,9 @@ pub enum Bench {
         #[arg(long, default_value_t = 1_000_000)]
         rows: u32,
     },
-    /// Measure the off-site copy's lag at 100 MB/s of ingest, and the first image of an evicted study
+    /// Measure the off-site copy: its lag at 100 MB/s, a promotion, restores, an idle node and an evicted study
     OffSite {
-        /// How much to ingest; it needs twice as much disk space
+        /// How much to ingest; it needs three times as much disk space
         #[arg(long, default_value_t = 8000)]
         megabytes: u64,
         /// File with an `off_site` section that names an unused place [default: a temporary directory]
