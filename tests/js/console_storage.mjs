@@ -46,4 +46,16 @@ async function afterRestore() {
   await page.getByText('等待管理员确认').waitFor({ state: 'hidden' });
 }
 
-await driver.run([{ backUpAndDrill, afterRestore }[chosen]]);
+async function setUpCopy() {
+  const page = await driver.signIn(account, 'zh-CN');
+  await go(page, '存储与备份');
+  await button(page, '开启持续副本').click();
+  await field(page, '服务器上的备份目录').fill(backups);
+  await driver.captureBoth(page, 'storage-copy');
+  const saved = page.waitForResponse(it => it.url().endsWith('/setup/settings') && it.ok());
+  await button(page, '保存并重启').click();
+  await saved;
+  await page.close();
+}
+
+await driver.run([{ backUpAndDrill, afterRestore, setUpCopy }[chosen]]);

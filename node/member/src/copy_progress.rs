@@ -41,6 +41,8 @@ pub(crate) struct Progress {
     pub log_failure: Option<String>,
     /// When somebody last asked for all records to be shipped.
     pub asked_at: Option<Instant>,
+    /// When the node began to stop, which makes a last round due.
+    pub stopping_at: Option<Instant>,
     pub is_closing: bool,
     /// A lineage with records that the archive database no longer has.
     pub lost_lineage: Option<u64>,
@@ -51,6 +53,8 @@ pub(crate) struct Progress {
     /// It has every image from before this moment, at which the packs had this extent.
     pub images_at: Option<Instant>,
     pub extent: Option<[u64; 3]>,
+    /// When the last complete round began.
+    pub files_at: Option<Instant>,
     /// When the running round began.
     pub round_at: Option<Instant>,
     /// The round waits for the log, which therefore must not wait for the images.
@@ -70,9 +74,10 @@ impl Progress {
         self.position.is_some_and(|it| Some(it.lineage) == self.lineage)
     }
 
+    /// Whether it is futile to wait for the log. One that has a base goes on while the rounds fail.
     pub fn is_down(&self) -> bool {
-        let is_base_far = !self.has_base() && self.round_at.is_some_and(|at| at.elapsed() > WAIT_MAX);
-        self.log_failure.is_some() || self.has_round_failed || is_base_far
+        let is_base_far = self.has_round_failed || self.round_at.is_some_and(|at| at.elapsed() > WAIT_MAX);
+        self.log_failure.is_some() || (!self.has_base() && is_base_far)
     }
 }
 
@@ -109,19 +114,36 @@ impl Shared {
         now
     }
 
-    pub async fn shipped(self: Arc<Self>) -> bool {
-        let (asked_at, deadline) = (self.ask(), tokio::time::Instant::now() + WAIT_MAX);
+    /// Returns whether `is_done` came true in time.
+    async fn until(&self, is_done: impl Fn(&Progress) -> bool) -> bool {
+        let deadline = tokio::time::Instant::now() + WAIT_MAX;
         loop {
             let (changed, progress) = (self.tasks.notified(), self.get());
             if progress.is_down() {
                 return false;
             }
-            if progress.has_base() && progress.records_at >= asked_at {
+            if is_done(&progress) {
                 return true;
             }
             if tokio::time::timeout_at(deadline, changed).await.is_err() {
                 return false;
             }
+        }
+    }
+
+    /// A failed round may mean that the newest snapshot is another machine's, so the log is then not vouched for.
+    pub async fn shipped(self: Arc<Self>) -> bool {
+        let asked_at = self.ask();
+        self.until(|it| it.has_base() && it.records_at >= asked_at).await && !self.get().has_round_failed
+    }
+
+    /// Ships the records, then the images and small files, and then the segment that closes the log.
+    async fn close(self: Arc<Self>) {
+        let now = Some(Instant::now());
+        self.set(|it| it.stopping_at = now);
+        if self.clone().shipped().await && self.until(|it| it.files_at >= now).await {
+            self.set(|it| it.is_closing = true);
+            self.shipped().await;
         }
     }
 }
@@ -157,8 +179,7 @@ impl Copies {
 
     /// Ships the last changes of a node that is stopping.
     pub async fn close(&self) {
-        self.0.values().for_each(|copy| copy.set(|it| it.is_closing = true));
-        join_all(self.0.values().cloned().map(Shared::shipped)).await;
+        join_all(self.0.values().cloned().map(Shared::close)).await;
     }
 }
 
@@ -166,5 +187,23 @@ impl ContinuousCopy for Copies {
     fn shipped(&self) -> BoxFuture<'static, bool> {
         let copies = self.clone();
         async move { copies.wait().await }.boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_record_waits_for_a_working_log_even_if_the_last_round_failed() {
+        for has_round_failed in [false, true] {
+            let shared = Arc::new(Shared::default());
+            let position = Some(Position::default());
+            shared.set(|it| *it = Progress { position, lineage: Some(0), has_round_failed, ..Progress::default() });
+            let mut shipped = shared.clone().shipped().boxed();
+            assert_eq!((&mut shipped).now_or_never(), None);
+            shared.set(|it| it.records_at = it.asked_at);
+            assert_eq!(shipped.await, !has_round_failed);
+        }
     }
 }

@@ -159,6 +159,15 @@ fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study(
     }
     node.await_status("the redaction", |_| full_chunks() == 4);
 
+    // A copy on a new disk is refilled from the other, without the deleted study.
+    node.kill();
+    for lost in [&copies[0], &node.directory.join("off-site/one")] {
+        fs::remove_dir_all(lost).and_then(|()| fs::create_dir(lost)).expect("emptied");
+    }
+    node.start();
+    crate::off_site::await_copy(&node);
+    node.await_status("the refill", |status| status["off_site"][0]["damaged_chunks"] == 0 && full_chunks() == 4);
+
     node.kill();
     fs::remove_dir_all(&node.directory).expect("destroyed");
     node.run(&["restore", "--from", &backup, "--only"]).success();

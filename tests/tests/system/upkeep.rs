@@ -11,6 +11,8 @@ use crate::off_site::{add_section, await_copy};
 fn backups_without_a_copy_get_advice_and_one_command_adds_it() {
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    node.kill();
     let [backups, sheet] = ["backups", "sheet"].map(|it| scratch.path().join(it).display().to_string());
     node.run(&["off-site", "setup"]).exits_with(1).says("--backups");
     node.run(&["off-site", "setup", "--backups", &backups, "--no-copy"]).success();

@@ -50,7 +50,8 @@ pub struct Manifest {
 pub struct Mark {
     /// Where the replay over the snapshot's databases begins.
     pub base: Position,
-    /// How far the log had come. The snapshot has every image that the log names up to here.
+    /// How far the log had come. The snapshot has every image that the log names up to here, unless it is dated before
+    /// its base.
     pub end: Position,
     pub base_ms: u64,
     /// When the databases had last been purged.

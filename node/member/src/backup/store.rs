@@ -28,6 +28,7 @@ pub trait Store: Send + Sync {
 }
 
 const DRAFT: &str = ".draft";
+const DRAFT_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 /// The timeout applies to each piece of a read, so that a slow share is not taken for one that hangs.
 const PIECE_BYTES: u64 = 1 << 20;
 /// A write is abandoned if it is slower, in bytes per second.
@@ -49,6 +50,23 @@ impl Directory {
     /// For a copy from which users read evicted images.
     pub(crate) fn with_short_timeout(self) -> Self {
         Self { read_timeout: SHORT, ..self }
+    }
+
+    /// Removes the abandoned drafts in `folder`, and returns its subfolders.
+    pub(crate) fn remove_drafts(&self, folder: &str) -> anyhow::Result<Vec<String>> {
+        self.call(folder, LONG, |root, folder| {
+            let mut below = Vec::new();
+            for entry in fs::read_dir(root.join(folder)).into_iter().flatten().flatten() {
+                let name = format!("{folder}/{}", entry.file_name().to_string_lossy());
+                let age = || entry.metadata().ok()?.modified().ok()?.elapsed().ok();
+                if entry.file_type().is_ok_and(|it| it.is_dir()) {
+                    below.push(name);
+                } else if name.ends_with(DRAFT) && age() > Some(DRAFT_AGE_MAX) {
+                    tessera_base::home::remove_if_there(&entry.path())?;
+                }
+            }
+            Ok(below)
+        })
     }
 
     /// The mount point that a share leaves behind must neither be filled nor pass for an empty store.

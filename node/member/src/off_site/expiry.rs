@@ -36,7 +36,8 @@ fn time_at(ms: u64) -> String {
 
 /// Keeps a snapshot, with its base, packs and log, from being thinned for two days. Call it again to renew that.
 pub fn hold(repository: &Repository, snapshot: &str) -> anyhow::Result<()> {
-    repository.store().put(&format!("{HOLDS}/{snapshot}_{}", time_at(now_ms())), b"1")
+    let name = format!("{HOLDS}/{snapshot}_{}", time_at(now_ms()));
+    if repository.store().get(&name)?.is_some() { Ok(()) } else { repository.store().put(&name, b"1") }
 }
 
 impl Expiry {
@@ -44,14 +45,9 @@ impl Expiry {
         time_at(self.certain_ms.min(self.wall_ms).saturating_sub(ms))
     }
 
-    /// Later times come from a wrong clock.
-    fn horizon(&self) -> String {
-        time_at(self.wall_ms + DAY_MS)
-    }
-
-    /// How many of the snapshots were written before `time`. One with a wrong date goes with its neighbours.
+    /// How many of the snapshots were written before `time`. One that is dated in the future goes with its neighbours.
     fn count_before(&self, names: &[&String], time: &str) -> usize {
-        let horizon = self.horizon();
+        let horizon = time_at(self.wall_ms + RECENT_MS);
         let dated = names.iter().enumerate().filter(|(_, name)| time_of(name) <= horizon.as_str());
         dated.take_while(|(_, name)| time_of(name) < time).last().map_or(0, |(index, _)| index + 1)
     }
@@ -77,7 +73,7 @@ impl Expiry {
 
     /// The snapshots that are held. Deletes the holds that have ended.
     pub fn held(&self, repository: &Repository) -> anyhow::Result<BTreeSet<String>> {
-        let (valid, mut held) = (self.ago(HOLD_MS)..self.horizon(), BTreeSet::new());
+        let (valid, mut held) = (self.ago(HOLD_MS)..time_at(self.wall_ms + DAY_MS), BTreeSet::new());
         for name in repository.store().list(HOLDS)? {
             match name.split_once('_') {
                 Some((snapshot, time)) if valid.contains(&time.to_owned()) => held.extend([snapshot.to_owned()]),
@@ -103,6 +99,7 @@ mod tests {
             ("long stop", &[0, D, 30 * D], 30 * D + 60, 30 * D + 60, &[D, 30 * D]),
             ("clock ahead", &[0, D, 2 * D, 900 * D], 900 * D, 2 * D, &[0, D, 2 * D, 900 * D]),
             ("was ahead", &[0, 900 * D, D, 2 * D], 30 * D, 30 * D, &[2 * D]),
+            ("set back", &[480, 0, 1, 2, 30], 30, 30, &[480, 0, 2, 30]),
             ("was behind", &[28 * D, 29 * D, 0, 30 * D], 30 * D, 30 * D, &[28 * D, 29 * D, 0, 30 * D]),
         ] {
             let names = Vec::from_iter(times.iter().zip(1..).map(|(at, n)| manifest::name(n, at * 60_000, true)));

@@ -42,7 +42,8 @@ impl<'t> Pace<'t> {
                 shared.set(|it| it.images_at = Some(now));
             }
             let has_passed = self.interval_at.elapsed() >= self.target.interval();
-            let is_awaited = !has_images && progress.asked_at > Some(self.round_at) && progress.is_awaited();
+            let is_awaited = progress.stopping_at > Some(self.round_at)
+                || (!has_images && progress.asked_at > Some(self.round_at) && progress.is_awaited());
             let is_behind = !has_images || is_unfinished || !progress.has_base();
             if has_passed || is_awaited || (is_behind && now - self.round_at >= spacing) || self.have_files_changed() {
                 self.round_at = now;

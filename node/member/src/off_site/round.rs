@@ -12,6 +12,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use rand::seq::IteratorRandom;
 
 use super::capture::{Absence, Databases, Source, overlaps};
 use super::packs::Packs;
@@ -26,6 +27,7 @@ use crate::backup::source::SourceFile;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 /// A log that has grown this often is uploaded again in one piece.
 const APPENDS_MAX: u64 = 256;
+const MENDED_SHELVES_MAX: usize = 2;
 
 /// After an error it must be dropped, and a new one continues from the last commit.
 pub(super) struct Copier<'t> {
@@ -50,6 +52,14 @@ pub(super) struct Copier<'t> {
 
 fn packs_of(shelf: u64) -> std::ops::Range<u64> {
     shelf * SHELF_PACKS..(shelf + 1) * SHELF_PACKS
+}
+
+/// The damage that one round looks at. A copy that is being refilled has some in every evicted pack, for weeks.
+fn some_of(mut resends: Vec<Resend>) -> Vec<Resend> {
+    let shelves = BTreeSet::from_iter(resends.iter().filter_map(|it| Some(it.pack? / SHELF_PACKS)));
+    let shelves = shelves.into_iter().choose_multiple(&mut tessera_base::rng(), MENDED_SHELVES_MAX);
+    resends.retain(|it| it.pack.is_none_or(|pack| shelves.contains(&(pack / SHELF_PACKS))));
+    resends
 }
 
 fn extends(file: &SourceFile, entry: &Entry) -> bool {
@@ -79,9 +89,10 @@ impl<'t> Copier<'t> {
     pub fn round(&mut self, now_ms: u64) -> anyhow::Result<bool> {
         let target = self.writer.uploader.target;
         self.writer.check_head()?;
-        let (resends, released) = (target.folder.resends(), target.folder.released());
+        let (resends, released) = (some_of(target.folder.resends()), target.folder.released());
         (self.began_ms, self.is_complete, self.resends) = (now_ms, true, resends.clone());
         self.writer.manifest.preserved.retain(|name| !released.contains(name));
+        self.send_base_first()?;
         let (mut due, pending_bytes) = self.survey()?;
         target.progress.set(|it| it.pending_bytes = pending_bytes);
         self.writer.committed_at = Instant::now();

@@ -73,8 +73,6 @@ impl S3 {
         let credentials = StaticCredentialProvider::new(AwsCredential { key_id, secret_key, token: None });
         let client = AmazonS3Builder::new()
             .with_credentials(Arc::new(credentials))
-            // TLS protects the content, and hashing it would cost more than encrypting it.
-            .with_unsigned_payload(url.starts_with("https://"))
             // The URL names the bucket in either style, so the library must not add it.
             .with_endpoint(url)
             .with_virtual_hosted_style_request(true)

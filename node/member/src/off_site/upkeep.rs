@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::time::Instant;
 
 use tessera_base::home::Home;
 use tessera_base::time::now_ms;
@@ -16,12 +17,16 @@ use super::upload::Target;
 use crate::backup::manifest::{Chunks, Entry};
 use crate::backup::repository::Repository;
 use crate::backup::snapshot::{Chunk, ChunkId};
+use crate::backup::store::Directory;
 use crate::member::{Member, purging};
 
 /// Holds the time of the oldest snapshot that the last thinning left, in Unix milliseconds.
 const OLDEST: &str = "oldest";
 /// Holds the writer whose predecessor's unfinished uploads are deleted.
 const SWEPT: &str = "swept";
+/// Holds the time of the last search for drafts.
+const DRAFTS: &str = "drafts";
+const DRAFTS_INTERVAL_MS: u64 = 14 * DAY_MS;
 /// A Study Instance UID on each line.
 const LOST: &str = "lost-studies.txt";
 const STUDIES_SHOWN_MAX: usize = 10;
@@ -42,6 +47,7 @@ pub(super) fn thin(member: &Member, target: &Target, repository: &Repository) ->
     if number(folder, OLDEST).is_none() {
         folder.write(OLDEST, expiry.wall_ms.to_string().as_bytes())?;
     }
+    super::log::check_listed(repository, folder)?;
     if number(folder, SWEPT) != Some(before.writer.into()) && sweep(member, repository, before.writer)? {
         folder.write(SWEPT, before.writer.to_string().as_bytes())?;
     }
@@ -49,7 +55,20 @@ pub(super) fn thin(member: &Member, target: &Target, repository: &Repository) ->
     let is_own = |name: &String| before.heads.contains(name) || target.state().heads.contains(name);
     let Some(oldest_ms) = thinning::thin(repository, member, is_own, expiry)? else { return Ok(false) };
     super::log::thin(repository, folder)?;
-    folder.write(OLDEST, oldest_ms.min(expiry.wall_ms).to_string().as_bytes()).map(|()| true)
+    folder.write(OLDEST, oldest_ms.min(expiry.wall_ms).to_string().as_bytes())?;
+    remove_drafts(target, expiry.wall_ms).map(|()| true)
+}
+
+/// A crash during a write leaves a draft in a directory, which no listing shows and which may hold deleted data.
+fn remove_drafts(target: &Target, now_ms: u64) -> anyhow::Result<()> {
+    let is_due = number(&target.folder, DRAFTS).is_none_or(|at| at.abs_diff(now_ms) >= DRAFTS_INTERVAL_MS);
+    let Some(store) = target.config.directory.as_ref().filter(|_| is_due).map(Directory::new) else { return Ok(()) };
+    let mut folders = Vec::from(["chunks", "log", "redacted", "snapshots", "thinned"].map(String::from));
+    while let Some(folder) = folders.pop() {
+        target.wait_until(Instant::now())?;
+        folders.extend(store.remove_drafts(&folder)?);
+    }
+    target.folder.write(DRAFTS, now_ms.to_string().as_bytes())
 }
 
 /// Returns whether the abandoned chunks are deleted. Stubs may name some, if their snapshots were lost.
@@ -114,7 +133,7 @@ fn expiry_warning(folder: &Folder, name: &str, keep_days: u64, now_ms: u64) -> O
 
 fn purge_warning(member: &Member) -> anyhow::Result<Option<Finding>> {
     let packs = member.archive.pixels().packs_with_deletions()?.into_iter().map(|(_, since_ms)| since_ms);
-    let oldest_ms = packs.chain(Some(purging::databases_ms(&member.home)).filter(|at| *at > 0)).min();
+    let oldest_ms = packs.chain([purging::databases_ms(&member.home)]).filter(|at| *at > 0).min();
     let days = oldest_ms.map_or(0, |at| now_ms().saturating_sub(at) / DAY_MS);
     let says = message!("deleted data has not been purged from this node and its copies for {days} days");
     let remedy = "free 4 GiB on the node's disk, and run `tessera repair` if images are damaged";
@@ -136,7 +155,24 @@ pub fn upkeep_findings(member: &Member) -> anyhow::Result<Vec<Finding>> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::{SystemTime, UNIX_EPOCH};
+
+    use tessera_base::config::OffSiteConfig;
+
     use super::*;
+
+    #[test]
+    fn only_old_drafts_are_removed() {
+        let [home, copy] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+        fs::create_dir_all(copy.path().join("chunks/00")).expect("created");
+        let files = ["a", "b.1.draft", "c.1.draft"].map(|name| copy.path().join("chunks/00").join(name));
+        for (file, time) in files.iter().zip([UNIX_EPOCH, UNIX_EPOCH, SystemTime::now()]) {
+            fs::File::create(file).and_then(|it| it.set_modified(time)).expect("written");
+        }
+        let config = OffSiteConfig { name: "a".into(), directory: Some(copy.path().into()), ..Default::default() };
+        remove_drafts(&Target::new(&Home::new(home.path()), &config), 1).expect("removed");
+        assert_eq!(files.map(|it| it.exists()), [true, false, true]);
+    }
 
     #[test]
     fn a_snapshot_that_outlasts_its_days_is_a_finding() {

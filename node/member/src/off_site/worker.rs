@@ -163,7 +163,7 @@ impl Task {
         if !copier.round(began_ms)? {
             return Ok(());
         }
-        self.target.progress.set(|it| (it.images_at, it.extent) = (began, extent));
+        self.target.progress.set(|it| (it.images_at, it.files_at, it.extent) = (began, began, extent));
         self.send_journal()?;
         let progress = self.target.progress.get();
         let records_ms = progress.records_ms.max(copier.writer.mark.as_ref().map_or(0, |mark| mark.end.until_ms));

@@ -118,9 +118,13 @@ impl<'t> Writer<'t> {
         self.changed.is_empty() && self.committed.as_ref().is_some_and(is_same)
     }
 
+    pub fn follows_complete(&self) -> bool {
+        self.head == self.newest_complete
+    }
+
     /// Whether it differs from the last complete snapshot.
     pub fn is_changed(&self) -> bool {
-        !self.is_committed() || self.head != self.newest_complete
+        !self.is_committed() || !self.follows_complete()
     }
 
     /// Writes the changed pages and then the snapshot, unless nothing has changed.
@@ -134,7 +138,7 @@ impl<'t> Writer<'t> {
         }
         let is_same = self.is_committed();
         self.committed_at = Instant::now();
-        if is_same && (!is_complete || self.head == self.newest_complete) {
+        if is_same && (!is_complete || self.follows_complete()) {
             return Ok(());
         }
         self.write_pages()?;

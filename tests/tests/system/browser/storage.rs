@@ -45,3 +45,16 @@ fn an_administrator_backs_up_drills_sees_damage_and_confirms_a_restore() {
     node.await_status("the damage to be found", |status| warns(status, &image.study));
     walk("afterRestore");
 }
+
+#[test]
+fn an_administrator_turns_on_the_continuous_copy() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let (account, backups) = (super::corrections::account(&node, "admin", "administrator"), scratch.folder("backups"));
+    let (mut command, setup) = (Command::new("node"), json!({"account": account, "backups": backups}).to_string());
+    command.arg(tests_folder().join("js/console_storage.mjs")).arg(setup).arg(scratch.folder("shots")).arg("setUpCopy");
+    run(command).success();
+    let status = node.await_status("the copy", |status| !status["off_site"][0]["copied_at"].is_null());
+    assert_eq!(status["off_site"][0]["location"], json!(backups.join("continuous")));
+}

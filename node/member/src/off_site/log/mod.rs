@@ -12,7 +12,7 @@ mod upkeep;
 pub use reader::{End, Reader, end_of, is_last_of_lineage};
 pub use segment::Segment;
 pub(super) use shipper::Shipper;
-pub(super) use upkeep::{check, thin};
+pub(super) use upkeep::{check, check_listed, thin};
 
 pub use crate::backup::manifest::{Mark, Position};
 

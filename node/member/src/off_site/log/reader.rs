@@ -93,12 +93,16 @@ pub fn end_of(repository: &Repository, position: Position, mark: &Mark) -> anyho
     Ok(End::Gap { last, until_ms: last_ms.max(known.until_ms).max(position.until_ms) })
 }
 
-/// Whether no later snapshot continues this one's log, so that the rest of the log belongs to it.
+/// Whether no later snapshot has continued this one's log, so that the rest of the log belongs to it.
 pub fn is_last_of_lineage(repository: &Repository, name: &str) -> anyhow::Result<bool> {
     let lineage = |mark: Option<Mark>| mark.map(|mark| mark.base.lineage);
     let own = lineage(repository.read_restorable(name)?.1);
     let later = repository.snapshots()?.into_iter().filter(|it| it.as_str() > name);
-    Ok(first_intact(repository, later)?.is_none_or(|(_, mark)| lineage(mark) != own))
+    let Some(next) = first_intact(repository, later)?.map(|(_, mark)| lineage(mark)) else { return Ok(true) };
+    let Some(ended) = own.filter(|_| next != own) else { return Ok(next != own) };
+    // Its successors may have been thinned.
+    let last = segment::read(repository, ended, segment::last(repository, ended, 0)?)?;
+    Ok(last.is_none_or(|it| it.snapshot.as_str() <= name))
 }
 
 fn first_intact(

@@ -115,7 +115,8 @@ impl<'t> Shipper<'t> {
         let Some(lineage) = state.lineage else { return Ok(None) };
         let last = segment::read(repository, lineage, segment::last(repository, lineage, state.segment)?)?;
         let [archive, _] = self.databases.changes()?;
-        if last.as_ref().is_some_and(|segment| archive.has_lost(segment.cursors[0])) {
+        if let Some(lost) = last.as_ref().filter(|segment| archive.has_lost(segment.cursors[0])) {
+            self.databases.note_rollback(lost.position.until_ms)?;
             self.target.progress.set(|it| it.lost_lineage = Some(lineage));
         }
         Ok(last.map(|segment| (segment.position, segment.cursors)))
@@ -134,7 +135,10 @@ impl<'t> Shipper<'t> {
         let (now, extent, shared) = (Instant::now(), Some(self.databases.extent()), &self.target.progress);
         let has_images = |it: &Progress| it.extent == extent || it.images_at >= Some(now);
         let is_futile = |it: &Progress| {
-            it.is_down() || it.is_round_waiting || it.round_at.is_some_and(|at| at.elapsed() > IMAGE_WAIT)
+            it.is_down()
+                || it.has_round_failed
+                || it.is_round_waiting
+                || it.round_at.is_some_and(|at| at.elapsed() > IMAGE_WAIT)
         };
         let age = shared.get().records_at.map_or(IMAGE_WAIT, |at| at.elapsed());
         has_images(&shared.wait(IMAGE_WAIT.saturating_sub(age), |it| has_images(it) || is_futile(it)))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::segment::{self, Group};
-use super::{End, Reader, end_of, is_last_of_lineage};
+use super::{End, Mark, Reader, end_of, is_last_of_lineage};
 use crate::backup::repository::Repository;
 use crate::backup::workers;
 use crate::off_site::state::{BASE_REQUEST, Folder};
@@ -40,14 +40,31 @@ pub(in crate::off_site) fn thin(repository: &Repository, folder: &Folder) -> any
     Ok(())
 }
 
-/// Reads the log that a restore would replay. If it has a gap, asks for a new base and returns false.
-pub(in crate::off_site) fn check(repository: &Repository, folder: &Folder) -> anyhow::Result<bool> {
+/// The newest snapshot's mark, with the last segment that the node knows to have shipped.
+fn newest_mark(repository: &Repository, folder: &Folder) -> anyhow::Result<Option<Mark>> {
     let newest = repository.snapshots()?.pop().map(|name| repository.read_restorable(&name)).transpose()?;
-    let Some((_, Some(mut mark))) = newest else { return Ok(true) };
-    let (state, mut reader) = (folder.load(), Reader::after(mark.base));
+    let (Some((_, Some(mut mark))), state) = (newest, folder.load()) else { return Ok(None) };
     if state.lineage == Some(mark.end.lineage) {
         mark.end.number = mark.end.number.max(state.segment);
     }
+    Ok(Some(mark))
+}
+
+/// Like [`check`], but it reads nothing if every segment is listed. One lost segment costs all later records.
+pub(in crate::off_site) fn check_listed(repository: &Repository, folder: &Folder) -> anyhow::Result<bool> {
+    let Some(Mark { base, end, .. }) = newest_mark(repository, folder)? else { return Ok(true) };
+    let (needed, mut listed) = (base.number + 1..=end.number, 0);
+    let groups = Group::all(repository)?.into_iter();
+    for group in groups.filter(|it| it.lineage == base.lineage && it.numbers().end > base.number) {
+        listed += group.list(repository)?.into_iter().filter(|it| needed.contains(it)).count();
+    }
+    Ok(listed == needed.count() || check(repository, folder)?)
+}
+
+/// Reads the log that a restore would replay. If it has a gap, asks for a new base and returns false.
+pub(in crate::off_site) fn check(repository: &Repository, folder: &Folder) -> anyhow::Result<bool> {
+    let Some(mark) = newest_mark(repository, folder)? else { return Ok(true) };
+    let mut reader = Reader::after(mark.base);
     while reader.next(repository)?.is_some() {}
     let has_gap = matches!(end_of(repository, reader.position(), &mark)?, End::Gap { .. });
     if has_gap {

@@ -20,6 +20,8 @@ const LOG_SEGMENTS_MAX: u64 = 16_384;
 const LOG_BYTES_MAX: u64 = 512 << 20;
 const SLICE_BYTES_MAX: u64 = 128 << 20;
 const SLICE_SECONDS: u64 = 4;
+/// Comparing more shelves with the disk takes seconds or minutes.
+const QUICK_SHELVES_MAX: usize = 4;
 const STOP_CHECK: Duration = Duration::from_millis(100);
 
 /// Checkpoints that are being uploaded.
@@ -40,6 +42,25 @@ fn is_outdated(mark: &Mark, layout: &Mark, end: Position, log_bytes: u64) -> boo
 impl Copier<'_> {
     pub fn is_sending_base(&self) -> bool {
         self.next_base.is_some()
+    }
+
+    /// A new log protects nothing without a base. If the packs will take long, as in a large archive or after a long
+    /// outage, the base gets a snapshot of its own, with the packs and the time of the last one.
+    pub(super) fn send_base_first(&mut self) -> anyhow::Result<()> {
+        let (target, created_ms) = (self.writer.uploader.target, self.writer.manifest.created_ms);
+        let is_slow = self.writer.manifest.shelves.len() > QUICK_SHELVES_MAX
+            || self.began_ms.saturating_sub(created_ms) >= BASE_AGE_MS_MAX;
+        if let Some((databases, lineage)) = self.databases.zip(self.writer.lineage())
+            && is_slow
+            && self.writer.follows_complete()
+            && lineage != self.log_end()?.lineage
+        {
+            self.writer.committed_at = Instant::now();
+            let small = std::mem::take(&mut self.source.capture(&target.config.name)?.files);
+            self.send_with_base(databases, small)?;
+            self.writer.commit(created_ms, self.is_complete)?;
+        }
+        Ok(())
     }
 
     /// Sends the `small` files and any base that is due. Then notes the end of the log, before the packs are measured.

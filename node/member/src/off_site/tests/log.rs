@@ -299,3 +299,38 @@ fn a_deleted_row_leaves_the_bases_and_the_log_of_an_idle_node() {
         }
     });
 }
+
+#[test]
+fn a_listing_finds_a_lost_segment() {
+    let bench = Bench::new();
+    Node::open(&bench, None).run(|node, copier| {
+        let is_whole = || log::check_listed(&bench.repository(), &node.target.folder).expect("listed");
+        let lost = node.ship(1);
+        bench.append(1, 10);
+        assert!(copier.round(2).expect("a round") && is_whole());
+        std::fs::remove_file(bench.segment(lost)).expect("lost");
+        assert!(!is_whole());
+        assert!(copier.round(3).expect("a round") && is_whole() && node.is_restorable());
+    });
+}
+
+#[test]
+fn a_large_archive_gets_its_new_base_first_and_an_older_snapshot_keeps_its_time() {
+    let bench = Bench::new();
+    let repository = bench.repository();
+    Node::open(&bench, None).run(|node, copier| {
+        (1..=5).for_each(|shelf| bench.append(shelf * 1024, 10));
+        copier.round(5000).expect("a round");
+        node.ship(1);
+    });
+    crate::off_site::record_restore(&bench.home, "a", &bench.newest()).expect("recorded");
+    Node::open(&bench, None).run(|node, _| assert!(node.is_restorable()));
+    let names = repository.snapshots().expect("names");
+    let [(old, _), (early, mark)] = [1, 2].map(|at| repository.read_restorable(&names[at]).expect("a snapshot"));
+    assert_eq!((early.created_ms, early.shelves, names.len()), (5000, old.shelves, 4));
+    assert_eq!(mark.map(|it| it.base), Some(bench.mark().base));
+
+    assert!(log::is_last_of_lineage(&repository, &names[1]).expect("read"));
+    repository.store().delete(&format!("snapshots/{}", names[1])).expect("thinned");
+    assert!(!log::is_last_of_lineage(&repository, &names[0]).expect("read"));
+}
