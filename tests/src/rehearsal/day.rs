@@ -81,6 +81,7 @@ impl Day<'_> {
         let journal = &driver.journal;
         let processors = thread::available_parallelism().map_or(0, usize::from);
         journal.figure("Program", format!("{}, on {processors} processors", crate::tessera_program().display()));
+        self.truth.has_copy = driver.options.deaths > 0;
         self.begin_late_cases()?;
         journal.note(&format!("loading {} earlier studies", plan.past.len()));
         self.perform_all(&plan.past);

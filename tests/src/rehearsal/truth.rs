@@ -315,6 +315,8 @@ pub struct Truth {
     /// Days since the first.
     pub day: usize,
     pub departed: Option<Site>,
+    /// The county has its copy in S3, and so the certificate of that store.
+    pub has_copy: bool,
     /// The day on which each ends.
     pub terms: BTreeMap<Term, usize>,
 }

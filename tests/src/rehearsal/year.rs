@@ -250,7 +250,7 @@ impl Year<'_> {
     fn go_to(&mut self, day: usize) -> Attempt {
         self.driver.journal.note(&format!("the clocks go to day {day}"));
         self.alliance.go_to(self.driver, &REMAINING, day)?;
-        self.truth.day = day;
+        (self.truth.day, self.truth.has_copy) = (day, false);
         self.compare_expiries();
         Ok(())
     }

@@ -22,6 +22,7 @@ fn state(truth: &Truth, term: &Term) -> &'static str {
 /// The site's list of end dates, and the findings of its status. A contract with a hospital that has left needs no renewal.
 pub fn expiries(truth: &Truth, site: Site) -> Question {
     let (mut expected, mut findings) = (Vec::new(), BTreeSet::new());
+    expected.extend((truth.has_copy && site == Site::County).then(|| "certificate valid".to_owned()));
     for term in truth.terms.keys() {
         let kind = match term {
             Term::Contract(sites) if truth.departed.is_some_and(|it| sites.contains(&it)) => continue,
