@@ -138,6 +138,11 @@ impl Disk {
         self.memory.image()
     }
 
+    /// What a continuous copy follows, until the next crash.
+    pub(crate) fn memory(&self) -> MemoryEngine {
+        self.memory.clone()
+    }
+
     /// The copy is put back in the place of what is here. Its process must be gone.
     pub fn put_back(&mut self, copy: &MemoryImage) {
         self.drive.journal.event("disk put back", &[self.name.as_bytes()]);

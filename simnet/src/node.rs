@@ -438,6 +438,7 @@ impl Node {
                 if self.forgot.is_some() && running.core.is_some() {
                     self.surroundings.journal.event("new seat for who had forgotten", &[&self.host.bytes()]);
                 }
+                running.services.iter().for_each(|it| it.continue_copy(self.ledger.memory()));
                 self.running = Some(running);
                 (self.is_frozen, self.well_since) = (false, None);
                 self.feel();
@@ -469,12 +470,14 @@ impl Node {
     pub fn back_up(&mut self) {
         self.backup = Some(self.ledger.copy());
         self.witness.iter().for_each(|witness| witness.backed_up(self.host));
+        self.running.iter().flat_map(|it| &it.services).for_each(|it| it.begin_copy(self.ledger.memory()));
     }
 
     /// Its machine is lost, and the newest backup takes its place; false if there is none. What it took since is gone
     /// from it, though perhaps not from the ledger. `epoch`: the newest that the core has or is about to have.
     pub fn put_back(&mut self, epoch: Epoch) -> bool {
         let Some(backup) = self.backup.take() else { return false };
+        let backup = self.witness.as_ref().and_then(|it| it.replay_copy(self.host)).unwrap_or(backup);
         self.crash();
         self.health.is_damaged.store(false, Ordering::Relaxed);
         self.ledger.put_back(&backup);

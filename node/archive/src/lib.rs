@@ -28,6 +28,7 @@
 pub mod access;
 pub mod arrivals;
 pub mod aside;
+mod awaited;
 #[cfg(test)]
 mod catalogue_tests;
 pub mod charsets;

@@ -95,7 +95,8 @@ async fn store(archive: &Arc<Archive>, origin: Origin, incoming: Incoming, data_
     if let Some(refusal) = moved(archive, &origin, &incoming) {
         return refusal;
     }
-    let announced = Some((incoming.sop_class, incoming.sop_instance));
+    let announced = Some((incoming.sop_class.clone(), incoming.sop_instance.clone()));
+    let is_pushed = matches!(origin, Origin::Association { .. });
     let mut room = archive.room_for(&origin);
     let taken = match room.take(data_set.len() as u64) {
         Ok(()) => archive.take(origin, incoming.transfer_syntax, announced, data_set).await,
@@ -103,6 +104,8 @@ async fn store(archive: &Arc<Archive>, origin: Origin, incoming: Incoming, data_
     };
     if let Err(error) = &taken {
         tracing::warn!(%error, "failed to ingest an object");
+    } else if is_pushed {
+        archive.await_copy_of(incoming.sop_class.as_str(), incoming.sop_instance.as_str()).await;
     }
     outcome(taken)
 }
@@ -156,10 +159,11 @@ impl LargeObject for Large {
                 let announced = (incoming.sop_class.clone(), incoming.sop_instance.clone());
                 archive.finish_large(origin, &incoming.transfer_syntax, Some(announced), writer)
             });
-            match finished.await {
-                Ok(result) => outcome(result),
-                Err(_) => gone(),
+            let Ok(result) = finished.await else { return gone() };
+            if result.is_ok() && matches!(self.origin, Origin::Association { .. }) {
+                self.archive.await_copy_of(self.incoming.sop_class.as_str(), self.incoming.sop_instance.as_str()).await;
             }
+            outcome(result)
         }
         .boxed()
     }

@@ -327,9 +327,7 @@ impl Services {
         if manner.finds_critical && case.state.critical.is_empty() {
             let text = format!("critical finding of {} at {}", expert.user, true_time().0);
             let step = Step::Critical { code: String::new(), text: text.clone() };
-            self.step(expert, case, step, "critical finding raised").await?;
-            self.hold(case.id().as_bytes(), &text);
-            self.witness.casebook().cases.written.entry(case.id()).or_default().push((self.host, text));
+            self.write_in_case(case.id(), &text, self.step(expert, case, step, "critical finding raised")).await?;
         }
         let event = match own.offer.duty {
             Duty::Write => "report written",
@@ -343,9 +341,8 @@ impl Services {
         let impression = format!("impression of {} at {}", expert.user, true_time().0);
         let text = Text { findings: "generated findings".into(), impression: impression.clone(), ..Text::default() };
         let submission = Submission { text, reason: String::new(), is_confirmed: true };
-        self.consultations().submit(expert, &case.id().to_string(), submission).await?;
-        self.hold(case.id().as_bytes(), &impression);
-        self.witness.casebook().cases.written.entry(case.id()).or_default().push((self.host, impression));
+        let id = case.id().to_string();
+        self.write_in_case(case.id(), &impression, self.consultations().submit(expert, &id, submission)).await?;
         self.note(event);
         Ok(())
     }

@@ -29,6 +29,7 @@ mod casebook;
 mod checks;
 mod consultation_checks;
 mod consultations;
+mod continuous;
 mod desk;
 mod devices;
 mod fetch;

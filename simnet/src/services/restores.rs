@@ -17,6 +17,7 @@ use tessera_site::store::{JournalFiles, MemoryFiles};
 use tessera_storage::engine::Batch;
 
 use super::consultation_checks::text_of;
+use super::continuous::Copying;
 use super::{NOTES, Services};
 use crate::clock::true_time;
 use crate::network::Host;
@@ -29,13 +30,14 @@ pub(super) const EXISTS: &str = "";
 pub(super) const CANCELLED: &str = "cancelled";
 
 /// The ID of a case or an assignment, and a text that was written in it.
-type Fact = ([u8; 16], String);
+pub(super) type Fact = ([u8; 16], String);
 
 #[derive(Default)]
 struct Machine {
     journal: Arc<MemoryFiles>,
     backed_up: UnixMillis,
     restores: u32,
+    copy: Copying,
     /// What is durable on its disk, and since when.
     facts: BTreeMap<Fact, UnixMillis>,
 }
@@ -49,7 +51,13 @@ impl Restores {
     }
 
     pub fn back_up(&mut self, host: Host) {
-        self.of(host).backed_up = true_time();
+        if self.copy(host).running.is_none() {
+            self.of(host).backed_up = true_time();
+        }
+    }
+
+    pub fn copy(&mut self, host: Host) -> &mut Copying {
+        &mut self.of(host).copy
     }
 
     pub fn restore(&mut self, host: Host) {
@@ -73,7 +81,14 @@ impl Services {
         let (restores, mut batch) = (self.witness.casebook().restores.count(self.host), Batch::new());
         let seen = self.site.base.catalogue.view().get(NOTES, RESTORES_SEEN)?;
         let was_restored = restores > 0 && seen.is_none_or(|seen| seen != restores.to_be_bytes());
-        self.site.restrictions().open(Some(journal), was_restored)?;
+        let replayed = self.witness.casebook().restores.copy(self.host).replayed.clone();
+        match replayed.filter(|_| was_restored) {
+            Some((log, promised)) => {
+                self.site.restrictions().open_replayed(Some(journal), log)?;
+                self.check_copied(promised)?;
+            }
+            None => self.site.restrictions().open(Some(journal), was_restored)?,
+        }
         if was_restored {
             batch.put(NOTES, RESTORES_SEEN, restores.to_be_bytes());
             self.site.base.store.submit(batch)?;

@@ -49,6 +49,17 @@ impl Catalogue {
         })
     }
 
+    /// Waits briefly until the continuous copy has all that was submitted. If it fails, the operator is warned.
+    pub async fn await_copy(&self) -> crate::Result<()> {
+        let Some(store) = self.journal.get() else { return Ok(()) };
+        let marking = async {
+            let mut batch = Batch::new();
+            store.mark_awaited(&mut batch);
+            store.submit(batch).map(drop)
+        };
+        store.acknowledge(marking).await.0
+    }
+
     /// Adds the keys that earlier releases did not write, and stores each site's default issuer. Call it at startup,
     /// before any object is recorded or deleted.
     pub fn upgrade(&self, site_issuers: &[(SiteId, String)]) -> Result<(), CatalogueError> {

@@ -34,6 +34,8 @@ pub(crate) struct Policy {
     pub concurrency: usize,
     /// An older item is dropped, which the log and the status report.
     pub lifetime_ms: Option<u64>,
+    /// Its items may carry a report, which must be in the continuous copy before it leaves.
+    pub awaits_copy: bool,
 }
 
 /// Where an item waits.

@@ -258,9 +258,11 @@ impl<T> Queue<T> {
         F: Future<Output = Result<Outcome>>,
     {
         let sent = async {
-            // Nobody may learn of a change that a power failure could still undo, nor of a report that a restore could.
+            // Nobody may learn of a change that a power failure could still undo.
             self.store().sync().await?;
-            self.store().copied().await;
+            if self.policy.awaits_copy {
+                self.store().copied().await;
+            }
             let is_stored = self.records.contains(self.store(), &entry.item)?;
             if is_stored { send(entry.item.clone()).await } else { Ok(Outcome::Abandoned) }
         };

@@ -30,10 +30,13 @@ pub struct Inbox {
 impl Inbox {
     /// Answers the node that the transport has authenticated.
     pub async fn receive(&self, from: NodeId, message: &Message) -> SiteReply {
-        let code = match self.apply(from, message) {
+        let is_repeat = RECEIVED_MESSAGES.contains(&self.store, &(message.id, message.from.clone())).unwrap_or(true);
+        let code = match self.store.acknowledge(async { self.apply(from, message) }).await.0 {
             Ok(None) if self.store.sync().await.is_ok() => {
-                // Also for a repeated message, whose first delivery may still be waiting.
-                self.store.copied().await;
+                if is_repeat {
+                    // Its first delivery may still be waiting.
+                    self.store.copied().await;
+                }
                 return SiteReply::Delivered;
             }
             Ok(refusal) => refusal.unwrap_or(RefusalCode::HOLDER_FAULT),

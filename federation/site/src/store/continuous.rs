@@ -45,6 +45,11 @@ pub(crate) struct Shipping {
     failed: Trigger,
 }
 
+/// Keeps work that is about to be spawned a part of the current request, so that no other waits for its changes.
+pub fn in_this_request<F: Future>(work: F) -> impl Future<Output = F::Output> {
+    Scope::current().around(work)
+}
+
 impl Store {
     /// Without a copy, nothing waits and nothing warns. Only the first call counts.
     pub fn attach_copy(&self, copy: Arc<dyn ContinuousCopy>) {

@@ -32,7 +32,7 @@ use tessera_consensus::wire::encode;
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket};
 use zeroize::Zeroizing;
 
-pub use continuous::ContinuousCopy;
+pub use continuous::{ContinuousCopy, in_this_request};
 pub(crate) use index::{Entry, Index};
 pub use journal::{JournalFiles, LogEnd, MemoryFiles, ReplayedLog, Restore};
 pub use memory_copy::{CopyLink, MemoryCopy};

@@ -63,6 +63,12 @@ impl Commands {
         self.store.durable(self.enqueue(drafts, change)?).await
     }
 
+    /// The same for commands that may restrict access, whose acknowledgement waits for the continuous copy.
+    pub(crate) async fn enqueue_awaited(&self, drafts: Vec<Draft>, mut change: Batch) -> Result<()> {
+        self.store.mark_awaited(&mut change);
+        self.enqueue_all_durably(drafts, change).await
+    }
+
     /// Completes after the next outcomes have been reported to the services.
     pub fn on_outcomes(&self) -> EventListener {
         self.outcomes.listen()

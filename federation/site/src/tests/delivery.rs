@@ -19,8 +19,14 @@ use crate::features::consultation::{Notice, NoticeKind};
 use crate::store::{Prefix, Store};
 use crate::{DAY_MS, Result, lock};
 
-const POLICY: Policy =
-    Policy { name: "test", action: "test", backoff_ms: (1_000, 8_000), concurrency: 1, lifetime_ms: None };
+const POLICY: Policy = Policy {
+    name: "test",
+    action: "test",
+    backoff_ms: (1_000, 8_000),
+    concurrency: 1,
+    lifetime_ms: None,
+    awaits_copy: false,
+};
 
 /// Destination, key and number.
 type Item = (u8, u32, u64);

@@ -55,7 +55,7 @@ fn denials_in_force_are_carried_through_two_joins_and_lifted_ones_are_not() {
 fn a_denial_is_carried_although_a_crash_took_it_from_the_former_replica() {
     let mut world = World::with_study();
     // Release 0.3 reported a command before its entry was durable.
-    let durable = world[A].host.ledger_disk.crash(0).auto_flush(true);
+    let durable = tessera_storage::memory::MemoryEngine::restore(&world[A].host.ledger_disk.image()).auto_flush(true);
     let denial = deny(&world, A, 1);
     world.commit_times(2);
     world.restart_with(A, |host| host.ledger_disk = durable);

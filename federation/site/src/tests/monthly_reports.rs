@@ -155,15 +155,15 @@ fn a_hospital_previews_only_its_own_rows_and_issues_nothing() {
 
 #[test]
 fn a_restore_does_not_reuse_the_number_of_a_report() {
-    for (tail_ms, expected) in [(None, 2), (Some(0), 2), (Some(2 * crate::DAY_MS), 102)] {
+    for (has_log, is_awaited, expected) in [(false, true, 102), (true, true, 102), (true, false, 101)] {
         let mut world = world();
         end_may(&world);
         let (backup, copy) = (world.backup_of(REGULATOR), world.copy_of(REGULATOR));
-        world[REGULATOR].acknowledged(async { Ok(issue(&world, MAY)) });
-        world.executor.advance(tail_ms.unwrap_or(0));
-        match tail_ms {
-            None => world.restore_from(REGULATOR, &backup),
-            Some(_) => world.restore_copy(REGULATOR, &copy),
+        issue(&world, MAY);
+        assert!(!is_awaited || ready(world[REGULATOR].base.store.copied()));
+        match has_log {
+            false => world.restore_from(REGULATOR, &backup),
+            true => world.restore_copy(REGULATOR, &copy),
         }
         world.commit();
         assert_eq!([(); 2].map(|()| issue(&world, MAY).0.basis.number), [expected, expected + 1]);

@@ -107,12 +107,12 @@ pub async fn store_capture(
     let (CaptureFile(file), permit) = receive(body).await?;
     let (captures, caller) = (context.node.captures.clone(), context.caller.clone());
     // A client that disconnects must not stop a change before its audit record.
-    let storing = tokio::spawn(async move {
+    let storing = tokio::spawn(tessera_site::store::in_this_request(async move {
         let _permit = permit;
         let Some(id) = waiting else { return captures.store(&caller, new, file).await };
         let found = captures.find_waiting(&caller.site, &id).await?;
         captures.store_waiting(&caller, new, found).await
-    });
+    }));
     Ok(Json(storing.await.map_err(anyhow::Error::from)??))
 }
 

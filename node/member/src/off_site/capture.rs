@@ -62,6 +62,10 @@ pub(super) trait Databases {
     fn extent(&self) -> [u64; 3];
     /// Fails if another machine has taken the node over.
     fn check_fence(&self, repository: &Repository) -> anyhow::Result<()>;
+    /// Records that the archive database has lost changes that the log has, up to this time.
+    fn note_rollback(&self, _until_ms: u64) -> anyhow::Result<()> {
+        Ok(())
+    }
     /// The paths of a base, and the time of the last purge.
     fn layout(&self) -> anyhow::Result<Mark>;
     /// The files of a base, in the order that [`source`] explains.
@@ -191,6 +195,11 @@ impl Databases for Member {
 
     fn check_fence(&self, repository: &Repository) -> anyhow::Result<()> {
         super::fence::check(repository, &self.home)
+    }
+
+    fn note_rollback(&self, until_ms: u64) -> anyhow::Result<()> {
+        let (restrictions, until) = (self.site.restrictions(), tessera_consensus::UnixMillis(until_ms));
+        Ok(tokio::runtime::Handle::current().block_on(restrictions.note_rollback(until))?)
     }
 
     fn layout(&self) -> anyhow::Result<Mark> {

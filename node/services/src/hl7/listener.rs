@@ -113,6 +113,10 @@ async fn answer(found: Frame, address: IpAddr, gateway: &Gateway) -> Vec<u8> {
     };
     let arrival = Arrival { address, message: Arc::new(message), is_cut, retried: None };
     let (received, _) = gateway.site.base.store.acknowledge(intake::receive(gateway, &arrival)).await;
+    if received.outcome == intake::Outcome::Repeated {
+        // Its original may still be waiting.
+        gateway.site.base.store.copied().await;
+    }
     gateway.traffic.messages[received.outcome as usize].fetch_add(1, Ordering::Relaxed);
     let time = rfc3339(now_ms()).replace(|it: char| !it.is_ascii_digit(), "") + "+0000";
     let control_id = hex::encode_upper(rand::random::<[u8; 8]>());

@@ -1,7 +1,7 @@
 //! Tells the operator how complete a restore is, and what to send again.
 
 use tessera_api::restrictions::LostTail;
-use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::time::{local, now_ms, rfc3339};
 use tessera_site::finding::Finding;
 use tessera_site::message;
 use tessera_site::store::{LogEnd, ReplayedLog, Restore};
@@ -17,10 +17,8 @@ const STUDIES_MAX: usize = 50;
 
 impl Node {
     /// As the hospital's devices show it.
-    fn hospital_time(&self, ms: u64) -> String {
-        let hours = self.site.orders.utc_offset_hours().map_or(0, i64::from);
-        let time = rfc3339(ms.saturating_add_signed(hours * HOUR_MS as i64));
-        format!("{} (UTC{hours:+})", time.trim_end_matches('Z').replace('T', " "))
+    pub(super) fn hospital_time(&self, ms: u64) -> String {
+        local(ms, self.site.orders.utc_offset_hours().unwrap_or(0))
     }
 
     fn log_extent(&self, restore: &Restore, log: ReplayedLog) -> Message {
@@ -73,6 +71,17 @@ impl Context {
         if restore.is_waiting || now_ms().abs_diff(restore.at.0) < SUMMARY_MS {
             tail.summary.extend(restore.log.map(|log| node.log_extent(restore, log)));
             tail.summary.extend(until.map(|it| node.resend_advice(restore, it.0)));
+            tail.summary.push(message!(
+                "have staff repeat what they entered after the records end: reports, critical findings, \
+                 referrals, discharges and withdrawn invitations. Tell the regulator of those critical findings, \
+                 because its count may differ"
+            ));
+            if restore.log.is_none() {
+                tail.summary.push(message!(
+                    "a report that is signed again may get the version number of the lost one, so recall the lost \
+                 one's printouts and delete it in the PACS"
+                ));
+            }
         }
         let missing = node.member.archive.missing_images();
         let mut studies = missing.studies.iter().filter(|it| self.caller.may_see(&it.site));

@@ -236,7 +236,8 @@ impl Contracts {
         public: Vec<u8>,
     ) -> Result<Contract> {
         let since = self.ledger.replica().size();
-        let batch = self.audit.batch(caller, Action::ContractChanged, message!("{verb} contract {id}"))?;
+        let mut batch = self.audit.batch(caller, Action::ContractChanged, message!("{verb} contract {id}"))?;
+        self.audit.store.mark_awaited(&mut batch);
         let draft = CommandContext::None.draft(Lane::Bulk, kind, public, None);
         self.audit.durable(self.commands.enqueue(vec![draft], batch)?).await?;
         let has_changed = |record: &ContractRecord| {

@@ -23,6 +23,7 @@ const POLICY: Policy = Policy {
     backoff_ms: (1_000, 300_000),
     concurrency: 1,
     lifetime_ms: Some(3 * DAY_MS),
+    awaits_copy: false,
 };
 
 tables! {

@@ -249,7 +249,7 @@ impl Documents {
         applied: impl Fn() -> Result<Option<LedgerIndex>>,
     ) -> Result<()> {
         let draft = |public| CommandContext::None.draft(Lane::Urgent, kind, public, None);
-        self.commands.enqueue_all_durably(commands.into_iter().map(draft).collect(), change).await?;
+        self.commands.enqueue_awaited(commands.into_iter().map(draft).collect(), change).await?;
         let is_settled = || {
             Ok(self.in_force(subject)?.is_some_and(|version| version.number() > replaces)
                 || applied()?.is_some_and(|index| self.ledger.is_certified(index)))

@@ -256,12 +256,13 @@ impl EncounterBook {
             .try_for_each(|it| self.remove(&it.id, false, Batch::new()).map(drop))
     }
 
-    /// The routine end of a reported visit is no restriction: there are too many for a journal that is kept for ever.
+    /// The routine end of a reported visit only waits for the copy: there are too many for a permanent journal.
     pub(crate) fn remove(&self, id: &EncounterId, is_restriction: bool, mut batch: Batch) -> Result<Ticket> {
         let mut index = lock(&self.index);
         if is_restriction {
             self.store.restrict(&mut batch, Kind::ClosedEncounter, &id.0, id);
         }
+        self.store.mark_awaited(&mut batch);
         ENCOUNTERS.delete(&self.store, &mut batch, id);
         let ticket = self.store.submit(batch)?;
         index.by_id.get(id).inspect(|it| self.announce(it));

@@ -52,7 +52,7 @@ pub(crate) enum Kind {
     AlgorithmVerdict,
     /// A referral's ID and side: the ID, and the entry that ended it, without any result.
     EndedReferral,
-    /// The ID of a referral within one node: who sent it where and when, without the patient.
+    /// The ID of a referral within one node: who sent it where and when. Only release 0.3 writes it.
     SentReferral,
     /// The UID of a study for which a PACS may have results: the series that are known to be such.
     AlgorithmInput,

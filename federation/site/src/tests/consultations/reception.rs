@@ -226,8 +226,9 @@ fn a_study_that_arrived_under_a_false_time_closes_its_registration_once_the_cloc
     alliance.pass(1);
     node.store_at(node.site_id().as_str(), image, alliance.now().0 + 365 * crate::DAY_MS);
     alliance.pass(1);
+    node.orders.sweep().unwrap();
     assert_eq!(node.orders.open_count(), 1);
-    node.orders.correct_false_dates().unwrap();
-    alliance.pass(1);
+    node.orders.correct_false_arrivals().unwrap();
+    node.orders.sweep().unwrap();
     assert_eq!(node.orders.open_count(), 0);
 }

@@ -309,12 +309,29 @@ fn a_plan_deletes_a_closed_referral_for_good_unless_it_is_held() {
 }
 
 #[test]
-fn a_restore_names_the_referral_within_one_node_that_it_lost() {
+fn a_referral_within_one_node_outlasts_the_disk() {
+    let mut world = county();
+    let (sender, copy) = (doctor_at(&world, "township"), world.copy_of(A));
+    let id = world[A].acknowledged(world[A].exchange.referrals.refer(&sender, letter("hospital-a", &[]))).id();
+    world.recover(A, &copy);
+    assert!(world[A].exchange.consultations.book.referral(&id).unwrap().is_some());
+}
+
+#[test]
+fn a_restore_names_the_lost_referral_that_release_0_3_journalled() {
     let mut world = county();
     let sender = doctor_at(&world, "township");
-    ok(world[A].exchange.referrals.refer(&sender, NewReferral { wanted: "MR".into(), ..letter("hospital-a", &[]) }));
+    let refer = |new| {
+        let (id, store) = (ok(world[A].exchange.referrals.refer(&sender, new)).id(), &world[A].base.store);
+        let sent = (id, world.now().0, &sender.user, &sender.site, crate::tests::harness::site_id("hospital-a"));
+        let mut batch = tessera_storage::engine::Batch::new();
+        store.restrict(&mut batch, crate::store::journal::wire::Kind::SentReferral, id.as_bytes(), &sent);
+        ok(store.durable(store.submit(batch).unwrap()));
+        id
+    };
+    refer(NewReferral { wanted: "MR".into(), ..letter("hospital-a", &[]) });
     let backup = world.backup_of(A);
-    let id = ok(world[A].exchange.referrals.refer(&sender, letter("hospital-a", &[]))).id();
+    let id = refer(letter("hospital-a", &[]));
     world.restore_from(A, &backup);
     world.journal(A);
     world[A].confirm_restrictions();

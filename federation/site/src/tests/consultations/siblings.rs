@@ -323,7 +323,8 @@ fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
 fn each_acknowledged_finding_and_report_outlasts_the_disk() {
     let mut world = county();
     let (id, doctor, expert) = assigned(&world);
-    for (step, version) in [None, None, Some(1), Some(2), Some(3)].into_iter().enumerate() {
+    // Each restore skips 16 numbers.
+    for (step, version) in [None, None, Some(33), Some(50), Some(67)].into_iter().enumerate() {
         world.journal(A);
         let (copy, node, service) = (world.copy_of(A), &world[A], &world[A].exchange.consultations);
         let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
@@ -360,7 +361,56 @@ fn the_number_of_a_report_in_a_lost_tail_is_not_reused() {
     let copy = world.copy_of(A);
     copy.set_link(crate::store::CopyLink::Unreachable);
     assert_eq!((sign(&world), ready(world[A].base.store.copied())), (1, false));
-    world.journal(A);
     world.recover(A, &copy);
     assert_eq!([sign(&world), sign(&world)], [17, 18]);
+}
+
+#[test]
+fn restricted_mode_opens_a_routine_case_only_for_a_critical_finding() {
+    use crate::features::consultation::List;
+
+    for is_critical in [false, true] {
+        let mut world = county();
+        let (id, doctor, expert) = assigned(&world);
+        if is_critical {
+            let step = Step::Critical { code: String::new(), text: "气胸".into() };
+            ok(world[A].exchange.consultations.act(&expert, &id, step));
+        }
+        let backup = world.backup_of(A);
+        world.restore_from(A, &backup);
+        let service = &world[A].exchange.consultations;
+        assert_eq!(error_code(service.admit(&doctor, &id)), (!is_critical).then_some("account.restricted_mode"));
+        let listed = [false, true].map(|all| service.page(&doctor, List::Requested, all, None).unwrap().cases.len());
+        assert_eq!(listed, [usize::from(is_critical); 2]);
+        assert_eq!(service.is_here(&expert, &service.study(&expert, &id, EXAMINED).unwrap()).unwrap(), is_critical);
+        assert_eq!(world[A].users.accounts.flagged_uses(&doctor).unwrap().len(), usize::from(is_critical));
+    }
+}
+
+#[test]
+fn an_emergency_is_reported_in_restricted_mode_without_the_core() {
+    use crate::features::break_glass::OpenCase;
+
+    let mut world = county();
+    let ((_, doctor, expert), backup) = (assigned(&world), world.backup_of(A));
+    world.network.set_down(true);
+    world.executor.advance(60 * super::MINUTE_MS);
+    world.restore_from(A, &backup);
+    let (service, break_glass) = (&world[A].exchange.consultations, &world[A].access.break_glass);
+    let request = |kind| ready(service.request(&doctor, new_case(EXAMINED, kind)));
+    assert_eq!(error_code(request(Service::Hosted)), Some("account.restricted_mode"));
+    let id = request(Service::Emergency).unwrap().id().to_string();
+    ok(service.act(&expert, &id, Step::Accept));
+    assert_eq!(error_code(ready(service.fetch(&expert, &id, EXAMINED, Arc::new(drop)))), Some("disclosure.refused"));
+
+    let (patient, holder) = (patient(1).reveal_command_form(), doctor.site.clone());
+    let confirmed = async { Ok(tessera_policy::Confirmation::SecondFactor) };
+    let case = ok(break_glass.open(&expert, OpenCase { patient, holder, reason: "车祸昏迷".into() }, confirmed));
+    let lock = ready(world[A].base.catalogue.lock_study(EXAMINED));
+    ok(break_glass.fetch(&expert, &case.id().to_string(), Arc::new(drop), &lock));
+    drop(lock);
+    assert!(ok(service.submit(&expert, &id, Submission { is_confirmed: true, ..report("右肺上叶结节。") })).0);
+    assert!(service.admit(&doctor, &id).is_ok());
+    world.executor.advance(2 * crate::DAY_MS);
+    assert_eq!(error_code(service.admit(&doctor, &id)), Some("account.restricted_mode"));
 }

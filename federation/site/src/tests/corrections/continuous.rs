@@ -5,6 +5,7 @@ use std::pin::pin;
 use futures::FutureExt;
 use tessera_clinical::recognition::Obstacle;
 use tessera_policy::Role;
+use tessera_storage::engine::Batch;
 
 use super::{PERSON, Scene};
 use crate::DAY_MS;
@@ -79,6 +80,25 @@ fn an_encounter_stays_open_unless_the_tail_may_hide_its_discharge() {
         assert_eq!(scene[B].base.encounters.get(&id).is_some(), stays_open, "{tail_ms} {works_on}");
         assert_eq!(scene[B].base.store.last_rollback().is_some(), works_on);
         assert_eq!(scene[B].users.audit.gaps().unwrap()[0].from, Some(until));
+    }
+}
+
+#[test]
+fn a_discharge_outlasts_the_disk_and_a_rollback_that_only_the_log_shows() {
+    for is_rollback in [false, true] {
+        let mut scene = Scene::linked();
+        scene.account(B, "doctor", Role::Physician, None);
+        let (patient, clinician, reference) = (PERSON.into(), Some("doctor".into()), "V1".into());
+        let request = OpenEncounter { patient, clinician, is_notice_given: true, hours: Some(72), reference };
+        let id = ok(scene[B].access.encounters.open(&scene[B].signed_in("HIS", Role::Service), request)).id;
+        let copy = scene.copy_of(B);
+        if is_rollback {
+            ok(scene[B].restrictions().note_rollback(scene.now()));
+        } else {
+            scene[B].acknowledged(async { scene[B].base.encounters.remove(&id, false, Batch::new()) });
+            scene.0.restore_copy(B, &copy);
+        }
+        assert!(scene[B].base.encounters.get(&id).is_none() && scene[B].base.store.awaits_confirmation());
     }
 }
 

@@ -204,6 +204,27 @@ fn results_keep_their_ids_and_order_through_a_refusal_a_restart_and_a_restore() 
 }
 
 #[test]
+fn a_new_finding_does_not_wait_for_the_confirmation_of_a_replayed_log() {
+    use crate::store::{LogEnd, ReplayedLog};
+    for (end, expected) in [
+        (LogEnd::Open, ["Report X P1", "CriticalFinding X P1"]),
+        (LogEnd::Gap, ["Restored", "Report X P1, CriticalFinding X P1"]),
+    ] {
+        let (mut scene, _, case) = reported("HOSPITAL-A");
+        scene.0.restart(A);
+        scene[A].restrictions().open_replayed(None, ReplayedLog::new(scene.now(), end)).unwrap();
+        let his = connect(&scene, A, "HOSPITAL-A");
+        scene.journal(A);
+        let first = deliver(&scene, A, &his);
+        let finding = Step::Critical { code: String::new(), text: "主动脉夹层".into() };
+        ok(scene[B].exchange.consultations.act(&case.1, &case.0, finding));
+        scene.settle_cases();
+        assert_eq!([first, deliver(&scene, A, &his)], expected);
+        assert!(scene[A].base.store.awaits_confirmation());
+    }
+}
+
+#[test]
 fn a_decision_is_sent_unless_the_his_made_it_or_its_patient_is_in_doubt() {
     let row = "HOSPITAL-B,B7,resident,000000198001010021";
     for (event, expected) in [("", "Recognition B7"), ("reported", ""), ("removed row", "InDoubt"), ("move", "InDoubt")]

@@ -89,7 +89,7 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
 
 /// Applies a row from a sender's token. It runs to its end even if the client disconnects.
 pub async fn submit(gateway: Arc<Gateway>, caller: Caller, row: impl Row) -> Result<IntakeResult> {
-    let applying = tokio::spawn(async move {
+    let applying = tokio::spawn(tessera_site::store::in_this_request(async move {
         let listed =
             gateway.senders.iter().find(|it| it.caller.site == caller.site && it.config.is_token(&caller.user));
         let Some(sender) = listed else {
@@ -99,6 +99,6 @@ pub async fn submit(gateway: Arc<Gateway>, caller: Caller, row: impl Row) -> Res
         let result = apply(&gateway, sender, &row).await?;
         gateway.site.base.store.sync().await?;
         Ok::<_, Error>(result)
-    });
+    }));
     applying.await?
 }

@@ -33,6 +33,7 @@ const SENDING: Policy = Policy {
     backoff_ms: (500, 20_000),
     concurrency: 1,
     lifetime_ms: None,
+    awaits_copy: true,
 };
 const REPEATING: Policy = Policy { name: "rejected-messages", backoff_ms: (250, 600_000), ..SENDING };
 

@@ -27,16 +27,22 @@ impl Orders {
     async fn sweep_then_expire(self: &Arc<Self>) -> Result<()> {
         let this = self.clone();
         self.runtime.offload(move || this.sweep()).await?;
+        let mut may_have_false_arrivals = true;
         loop {
             let (this, set_back) = (self.clone(), self.book.clock.set_back.listen());
-            let expire = move || this.book.delete_expired().and_then(|()| this.correct_false_dates());
-            retry_on_error(self.runtime.offload(expire).await, "the expiry of orders")?;
-            self.runtime.timeout(EXPIRY_CHECK, set_back).await;
+            let expire = move || {
+                let arrivals = if may_have_false_arrivals { this.correct_false_arrivals() } else { Ok(()) };
+                arrivals.and(this.book.delete_expired().and_then(|()| this.correct_false_dates()))
+            };
+            let expired = self.runtime.offload(expire).await;
+            may_have_false_arrivals &= expired.is_err();
+            retry_on_error(expired, "the expiry of orders")?;
+            may_have_false_arrivals |= self.runtime.timeout(EXPIRY_CHECK, set_back).await.is_some();
         }
     }
 
     /// The feed retries the orders that fail.
-    fn sweep(&self) -> Result<()> {
+    pub(crate) fn sweep(&self) -> Result<()> {
         for order in self.book.all(is_open) {
             let retry = |_: &_| self.catalogue.feed.remind(Follower::Orders, [Change::Patient(order.patient.clone())]);
             retry_on_error(self.review_order(&order).inspect_err(retry), "the closing of an order")?;

@@ -42,12 +42,13 @@ impl Orders {
                 it.expires = it.expires.min(latest_expiry(it, now));
             })?;
         }
-        self.correct_false_arrivals(now.0)
+        Ok(())
     }
 
     /// Without this, they would match no order by their day. A study precedes the orders that are dated back
-    /// with it: if it had followed one, it would be matched already.
-    fn correct_false_arrivals(&self, now: u64) -> Result<()> {
+    /// after it: if it had followed one, it would be matched already. It reads every study of five days.
+    pub(crate) fn correct_false_arrivals(&self) -> Result<()> {
+        let now = self.book.now().0;
         let [from, to] = [-STUDY_DAYS, STUDY_DAYS].map(|days| Day::at(now, 0).plus(days).compact());
         for (_, uid) in studies_by_date(self.catalogue.view(), &from, &to, STUDIES_MAX)? {
             self.catalogue.date_back(&uid, now + FUTURE_MS, now.saturating_sub(1))?;

@@ -25,6 +25,7 @@ const POLICY: Policy = Policy {
     backoff_ms: (1_000, 30_000),
     concurrency: 1,
     lifetime_ms: None,
+    awaits_copy: false,
 };
 
 /// The catalogue's index of unsent jobs. It follows each job's record, so the queue writes nothing.
@@ -70,7 +71,9 @@ impl Algorithms {
     pub(super) async fn attempt(self: &Arc<Self>, port: &dyn Port, job: Arc<Job>) -> Result<Outcome> {
         let Some(job) = records::job(self.catalogue.view(), &job.study, job.number)? else { return Ok(Outcome::Done) };
         // Only the ledger may know that an algorithm was stopped after the backup.
-        let is_unsure = self.audit.store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger);
+        let store = &self.audit.store;
+        let is_unsure =
+            store.may_lack_revocations() || store.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger);
         match self.running()?.into_iter().find(|it| it.id() == job.algorithm && !is_unsure) {
             Some(algorithm) => self.send(port, &algorithm, &job).await,
             None => Ok(Outcome::postponed(Blocks::Destination, Duration::from_millis(RETRY_MS))),

@@ -23,7 +23,7 @@ const WITHDRAWN: &str = "报告已撤回，请勿再作为诊疗依据。";
 const MOVED: &str = "该检查不属于此患者，其报告及危急值已撤回，请勿再作为诊疗依据。";
 const DELETED: &str = "该检查已在 PACS 中删除或改归其他患者，其报告及危急值已撤回，请勿再作为诊疗依据。";
 const FOLLOWED: &str = "该检查原登记在其他患者名下，现已改归此患者，请立即处理此危急值。";
-const INCOMPLETE: &str = "图像不完整：PACS 未能传回全部图像，本结果仅依据已收到的图像。";
+const INCOMPLETE: &str = "图像不完整：该检查缺少部分图像，本结果仅依据已收到的图像。";
 const RECALLED: &str = "所互认的检查已撤回或可能不属于此患者，互认记录已撤回，请重新评估。";
 const UNDER_REVIEW: &str = "患者身份待核实，经医师确认后送出。";
 
@@ -75,8 +75,20 @@ impl Results {
         Ok(Prepared::Held(Cause::NoPatientId))
     }
 
+    /// After a change log, care goes on. Only what was queued before a long tail, in which it may have been corrected,
+    /// waits for the operator, and only while it holds up no new result.
+    fn awaits_confirmation(&self, result: &Queued) -> Result<bool> {
+        let store = &self.queue.store;
+        let Some(restore) = store.restored().filter(|_| store.may_lack_restrictions()) else { return Ok(false) };
+        let Some(log) = restore.log.filter(|_| !matches!(result.subject, Subject::Decision(..))) else {
+            return Ok(true);
+        };
+        let is_new = |it: &Queued| it.study == result.study && it.at > log.until;
+        Ok(!restore.has_short_tail() && self.queue.waiting.select(is_new)?.is_empty())
+    }
+
     fn compose(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
-        if self.queue.store.may_lack_restrictions() {
+        if self.awaits_confirmation(result)? {
             return Ok(Prepared::Held(Cause::Restored));
         }
         let out = Outgoing {

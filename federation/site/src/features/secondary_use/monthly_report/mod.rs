@@ -37,7 +37,7 @@ use crate::{Base, Caller, Result, message};
 
 /// Rules and wording may differ between releases.
 pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
-/// The numbers that are left out for reports which may have been issued while the continuous copy was unreachable.
+/// The numbers that each restore leaves out, for reports of which it may have lost every trace.
 const NUMBERS_SKIPPED: u64 = 100;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
@@ -166,9 +166,9 @@ impl MonthlyReports {
     fn next_number(&self) -> Result<u64> {
         let newest = self.newest("")?.map(|it| it.basis);
         let last = LAST_REPORT_NUMBER.get(&self.store, &())?.max(newest.as_ref().map(|it| it.number)).unwrap_or(0);
-        let restore = self.store.restored().filter(|it| it.log.is_some() && !it.has_short_tail());
-        let may_lack_some = restore.is_some_and(|restore| newest.is_none_or(|it| it.issued < restore.at));
-        Ok(last + 1 + if may_lack_some { NUMBERS_SKIPPED } else { 0 })
+        let issued = newest.map(|it| it.issued);
+        let restores = self.audit.gaps()?.iter().filter(|it| issued < Some(it.until)).count();
+        Ok(last + 1 + restores as u64 * NUMBERS_SKIPPED)
     }
 
     fn newest(&self, term: &str) -> Result<Option<Report>> {

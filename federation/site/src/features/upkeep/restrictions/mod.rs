@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future;
+use tessera_consensus::UnixMillis;
 
 use crate::catalogue::quarantine::Justification;
 use crate::features::accounts::{Accounts, Work};
@@ -87,6 +88,7 @@ impl Restrictions {
         if was_restored || log.is_some() {
             self.close_encounters()?;
         }
+        self.check_sources()?;
         let seeded = self.store.seed_journal(|| {
             self.accounts.seed_journal()?;
             self.sensitivity.seed_journal()?;
@@ -108,9 +110,26 @@ impl Restrictions {
 
     /// Merges a copy of the journal, which may show that the node worked on after the end of its log.
     fn merging(&self, merge: impl FnOnce() -> Result<()>) -> Result<()> {
-        let was_short = self.store.restored().is_some_and(|it| it.has_short_tail());
+        let before = self.store.restored();
         let merged = merge();
-        if was_short { merged.and(self.close_encounters()) } else { merged }
+        let is_new = self.store.restored().map(|it| it.at) != before.map(|it| it.at);
+        if is_new || before.is_some_and(|it| it.has_short_tail()) {
+            merged.and(self.close_encounters())
+        } else {
+            merged
+        }
+    }
+
+    /// The change log has records from up to this time that the database lacks. Unless a restore explains that, the
+    /// machine was rolled back, and the node waits for its operator as after one.
+    pub async fn note_rollback(&self, until: UnixMillis) -> Result<()> {
+        let _replaying = self.store.journal.replaying.lock().await;
+        if self.store.restored().is_none_or(|it| !it.is_waiting && it.at < until) {
+            self.merging(|| self.store.note_restore(false))?;
+            self.changes.local_change();
+            self.store.journal.recorded.fire();
+        }
+        self.store.sync().await
     }
 
     /// Replays the files that an operator has added.
@@ -133,7 +152,7 @@ impl Restrictions {
         let read = async {
             loop {
                 let replayed = self.store.on_replay();
-                if !self.store.may_lack_revocations() {
+                if !self.store.may_lack_revocations() || !self.must_read_ledger() {
                     break;
                 }
                 replayed.await;
@@ -184,6 +203,7 @@ impl Restrictions {
             self.merging(|| self.read_ledger())?;
         }
         self.apply_queued()?;
+        self.check_sources()?;
         match self.store.restored().filter(|_| has_caught_up) {
             Some(restore) => self.store.set_restore(Restore { awaits_ledger: false, ..restore }),
             None => Ok(()),

@@ -165,7 +165,11 @@ async fn receive(
     let (archive, site, user) = (service.archive.clone(), upload.site.clone(), service.access.user(String::new()));
     Ok(tokio::spawn(async move {
         let _memory = memory;
-        Outcome { reference, result: async { archive.store_upload_by(site, user, received?).await }.await }
+        let result = async { archive.clone().store_upload_by(site, user, received?).await }.await;
+        if let Some(it) = reference.as_ref().filter(|_| result.is_ok()) {
+            archive.await_copy_of(&it.sop_class, &it.sop_instance).await;
+        }
+        Outcome { reference, result }
     }))
 }
 

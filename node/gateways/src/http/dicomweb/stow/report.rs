@@ -23,8 +23,8 @@ const PROCESSING_FAILURE: u16 = 0x0110;
 const QUARANTINED: u16 = 0xB007;
 
 pub struct Reference {
-    sop_class: String,
-    sop_instance: String,
+    pub sop_class: String,
+    pub sop_instance: String,
     pub study: String,
     series: String,
 }

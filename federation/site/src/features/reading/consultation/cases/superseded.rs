@@ -1,16 +1,13 @@
 //! Keeps a corrected report from being current again after a restore, where no other node can return the correction.
 
-use tessera_consensus::UnixMillis;
 use tessera_federation::ConsultationId;
-use tessera_federation::wire::v2::CaseStep;
 use tessera_storage::engine::Batch;
 
 use super::Cases;
 use crate::Result;
 use crate::catalogue::renditions::pdf_uid;
-use crate::catalogue::replaced::{self, Replacement};
+use crate::catalogue::replaced::Replacement;
 use crate::catalogue::retired;
-use crate::features::consultation::log::authenticity;
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::{Case, CaseState, CaseWriter, Remark, report_uids};
 use crate::store::Restore;
@@ -39,38 +36,29 @@ impl CaseWriter {
 }
 
 impl Cases {
-    /// A bound on the versions that an incomplete journal may yet bar, where no other node returns them. It grows with
-    /// time, so that a second restore of the same backup also skips what was signed after the first. After a change
-    /// log, only its tail counts, and only if something shows or may yet show that work was lost in it.
-    fn versions_possibly_lost(&self, id: ConsultationId, state: &CaseState, restore: &Restore) -> Result<u32> {
+    /// A bound on the versions that a restore may have lost, where no other node returns them. It grows with time, so
+    /// that a second restore of the same state also skips what was signed after the first.
+    fn versions_possibly_lost(&self, state: &CaseState, restore: &Restore) -> Result<u32> {
         let is_read_here = state.assignments.iter().any(|it| self.config.is_own(&it.offer.expert.site));
         if !is_read_here || restore.at <= state.requested {
             return Ok(0);
         }
-        let since =
-            |time: UnixMillis| VERSION_GAP_MAX.saturating_add((restore.at.since(time) / VERSION_INTERVAL_MS) as u32);
-        let Some(log) = restore.log else {
-            return Ok(if self.store.may_lack_restrictions() { since(state.requested) } else { 0 });
-        };
-        let must_skip = state.reports.iter().all(|it| it.at < restore.at)
-            && (restore.is_rollback() || restore.awaits_ledger || self.has_lost_report(id)?);
-        Ok(if must_skip { state.last_version.saturating_add(since(log.until)) } else { 0 })
-    }
-
-    /// Whether the ledger or the journal knows of a report that the case lacks.
-    fn has_lost_report(&self, id: ConsultationId) -> Result<bool> {
-        let Some(case) = self.book.get(&id)? else { return Ok(false) };
-        let lost = authenticity::lost_steps(&self.store, &self.ledger, &case)?;
-        let (study, next) = (case.state.study().uid.as_str(), report_uids(id, case.state.last_version + 1).1);
-        Ok(lost.iter().any(|it| matches!(it.step, CaseStep::Reported { .. } | CaseStep::Corrected { .. }))
-            || replaced::of_study(self.catalogue.view(), study)?.iter().any(|it| it.by == next || it.report == next))
+        let within = |ms: u64| VERSION_GAP_MAX.saturating_add((ms / VERSION_INTERVAL_MS) as u32);
+        if restore.log.is_none() {
+            return Ok(if self.store.may_lack_restrictions() { within(restore.at.since(state.requested)) } else { 0 });
+        }
+        // A report that was signed while the copy and the ledger were unreachable has left no trace.
+        let newest = state.reports.iter().map(|it| it.at).max().unwrap_or(state.requested);
+        let tails = self.audit.gaps()?.into_iter().filter(|it| newest < it.until);
+        let lost = tails.map(|it| within(it.from.map_or(0, |from| it.until.since(from))));
+        Ok(lost.fold(state.last_version, u32::saturating_add))
     }
 
     /// Numbers the next report after the lost ones that were replaced or withdrawn, whose UIDs can never be filed.
     pub(crate) fn skip_lost_versions(&self, state: &CaseState, change: &mut Change) -> Result<()> {
         let Some(restore) = self.store.restored().filter(|_| change.record.is_own) else { return Ok(()) };
         let (study, known) = (state.study().uid.as_str(), state.last_version);
-        let first = known.max(self.versions_possibly_lost(change.record.id, state, &restore)?);
+        let first = known.max(self.versions_possibly_lost(state, &restore)?);
         let (mut version, mut lost) = (first, first);
         while version < lost.saturating_add(VERSION_GAP_MAX) {
             version += 1;

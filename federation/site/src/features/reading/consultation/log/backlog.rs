@@ -115,7 +115,7 @@ impl Backlog<Notice> {
 
     fn of_notices(deliveries: &Arc<Deliveries>, name: &'static str, table: &'static Table<Notice, Notice>) -> Self {
         let (action, backoff_ms) = ("send a notice", (1_000, 30_000));
-        let policy = Policy { name, action, backoff_ms, concurrency: 1, lifetime_ms: Some(DAY_MS) };
+        let policy = Policy { name, action, backoff_ms, concurrency: 1, lifetime_ms: Some(DAY_MS), awaits_copy: false };
         let place = |it: &Notice| Place { rank: (it.kind as u8, it.at.0), since: Some(it.at), ..Place::default() };
         Self {
             queue: Queue::new(deliveries, policy, InTable(table, Notice::clone), place),
@@ -138,7 +138,8 @@ impl Backlog<Notice> {
 impl Backlog<Filing> {
     pub(crate) fn filings(deliveries: &Arc<Deliveries>) -> Self {
         let (name, action) = ("filings", "file a report");
-        let policy = Policy { name, action, backoff_ms: (1_000, 30_000), concurrency: 1, lifetime_ms: None };
+        let policy =
+            Policy { name, action, backoff_ms: (1_000, 30_000), concurrency: 1, lifetime_ms: None, awaits_copy: true };
         let place = |it: &Filing| Place {
             key: Some(it.case.as_bytes().to_vec()),
             rank: (0, it.version.into()),

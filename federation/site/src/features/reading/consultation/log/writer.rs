@@ -19,6 +19,7 @@ use super::party_view::PartyView;
 use super::state::Effect;
 use crate::clock::Clock;
 use crate::features::consultation::figures::{self, tally};
+use crate::features::consultation::meetings::wire::MeetingEvent;
 use crate::features::consultation::wire::{Annotation, Body, CaseMessage, Entry, EntryId, Event, Person};
 use crate::features::consultation::{
     Alert, Backlog, Case, CaseBook, CaseState, Filing, Group, Notice, NoticeKind, Remark, invalid, worklists,
@@ -118,7 +119,8 @@ fn public_step(case: ConsultationId, state: &CaseState, entry: &Entry, (step, ex
 fn is_awaited(entry: &Entry) -> bool {
     match entry.event {
         Event::Reported(_) | Event::Critical { .. } | Event::Acknowledged { .. } | Event::Phoned { .. } => true,
-        Event::Cancelled { .. } | Event::Ended(..) => true,
+        Event::Cancelled { .. } | Event::Ended(..) | Event::Declined { .. } => true,
+        Event::Meeting(MeetingEvent::Ended | MeetingEvent::Struck(_)) => true,
         _ => {
             entry.is_dispute()
                 || matches!(entry.annotation().as_deref(), Some(Annotation::Signed(_) | Annotation::ReportWithdrawn(_)))

@@ -64,7 +64,9 @@ impl Referrals {
     /// Stores and sends a change that was made here. Hold the lock.
     pub(super) fn commit(&self, mut batch: Batch, referral: &Referral) -> Result<Ticket> {
         self.cases.writer.send_referral(&mut batch, referral)?;
-        self.journal_sending(&mut batch, referral);
+        if self.cases.book.referral(&referral.id())?.is_none() {
+            self.cases.store.mark_awaited(&mut batch);
+        }
         self.journal_endings(&mut batch, referral);
         self.save(batch, referral)
     }

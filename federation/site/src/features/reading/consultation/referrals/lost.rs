@@ -1,12 +1,10 @@
-//! Names the referrals between two sites of one node that a restore has lost. No other node can return them.
+//! Names the lost referrals within one node that release 0.3 journalled. Later ones wait for the continuous copy.
 
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 use tessera_federation::ConsultationId;
-use tessera_storage::engine::Batch;
 
-use super::wire::Referral;
-use super::{Referrals, Side};
+use super::Referrals;
 use crate::features::deletions::{Item, was_deleted};
 use crate::store::journal::wire::Kind;
 use crate::{Caller, DAY_MS, Result};
@@ -25,15 +23,6 @@ pub struct Sent {
 }
 
 impl Referrals {
-    pub(super) fn journal_sending(&self, batch: &mut Batch, referral: &Referral) {
-        let (letter, [from, to]) =
-            (referral.letter(), [Side::Sender, Side::Receiver].map(|it| referral.site(it).clone()));
-        if self.cases.config.is_own(&from) && self.cases.config.is_own(&to) {
-            let sent = Sent { id: letter.id, at_ms: letter.at.0, user: letter.by.user.clone(), from, to };
-            self.cases.store.restrict(batch, Kind::SentReferral, letter.id.as_bytes(), &sent);
-        }
-    }
-
     /// The referrals of the caller's site that are missing after a recent restore, oldest first. It may block.
     pub fn lost(&self, caller: &Caller) -> Result<Vec<Sent>> {
         let (store, mut lost) = (&self.cases.store, Vec::new());

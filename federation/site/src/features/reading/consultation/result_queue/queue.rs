@@ -29,6 +29,7 @@ const POLICY: Policy = Policy {
     backoff_ms: (500, 30_000),
     concurrency: 1,
     lifetime_ms: None,
+    awaits_copy: true,
 };
 
 tables! {

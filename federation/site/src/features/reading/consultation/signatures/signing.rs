@@ -42,6 +42,7 @@ const POLICY: Policy = Policy {
     backoff_ms: (POLL_MS, MINUTE_MS),
     concurrency: 16,
     lifetime_ms: Some(JOB_LIFETIME_MS),
+    awaits_copy: false,
 };
 
 tables! {
