@@ -250,6 +250,7 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     supervisor.spawn("eviction", member, tessera_member::tiers::run);
     supervisor.spawn("copying back", member, tessera_member::images::copy_back);
     supervisor.spawn("missing images", archive, tessera_archive::missing::run);
+    supervisor.spawn("repair after a restore", member, tessera_member::repair::after_restore);
     supervisor.spawn("carried objects", member, tessera_member::images::release_carried);
     supervisor.spawn("cold prefetch", archive, tessera_archive::cold::run_prefetches);
     supervisor.spawn("off-site copy", member, tessera_member::off_site::run);

@@ -1,7 +1,7 @@
 //! The images that a restored node has yet to copy back, and those that its copy lacked.
 
 use serde::{Deserialize, Serialize};
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_site::message;
 use tessera_site::text::Message;
 use utoipa::ToSchema;
@@ -34,6 +34,8 @@ pub struct IncompleteStudy {
     pub device: String,
     /// For an evidence copy, the site to fetch it from again.
     pub holder: Option<String>,
+    /// Whether it is a de-identified copy, for teaching or research.
+    pub is_deidentified: bool,
     /// When the last missing object arrived. Unix seconds.
     pub received_at: u64,
     pub missing_objects: u32,
@@ -44,11 +46,12 @@ impl IncompleteStudy {
     pub fn message(&self) -> Message {
         let Self { study, accession, site, device, missing_objects, objects, .. } = self;
         let remedy = match &self.holder {
+            _ if self.is_deidentified => Message::from("withdraw this de-identified copy, and make it again"),
             Some(holder) => message!("fetch it from {holder} again"),
             None if device.is_empty() => Message::from("import or upload it again"),
             None => message!("send it again from {device}"),
         };
-        let time = rfc3339(self.received_at.saturating_mul(1000));
+        let time = beijing(self.received_at.saturating_mul(1000));
         message!(
             "accession {accession} at {site}, received {time}, lacks {missing_objects} of {objects} objects (study \
              {study}): {remedy}"

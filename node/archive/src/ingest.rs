@@ -313,9 +313,9 @@ impl Archive {
         receipt: ReceiptId,
         observation: Option<Observation>,
     ) -> Result<Disposition, ArchiveError> {
-        // Filed reports, and what the viewer saves, have no sender that could repeat them.
+        // Nobody would repeat a filed report, what the viewer saves, or an algorithm's result.
         let ObjectRecord { description: it, receipt: sent, .. } = record;
-        if sent.address.is_empty() && missing::may_be_made_here(it) {
+        if (sent.address.is_empty() && missing::may_be_made_here(it)) || algorithms::is_result_receipt(sent) {
             self.carry(record)?;
         }
         let disposition = self.file(record, receipt)?;

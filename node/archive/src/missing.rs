@@ -12,6 +12,7 @@ use tessera_api::images::{IncompleteStudy, MissingImages};
 use tessera_base::time::now_ms;
 use tessera_base::{locked, say};
 use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
+use tessera_site::catalogue::missing::KeptCopy;
 use tessera_site::catalogue::{self, CatalogueError, Description, ObjectRecord, declared, evidence};
 use tessera_site::message;
 use tessera_storage::engine::Batch;
@@ -27,8 +28,8 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 /// Keeping the list current takes one part in so many of the time.
 const REVIEW_SHARE: u32 = 10;
 
-/// A study's UID, with the copy if it is evidence.
-type Subject = (String, Option<CopyId>);
+/// A study's UID, with the copy unless it is the node's own study.
+type Subject = (String, Option<KeptCopy>);
 
 #[derive(Default)]
 pub(crate) struct State {
@@ -42,6 +43,8 @@ struct Found {
     subjects: Vec<Subject>,
     /// Their missing objects.
     named: BTreeSet<ObjectHash>,
+    /// What the search has found. A study among them may gain a missing object from the quarantine.
+    watched: BTreeSet<Subject>,
     /// Every missing object. `None` until the search has ended.
     all: Option<BTreeSet<ObjectHash>>,
 }
@@ -57,12 +60,13 @@ fn hash(object: &ObjectRecord) -> ObjectHash {
     ObjectHash::blake3(object.hash)
 }
 
-fn describe(missing: &[ObjectRecord], objects: usize) -> Option<IncompleteStudy> {
+fn describe((_, copy): &Subject, missing: &[ObjectRecord], objects: usize) -> Option<IncompleteStudy> {
     let ObjectRecord { description, receipt, .. } = missing.iter().max_by_key(|it| it.receipt.received_ms)?.clone();
     let mut it = IncompleteStudy::default();
     (it.study, it.accession, it.received_at) = (description.study, description.accession, receipt.received_ms / 1000);
     (it.site, it.device, it.holder) = (receipt.site, receipt.calling_ae, receipt.fetched_from);
     (it.missing_objects, it.objects) = (missing.len() as u32, objects as u32);
+    it.is_deidentified = copy.as_ref().is_some_and(KeptCopy::is_deidentified);
     Some(it)
 }
 
@@ -78,6 +82,15 @@ impl Archive {
             (self.catalogue.view(), |it: &ObjectRecord| self.pixels.is_missing(&hash(it)) != Ok(false));
         Ok(declared::is_incomplete(view, uid)?
             || (self.pixels.has_lacking() && catalogue::objects_of(view, uid, None)?.iter().any(is_missing)))
+    }
+
+    /// Fails for an object that is missing or written off: filing it would make its study short, and unmarked.
+    pub(crate) fn check_restored(&self, object: &ObjectRecord) -> anyhow::Result<()> {
+        ensure!(
+            !self.pixels.is_missing(&hash(object))? && self.pixels.forgotten(&hash(object))?.is_none(),
+            message!("the restore did not bring this object; have it sent again, or discard it")
+        );
+        Ok(())
     }
 
     pub fn missing_images(&self) -> MissingImages {
@@ -96,19 +109,19 @@ impl Archive {
     /// The missing objects, and how many the subject has in all.
     fn missing_of(&self, (uid, copy): &Subject) -> anyhow::Result<(Vec<ObjectRecord>, usize)> {
         let objects = match copy {
-            Some(copy) => evidence::objects(self.catalogue.view(), uid, copy)?,
+            Some(copy) => copy.objects(self.catalogue.view())?,
             None => catalogue::objects_of(self.catalogue.view(), uid, None)?,
         };
         let count = objects.len();
         Ok((self.missing_among(objects)?, count))
     }
 
-    /// Makes a working copy with missing objects partial, so that its next use fetches them. Returns whether it did.
-    fn reopen_copy(&self, id: &CopyId) -> anyhow::Result<bool> {
+    /// Makes a working copy with missing objects partial, so that its next use fetches them.
+    fn reopen_copy(&self, id: &CopyId) -> anyhow::Result<()> {
         let view = self.catalogue.view();
         let missing = self.missing_among(copies::objects(view, id, None)?)?;
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
-        let Some(copy) = copies::copy(view, id)?.filter(|_| !missing.is_empty()) else { return Ok(false) };
+        let Some(copy) = copies::copy(view, id)?.filter(|_| !missing.is_empty()) else { return Ok(()) };
         let evidence = evidence::hashes(view, &copy.study.description.study)?;
         copies::put(&mut batch, &CopyRecord { state: CopyState::Partial, ..copy });
         self.submit(batch)?;
@@ -117,36 +130,34 @@ impl Archive {
                 self.pixels.abandon_missing(&hash(it))?;
             }
         }
-        Ok(true)
+        Ok(())
     }
 
     /// Looks at the working copies, the newest studies and those that were found before a restart.
     pub(crate) fn find_newest_missing(&self) -> anyhow::Result<()> {
-        let (view, mut subjects) = (self.catalogue.view(), Vec::new());
+        let view = self.catalogue.view();
         let mut own = BTreeSet::from_iter(catalogue::missing::studies(view)?);
         if self.pixels.has_lacking() {
-            for copy in copies::all(view)? {
-                subjects.extend(self.reopen_copy(&copy.id)?.then_some((copy.study.description.study, Some(copy.id))));
-            }
+            copies::all(view)?.iter().try_for_each(|copy| self.reopen_copy(&copy.id))?;
             own.extend(catalogue::studies_by_date(view, "", "99999999", NEWEST_STUDIES)?.into_iter().map(|it| it.1));
         }
-        subjects.extend(own.into_iter().map(|uid| (uid, None)));
+        let subjects = own.into_iter().map(|uid| (uid, None)).collect();
         let all = (!self.pixels.has_lacking()).then(BTreeSet::new);
-        *locked(&self.missing.found) = Found { subjects, named: BTreeSet::new(), all };
+        *locked(&self.missing.found) = Found { subjects, all, ..Found::default() };
         self.review_missing()
     }
 
     pub(crate) fn find_all_missing(&self) -> anyhow::Result<()> {
-        let (all, mut studies) = (self.pixels.missing_objects()?, BTreeSet::new());
+        let (all, mut subjects) = (self.pixels.missing_objects()?, BTreeSet::new());
         let unnamed = BTreeSet::from_iter(all.difference(&locked(&self.missing.found).named).map(|it| *it.digest()));
         if !unnamed.is_empty() {
-            let add = |it: &ObjectRecord| _ = studies.insert(it.description.study.clone());
+            let add = |it: &ObjectRecord| _ = subjects.insert((it.description.study.clone(), None));
             catalogue::objects_of_hashes(self.catalogue.view(), &unnamed, add)?;
+            let kept = KeptCopy::with_any(self.catalogue.view(), &unnamed)?;
+            subjects.extend(kept.into_iter().map(|(uid, copy)| (uid, Some(copy))));
         }
-        let mut found = locked(&self.missing.found);
-        found.subjects.retain(|(uid, copy)| copy.is_some() || !studies.contains(uid));
-        found.subjects.extend(studies.into_iter().map(|uid| (uid, None)));
-        found.all = Some(all);
+        let found = &mut *locked(&self.missing.found);
+        (found.watched, found.all) = (subjects, Some(all));
         Ok(())
     }
 
@@ -154,14 +165,14 @@ impl Archive {
     pub(crate) fn review_missing(&self) -> anyhow::Result<()> {
         let found = &mut *locked(&self.missing.found);
         let (mut shown, mut subjects, mut named) = (MissingImages::default(), Vec::new(), BTreeSet::new());
-        for subject in &found.subjects {
+        for subject in BTreeSet::from_iter(found.subjects.iter().chain(&found.watched)) {
             let (missing, objects) = self.missing_of(subject)?;
             if let (uid, None) = subject {
                 self.catalogue.set_missing(uid, missing.len() as u32)?;
                 missing.iter().try_for_each(|it| self.catalogue.refetch(it))?;
             }
             named.extend(missing.iter().map(hash));
-            shown.studies.extend(describe(&missing, objects).inspect(|_| subjects.push(subject.clone())));
+            shown.studies.extend(describe(subject, &missing, objects).inspect(|_| subjects.push(subject.clone())));
         }
         // Those that are still missing were replaced, for example by a resend in another transfer syntax.
         found.named.difference(&named).try_for_each(|it| self.pixels.abandon_missing(it))?;

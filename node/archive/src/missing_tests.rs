@@ -1,20 +1,24 @@
 //! An archive whose records are ahead of its packs.
 
 use tessera_site::catalogue::copies::{self, CopyState};
-use tessera_site::catalogue::{self, declared};
+use tessera_site::catalogue::deidentified::{self, CopyKey};
+use tessera_site::catalogue::quarantine::{self, Justification, Selection};
+use tessera_site::catalogue::{self, declared, evidence};
 use tessera_storage::engine::Batch;
 use tessera_storage::pixels::{Restoring, SiteKey};
 
+use crate::releasing::{Action, Undecided};
 use crate::testing::{self, Bench, data_set};
 
 /// Study 1.1 is whole. Study 1.2 lacks one of two objects; study 1.3 and a working copy lack their only one.
-fn restored() -> Bench {
+fn restored(more: fn(&Bench)) -> Bench {
     let engine = testing::engine();
     let bench = Bench::default().restart(engine.clone());
     send(&bench, &["1.1.1", "1.2.1"]);
     let copied = bench.archive.pixels().durable_end().offset();
     send(&bench, &["1.2.2", "1.3.1"]);
     testing::whole(&bench.archive, &testing::copy_id("county-b", 1, 1), &[data_set("1.4", "1.4.1", "")]);
+    more(&bench);
     let Bench { archive, runtime, folder } = bench;
     drop(archive);
     let pack = std::fs::File::options().write(true).open(folder.path().join("packs/0000000001.pack"));
@@ -43,7 +47,7 @@ fn state(bench: &Bench) -> (u64, [bool; 3]) {
 
 #[test]
 fn sending_again_heals_and_a_working_copy_needs_no_operator() {
-    let bench = restored();
+    let bench = restored(|_| {});
     assert_eq!(state(&bench), (2, [false, true, true]));
     assert!(copies::all(bench.view()).expect("copies")[0].state == CopyState::Partial);
     send(&bench, &["1.3.1"]);
@@ -56,7 +60,7 @@ fn sending_again_heals_and_a_working_copy_needs_no_operator() {
 
 #[test]
 fn a_study_that_is_written_off_stays_incomplete_until_its_images_come() {
-    let bench = restored();
+    let bench = restored(|_| {});
     let write_off = |study| bench.archive.write_off_missing(study, &|_, _| Ok(Batch::new()));
     assert!(write_off(Some("1.1")).is_err());
     write_off(Some("1.2")).expect("written off");
@@ -67,4 +71,33 @@ fn a_study_that_is_written_off_stays_incomplete_until_its_images_come() {
     assert!(emptied.objects == 0 && !emptied.is_declared());
     send(&bench, &["1.2.2", "1.3.1"]);
     assert_eq!(state(&bench), (0, [false; 3]));
+}
+
+#[test]
+fn evidence_and_deidentified_copies_are_listed_without_a_working_copy() {
+    let bench = restored(|bench| {
+        let (copy, mut batch) = (copies::all(bench.view()).expect("copies").remove(0), Batch::new());
+        let objects = copies::objects(bench.view(), &copy.id, None).expect("objects");
+        deidentified::put(&mut batch, &CopyKey::new("1.4", &copy.id.holder), &objects[0]);
+        evidence::keep(bench.view(), &copy, &mut batch).expect("kept");
+        bench.archive.submit(batch).expect("written");
+        assert_eq!(bench.archive.evict_expired_copies(u64::MAX).expect("evicted").len(), 1);
+    });
+    assert_eq!(state(&bench).0, 4);
+    let copies = bench.archive.missing_images().studies.into_iter().filter(|it| it.study == "1.4");
+    assert_eq!(Vec::from_iter(copies.map(|it| (it.is_deidentified, it.missing_objects))), [(false, 1), (true, 1)]);
+}
+
+#[test]
+fn a_variant_without_its_bytes_cannot_replace_a_whole_image() {
+    let bench = restored(|bench| bench.device_sends(&data_set("1.1", "1.1.1", "changed")));
+    let (items, count) = quarantine::selected(bench.view(), &Selection::All, 10).expect("a list");
+    assert_eq!(count, 1);
+    let why = Justification::new("operator-1", "a test").expect("a justification");
+    let release = || bench.archive.decide_one(&items[0], Action::Release, &why);
+    assert!(matches!(release(), Err(Undecided::Unreadable(_))));
+    bench.archive.write_off_missing(None, &|_, _| Ok(Batch::new())).expect("written off");
+    assert!(matches!(release(), Err(Undecided::Unreadable(_))));
+    bench.device_sends(&data_set("1.1", "1.1.1", "changed"));
+    assert!(release().is_ok());
 }

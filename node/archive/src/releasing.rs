@@ -101,6 +101,9 @@ impl Archive {
         };
         let _writing = self.catalogue.lock();
         let item = quarantine::reload(self.catalogue.view(), item)?.ok_or(Undecided::Gone)?;
+        if action == Action::Release {
+            self.check_restored(&record).map_err(Undecided::Unreadable)?;
+        }
         let mut batch = Batch::new();
         let mut totals = catalogue::totals(self.catalogue.view())?;
         let aside = match item.reason {

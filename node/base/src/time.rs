@@ -36,3 +36,30 @@ pub fn rfc3339(ms: u64) -> String {
 pub fn rfc3339_ms(ms: u64) -> String {
     format!("{}.{:03}Z", rfc3339(ms).trim_end_matches('Z'), ms % 1000)
 }
+
+/// As a clock shows it that is `hours` ahead of UTC.
+pub fn local(ms: u64, hours: i8) -> String {
+    let time = rfc3339(ms.saturating_add_signed(i64::from(hours) * 3_600_000));
+    format!("{} (UTC{hours:+})", time.trim_end_matches('Z').replace('T', " "))
+}
+
+/// For commands that cannot read the federation's time zone.
+pub fn beijing(ms: u64) -> String {
+    local(ms, 8)
+}
+
+/// The same for a time in RFC 3339. Other text stays as it is.
+pub fn beijing_text(text: &str) -> String {
+    let time = time::OffsetDateTime::parse(text, &time::format_description::well_known::Rfc3339).ok();
+    let seconds = time.and_then(|it| u64::try_from(it.unix_timestamp()).ok());
+    seconds.map_or_else(|| text.to_owned(), |it| beijing(it * 1000))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_time_for_people_is_local_and_names_its_zone() {
+        assert_eq!(super::beijing_text("2026-12-31T17:00:05Z"), "2027-01-01 01:00:05 (UTC+8)");
+        assert_eq!(super::beijing_text("never"), "never");
+    }
+}

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use anyhow::Context;
 use tessera_api::ledger::{RepairCall, RepairDone};
@@ -11,7 +12,7 @@ use tessera_base::{locked, say};
 use tessera_storage::pixels::{DamagedPack, PackCopy, PixelStore, ScrubCursor};
 
 use crate::backup::packs::spans;
-use crate::backup::repository::{Passphrase, Repository};
+use crate::backup::repository::{Passphrase, Repository, unless_damaged};
 use crate::backup::schedule;
 use crate::backup::snapshot::{ChunkId, File};
 use crate::member::Member;
@@ -21,9 +22,30 @@ use crate::off_site;
 const BAD_CHUNKS_MAX: usize = 3;
 /// The newest snapshots of each repository that are searched.
 const SNAPSHOTS_MAX: usize = 64;
+const SEARCH_POLL: Duration = Duration::from_millis(500);
+const RETRY_PAUSE: Duration = Duration::from_secs(3600);
+
+/// Takes the images that a restore lacks from the other copies and the backups. Ends once all of them have answered.
+pub async fn after_restore(member: Arc<Member>) -> anyhow::Result<()> {
+    while member.archive.missing_images().is_searching {
+        tokio::time::sleep(SEARCH_POLL).await;
+    }
+    while member.archive.pixels().has_lacking() {
+        let (member, call) = (member.clone(), RepairCall { from: None, passphrase_file: None, check_all: false });
+        let done = tokio::task::spawn_blocking(move || repair(&member, &call, 1)).await?;
+        let Some(error) = done.map_or_else(|it| Some(say::whole(&it)), |mut it| it.failures.pop()) else { break };
+        tracing::warn!(error, "failed to look for missing images in a copy or backup; will retry");
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    Ok(())
+}
 
 /// Blocks.
 pub fn run(member: &Arc<Member>, call: &RepairCall) -> anyhow::Result<RepairDone> {
+    repair(member, call, SNAPSHOTS_MAX)
+}
+
+fn repair(member: &Arc<Member>, call: &RepairCall, snapshots: usize) -> anyhow::Result<RepairDone> {
     let (pixels, mut done) = (member.archive.pixels(), RepairDone::default());
     if call.check_all {
         pixels.local_packs(ScrubCursor::default())?.iter().try_for_each(|it| pixels.verify_pack(it.0).map(drop))?;
@@ -44,7 +66,7 @@ pub fn run(member: &Arc<Member>, call: &RepairCall) -> anyhow::Result<RepairDone
         for mut damaged in packs {
             let lost = damaged.lost.len();
             for repository in &repositories {
-                let failure = heal(pixels, repository, &mut damaged).err();
+                let failure = heal(pixels, repository, snapshots, &mut damaged).err();
                 done.failures.extend(failure.map(|error| format!("pack {}: {}", damaged.pack, say::whole(&error))));
             }
             done.healed_objects += lost - damaged.lost.len();
@@ -77,13 +99,28 @@ fn sources(member: &Arc<Member>, call: &RepairCall) -> Vec<anyhow::Result<Reposi
     regular.as_deref().map(open).into_iter().chain(copies).collect()
 }
 
+/// So many of the newest snapshots, and the preserved ones, which have what a restored node never had.
+fn searched(repository: &Repository, count: usize) -> anyhow::Result<Vec<String>> {
+    let mut names = Vec::from_iter(repository.snapshots()?.into_iter().rev().take(count));
+    if let Some(newest) = names.first().filter(|_| repository.directory().is_none()) {
+        let preserved = unless_damaged(repository.read_manifest(newest))?.unwrap_or_default().preserved;
+        names.extend(preserved.into_iter().rev());
+    }
+    Ok(names)
+}
+
 /// Tries each version of the pack, newest first.
-fn heal(pixels: &PixelStore, repository: &Arc<Repository>, damaged: &mut DamagedPack) -> anyhow::Result<()> {
+fn heal(
+    pixels: &PixelStore,
+    repository: &Arc<Repository>,
+    snapshots: usize,
+    damaged: &mut DamagedPack,
+) -> anyhow::Result<()> {
     if damaged.flaws.is_empty() {
         return Ok(());
     }
     let (mut tried, mut failures) = (Vec::new(), Vec::new());
-    for name in repository.snapshots()?.iter().rev().take(SNAPSHOTS_MAX) {
+    for name in &searched(repository, snapshots)? {
         let attempt = repository.pack(name, damaged.pack).and_then(|file| {
             let Some(file) = file.filter(|file| !tried.contains(&file.chunks)) else { return Ok(()) };
             tried.push(file.chunks.clone());

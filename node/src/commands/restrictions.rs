@@ -4,6 +4,7 @@ use anyhow::ensure;
 use tessera_api::restrictions::{self as api, RestoreConfirmation, RestrictionStatus};
 use tessera_base::home::Home;
 use tessera_base::say::{say, tell};
+use tessera_base::time::beijing_text;
 use tessera_member::restrictions::{FOLDER, import};
 use tessera_site::message;
 
@@ -65,7 +66,7 @@ async fn carried(listing: Listing, accept: Option<String>) -> anyhow::Result<()>
 }
 
 fn print(status: &RestrictionStatus) {
-    if let Some(at) = &status.restored_at {
+    if let Some(at) = status.restored_at.as_deref().map(beijing_text) {
         tell!("Restored or rebuilt at {at}. Journal entries replayed: {}.", status.replayed);
     }
     if let Some(tail) = &status.tail {
@@ -104,7 +105,10 @@ fn print(status: &RestrictionStatus) {
         tell!("If anybody used the old server after its records end, repeat the restrictions that they made.");
         tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
     } else if status.awaits_confirmation {
-        tell!("Restrictions made after {} may be missing.", status.known_until.as_deref().unwrap_or("the backup"));
+        tell!(
+            "Restrictions made after {} may be missing.",
+            beijing_text(status.known_until.as_deref().unwrap_or("the backup"))
+        );
         tell!("Repeat them, or read them from the old directory with `tessera restrictions import`.");
         tell!("Disclosures, films and registration wait for `tessera restrictions confirm`.");
         tell!("The encounters that the HIS opened are closed. Doctors can open them again.");

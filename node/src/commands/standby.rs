@@ -8,6 +8,7 @@ use tessera_api::standby::{self as api, StandbyDrill, StandbyStatus, Standbys};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say::{say, tell};
+use tessera_base::time::beijing_text;
 use tessera_member::off_site::sheet::Location;
 use tessera_member::standby::{Folder, Settings, drill, promotion};
 use tessera_services::standby;
@@ -92,8 +93,8 @@ pub fn summary(standby: &StandbyStatus) -> Message {
 
 fn print_drill(name: &str, drill: &StandbyDrill) {
     match drill.has_passed {
-        true => tell!("The drill of {name} passed at {}.", drill.ended),
-        false => tell!("The drill of {name} failed at {}.", drill.ended),
+        true => tell!("The drill of {name} passed at {}.", beijing_text(&drill.ended)),
+        false => tell!("The drill of {name} failed at {}.", beijing_text(&drill.ended)),
     }
     drill.lines.iter().for_each(print);
 }
@@ -117,7 +118,10 @@ pub async fn status(dir: &Dir, as_json: bool) -> anyhow::Result<()> {
     }
     for standby in &all.standbys {
         say!("{} {}", localised(&"standby".into()), localised(&summary(standby)));
-        standby.records_until.iter().for_each(|until| print(&message!("it has every record from before {until}")));
+        standby
+            .records_until
+            .iter()
+            .for_each(|until| print(&message!("it has every record from before {}", beijing_text(until))));
         standby.findings.iter().for_each(|it| print(&it.text));
         standby.drill.iter().for_each(|it| print_drill(&standby.name, it));
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use tessera_base::say::{coded, say};
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_member::Member;
 use tessera_member::backup::upgrade::Opened;
 use tessera_services::hl7::Gateway;
@@ -27,7 +27,7 @@ pub(super) fn report(
     taken_ms: u64,
     options: &cli::Restore,
 ) -> anyhow::Result<()> {
-    let taken = rfc3339(taken_ms);
+    let taken = beijing(taken_ms);
     let opened = opened.and_then(check_readable).map_err(|error| {
         anyhow::Error::msg(message!("the upgrade drill failed, so do not upgrade: {}", coded(&error)))
     })?;

@@ -13,6 +13,7 @@ use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry, OBJECTS};
+use crate::pixels::read::{Found, OpenRecord};
 use crate::pixels::record::{Place, ReceiptId};
 use crate::pixels::scrub::ScrubCursor;
 use crate::pixels::store::PixelStore;
@@ -148,12 +149,29 @@ impl PixelStore {
     pub(crate) fn note_found_at_start(&self, damages: &[Damage]) -> Result<(), StoreError> {
         let view = self.core.engine.as_ref();
         for pack in noted_packs(view)? {
-            let was_short = notes_of(view, pack)?.iter().any(|note| note.what == DamageKind::PackShortened);
-            if was_short {
+            let notes = notes_of(view, pack)?;
+            if notes.iter().any(|note| note.what == DamageKind::PackShortened) {
                 self.check_pack(pack, false)?;
+            } else if self.core.packs.path(pack).exists() {
+                notes.iter().try_for_each(|note| self.clear_if_sound(note))?;
             }
         }
         damages.iter().try_for_each(|damage| self.core.note_damage(damage))
+    }
+
+    /// A backup has the index with its marks, but the last good copy of the pack.
+    fn clear_if_sound(&self, note: &Damage) -> Result<(), StoreError> {
+        if note.hash.is_some()
+            && self.is_unhealed(note)?
+            && !index::is_in_gap(self.core.engine.as_ref(), note.place)?
+            && let Some(file) = self.core.packs.readable(note.place.pack)?
+            && let Ok(Found::Record(record)) = OpenRecord::find(&file, note.place, u64::MAX, &self.core.keys)
+            && Some(record.header.hash) == note.hash
+            && record.verify().is_ok()
+        {
+            self.core.note_sound(note.place, note.hash.as_ref())?;
+        }
+        Ok(())
     }
 
     /// What is damaged and not healed, at most `limit` places.

@@ -2,7 +2,7 @@
 //!
 //! Table [`OBJECTS`], with big-endian numbers:
 //! ```text
-//! 'u' pack 8 -> Unix milliseconds 8    the first deletion from a local pack
+//! 'u' pack 8 -> Unix milliseconds 8    the first deletion from a local pack; 0 if unknown
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};

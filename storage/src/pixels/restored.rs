@@ -203,19 +203,18 @@ impl PixelStore {
     /// Whether the restore brought the object's index entry without its bytes, and it has not been sent again.
     pub fn is_missing(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
         match index::entry(self.core.engine.as_ref(), hash)? {
-            Some(Entry::Live { place, .. } | Entry::Damaged { place, .. }) => self.core.lacks(place),
+            Some(Entry::Live { place, .. }) => self.core.lacks(place),
+            // A repair may have written only a part of it.
+            Some(Entry::Damaged { place, .. }) => Ok(is_lacking(self.core.engine.as_ref(), place.pack)?),
             _ => Ok(false),
         }
     }
 
     /// Scans the whole index.
     pub fn missing_objects(&self) -> Result<BTreeSet<ObjectHash>, StoreError> {
-        let (mut ends, mut missing) = (BTreeMap::new(), BTreeSet::new());
-        for pack in self.lacking_packs()? {
-            ends.insert(pack, self.core.packs.file_bytes(pack)?);
-        }
+        let (lacking, mut missing) = (self.lacking_packs()?, BTreeSet::new());
         index::for_each_place(self.core.engine.as_ref(), |hash, place| {
-            missing.extend(ends.get(&place.pack).filter(|end| place.offset >= **end).map(|_| hash));
+            missing.extend((lacking.contains(&place.pack) && self.is_missing(&hash) != Ok(false)).then_some(hash));
         })?;
         Ok(missing)
     }
@@ -223,9 +222,8 @@ impl PixelStore {
     /// Forgets an object if it is missing. It keeps its receipt number, so bytes that are just arriving outrank this.
     pub fn abandon_missing(&self, hash: &ObjectHash) -> Result<(), StoreError> {
         let (engine, _turn) = (self.core.engine.as_ref(), self.core.changing_index());
-        if let Some(Entry::Live { place, receipt, .. } | Entry::Damaged { place, receipt, .. }) =
-            index::entry(engine, hash)?
-            && self.core.lacks(place)?
+        if let Some(Entry::Live { receipt, .. } | Entry::Damaged { receipt, .. }) = index::entry(engine, hash)?
+            && self.is_missing(hash)?
         {
             let (mut changes, mut batch) = (IndexChanges::default(), Batch::new());
             let tombstone = Header { receipt, ..self.header(RecordKind::Tombstone, *hash, &[])? };

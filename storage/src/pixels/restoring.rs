@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::engine::{Batch, Engine, wait_durable};
-use crate::pixels::carried;
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry, OBJECTS};
@@ -13,6 +12,7 @@ use crate::pixels::pack::Packs;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, encode_pack_header};
 use crate::pixels::restored::{self, Bounds, COMPACTING, LACKING};
 use crate::pixels::seal::{Keyring, SiteKey};
+use crate::pixels::{carried, remnants};
 
 /// Pack numbers that are left to what the old machine wrote after its last copied change.
 const RESERVED_PACKS: u64 = 1 << 14;
@@ -69,13 +69,11 @@ impl<'a> Restoring<'a> {
         }
         Bounds { reserved, pending }.put(&mut batch);
         self.engine.submit(batch)?;
-        if !lacking.is_empty() {
-            let compacting = restored::marked(self.engine, COMPACTING)?;
-            let mut compacted = local.iter().filter(|pack| !known.contains_key(pack) || compacting.contains(pack));
-            compacted.try_for_each(|pack| self.undo_moves(*pack))?;
-            for (hash, pack) in carried::hashes(self.engine)?.iter().zip(reserved + 1..) {
-                self.unload(hash, pack)?;
-            }
+        let compacting = restored::marked(self.engine, COMPACTING)?;
+        let mut compacted = local.iter().filter(|pack| !known.contains_key(pack) || compacting.contains(pack));
+        compacted.try_for_each(|pack| self.undo_compaction(*pack, known.contains_key(pack)))?;
+        for (hash, pack) in carried::hashes(self.engine)?.iter().zip(reserved + 1..) {
+            self.unload(hash, pack)?;
         }
         Ok(wait_durable(self.engine, self.engine.submit(Batch::new())?)?)
     }
@@ -91,36 +89,54 @@ impl<'a> Restoring<'a> {
         cut.map_err(|error| StoreError::io("truncating an incomplete record", &path, &error))
     }
 
-    /// The receipt number and length of an object that is missing.
-    fn missing(&self, hash: &ObjectHash) -> Result<Option<(ReceiptId, u64)>, StoreError> {
+    /// The place, receipt number and length of an object that is missing.
+    fn missing(&self, hash: &ObjectHash) -> Result<Option<(Place, ReceiptId, u64)>, StoreError> {
         let Some(Entry::Live { place, receipt, body_bytes }) = index::entry(self.engine, hash)? else {
             return Ok(None);
         };
         let lacks =
             restored::is_lacking(self.engine, place.pack)? && place.offset >= self.packs.file_bytes(place.pack)?;
-        Ok(lacks.then_some((receipt, body_bytes)))
+        Ok(lacks.then_some((place, receipt, body_bytes)))
     }
 
     /// Points the index back at the records that compaction had moved from this pack to a place that the copy lacks.
-    fn undo_moves(&self, pack: u64) -> Result<(), StoreError> {
-        let mut batch = Batch::new();
-        for (header, place) in restored::objects_in_file(&self.packs.path(pack), pack, &self.keys)?.0 {
-            if let Some((receipt, body_bytes)) = self.missing(&header.hash)? {
+    ///
+    /// A pack that compaction had removed counts as catalogued: a scan would file its withdrawn objects again. It is
+    /// due for compaction at once, because it holds deleted objects.
+    fn undo_compaction(&self, pack: u64, is_known: bool) -> Result<(), StoreError> {
+        let (objects, end) = restored::objects_in_file(&self.packs.path(pack), pack, &self.keys)?;
+        let (mut batch, mut was_removed) = (Batch::new(), !is_known && !objects.is_empty());
+        for (header, place) in objects {
+            was_removed &= match index::entry(self.engine, &header.hash)? {
+                Some(Entry::Live { place: now, receipt, .. } | Entry::Damaged { place: now, receipt, .. }) => {
+                    (receipt, now) > (header.receipt, place)
+                }
+                Some(Entry::Forgotten { receipt }) => receipt >= header.receipt,
+                None => false,
+            };
+            if let Some((_, receipt, body_bytes)) = self.missing(&header.hash)? {
                 index::put_entry(&mut batch, &header.hash, Entry::Live { place, receipt, body_bytes });
             }
+        }
+        if was_removed {
+            index::put_watermark(&mut batch, pack, end);
+            batch.put(OBJECTS, remnants::deletion_key(pack), 0_u64.to_be_bytes());
         }
         Ok(self.engine.submit(batch).map(drop)?)
     }
 
-    /// Gives a carried object a pack of its own, if it is missing. The start's scan catalogues it, if need be.
+    /// Gives a carried object a pack of its own, if it is missing. The start's scan catalogues it, unless it was before.
     fn unload(&self, hash: &ObjectHash, pack: u64) -> Result<(), StoreError> {
-        let Some((receipt, body_bytes)) = self.missing(hash)? else { return Ok(()) };
+        let Some((old, receipt, body_bytes)) = self.missing(hash)? else { return Ok(()) };
         let Some(record) = carried::record(self.engine, hash)? else { return Ok(()) };
         let content = [encode_pack_header(PackKind::Single, &self.keys).as_slice(), &record].concat();
         write_durably(&self.packs.path(pack), &content)?;
         let (place, mut batch) = (Place { pack, offset: PACK_HEADER_BYTES as u64 }, Batch::new());
         index::put_entry(&mut batch, hash, Entry::Live { place, receipt, body_bytes });
         index::put_end(&mut batch, pack, content.len() as u64);
+        if old.offset < index::watermark(self.engine, old.pack)? {
+            index::put_watermark(&mut batch, pack, content.len() as u64);
+        }
         Ok(self.engine.submit(batch).map(drop)?)
     }
 }

@@ -149,3 +149,27 @@ fn a_backup_serves_before_its_images_are_copied() {
     node.start();
     kept_exactly(&node, &images, &scratch.folder("retrieved"));
 }
+
+#[test]
+fn another_copy_supplies_the_images_that_the_restored_one_lacks_or_loses() {
+    let scratch = Scratch::new();
+    let (mut node, sheet) = start(&scratch, &["one", "two"]);
+    let mut images = vec![large_object(&scratch.path().join("large.dcm"), 2, 20, "P-9", node.seat.issuer)];
+    images.extend(small_objects(&scratch.folder("images"), 1, 2, 2, node.seat.issuer));
+    node.send(&images[..1]);
+    node.send(&images[1..2]);
+    await_copies(&node);
+    let snapshots = scratch.path().join("one/snapshots");
+    let copied = files_below(&snapshots);
+    node.send(&images[2..]);
+    await_copies(&node);
+    node.kill();
+    files_below(&snapshots).iter().filter(|it| !copied.contains(it)).try_for_each(fs::remove_file).expect("removed");
+    fs::remove_dir_all(&node.directory).expect("lost");
+    node.run(&["restore", "--sheet", &sheet, "--only"]).success().says("(UTC+8)");
+    fs::rename(path(&scratch, "one"), path(&scratch, "away")).expect("unmounted");
+    node.start();
+    let pack = node.directory.join("archive/pixels/packs/0000000002.pack");
+    node.await_status("every image is back", |it| pack.exists() && !it["findings"].to_string().contains("\"images."));
+    kept_exactly(&node, &images, &scratch.folder("retrieved"));
+}

@@ -2,14 +2,17 @@
 //!
 //! Catalogue key: `H\x28<study>` its `Loss`. The order of fields is part of the disk format.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::{Batch, View};
 
+use super::copies::{self, COPIES};
 use super::declared::Shortfall;
-use super::keys::harvest_key as key;
+use super::keys::{PAGE, harvest_key as key};
 use super::{
-    CATALOGUE, Catalogue, CatalogueError, Phase, Retirement, StudyRecord, holds, load, object, read, reopen, retired,
-    store, study,
+    CATALOGUE, Catalogue, CatalogueError, ObjectRecord, Phase, Retirement, STUDY_OBJECTS_MAX, StudyRecord, holds, load,
+    object, read, reopen, retired, store, study,
 };
 
 pub(super) const LOSS: u8 = 40;
@@ -39,6 +42,40 @@ pub fn studies(view: &dyn View) -> Result<Vec<String>, CatalogueError> {
         studies.extend((load::<Loss>(&value)?.missing > 0).then(|| String::from_utf8_lossy(&name[2..]).into_owned()));
     }
     Ok(studies)
+}
+
+/// An [evidence](super::evidence) or a [de-identified](super::deidentified) copy, as the prefix of its objects' keys.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeptCopy(Vec<u8>);
+
+impl KeptCopy {
+    /// Those that have one of these objects, each with its study's UID. Scans them all.
+    pub fn with_any(view: &dyn View, hashes: &BTreeSet<[u8; 32]>) -> Result<BTreeSet<(String, Self)>, CatalogueError> {
+        let mut found = BTreeSet::new();
+        for kind in [b'E', b'P'] {
+            let mut from = vec![kind];
+            while let page = view.scan(COPIES, &from, Some(&[kind + 1]), PAGE)?
+                && let Some((last, _)) = page.last()
+            {
+                from = [last.as_slice(), b"\0"].concat();
+                for (name, value) in &page {
+                    let ObjectRecord { description: it, hash, .. } = copies::load(value)?;
+                    let own_bytes = it.sop_instance.len() + if kind == b'P' { it.series.len() + 1 } else { 0 };
+                    let prefix = &name[..name.len().saturating_sub(own_bytes)];
+                    found.extend(hashes.contains(&hash).then(|| (it.study, Self(prefix.to_vec()))));
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    pub fn is_deidentified(&self) -> bool {
+        self.0.starts_with(b"P")
+    }
+
+    pub fn objects(&self, view: &dyn View) -> Result<Vec<ObjectRecord>, CatalogueError> {
+        view.scan_prefix(COPIES, &self.0, STUDY_OBJECTS_MAX)?.iter().map(|(_, it)| copies::load(it)).collect()
+    }
 }
 
 impl Catalogue {

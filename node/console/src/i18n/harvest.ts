@@ -26,7 +26,7 @@ export const HARVEST_TEXT = {
     'They can be opened, but not recognised. Repair their files or counts in the PACS, and list it again. Examples:',
     '这些检查可以调阅，但不可互认。请在 PACS 中修复文件或图像数量后点击“重新扫描”。部分检查的 UID 如下：',
   ],
-  studyLacksImages: ["Incomplete: the hospital's PACS did not send every image.", '图像不完整：该医院的 PACS 未能传回全部图像，阅片时请注意。'],
+  studyLacksImages: ['Incomplete: the hospital lacks some of its images.', '图像不完整：该医院缺少部分图像，阅片时请注意。'],
   harvestUnusable: ['{count} studies are invalid or cannot be read.', '{count} 例检查数据无效或无法读取。'],
   harvestConfirmHours: ['Hours for which a confirmation counts', '核实结果有效时长（小时）'],
   harvestConfirmHelp: [

@@ -4,7 +4,7 @@ import type { Entry } from '.';
 export const RECOGNITION_TERMS = {
   /** Why a study is not recognisable. */
   objection: {
-    incomplete: ["It is incomplete: the hospital's PACS did not send every image.", '图像不完整：影像所在医院的 PACS 未能传回全部图像。'],
+    incomplete: ['It is incomplete: the hospital lacks some of its images.', '图像不完整：影像所在医院缺少部分图像。'],
     'identity-in-doubt': ["The holding hospital is reviewing whose study it is. It may be another person's.", '影像所在医院正在核实患者身份，该检查可能属于他人。'],
     'same-node': ['It belongs to another hospital on this node, and cannot be opened here. Ask that hospital.', '该检查属于共用本服务器的其他医院，无法在此打开，请向该院调阅。'],
     'own-site': ["It is this hospital's own study, which needs no mutual recognition.", '该检查为本院检查，无需互认。'],

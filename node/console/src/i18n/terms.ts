@@ -235,6 +235,7 @@ export const TERMS = {
     recognition_decided: ['Recognition decision', '互认处理'],
     alert_acknowledged: ['Alert acknowledged', '确认互认提醒'],
     mapping_changed: ['Mapping changed', '修改项目对照'],
+    images_written_off: ['Missing images written off', '核销缺失影像'],
     repeat_lookup: ['Automatic check for a repeat', '系统自动核查重复检查'],
     capture_withdrawn: ['Filed picture or document withdrawn', '撤回图文资料'],
     algorithm_decided: ['Algorithm result reviewed', '审核算法结果'],

@@ -15,7 +15,7 @@ pub fn write_off(member: &Member, caller: &Caller, call: &WriteOff) -> anyhow::R
         let (about, mut batch) =
             (study.map_or(Concerning::Nobody, |it| Concerning::Study(it.to_owned())), Batch::new());
         let detail = message!("wrote off {objects} objects that a restore lacked: {reason}");
-        audit.stage(&mut batch, caller, Action::QuarantineDecided, &about, detail)?;
+        audit.stage(&mut batch, caller, Action::ImagesWrittenOff, &about, detail)?;
         Ok(batch)
     })?;
     let ticket = member.archive.catalogue().submit(Batch::new())?;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 use tessera_base::home::Home;
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_site::message;
 use tessera_site::text::Message;
 use tessera_storage::changes::ReplayError;
@@ -27,8 +27,8 @@ impl Gap {
     pub fn message(&self) -> Message {
         message!(
             "the change log has a gap: the records from {} until at least {} cannot be restored from this copy",
-            rfc3339(self.from_ms),
-            rfc3339(self.until_ms)
+            beijing(self.from_ms),
+            beijing(self.until_ms)
         )
     }
 }

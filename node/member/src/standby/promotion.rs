@@ -9,12 +9,13 @@ use tessera_base::config::Config;
 use tessera_base::config::address::Endpoint;
 use tessera_base::home::Home;
 use tessera_base::say;
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_site::message;
 use tessera_site::text::Message;
 
 use super::folder::Folder;
 use super::mailbox::{ANSWER, CHALLENGE, Mailbox};
+use crate::off_site::fence::{self, Fence};
 use crate::restoration::{Restoration, Source, other_copies};
 
 /// How long the primary, or a copy, has to answer.
@@ -96,9 +97,16 @@ fn sources(folder: &Folder, until_ms: u64) -> anyhow::Result<Vec<Source>> {
     let name = settings.sheet.name.clone();
     let is_newer = move |it: &Source| it.reach().is_ok_and(|it| it.changed_ms > until_ms);
     let others = detached(move || Vec::from_iter(other_copies(&home, &name).into_iter().filter(is_newer)));
-    let own = detached(move || settings.open().ok()).recv_timeout(ANSWER_TIME).ok().flatten();
+    let answers = |it: &Source| fence::all(&it.repository).is_ok();
+    let own = detached(move || settings.open().ok().filter(answers)).recv_timeout(ANSWER_TIME).ok().flatten();
     let others = others.recv_timeout(ANSWER_TIME.saturating_sub(began.elapsed())).unwrap_or_default();
     Ok(own.into_iter().chain(others).collect())
+}
+
+/// Fences the copy. A failing array may answer reads and never finish a write.
+fn stop_primary(source: &Source) -> anyhow::Result<()> {
+    let (fence, repository) = (Fence::provisional(&source.repository)?, source.repository.clone());
+    detached(move || fence.write(&repository)).recv_timeout(ANSWER_TIME)?
 }
 
 fn attempt(
@@ -111,22 +119,20 @@ fn attempt(
     let sources = if reads_copy { sources(folder, until_ms(&restoration))? } else { Vec::new() };
     if let Some((first, others)) = sources.split_first() {
         // First, so that a living primary acknowledges nothing behind the end that is read. The node fences again.
-        if let Err(error) = crate::takeover::fence(&first.repository) {
+        if let Err(error) = stop_primary(first) {
             tracing::warn!(error = say::whole(&error), "cannot fence the copy before reading its end");
         }
         restoration.complete(first, others)?;
     }
-    let until = rfc3339(until_ms(&restoration));
+    let until = beijing(until_ms(&restoration));
     let mut notes =
         vec![message!("This machine has every record from before {until}. Send later images and reports again.")];
     notes.extend(restoration.position().and_then(|it| it.gap).map(|it| it.message()));
-    match sources.first().filter(|it| it.name == settings.sheet.name) {
-        // A report that stays only causes a warning.
-        Some(own) => drop(Mailbox { repository: &own.repository, standby: &settings.name }.clear()),
-        None => notes.push(message!(
+    if sources.first().is_none_or(|it| it.name != settings.sheet.name) {
+        notes.push(message!(
             "The copy {} could not be read, and may hold later records. Bring it back or set up a new one soon.",
             settings.sheet.name
-        )),
+        ));
     }
     localise(&folder.home)?;
     let finished = restoration.finish(sources.first())?;

@@ -41,7 +41,7 @@ fn classify(action: Action) -> (Code, &'static str, Option<Code>) {
         | Recalled => (ACCESSED, "U", None),
         // The ledger's records are erased; the images stay.
         StudyErased => (PATIENT_RECORD, "D", None),
-        Deleted => (ACCESSED, "D", None),
+        Deleted | ImagesWrittenOff => (ACCESSED, "D", None),
         LegalHold | DeletionPlan => (SECURITY_ALERT, "E", Some(("110135", "Object Security Attributes Changed"))),
         Fetch | FetchFailed => (TRANSFERRED, "C", None),
         Disclosed => (TRANSFERRED, "R", None),

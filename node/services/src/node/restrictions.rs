@@ -26,7 +26,7 @@ impl Node {
         if let Some(log) = restore.log {
             return Some(self.unconfirmed_log_warning(&restore, log));
         }
-        let since = restore.known_until.map_or("its backup".into(), |at| rfc3339(at.0));
+        let since = restore.known_until.map_or("its backup".into(), |at| self.hospital_time(at.0));
         Some(message!(
             "this node was restored or rebuilt, and may lack restrictions made after {since}. Disclosures, films and \
              registration wait until you repeat those and run `tessera restrictions confirm`"

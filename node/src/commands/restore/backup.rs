@@ -8,7 +8,7 @@ use indicatif::HumanBytes;
 use tessera_base::home::Home;
 use tessera_base::say;
 use tessera_base::say::{say, tell};
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_member::backup::repository::{Damaged, Passphrase, Repository};
 use tessera_member::backup::restore::{Backup, LARGE_BYTES, Restored};
 use tessera_member::backup::{self, drill, report, schedule};
@@ -28,7 +28,7 @@ pub(super) fn run(options: &cli::Restore) -> anyhow::Result<()> {
     }
     let name = find(repository, options.backup.as_deref())?;
     let snapshot = repository.read_snapshot(&name).context("the backup is damaged; choose another with --backup")?;
-    let (node, time) = (&snapshot.node_name, rfc3339(snapshot.created_ms));
+    let (node, time) = (&snapshot.node_name, beijing(snapshot.created_ms));
     tell!("Backup {name} of {node}, taken at {time}: {}", HumanBytes(snapshot.bytes()));
     let (backup, home) = (Backup { repository, snapshot, progress: progress() }, Home::new(&options.dir.dir));
     match (options.verify, options.drill) {
@@ -41,7 +41,10 @@ pub(super) fn run(options: &cli::Restore) -> anyhow::Result<()> {
 fn list(repository: &Repository) -> anyhow::Result<()> {
     for name in repository.snapshots()? {
         match repository.read_snapshot(&name) {
-            Ok(it) => tell!("{name}  {}  {} files, {}", it.node_name, it.files.len(), HumanBytes(it.bytes())),
+            Ok(it) => {
+                let line = message!("{name}  {}  {} files, {}", it.node_name, it.files.len(), HumanBytes(it.bytes()));
+                say!("{}  {}", say::localised(&line), beijing(it.created_ms));
+            }
             Err(error) => say!("{name}  {}", say::whole(&error)),
         }
     }
@@ -94,7 +97,7 @@ fn restore(backup: &Backup, name: &str, home: &Home, options: &cli::Restore) -> 
             warn(&message!(
                 "This loses the records and images that only this node has stored since {}. If a continuous copy \
                  can be made available, do that and restore again before you start the node.",
-                rfc3339(taken_ms)
+                beijing(taken_ms)
             ));
         }
         lacking.iter().flatten().for_each(|what| say::error(what));

@@ -9,7 +9,7 @@ use tessera_base::config::Config;
 use tessera_base::home::Home;
 use tessera_base::say;
 use tessera_base::say::{say, tell};
-use tessera_base::time::rfc3339;
+use tessera_base::time::beijing;
 use tessera_member::backup::journal;
 use tessera_member::backup::manifest::Manifest;
 use tessera_member::backup::repository::Repository;
@@ -39,7 +39,7 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
     let name = find(&source.repository, options.backup.as_deref())?;
     let read = source.repository.read_restorable(&name);
     let (manifest, _) = read.context("cannot read the snapshot; choose another with --backup")?;
-    let (node, time) = (&manifest.node_name, rfc3339(manifest.created_ms));
+    let (node, time) = (&manifest.node_name, beijing(manifest.created_ms));
     tell!("Snapshot {name} of {node}, taken at {time}: {}", HumanBytes(manifest.bytes()));
     manifest.preserved.iter().for_each(|it| tell!("The snapshot {it} may hold data that this one lacks."));
     let (chosen, home) = (options.backup.is_some().then_some(name.as_str()), &Home::new(&options.dir.dir));
@@ -85,7 +85,7 @@ fn list(repository: &Repository, shows_all: bool) -> anyhow::Result<()> {
     let shown = if shows_all { names.iter().collect() } else { overview(&names) };
     for name in &shown {
         match repository.read_restorable(name) {
-            Ok((it, _)) => say!("{name}  {}  {}", it.node_name, HumanBytes(it.bytes())),
+            Ok((it, _)) => say!("{name}  {}  {}  {}", it.node_name, HumanBytes(it.bytes()), beijing(it.created_ms)),
             Err(error) => say!("{name}  {}", say::whole(&error)),
         }
     }
@@ -101,7 +101,7 @@ fn flaws(manifest: &Manifest) -> Vec<Message> {
 }
 
 fn tell_reach(until_ms: u64) {
-    tell!("The records are complete until {}.", rfc3339(until_ms));
+    tell!("The records are complete until {}.", beijing(until_ms));
 }
 
 fn verify(source: &Source, name: &str, manifest: &Manifest) -> anyhow::Result<()> {

@@ -131,6 +131,7 @@ fn what_a_reader_found_is_remembered_and_a_restored_pack_heals_it() {
     drop(rig);
     fs::write(pack_path(flipped.directory.path(), 1), &flipped.sound).unwrap();
     let rig = flipped.open();
+    assert_eq!(rig.store.damages(10), Ok(vec![]), "before the scrubber comes");
     assert_eq!(scrub(&rig.store), (2, vec![]));
     assert_eq!(rig.store.damages(10), Ok(vec![]));
     assert_eq!(rig.store.read(&flipped.receipt.hash).unwrap(), FLIPPED);

@@ -124,3 +124,55 @@ fn a_record_that_compaction_moved_beyond_the_copy_is_found_in_its_old_pack() {
         assert_whole(&store, &[0, 1, 2, 3]);
     }
 }
+
+#[test]
+fn what_was_catalogued_is_not_filed_again_and_a_compacted_pack_still_loses_its_deleted_objects() {
+    let (directory, engine, store) = filled(0..4);
+    let copy = copy_of(directory.path());
+    store.carry(&put(&store, 4).hash).unwrap();
+    store.settled(store.forget_and_wait(&hash(0), b"").unwrap().id);
+    store.compact(1, &mut |_| Ok(())).unwrap();
+    let lacking = Vec::from_iter(3..=store.durable_end().pack);
+    drop(store);
+    (0..2).for_each(|_| restore(copy.path(), &engine, &lacking));
+    let (store, report) =
+        PixelStore::open(copy.path(), site_key(), Arc::new(engine), options(), &mut |_| Ok(())).unwrap();
+    assert_eq!((report.recovered, store.packs_with_deletions().unwrap()), (0, vec![(1, 0)]));
+    store.end_lacking().unwrap();
+    store.compact(1, &mut |_| Ok(())).unwrap();
+    assert!(!store.contains(&hash(0)).unwrap());
+    assert_whole(&store, &[1, 2, 3, 4]);
+}
+
+#[test]
+fn an_object_that_a_repair_has_half_written_is_still_missing() {
+    let (directory, engine, store) = filled(0..2);
+    drop(store);
+    let path = pack_path(directory.path(), 1);
+    let whole = fs::read(&path).unwrap();
+    fs::write(&path, &whole[..2000]).unwrap();
+    restore(directory.path(), &engine, &[1]);
+    let store = open(directory.path(), &engine, directory.path());
+    let mut damaged = store.survey(0).unwrap().remove(0);
+    fs::write(&path, &whole[..2000]).unwrap();
+    assert_eq!(store.missing_objects().unwrap(), BTreeSet::from([hash(1)]));
+    store.repair(&mut damaged, Box::new(whole)).unwrap();
+    assert!(store.missing_objects().unwrap().is_empty());
+    store.end_lacking().unwrap();
+    assert_whole(&store, &[0, 1]);
+}
+
+#[test]
+fn an_import_stops_at_the_newest_shared_pack_and_reads_older_ones_once_they_are_given_up() {
+    let (old, engine, store) = filled(0..5);
+    drop(store);
+    let new = copy_of(old.path());
+    fs::remove_file(pack_path(new.path(), 1)).unwrap();
+    restore(new.path(), &engine, &[]);
+    let store = open(new.path(), &engine, &old.path().join("unreachable"));
+    let salvage = crate::pixels::Salvage::new(old.path(), site_key());
+    let has_first = || salvage.records(1).unwrap().0[0].is_in(&store).unwrap();
+    assert_eq!((salvage.tail(&store).unwrap().packs, has_first()), (vec![3], true));
+    store.end_pending(&|| false).unwrap();
+    assert_eq!((salvage.tail(&store).unwrap().packs, has_first()), (vec![1, 3], false));
+}

@@ -64,6 +64,10 @@ impl Backlog {
     }
 }
 
+pub fn is_result_receipt(receipt: &Receipt) -> bool {
+    receipt.version == RESULT_RECEIPT
+}
+
 pub fn all(view: &dyn View) -> Result<Vec<Algorithm>> {
     Ok(read(view, &key(b'l', "", &[]))?.unwrap_or_default())
 }

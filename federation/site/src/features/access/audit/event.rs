@@ -92,6 +92,7 @@ pub enum Action {
     Teaching,
     /// The node's own lookup, to count whether a study repeats another.
     RepeatLookup,
+    ImagesWrittenOff,
 }
 
 impl Action {

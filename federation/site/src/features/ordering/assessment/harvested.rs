@@ -20,7 +20,7 @@ pub(super) fn with_shortfall(mut report: Report, shortfall: Option<Shortfall>) -
         series: String::new(),
         images: expected.saturating_sub(held),
         message: format!("incomplete: the PACS sent {held} of {expected} objects, so the study cannot be recognised"),
-        message_zh: format!("图像不完整：应有 {expected} 幅，PACS 仅传回 {held} 幅，该检查不可互认"),
+        message_zh: format!("图像不完整：应有 {expected} 幅，现有 {held} 幅，该检查不可互认"),
     };
     report.findings.insert(0, finding);
     report.findings.sort_by_key(|it| it.severity);

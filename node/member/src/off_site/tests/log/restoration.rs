@@ -9,6 +9,8 @@ use tessera_storage::{Engine, Pairs};
 
 use super::{Bench, DATABASES, DAY_MS, Node, open, rows};
 use crate::backup::manifest::pack_path;
+use crate::images::mirror;
+use crate::off_site::capture::Absence;
 use crate::restoration::{Position, Restoration, Source};
 
 struct Machine(tempfile::TempDir);
@@ -127,4 +129,35 @@ fn an_older_snapshot_replaces_an_unfinished_restore_of_the_newest() {
     assert_eq!(machine.rows()[0].len(), 1);
     machine.resume().complete_at(&source(&bench), &older).expect("restored");
     assert_eq!(machine.rows()[0].len(), 0);
+}
+
+#[test]
+fn a_mirror_resumes_after_any_request_and_drops_a_compacted_pack_last() {
+    let bench = Bench::new();
+    let (target, repository) = (bench.target(), bench.repository());
+    let mut copier = bench.copier(&target);
+    let mut copy = |packs: [u64; 2]| {
+        packs.iter().for_each(|pack| bench.append(*pack, 1000));
+        assert!(copier.round(packs[0]).expect("a round"));
+        repository.read_manifest(&bench.newest()).expect("a manifest")
+    };
+    let before = copy([1, 2]);
+    bench.remove(1, Absence::Unneeded);
+    let after = copy([2, 3]);
+    for number in 1.. {
+        let machine = Machine::new();
+        let follow = |manifest| mirror(&repository, manifest, &Home::new(machine.0.path()), &|| false).is_ok();
+        let mirrored = |pack| fs::read(machine.0.path().join(pack_path(pack))).ok();
+        assert!(follow(&before));
+        fail_request(&bench, number);
+        let is_done = follow(&after);
+        bench.link.fails_at.store(0, Relaxed);
+        assert_eq!(mirrored(1).is_none(), is_done, "request {number}");
+        assert!(follow(&after) && (1..=3).all(|pack| mirrored(pack) == fs::read(bench.path(pack)).ok()));
+        chunks_read(&bench);
+        assert!(follow(&after) && chunks_read(&bench) == 0);
+        if is_done {
+            break;
+        }
+    }
 }

@@ -119,7 +119,7 @@ impl CaseReports {
             kind: "incomplete",
             message: "the study is incomplete: its hospital's PACS did not send every image; say so in the report"
                 .into(),
-            message_zh: "该检查图像不完整：申请医院的 PACS 未能传回全部图像，请在报告中注明".into(),
+            message_zh: "该检查图像不完整：申请医院缺少部分图像，请在报告中注明".into(),
         });
         Ok(incomplete
             .into_iter()
