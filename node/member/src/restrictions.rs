@@ -24,6 +24,8 @@ pub const AFTER_RESTORE: &str = "Disclosures, films and registration wait for yo
 const COMPLETE: &str = "restrictions.complete";
 /// Exists from a restore or rebuild until the database has recorded it. It is empty, or a [`ReplayedLog`] in JSON.
 const RESTORED: &str = "restored";
+/// Exists from a restore that found no journal beside its backup, until one is imported or the restore is confirmed.
+const UNREAD: &str = "restrictions.unread";
 /// Changes at each restore and rebuild.
 pub(crate) const GENERATION: &str = "archive/generation";
 /// How long a restriction's acknowledgement waits for the mirror, which may be on a share that hangs.
@@ -61,12 +63,34 @@ fn write(root: &Path, name: &str, content: &[u8]) -> io::Result<()> {
 pub fn import(home: &Home, from: &Path) -> anyhow::Result<usize> {
     let failed = || format!("cannot copy the restrictions in {}", from.display());
     let mut wanted = names(from).with_context(failed)?;
+    let has_journal = !wanted.is_empty();
     wanted.retain(|name| !read(home.root(), name).is_ok_and(|content| name_of(&content) == *name));
     for name in &wanted {
         // An unreadable file must not stop a restore. The node reports it as damaged.
         write(home.root(), name, &read(from, name).unwrap_or_default()).with_context(failed)?;
     }
+    if has_journal {
+        mark_read(home)?;
+    }
     Ok(wanted.len())
+}
+
+/// The files include a copy of the journal that was kept up after the backup.
+pub(crate) fn mark_read(home: &Home) -> anyhow::Result<()> {
+    Ok(remove_if_there(&home.root().join(UNREAD))?)
+}
+
+/// Like [`import`], from the directory of the backup that is being restored.
+pub(crate) fn import_beside_backup(home: &Home, directory: &Path) -> anyhow::Result<()> {
+    replace(&home.root().join(UNREAD), b"", 0o600)?;
+    import(home, directory).map(drop)
+}
+
+/// Copies the files beside a regular backup that has just ended. The node could not add to another user's folder.
+pub(crate) fn deposit(home: &Home) {
+    if let (Ok(()), Ok(all)) = (home.check_owner(), names(home.root())) {
+        Mirror::new(home, all.len()).update();
+    }
 }
 
 /// The directory is a copy, so its journal may lack the end.
@@ -98,6 +122,10 @@ pub struct Mirror {
 }
 
 impl Mirror {
+    fn new(home: &Home, count: usize) -> Arc<Self> {
+        Arc::new(Self { home: home.clone(), count: count.into(), copied: Mutex::default(), copying: Mutex::default() })
+    }
+
     /// `None` until the first backup.
     pub fn directory(&self) -> Option<PathBuf> {
         let state: Option<serde_json::Value> =
@@ -185,18 +213,22 @@ impl JournalFiles for Folder {
             true if self.declared() == Some(count) => Ok(()),
             // The journal has taken over what release 0.2 kept in that file.
             true => replace(&path, count.to_string().as_bytes(), 0o600)
-                .and_then(|()| remove_if_there(&self.0.home.sensitivity_copy())),
+                .and_then(|()| remove_if_there(&self.0.home.sensitivity_copy()))
+                .and_then(|()| remove_if_there(&self.root().join(UNREAD))),
             false => remove_if_there(&path),
         };
         set.map_err(io::Error::other)
+    }
+
+    fn end_with_backup(&self) -> bool {
+        self.root().join(UNREAD).exists()
     }
 }
 
 /// Replays the files into a site that has not started yet.
 pub(crate) fn open(home: &Home, site: &Site) -> anyhow::Result<Arc<Mirror>> {
     let marker = home.root().join(RESTORED);
-    let (count, copied, copying) = Default::default();
-    let mirror = Arc::new(Mirror { home: home.clone(), count, copied, copying });
+    let mirror = Mirror::new(home, 0);
     let was_restored = marker.try_exists()?;
     let files: Arc<dyn JournalFiles> = Arc::new(Folder(mirror.clone()));
     match fs::read(&marker).ok().and_then(|json| serde_json::from_slice(&json).ok()) {

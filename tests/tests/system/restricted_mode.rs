@@ -4,18 +4,23 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, Client, D, Federation, WORK_DEADLINE, small_objects, wait_until, warns};
+use tessera_tests::{
+    A, ALLIANCE, Client, D, Federation, Node, Scratch, WORK_DEADLINE, small_objects, wait_until, warns,
+};
 
 use crate::permissions::described_routes;
 
 const REFUSED: &str = "account.restricted_mode";
-/// Every other route of the API waits.
+/// Every other route of the API waits, unless it names an emergency's case.
 const OPEN: &str = "GET /session, POST /session, DELETE /session, GET /session/oidc, GET /session/oidc/callback, \
     POST /session/activity, POST /session/code, POST /session/warning, POST /changes, POST /alarm, GET /alarm/ticket, \
     POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports, POST /captures, \
     GET /sites, GET /people, GET /recognition/catalogue, GET /patients/today, POST /patients/search, \
     POST /patients/history, POST /reports/search, POST /fetches, GET /fetches/{study}, GET /laboratory/studies/{study}, \
-    GET /break-glass, POST /break-glass, POST /break-glass/{id}/lookup, POST /break-glass/{id}/fetches";
+    POST /captures/preview, POST /captures/targets, GET /consultations, POST /consultations, GET /consultations/changes, \
+    GET /consultations/settings, GET /consultations/experts, GET /consultations/critical-wording, GET /referrals/{study}, \
+    POST /consultations/search, POST /consultations/next, GET /report-templates, \
+    POST /own-readings, GET /break-glass, POST /break-glass, POST /break-glass/{id}/lookup, POST /break-glass/{id}/fetches";
 
 fn open_routes(client: &Client) -> BTreeSet<String> {
     let is_open = |route: &String| {
@@ -67,4 +72,28 @@ fn only_care_goes_on_until_the_ledger_is_read() {
     let flagged = Client::new_user(node, "officer", &["--role", "privacy-officer"]).get("/api/v1/flagged-uses").json();
     let row = |at: usize| json!(["user", "has_viewed", "is_revoked"].map(|field| &flagged["items"][at][field]));
     assert_eq!([row(0), row(1)], [json!(["leaver", true, true]), json!(["chief", true, false])]);
+}
+
+#[test]
+fn a_lone_node_is_restricted_until_it_has_read_a_journal() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let [backup, old] = ["backup", "old"].map(|it| scratch.path().join(it).display().to_string());
+    node.run(&["user", "add", "li", "--role", "physician"]).success();
+    let token = node.run(&["token", "add", "pacs"]).success().stdout;
+    let program = Client::anonymous(&node).with_header(&format!("Authorization: Bearer {}", token.trim()));
+    node.run(&["backup", "--to", &backup]).success();
+    node.run(&["token", "revoke", "pacs"]).success();
+    node.kill();
+    fs::rename(&node.directory, &old).expect("moved away");
+    fs::remove_dir_all(format!("{backup}/restrictions")).expect("the journal's copy");
+    node.run(&["restore", "--from", &backup]).success();
+    node.start();
+    node.kill();
+    node.start();
+    assert_eq!(program.get("/dicom-web/studies").code(), REFUSED);
+    node.run(&["restrictions", "import", "--from", &old]).success();
+    assert_eq!(program.get("/dicom-web/studies").code(), "account.invalid_token");
+    assert_eq!(Client::anonymous(&node).get("/api/v1/session").json()["is_restricted"], false);
 }

@@ -187,17 +187,20 @@ impl CopyRecord {
             (true, false) => Closed::ClockSetBack,
             (false, _) => Closed::OtherPurpose,
         };
+        // One that cannot be checked must not close what another opens, such as an emergency's.
+        let mut failure = None;
         for authorisation in valid {
             if purpose.is_none_or(|purpose| authorisation.purpose == purpose) {
-                match against(authorisation)? {
-                    None => return Ok(None),
+                match against(authorisation) {
+                    Ok(None) => return Ok(None),
                     // Why the user's own authorisation has ended says more.
-                    Some(Closed::OtherUser) if reason != Closed::OtherPurpose => {}
-                    Some(closed) => reason = closed,
+                    Ok(Some(Closed::OtherUser)) if reason != Closed::OtherPurpose => {}
+                    Ok(Some(closed)) => reason = closed,
+                    Err(error) => failure = Some(error),
                 }
             }
         }
-        Ok(Some(reason))
+        failure.map_or(Ok(Some(reason)), Err)
     }
 
     /// Whether `other` is a later revision that is complete. This copy then serves only those who have it open.

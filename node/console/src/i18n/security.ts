@@ -4,8 +4,8 @@ import type { Entry } from '.';
 export const SECURITY_TEXT = {
   security: ['Security controls', '等保自查'],
   restrictedMode: [
-    'The server was restored, and is in restricted mode. Images are received, and clinicians can view this hospital’s images and use emergency access; each use is reviewed. Telephone about critical findings and urgent consultations. For the rest, the IT department runs “tessera status” on the server and follows its advice.',
-    '服务器刚刚恢复，现处于受限模式：可接收影像，医护人员可查看本院影像和紧急调阅，使用情况将事后核查。危急值和急会诊请电话联系。如需其他功能，请信息科在服务器上运行“tessera status”并按提示处理。',
+    'The server was restored, and is in restricted mode. Images are received, and clinicians can view this hospital’s images, use emergency access, and handle emergency consultations and critical findings; each use is reviewed. Other cases are not listed. If a case’s images are refused, open them with emergency access. For the rest, the IT department runs “tessera status” on the server and follows its advice.',
+    '服务器刚刚恢复，现处于受限模式：可接收影像，医护人员可查看本院影像、紧急调阅、处理急会诊和危急值，使用情况将事后核查。其他会诊暂不显示。会诊影像无法调取时，请使用紧急调阅。如需其他功能，请信息科在服务器上运行“tessera status”并按提示处理。',
   ],
   flaggedUses: ['Use in restricted mode', '受限模式使用记录'],
   flaggedHelp: [
@@ -16,7 +16,7 @@ export const SECURITY_TEXT = {
   flaggedSignIn: ['Sign-in only', '仅登录'],
   flaggedIngest: ['Ingest', '传入影像或申请'],
   flaggedViewing: ['Viewing', '查询和查看'],
-  flaggedEmergency: ['Emergency access', '紧急调阅'],
+  flaggedEmergency: ['Emergencies', '紧急调阅、急会诊或危急值'],
   flaggedRevoked: ['Proved revoked or changed', '事后发现已停用或变更'],
   flaggedValid: ['No revocation found', '未发现停用'],
   flaggedRecords: ['Show records', '查看记录'],

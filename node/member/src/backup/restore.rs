@@ -80,7 +80,7 @@ impl Backup<'_> {
         }
         let mut skipped = unpacked?;
         match self.repository.directory() {
-            Some(directory) => drop(restrictions::import(home, directory)?),
+            Some(directory) => restrictions::import_beside_backup(home, directory)?,
             None => skipped.extend(super::journal::download(self.repository, Some(home))?),
         }
         super::rotated_keys::recover(home, self.repository)?;

@@ -64,6 +64,7 @@ pub fn record(home: &Home, config: &Config, directory: &Path, began_ms: u64, out
     save(home, &state);
     if let Some(directory) = state.directory.filter(|_| outcome.is_ok()) {
         super::rotated_keys::deposit(home, &directory);
+        crate::restrictions::deposit(home);
     }
 }
 

@@ -141,7 +141,7 @@ pub enum Packs<'a> {
 
 /// Restores an ordinary backup, with the restrictions that `copies` have.
 pub fn restore_backup(backup: &Backup, home: &Home, packs: Packs, copies: &[Source]) -> anyhow::Result<Restored> {
-    backup.restore_with(home, || {
+    let restored = backup.restore_with(home, || {
         let mut skipped = match packs {
             Packs::Copy { skips_damage } => backup.unpack(home, skips_damage)?,
             Packs::Leave { name, passphrase_file } => {
@@ -158,5 +158,9 @@ pub fn restore_backup(backup: &Backup, home: &Home, packs: Packs, copies: &[Sour
         takeover::mark_backup(home)?;
         expect_copies(home)?;
         Ok(skipped)
-    })
+    })?;
+    if !copies.is_empty() {
+        restrictions::mark_read(home)?;
+    }
+    Ok(restored)
 }

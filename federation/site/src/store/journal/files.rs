@@ -35,6 +35,10 @@ pub trait JournalFiles: Send + Sync + 'static {
     /// Whether the files were declared to be the whole journal, and none is gone since. Never true of a copy.
     fn is_complete(&self) -> bool;
     fn set_complete(&self, is_complete: bool) -> io::Result<()>;
+    /// Whether the files are only those that a backup held, because its directory had no copy of the journal.
+    fn end_with_backup(&self) -> bool {
+        false
+    }
 }
 
 /// The files of a simulated node.
@@ -93,6 +97,11 @@ impl Store {
     #[cfg(test)]
     pub(crate) fn journal_files(&self) -> Option<Arc<dyn JournalFiles>> {
         self.journal.files.get().cloned()
+    }
+
+    pub(crate) fn lacks_journal_files(&self) -> bool {
+        self.journal.damaged_files.load(Ordering::SeqCst) > 0
+            || self.journal.files.get().is_some_and(|it| it.end_with_backup())
     }
 
     fn known_files(&self) -> Result<usize> {

@@ -1,6 +1,7 @@
 //! Merges a copy of the journal into the database, and keeps the state of the latest restore.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use event_listener::EventListener;
 use serde::{Deserialize, Serialize};
@@ -75,9 +76,10 @@ impl Store {
         self.restored().is_some_and(|it| it.is_waiting || it.awaits_ledger)
     }
 
-    /// Since its restore, the node has read neither the ledger nor a whole, recent change log, and nobody has confirmed.
+    /// Since its restore, the node has read neither the journal nor a whole, recent change log, and nobody has confirmed.
     pub fn may_lack_revocations(&self) -> bool {
-        self.restored().is_some_and(|it| it.is_waiting && it.awaits_ledger && !it.has_short_tail())
+        let is_unread = || self.journal.is_unread.load(Ordering::SeqCst);
+        self.restored().is_some_and(|it| it.is_waiting && (it.awaits_ledger || is_unread()) && !it.has_short_tail())
     }
 
     /// Completes when [`Self::restored`] next changes, or entries have been replayed.

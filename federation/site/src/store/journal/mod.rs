@@ -74,6 +74,8 @@ pub(crate) struct Journal {
     is_seeding: AtomicBool,
     restore: Mutex<Option<Restore>>,
     pub damaged_files: AtomicUsize,
+    /// The ledger has no copy, and the files do not stand in for it.
+    pub is_unread: AtomicBool,
     /// Held while entries are merged or replayed.
     pub replaying: futures::lock::Mutex<()>,
     pub recorded: Trigger,

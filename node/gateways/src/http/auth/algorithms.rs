@@ -18,7 +18,7 @@ pub(super) fn is_algorithm(gate: &Gate, identity: &Identity) -> bool {
 }
 
 /// Whether a viewer needs this to show a result. It reads a segmentation as one instance, but no whole series or ZIP.
-fn is_for_display(request: &Request) -> bool {
+pub(super) fn is_for_display(request: &Request) -> bool {
     let mut accepted = request.headers().get_all(header::ACCEPT).iter();
     let wants_zip = accepted.any(|it| String::from_utf8_lossy(it.as_bytes()).to_lowercase().contains("zip"));
     let path = Vec::from_iter(request.uri().path().split('/').skip(3));

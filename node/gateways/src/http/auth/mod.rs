@@ -145,6 +145,7 @@ async fn admit(
     }
     let (identity, caller) = admitted?.unzip();
     gate.admit_work(caller.as_ref(), work)?;
+    gate.admit_case(caller.as_ref(), &request)?;
     let launch = identity.as_ref().and_then(|it| it.launch.clone());
     if let Some(launch) = &launch {
         request = gate.confine(launch, request).await?;

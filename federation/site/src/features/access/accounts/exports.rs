@@ -11,7 +11,7 @@ use tessera_storage::engine::Ticket;
 
 use super::directory::key_of;
 use super::tokens::USER_SUFFIX;
-use super::{AccountError, Accounts, Work};
+use super::{AccountError, Accounts};
 use crate::features::audit::Action;
 use crate::store::tables;
 use crate::store::wakeups::{Audience, Topic};
@@ -114,9 +114,6 @@ impl BulkExport {
 impl Accounts {
     /// Counts a study that leaves as files. Repeating one within 24 hours is free.
     pub async fn admit_study_export(&self, caller: &Caller, study: &str) -> Result<()> {
-        if caller.is_confined {
-            self.admit(Some(caller), Work::Other)?;
-        }
         if !self.limits_exports_of(caller) || self.count_study(caller, study)? {
             return Ok(());
         }

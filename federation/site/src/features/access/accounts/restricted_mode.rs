@@ -44,7 +44,7 @@ pub enum Work {
     Ingest,
     /// Finding a patient, and viewing this site's images and reports.
     Viewing,
-    /// Break-glass access.
+    /// Break-glass access, emergency consultations and critical findings.
     Emergency,
     Other,
 }
@@ -68,6 +68,11 @@ pub struct FlaggedUse {
 impl Accounts {
     pub fn is_restricted(&self) -> bool {
         self.store.may_lack_revocations()
+    }
+
+    /// Whether there is any account, token or device that could have been revoked.
+    pub(crate) fn has_credentials(&self) -> Result<bool> {
+        Ok(self.exist() || !TOKENS.is_empty(&self.store)? || !DEVICES.is_empty(&self.store)?)
     }
 
     /// Refuses what must wait in restricted mode. `caller` is absent if no credential has been checked.
@@ -147,8 +152,16 @@ impl Accounts {
         let (mut all, now) = (self.lost_credential_findings()?, self.runtime.clocks().wall);
         if self.is_restricted() {
             let text = "restricted mode, because the restored node cannot tell which credentials were revoked";
-            let remedy = "connect it to the federation, or repeat the revocations and run `tessera restrictions \
-                          confirm --without-ledger --reason TEXT` on this server";
+            let remedy = match self.store.restored().is_some_and(|it| it.awaits_ledger) {
+                true => {
+                    "connect it to the federation, or repeat the revocations and run `tessera restrictions \
+                     confirm --without-ledger --reason TEXT` on this server"
+                }
+                false => {
+                    "the backup's journal is missing or damaged: repeat the revocations made since the backup, and run \
+                     `tessera restrictions confirm --reason TEXT` on this server"
+                }
+            };
             all.push(Finding::error("credentials.restricted_mode", text).remedy(remedy));
         }
         for it in FLAGGED_USES.select(&self.store, |it| it.is_revoked && now.since(it.last) < WARNING_MS)? {

@@ -35,6 +35,8 @@ pub(crate) trait CaseAssignments: Send + Sync {
     ) -> Result<bool>;
     /// The same for a third hospital's prior. `study` is the hash of its UID.
     fn opens_prior(&self, id: &ConsultationId, caller: &Caller, holder: &SiteId, study: &[u8; 32]) -> bool;
+    /// Whether the case is an emergency or has a critical finding.
+    fn is_emergency(&self, id: &ConsultationId, now: UnixMillis) -> Result<bool>;
     /// Whether the case lists more images than the copy has.
     fn has_outgrown(&self, id: &ConsultationId, copy: &CopyId) -> Result<bool>;
     /// Whether an open case says that the holder's PACS did not send all of a study.

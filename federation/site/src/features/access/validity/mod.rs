@@ -132,11 +132,11 @@ impl Validity {
         };
         let mut causes = grounds.iter().filter_map(|ground| self.why_void(fetcher, viewer, ground).transpose());
         let first = causes.next().transpose()?;
-        // Restricted mode opens no copy that rests on the patient's consents.
-        let rests_on_consents = |it: &Ground| matches!(it, Ground::Consents { seen, .. } if *seen != WITHOUT_CONSENTS);
-        if matches!((&first, viewer), (None, Viewer::User(Caller { is_confined: true, .. })))
+        // Restricted mode opens another hospital's images only in an emergency.
+        if let (None, Viewer::User(caller), [Ground::Entitlement { copy, purpose }, ..]) = (&first, viewer, grounds)
+            && caller.is_confined
             && self.store.may_lack_revocations()
-            && grounds.iter().any(rests_on_consents)
+            && !self.origins.is_for_emergency(caller, copy, *purpose)?
         {
             return Err(DisclosureError::NotCaughtUp.into());
         }

@@ -224,6 +224,15 @@ impl CopyOrigins {
             .map_or(Ok(false), |limit| self.lasts(limit, caller, copy))
     }
 
+    /// Whether the caller fetched a copy by break-glass, or for an emergency's consultation.
+    pub(super) fn is_for_emergency(&self, caller: &Caller, copy: &CopyId, purpose: Purpose) -> Result<bool> {
+        let viewers = self.viewers(copy, &self.fetchers.fetcher_at(&caller.site, copy, purpose)?)?;
+        match viewers.get(&purpose).and_then(|users| users.get(&caller.user)) {
+            Some(Limit::Consultation(id)) => self.consultations.is_emergency(id, self.cases.clock.now()),
+            limit => Ok(matches!(limit, Some(Limit::Case(_)))),
+        }
+    }
+
     /// Whether the case or referral for which the caller fetched a copy has got more images since.
     pub(crate) fn is_outgrown(&self, caller: &Caller, copy: &CopyId) -> Result<bool> {
         let viewers = self.viewers(copy, &self.fetchers.fetcher_at(&caller.site, copy, Purpose::Consultation)?)?;

@@ -80,6 +80,7 @@ forward! {
         fn revalidate(id: &ConsultationId) -> Result<Option<Arc<Case>>>;
         fn moved_study(case: &Case) -> Result<Option<StudyRecord>>;
         fn is_misattributed(case: &Case) -> Result<bool>;
+        fn admit(caller: &Caller, id: &str) -> Result<()>;
         fn find(caller: &Caller, id: &str) -> Result<Arc<Case>>;
         fn steps_open_to(caller: &Caller, case: &Case) -> Vec<&'static str>;
         async fn attachment(caller: &Caller, id: &str, name: &str) -> Result<File>;

@@ -1,6 +1,7 @@
 //! The journal's copy in the ledger, from protocol 3 on. It is permanent, so it gets no credential.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use tessera_consensus::{Lane, kernel};
 use tessera_federation::machine::journal;
@@ -34,6 +35,16 @@ impl Restrictions {
     /// The ledger of a node on its own is lost with its disk.
     fn can_publish(&self) -> Result<bool> {
         Ok(!self.ledger.is_observer() && self.ledger.has_protocol_3()? && kernel::nodes(self.ledger.state())?.len() > 1)
+    }
+
+    /// Catching up with a ledger that has no journal shows no revocation, so restricted mode then depends on the files.
+    pub(super) fn check_sources(&self) -> Result<()> {
+        let is_unread = self.store.awaits_confirmation()
+            && self.store.lacks_journal_files()
+            && !self.can_publish()?
+            && self.accounts.has_credentials()?;
+        self.store.journal.is_unread.store(is_unread, Ordering::SeqCst);
+        Ok(())
     }
 
     /// Whether the core has certified every entry.

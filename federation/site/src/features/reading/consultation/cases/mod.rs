@@ -4,6 +4,7 @@ pub(super) mod attachments;
 pub(super) mod descriptions;
 pub(super) mod grounds;
 pub(super) mod growth;
+mod restricted_mode;
 mod results;
 mod superseded;
 
@@ -52,10 +53,15 @@ pub(crate) struct Cases {
 }
 
 impl Cases {
+    /// The case with this ID or number.
+    fn named(&self, id: &str) -> Result<Option<Arc<Case>>> {
+        let id = id.trim().parse().ok().or_else(|| self.book.numbered(id.trim()));
+        id.map_or(Ok(None), |id| self.book.get(&id))
+    }
+
     /// A case that the caller may see: its own site's, or one that was assigned to it.
     pub fn find(&self, caller: &Caller, id: &str) -> Result<Arc<Case>> {
-        let id = id.trim().parse().ok().or_else(|| self.book.numbered(id.trim()));
-        let found = id.map(|id| self.book.get(&id)).transpose()?.flatten();
+        let found = self.named(id)?;
         let may_see =
             |it: &Arc<Case>| !caller.is_confined || it.is_requested_by(caller) || it.assignment_to(caller).is_some();
         if let Some(case) = found.as_ref().filter(|it| !may_see(it)) {

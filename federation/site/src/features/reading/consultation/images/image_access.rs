@@ -37,6 +37,10 @@ impl CaseAssignments for CaseBook {
         self.assigns(id, (&caller.site, &caller.user), |it| it.studies.iter().any(is_listed))
     }
 
+    fn is_emergency(&self, id: &ConsultationId, now: UnixMillis) -> Result<bool> {
+        Ok(self.get(id)?.is_some_and(|it| it.is_emergency(now)))
+    }
+
     fn has_outgrown(&self, id: &ConsultationId, copy: &CopyId) -> Result<bool> {
         self.lists_more_images(id, copy)
     }

@@ -35,6 +35,7 @@ impl Requests {
             if let Some(case) =
                 self.cases.revalidate(&id)?.filter(|it| patient == study.patient && is_reading(&it.state))
             {
+                self.cases.admit(caller, &id.to_string())?;
                 if case.state.pool().is_some() && !self.worklists.takeable(caller, vec![case])?.is_empty() {
                     self.worklists.take(caller, &id.to_string()).await?;
                 }
@@ -43,6 +44,7 @@ impl Requests {
         }
         let new = NewCase { question: QUESTION.into(), ..NewCase::default() };
         let mut request = self.request_for(&study, self.cases.person(caller, &caller.site)?, &new)?;
+        self.cases.admit_request(caller, &request)?;
         request.hosting = Some((caller.site.clone(), Mode::Whole));
         let mut events = vec![Remark::Doubt.event()];
         if !self.cases.is_in_doubt(uid)? {

@@ -155,6 +155,7 @@ impl Requests {
         self.ledger.require_not_retired(&study.site.parse()?)?;
         let (requester, mut grounds) = (self.cases.person(caller, &study.site.parse()?)?, Vec::new());
         let mut request = self.request_for(&study, requester.clone(), &new)?;
+        self.cases.admit_request(caller, &request)?;
         request.hosting = hosting.map(|it| it.provider.parse().map(|provider| (provider, it.mode))).transpose()?;
         request.material = self.material(caller, &study, (&request, None), &new.material, &mut grounds).await?;
         if request.material.text.is_empty() {
@@ -353,6 +354,7 @@ impl Requests {
 
     /// Adds to an open case of the caller's site. The readings that waited for material go on.
     pub async fn supplement(&self, caller: &Caller, id: &str, new: NewMaterial) -> Result<Arc<Case>> {
+        self.cases.admit(caller, id)?;
         let seen = self.cases.revalidate(&self.cases.find(caller, id)?.id())?.ok_or(ConsultationError::NotFound)?;
         self.cases.require(caller, &seen, "supplement")?;
         let study = self

@@ -274,6 +274,9 @@ impl Routing {
             };
             refusal = match read.as_ref().map_err(Clone::clone).and_then(refusal_of) {
                 Ok(None) => return Ok(Ok(offer)),
+                Ok(Some(it)) if !it.is_lasting && self.cases.is_offered_when_stale(case, &offer.expert.site) => {
+                    return Ok(Ok(offer));
+                }
                 Ok(Some(refusal)) => refusal.text,
                 Err(error) => error.to_string(),
             };

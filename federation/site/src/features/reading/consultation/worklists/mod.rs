@@ -221,6 +221,7 @@ impl Worklists {
     pub fn alerting(&self, caller: &Caller) -> Vec<Arc<Case>> {
         let first = |case: Arc<Case>| Some((*self.alerts(caller, &case).first()?, case));
         let mut cases = Vec::from_iter(self.book.concerning(caller).into_iter().filter_map(first));
+        cases.retain(|(_, it)| !self.cases.must_wait(caller, it));
         cases.sort_by_key(|(alert, _)| *alert);
         cases.into_iter().map(|(_, case)| case).collect()
     }
@@ -273,9 +274,10 @@ impl Worklists {
         cursor: Option<u64>,
         filter: &CaseFilter,
     ) -> Result<CasePage> {
+        let is_listed = |it: &Case| filter.matches(it) && !self.cases.must_wait(caller, it);
         if !is_all || list == List::Pool {
             let mut cases = if list == List::Pool { self.pooled(caller)? } else { self.pressing(caller, list) };
-            cases.retain(|it| filter.matches(it));
+            cases.retain(|it| is_listed(it));
             let from = cursor.unwrap_or(0) as usize;
             let next = (cases.len().saturating_sub(from) > PAGE).then(|| (from + PAGE) as u64);
             return Ok(CasePage { cases: cases.into_iter().skip(from).take(PAGE).collect(), next });
@@ -286,7 +288,7 @@ impl Worklists {
         while slot > until.saturating_sub(SCANNED_MAX) && cases.len() < PAGE {
             slot -= 1;
             let id = CONSULTATION_LISTS.get(&self.store, &(key.clone(), slot))?;
-            let case = id.map(|id| self.book.get(&id)).transpose()?.flatten().filter(|it| filter.matches(it));
+            let case = id.map(|id| self.book.get(&id)).transpose()?.flatten().filter(|it| is_listed(it));
             let is_callers = |it: &Arc<Case>| list == List::Requested || it.assignment_to(caller).is_some();
             let case = case.filter(|it| is_callers(it) && cases.iter().all(|other| other.id() != it.id()));
             cases.extend(case.map(|it| it.shown_to(caller)));

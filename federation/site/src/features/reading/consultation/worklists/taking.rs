@@ -226,7 +226,7 @@ impl Worklists {
         // An owner that does not answer must not hold up the other hospitals' cases.
         let answers = |it: &Case| !it.is_claimed_by(caller) && self.messages.failing_for_ms(it.state.owner()).is_none();
         cases.extend(self.pooled(caller)?.into_iter().filter(|it| filter.matches(it) && answers(it)));
-        cases.retain(|it| Some(it.id()) != after);
+        cases.retain(|it| Some(it.id()) != after && !self.cases.must_wait(caller, it));
         cases.sort_by_cached_key(|it| {
             (self.triage.priority(it), it.held_by(caller).is_none(), !it.awaits_audit(), it.state.due)
         });
