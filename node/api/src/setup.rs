@@ -212,6 +212,9 @@ pub struct FederationFile {
     pub file: String,
     /// The ID of the node or the federation, which sender and recipient compare by telephone.
     pub id: String,
+    /// A line for the recipient's `[peer]` section, if this founder has replaced the keys that the invitation names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub known_address: Option<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

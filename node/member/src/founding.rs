@@ -414,10 +414,18 @@ fn invited(home: &Home, secrets: &Secrets, genesis: &Genesis, role: Role, anew: 
     }
 }
 
+/// The setting with which a new node recognises this founder, if its keys are no longer those in the invitation.
+pub fn known_address(home: &Home) -> Option<String> {
+    let ((own, genesis), key) = (installed(home).ok()?, home.load_secrets().ok()?.transport.public());
+    let address = Config::read(&home.config()).ok()?.peer.announced().into_iter().next()?;
+    (key != own.join.keys.transport && genesis.joins.contains(&own))
+        .then(|| format!("known_addresses = [\"{}={}@{address}\"]", own.join.name, hex::encode(key.as_bytes())))
+}
+
 /// Another hospital needs nothing but the genesis: the core that it names, or what followed that, proves all the rest.
 pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
     let home = Home::new(&options.dir.dir);
-    let (own, genesis) = installed(&home)?;
+    let (_, genesis) = installed(&home)?;
     ensure!(
         genesis.joins.len() > 1,
         "cannot invite to a single-node federation: first create one with other hospitals (`tessera ticket`, `found`, \
@@ -428,11 +436,7 @@ pub fn invite(options: arguments::Invite) -> anyhow::Result<()> {
     tell!("Federation {}", genesis.federation_id());
     tell!("The other hospital runs: tessera join {}", options.out.display());
     tell!("Read the federation ID out to its operator, then approve the ticket you receive: tessera approve FILE");
-    let key = home.load_secrets().ok().map(|it| it.transport.public());
-    if let Some(key) = key.filter(|it| *it != own.join.keys.transport && genesis.joins.contains(&own))
-        && let Some(address) = Config::read(&home.config())?.peer.announced().first()
-    {
-        let line = format!("known_addresses = [\"{}={}@{address}\"]", own.join.name, hex::encode(key.as_bytes()));
+    if let Some(line) = known_address(&home) {
         tell!("This node's keys have changed since the founding. The other hospital adds under [peer]: {line}");
     }
     Ok(())

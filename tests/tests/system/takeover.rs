@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Scratch, entries_of, small_objects, warns};
+use tessera_tests::{A, ALLIANCE, B, C, D, Federation, Node, Scratch, entries_of, join_all, small_objects, warns};
 
 use crate::off_site::{add_section, await_copy};
 
-fn add_copy(node: &Node, scratch: &Scratch) -> PathBuf {
+pub fn add_copy(node: &Node, scratch: &Scratch) -> PathBuf {
     let nas = scratch.path().join("nas");
     add_section(node, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{}'\ninterval_ms = 200\n", nas.display()));
     nas
@@ -21,14 +21,19 @@ fn start_restored(node: &mut Node) {
 
 /// Continues in a new directory, and returns the old one.
 fn take_over(node: &mut Node, name: &str) -> PathBuf {
+    let old = restore_as(node, name, "Never start it as a trial");
+    start_restored(node);
+    old
+}
+
+fn restore_as(node: &mut Node, name: &str, advice: &str) -> PathBuf {
     let new = node.directory.with_file_name(name);
     let sheet = new.with_extension("sheet").display().to_string();
     await_copy(node);
     node.run(&["off-site", "sheet", "--out", &sheet]).success();
     node.kill();
     let old = std::mem::replace(&mut node.directory, new);
-    node.run(&["restore", "--sheet", &sheet]).success().says("Never start it as a trial");
-    start_restored(node);
+    node.run(&["restore", "--sheet", &sheet]).success().says(advice);
     old
 }
 
@@ -43,7 +48,7 @@ fn assert_replaced(node: &mut Node, old: PathBuf) -> PathBuf {
 }
 
 /// Sends a study, which must become the ledger's `number`th.
-fn register(node: &Node, scratch: &Scratch, number: u8) {
+pub fn register(node: &Node, scratch: &Scratch, number: u8) {
     node.send(&small_objects(&scratch.folder(&format!("study-{number}")), number.into(), 1, 1, node.seat.issuer));
     node.await_status("its entry", |it| entries_of(it, "study") == u64::from(number) && it["outbox_pending"] == 0);
 }
@@ -100,4 +105,53 @@ fn a_lone_node_is_taken_over_twice_and_then_founds_a_federation() {
     let nodes = vec![node, Node::init(&scratch, ALLIANCE[D])];
     let federation = Federation::of(scratch, nodes, &[]);
     federation.nodes[1].await_status("the studies", |it| entries_of(it, "study") == 3);
+}
+
+#[test]
+fn before_protocol_4_the_old_machine_does_not_share_the_new_seat() {
+    let scratch = Scratch::new();
+    let mut nodes = [A, B, C].map(|it| Node::init(&scratch, ALLIANCE[it]));
+    let nas = add_copy(&nodes[C], &scratch);
+    join_all(&scratch.path().join("genesis"), &nodes, &[]);
+    for node in &mut nodes {
+        fs::remove_file(node.directory.join("federation/activate-protocol")).expect("the founder's marker");
+        node.start();
+    }
+    register(&nodes[C], &scratch, 1);
+    let old = restore_as(&mut nodes[C], "new", "cannot replace its keys yet");
+    nodes[C].start();
+    nodes[C].await_status("the ledger", |it| !warns(it, "not caught up"));
+    for at in [C, A] {
+        nodes[at].run(&["promote", ALLIANCE[C].name]).success();
+    }
+    nodes[C].await_status("its seat", |it| !warns(it, "no longer a voter"));
+    fs::rename(&nas, scratch.path().join("away")).expect("unmounted");
+    assert_replaced(&mut nodes[C], old);
+}
+
+#[test]
+fn an_only_core_node_is_recovered_and_a_member_stops_its_old_machine() {
+    let scratch = Scratch::new();
+    let nodes = [A, D].map(|it| Node::init(&scratch, ALLIANCE[it]));
+    let nas = add_copy(&nodes[A], &scratch);
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    let Federation { nodes, scratch } = &mut federation;
+    let [statement, decision] = ["statement", "decision"].map(|it| scratch.path().join(it).display().to_string());
+    let core = &mut nodes[A];
+    let old = restore_as(core, "new", "tessera recovery survey");
+    core.start();
+    core.run(&["recovery", "survey"]).success();
+    core.kill();
+    core.run(&["recovery", "statement", "--restored", "--reason", "takeover", "--out", &statement]).success();
+    core.run(&["recovery", "decide", "--out", &decision, &statement]).success();
+    core.run(&["recovery", "begin", &decision]).success();
+    start_restored(core);
+    register(&nodes[1], scratch, 1);
+    fs::rename(&nas, scratch.path().join("away")).expect("unmounted");
+    nodes[A].kill();
+    nodes[A].directory = old;
+    for expected in ["began a new epoch", "本机不再运行"] {
+        let said = nodes[A].start_in_vain();
+        assert!(said.contains(expected), "{said}");
+    }
 }

@@ -63,6 +63,7 @@ export const SETUP_TEXT = {
   setupPortalOff: ['Turn the portal off', '关闭云胶片'],
   setupAddresses: ['Network addresses', '网络地址'],
   setupAddressesFirst: ["First save this node's network addresses", '请先保存本节点的网络地址'],
+  setupKnownAddress: ['This node has new keys since the founding. Send this line too; the other hospital adds it under [peer] in its configuration before it joins:', '联盟创建后本节点更换过密钥。请把这一行一并发给对方医院，由其在加入前添加到配置文件的 [peer] 下：'],
   setupCheckCode: ['Check code', '核对码'],
   setupCompared: ['I have compared the check codes with the senders by telephone', '已与对方电话确认核对码一致'],
   setupSaveTicket: ['Download the ticket', '下载申请文件'],

@@ -13,16 +13,19 @@ use tessera_base::locked;
 use tessera_consensus::kernel::membership::{
     Change, NextCore, NextSeat, Proposal, Proposed, approved_at, changed_at, proposals,
 };
+use tessera_consensus::kernel::rotation::TAKEOVER;
 use tessera_consensus::kernel::{self, CoreSeat, KIND_KNOWS, KIND_MEMBERSHIP, NodeRecord, Standing, gates};
 use tessera_consensus::wire::v1::{Role, SignedJoin, SiteDeclaration};
-use tessera_consensus::{Hash, NodeId};
+use tessera_consensus::{Hash, Lane, NodeId};
 use tessera_federation::machine::rejections;
 use tessera_federation::net::Peer;
 use tessera_site::features::audit::Action;
 use tessera_site::ledger::RegulatorScope;
+use tessera_site::submission::CommandContext;
 use tessera_site::text::{English, Message};
 use tessera_site::{Caller, message};
 
+use super::claim::holds_fence;
 use super::epochs;
 use super::following::active_peers;
 use super::proposal_room::Room;
@@ -300,10 +303,10 @@ impl Member {
         )
     }
 
-    /// Before it agrees to come into the core, this node makes its seat.
-    fn prepare_for(&self, next: &NextCore) -> Result<()> {
+    /// Before it agrees to come into the core, this node makes its seat. Returns whether it needed one.
+    fn prepare_for(&self, next: &NextCore) -> Result<bool> {
         if !next.has(&self.node) || self.core().is_some() {
-            return Ok(());
+            return Ok(false);
         }
         require!(self.config.core.listen.is_some(), "{}", self.no_core_address(&self.node));
         // A node that was put back from a copy may have signed in that epoch already, and does not know it yet.
@@ -312,7 +315,8 @@ impl Member {
             "this node has not caught up with the federation yet; retry when it has"
         );
         require!(!self.is_replacing_keys()?, "this node is replacing its keys after a takeover; retry in a minute");
-        Ok(self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))?)
+        self.prepare_seat(next.epoch(), &epochs::directory(&self.home, self.replica.federation(), next.epoch()))?;
+        Ok(true)
     }
 
     /// A node by its name; of several that had it, the one that belongs to the federation.
@@ -349,7 +353,7 @@ impl Member {
             "this hospital runs a single-node federation: found one with other hospitals first (`tessera ticket`, \
              `found`, `join`)"
         );
-        if matches!(call, MembershipCall::Promote { .. }) && super::claim::holds_fence(&self.home) {
+        if matches!(call, MembershipCall::Promote { .. }) && holds_fence(&self.home) {
             // The node may just have restarted with its new keys.
             _ = tokio::time::timeout(CERTIFICATION_WAIT, self.ledger().caught_up()).await;
         }
@@ -386,9 +390,7 @@ impl Member {
                 )));
             }
         };
-        if let Change::Core(next) = &proposed.change {
-            self.prepare_for(next)?;
-        }
+        let takes_seat = matches!(&proposed.change, Change::Core(next) if self.prepare_for(next)?);
         let approved = || approved_at(self.replica.view(), &self.node, &proposed);
         let is_complete = |open: Proposal| anyhow::Ok(self.waits_for(&open)?.is_empty());
         let known = proposals(self.replica.view())?.into_iter().find(|open| open.proposed == proposed);
@@ -396,7 +398,10 @@ impl Member {
         let batch = audit.batch(caller, Action::MembershipChanged, &what)?;
         // Who approved says so again when nothing else is missing any more.
         let ticket = if approved()?.is_none() || known.map(is_complete).transpose()?.unwrap_or_default() {
-            self.enqueue_with(KIND_MEMBERSHIP, proposed.to_bytes(), batch)?
+            // The old machine may have the same keys, and must not carry its seat into that epoch.
+            let mark = (takes_seat && holds_fence(&self.home)).then(|| TAKEOVER.to_vec());
+            let draft = CommandContext::None.draft(Lane::Urgent, KIND_MEMBERSHIP, proposed.to_bytes(), mark);
+            self.site.base.commands.enqueue(vec![draft], batch)?
         } else {
             self.site.base.store.submit(batch)?
         };

@@ -253,11 +253,8 @@ impl Member {
 
     /// Queues a command about the federation's nodes in the urgent lane.
     fn enqueue(&self, kind: Kind, public: Vec<u8>) -> tessera_site::Result<Ticket> {
-        self.enqueue_with(kind, public, Batch::new())
-    }
-
-    fn enqueue_with(&self, kind: Kind, public: Vec<u8>, batch: Batch) -> tessera_site::Result<Ticket> {
-        self.site.base.commands.enqueue(vec![CommandContext::None.draft(Lane::Urgent, kind, public, None)], batch)
+        let draft = CommandContext::None.draft(Lane::Urgent, kind, public, None);
+        self.site.base.commands.enqueue(vec![draft], Batch::new())
     }
 
     /// Called when a core node's replica has applied a batch. Registrations, which are nearly all that is written, concern

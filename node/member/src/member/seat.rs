@@ -26,11 +26,15 @@ use serde::{Deserialize, Serialize};
 use tessera_base::home::replace;
 use tessera_base::locked;
 use tessera_consensus::checkpoint::SigningGuard;
-use tessera_consensus::{Epoch, kernel};
+use tessera_consensus::kernel::membership::{Proposed, approved_at};
+use tessera_consensus::kernel::rotation::is_takeover;
+use tessera_consensus::wire::v1::Leaf;
+use tessera_consensus::{Epoch, LedgerIndex, kernel};
 use tessera_site::store::node_tables::seat_name;
 use tessera_site::store::{Prefix, Vault};
 use tessera_storage::engine::{Batch, Engine, wait_durable};
 
+use super::claim::Replaced;
 use crate::member::Member;
 
 /// The file that is never copied: a small one that lives as long as the seat.
@@ -207,9 +211,24 @@ impl Member {
         let record: Option<Record> = self.vault().get(&**self.archive.engine(), Prefix::Voter, &seat_name(&before))?;
         let is_held = matches!(record, Some(Record::Held(birth)) if Birth::of(&old.join(ANCHOR))? == Some(birth));
         if is_held && !new.join(GUARD).try_exists()? {
+            // The machine that asked for a new seat made its guard first.
+            if let Some(approval) = self.approval_of_handover(before)?.filter(|it| is_takeover(&it.command.body)) {
+                return Err(Replaced::record(&self.home, approval.time.0, None).into());
+            }
             replace(&new.join(GUARD), &std::fs::read(old.join(GUARD))?, 0o600)?;
         }
         Ok(())
+    }
+
+    /// The entry with which this node approved the handover that ended an epoch.
+    fn approval_of_handover(&self, ended: Epoch) -> anyhow::Result<Option<Leaf>> {
+        let leaf = |index: Option<LedgerIndex>| -> anyhow::Result<Option<Leaf>> {
+            let entry = index.map(|it| self.replica.kept_entry(it)).transpose()?.flatten();
+            Ok(entry.map(|it| Leaf::from_bytes(&it.leaf)).transpose()?)
+        };
+        let end = kernel::epochs::end(self.replica.view(), ended)?.filter(|it| it.is_handover);
+        let Some(last) = leaf(end.map(|it| it.entry))? else { return Ok(None) };
+        leaf(approved_at(self.replica.view(), &self.node, &Proposed::from_bytes(&last.command.body.public)?)?)
     }
 
     /// Gives the seat up for good, and remembers why, and whether this node still knows what it signed; the first time counts.

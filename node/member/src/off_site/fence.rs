@@ -39,12 +39,19 @@ impl Fence {
         Self { rank, id, machine, keys }
     }
 
+    /// The fence with which a promotion stops the present writer. The claim that the promotion makes later outranks
+    /// it, however late it is written.
+    pub fn provisional(repository: &Repository) -> anyhow::Result<Self> {
+        let highest = all(repository)?.iter().filter(|it| it.id != 0).map(|it| it.rank).max().unwrap_or(0);
+        Ok(Self::new(rank_above(highest), 0, None))
+    }
+
     /// Other content has another name, because a store never overwrites.
     fn name(&self, repository: &Repository) -> String {
         format!("{}-{}", prefix(self.rank, self.id), hex::encode(&repository.id_of(&encode(self))[..8]))
     }
 
-    fn write(&self, repository: &Repository) -> anyhow::Result<()> {
+    pub fn write(&self, repository: &Repository) -> anyhow::Result<()> {
         repository.write_sealed(&format!("{FOLDER}/{}", self.name(repository)), self)
     }
 }
@@ -79,12 +86,6 @@ pub(crate) fn maintain(repository: &Repository, home: &Home) -> anyhow::Result<(
     check_names(repository, home, &claim, &names)?;
     let own = claim.fences.then(|| Fence::new(claim.rank, claim.id, rotation_file::read(home.root())));
     own.filter(|own| !names.contains(&own.name(repository))).map_or(Ok(()), |own| own.write(repository))
-}
-
-/// Stops the present writer, so that a promotion can read the log to its final end.
-pub fn fence(repository: &Repository) -> anyhow::Result<()> {
-    let highest = all(repository)?.iter().map(|it| it.rank).max().unwrap_or(0);
-    Fence::new(rank_above(highest), 0, None).write(repository)
 }
 
 /// A store that a replaced machine can read but not change.
@@ -165,5 +166,13 @@ mod tests {
         Claim::renew(&old, 0, |claim| claim.fences = true).expect("reclaimed");
         maintain(&open(&old), &old).expect("fenced");
         assert!(check(&open(&new), &new).is_err() && old.check_in_service().is_ok());
+
+        // A promotion fences twice, and finishes without the copy.
+        let repository = open(&old);
+        let first = Fence::provisional(&repository).expect("listed");
+        first.write(&repository).expect("fenced");
+        assert_eq!(Fence::provisional(&repository).expect("listed").rank, first.rank);
+        Claim::renew(&new, 0, |_| ()).expect("promoted");
+        assert!(check(&open(&old), &old).is_err() && check(&open(&new), &new).is_ok());
     }
 }

@@ -24,7 +24,6 @@ use crate::member::claim::{Claim, KeyState};
 pub use crate::member::claim::{holds_fence, is_pending, mark_backup};
 use crate::member::{epochs, open_ledger, rotation_file, seat};
 use crate::off_site::fence::Fence;
-pub use crate::off_site::fence::fence;
 use crate::{off_site, restrictions};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,12 +50,15 @@ impl Kind {
     fn of(home: &Home) -> anyhow::Result<Self> {
         let (own, genesis) = installed(home)?;
         let (node, replica) = (own.node_id(), open_ledger(home, genesis)?);
-        let core = replica.core()?;
+        let (core, mut others) = (replica.core()?, 0);
+        for other in core.members().iter().filter(|it| it.node != node) {
+            others += usize::from(!rotation::has_vacated_seat(replica.view(), &other.node)?);
+        }
         Ok(match core.member(&node) {
             None if own.join.role == Role::Observer => Self::Observer,
             None => Self::Member,
             Some(_) if kernel::nodes(replica.view())?.len() == 1 => Self::Lone,
-            Some(_) if core.threshold() == core.members().len() => Self::EssentialCore,
+            Some(_) if others < core.threshold() => Self::EssentialCore,
             Some(_) => Self::Core { may_rotate: rotation::may_rotate(replica.view(), &node)? },
         })
     }
@@ -72,9 +74,9 @@ pub fn mark(home: &Home, copy: Option<&Repository>, keys: Keys) -> anyhow::Resul
     if kind == Kind::EssentialCore {
         lines.push(message!(
             "The core cannot certify without this node. Start it and run `tessera recovery survey`. Then stop it, run \
-             `tessera recovery statement --restored --reason takeover --out statement`, `tessera recovery decide --out \
-             decision statement` and `tessera recovery begin decision`, and start it again. A second core node must \
-             add its statement and begin the same decision."
+             `tessera recovery statement --restored --reason takeover --out /tmp/statement`, `tessera recovery decide \
+             --out /tmp/decision /tmp/statement` and `tessera recovery begin /tmp/decision`, and start it again. Any \
+             other core node must add its statement and begin the same decision."
         ));
     }
     Ok(lines)

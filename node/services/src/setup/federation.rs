@@ -50,7 +50,12 @@ fn new_ticket(node: &Node, role: Role) -> Result<SignedJoin> {
 
 fn ticket_file(ticket: &SignedJoin) -> FederationFile {
     let name = format!("{}.ticket", ticket.join.name);
-    FederationFile { name, file: BASE64.encode(&ticket.to_bytes()), id: ticket.node_id().to_string() }
+    FederationFile {
+        name,
+        file: BASE64.encode(&ticket.to_bytes()),
+        id: ticket.node_id().to_string(),
+        known_address: None,
+    }
 }
 
 fn shown(ticket: &SignedJoin) -> PeerShown {
@@ -140,7 +145,8 @@ impl FoundingApi for Context {
         self.require_federation()?;
         let genesis = self.node.member.replica.genesis();
         let (file, id) = (BASE64.encode(&genesis.to_bytes()), genesis.federation_id().to_string());
-        Ok(FederationFile { name: "alliance.invitation".to_owned(), file, id })
+        let known_address = founding::known_address(&self.node.home);
+        Ok(FederationFile { name: "alliance.invitation".to_owned(), file, id, known_address })
     }
 
     async fn admit_node(&self, body: ReceivedFile) -> Result<ChangeDone> {

@@ -29,6 +29,7 @@ export function SaveFile({ label, read }: { label: TextKey; read: () => Promise<
         <Button loading={saving.isPending} onClick={() => saving.mutate()}>{t(label)}</Button>
         {saving.data && <CheckCode id={saving.data.id} />}
       </div>
+      {saving.data?.known_address && <p>{t('setupKnownAddress')} <code className="secret">{saving.data.known_address}</code></p>}
       <Failure error={saving.error} />
     </>
   );
