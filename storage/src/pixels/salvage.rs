@@ -86,7 +86,7 @@ impl Salvage {
         let (mut tail, mut is_shared) = (Tail::default(), false);
         for pack in self.packs()?.into_iter().rev() {
             // A standby downloads the newest packs first, so it may lack older ones if its copy died.
-            if is_shared && !restored.core.lacks(Place { pack, offset: u64::MAX })? {
+            if is_shared && !has_lost(restored, pack)? {
                 continue;
             }
             tail.packs.push(pack);
@@ -97,13 +97,22 @@ impl Salvage {
                     let newest = tail.tombstones.entry(*header.hash.digest()).or_insert(header.receipt);
                     *newest = header.receipt.max(*newest);
                 } else if is_appended && !is_shared {
-                    is_shared = record.twin_in(restored)?.is_some_and(|it| it.place == *place && it.header == *header);
+                    is_shared = match record.twin_in(restored) {
+                        Err(StoreError::Unavailable { .. }) => false,
+                        twin => twin?.is_some_and(|it| it.place == *place && it.header == *header),
+                    };
                 }
             }
         }
         tail.packs.reverse();
         Ok(tail)
     }
+}
+
+/// Whether the restore lacked a part of the pack, or copying it back was given up.
+fn has_lost(store: &PixelStore, pack: u64) -> Result<bool, StoreError> {
+    let is_somewhere = store.core.packs.exists(pack) || store.is_pending(pack)? || store.is_evicted(pack)?;
+    Ok(store.core.lacks(Place { pack, offset: u64::MAX })? || (!is_somewhere && store.knows_pack(pack)?))
 }
 
 /// A record of such a pack.
@@ -131,9 +140,12 @@ impl Salvaged {
         BufReader::with_capacity(READ_BYTES, Body { record: &self.0, position: 0 })
     }
 
-    /// Whether `store` has the bytes, and not only an index entry for them.
+    /// Whether `store` has the bytes, and not only an index entry for them. Those in an unreachable copy count.
     pub fn is_in(&self, store: &PixelStore) -> Result<bool, StoreError> {
-        Ok(self.twin_in(store)?.is_some())
+        match self.twin_in(store) {
+            Err(StoreError::Unavailable { .. }) => Ok(true),
+            twin => Ok(twin?.is_some()),
+        }
     }
 
     fn twin_in(&self, store: &PixelStore) -> Result<Option<OpenRecord>, StoreError> {

@@ -5,30 +5,36 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, Client, Node, Ports, Scratch, Seat, WORK_DEADLINE, free_port, kept_exactly, large_object,
-    small_objects, wait_until,
+    A, ALLIANCE, Client, D, Federation, Node, Ports, Scratch, Seat, WORK_DEADLINE, entries_of, free_port, kept_exactly,
+    large_object, small_objects, wait_until, warns,
 };
 
-use crate::off_site::{add_section, await_copy};
+use crate::off_site::await_copy;
+use crate::takeover::{add_copy, register};
 
 /// A running primary, its running standby, which mounts the copy elsewhere, and the copy's directory.
 fn pair(scratch: &Scratch) -> (Node, Node, PathBuf) {
-    let (mut primary, [nas, mount]) =
-        (Node::init(scratch, ALLIANCE[A]), ["nas", "mount"].map(|it| scratch.path().join(it)));
-    add_section(&primary, &format!("[[off_site]]\nname = 'nas'\ndirectory = '{}'\ninterval_ms = 200\n", nas.display()));
+    let mut primary = Node::init(scratch, ALLIANCE[A]);
+    let nas = add_copy(&primary, scratch);
     primary.start();
-    await_copy(&primary);
-    std::os::unix::fs::symlink(&nas, &mount).expect("mounted");
+    let standby = standby_of(&primary, scratch, &nas, &[]);
+    (primary, standby, nas)
+}
+
+fn standby_of(primary: &Node, scratch: &Scratch, nas: &Path, options: &[&str]) -> Node {
+    let mount = scratch.path().join("mount");
+    await_copy(primary);
+    std::os::unix::fs::symlink(nas, &mount).expect("mounted");
     let sheet = scratch.file("sheet.txt", primary.run(&["off-site", "sheet"]).success().stdout);
     let ports = Ports { dicom: free_port(), http: free_port(), core: free_port(), peer: free_port() };
-    let mut standby = Node::existing(scratch, Seat { name: "spare", ..ALLIANCE[A] }, ports);
+    let mut standby = Node::existing(scratch, Seat { name: "spare", ..primary.seat }, ports);
     let init = ["standby", "init", "--name", "spare", "--sheet", text(&sheet), "--from", text(&mount)];
     primary.run(&init).exits_with(1);
-    standby.run(&init).success();
+    standby.run(&[&init[..], options].concat()).success();
     standby.run(&["standby", "promote"]).exits_with(1).says("not running");
     standby.launch();
-    await_standby(&primary, &standby);
-    (primary, standby, nas)
+    await_standby(primary, &standby);
+    standby
 }
 
 fn text(path: &Path) -> &str {
@@ -112,5 +118,39 @@ fn a_standby_takes_over_without_the_copy_and_imports_what_only_the_old_machine_r
     for stored in [3, 0] {
         assert_eq!(standby.ask(&["standby", "import", "--from", text(&primary.directory)])["stored"], stored);
     }
+    fs::rename(scratch.path().join("burnt"), &nas).expect("back");
+    wait_until("its own report to go", WORK_DEADLINE, || {
+        let leftovers = [nas.join("standby/spare.report"), standby.directory.join("standby/former.json")];
+        leftovers.iter().all(|it| !it.exists()).then_some(())
+    });
     kept_exactly(&standby, &images, &scratch.folder("retrieved"));
+}
+
+#[test]
+fn a_forced_promotion_stops_a_member_whose_pending_study_is_registered_once_the_core_is_back() {
+    let scratch = Scratch::new();
+    let nodes = [A, D].map(|it| Node::init(&scratch, ALLIANCE[it]));
+    let (nas, key_file) = (add_copy(&nodes[1], &scratch), scratch.path().join("key"));
+    let mut federation = Federation::of(scratch, nodes.into(), &[]);
+    let Federation { nodes, scratch } = &mut federation;
+    let [core, primary] = &mut nodes[..] else { panic!("two nodes") };
+    let mut standby = standby_of(primary, scratch, &nas, &["--key-file", text(&key_file)]);
+    use_own_ports(&standby);
+    register(primary, scratch, 1);
+    core.kill();
+    primary.send(&small_objects(&scratch.folder("pending"), 2, 1, 1, primary.seat.issuer));
+    await_standby(primary, &standby);
+    standby.run(&["standby", "promote", "--force"]).success();
+    wait_until("the primary to stop", WORK_DEADLINE, || primary.process().ended());
+    primary.run(&["status"]).exits_with(1).says("tessera reclaim");
+
+    standby.await_status("the old keys", |it| warns(it, "keys are still valid"));
+    core.start();
+    standby.await_status("new keys", |it| !warns(it, "keys are still valid") && !warns(it, "not caught up"));
+    standby.run(&["restrictions", "confirm", "--reason", "checked", "--without-ledger"]).success();
+    core.await_status("the pending study", |it| entries_of(it, "study") == 2);
+    register(&standby, scratch, 3);
+    standby.kill();
+    fs::remove_file(&key_file).expect("removed");
+    assert!(standby.start_in_vain().contains(text(&key_file)));
 }

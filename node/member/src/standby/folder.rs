@@ -24,6 +24,8 @@ const PROMOTING: &str = "promoting";
 const OUTCOME: &str = "promotion.json";
 pub(super) const DRILL_REQUEST: &str = "drill-request";
 pub(super) const DRILL_RESULT: &str = "drill.json";
+/// The names of a promoted standby and of its copy, until its last report is removed from there.
+pub(super) const FORMER: &str = "former.json";
 const NAME_CHARS_MAX: usize = 32;
 
 #[derive(Serialize, Deserialize)]
@@ -169,8 +171,10 @@ impl Folder {
         self.write(OUTCOME, outcome)
     }
 
-    /// Makes the directory an ordinary node's. Only the outcome stays.
+    /// Makes the directory an ordinary node's.
     pub(super) fn retire(&self) -> anyhow::Result<()> {
+        let settings = self.settings()?;
+        self.write(FORMER, &(&settings.name, &settings.sheet.name))?;
         target::remove(self.checkpoint().root())?;
         let files = [SETTINGS, PROMOTING, STATUS, DRILL_REQUEST, DRILL_RESULT].map(|it| self.path(it));
         Ok(files.into_iter().chain([self.overrides()]).try_for_each(|it| remove_if_there(&it))?)

@@ -9,10 +9,12 @@ use tessera_api::standby::StandbyStatus;
 use tessera_api::{Error, Result};
 use tessera_base::config::OffSiteConfig;
 use tessera_base::exposition::Exposition;
+use tessera_base::home::remove_if_there;
 use tessera_base::{locked, say};
 use tessera_site::finding::Finding;
 use tessera_site::message;
 
+use super::folder::{FORMER, Folder};
 use super::follower::{RECORDS_LAG_MAX_S, REPORT_INTERVAL, lagging};
 use super::mailbox::{self, ANSWER, CHALLENGE, DRILL, Mailbox, REPORT, Report};
 use crate::backup::repository::Repository;
@@ -100,6 +102,11 @@ impl Watch {
     }
 
     fn poll(&self, copy: &str, repository: &Repository) -> anyhow::Result<()> {
+        let folder = Folder::of(&self.member.home);
+        if let Some((own, _)) = folder.read::<(String, String)>(FORMER).ok().filter(|it| it.1 == copy) {
+            Mailbox { repository, standby: &own }.clear()?;
+            remove_if_there(&folder.path(FORMER))?;
+        }
         let objects = mailbox::list(repository)?;
         let having =
             |kind: &str| Vec::from_iter(objects.iter().filter_map(|it| it.strip_suffix(kind)).take(STANDBYS_MAX));
