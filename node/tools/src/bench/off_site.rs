@@ -49,7 +49,7 @@ pub async fn run(megabytes: u64, target: Option<PathBuf>) -> anyhow::Result<()> 
     confirm(&node, root, "node").await?;
     lag(&node, root, &sizes).await?;
     let later = study_other_than(&node, &first).await?;
-    let node = promote(node, root, &sheet, &later).await?;
+    let node = promote(node, root, sheet, &later).await?;
     confirm(&node, root, "standby").await?;
     idle(&node).await?;
     let node = cold_image(node, &first).await?;
