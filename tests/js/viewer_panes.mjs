@@ -90,10 +90,12 @@ async function linkedCt(viewer, shots, name) {
   await pane(viewer, 0).locator('[data-study="较新 2025-06-01 10:15"]').waitFor();
   await pane(viewer, 1).locator('[data-study="既往 2024-03-15 10:15"]').waitFor();
   await atSlices(viewer, 0, 15);
-  await viewer.evaluate(async () => {
+  await viewer.evaluate(() => {
     const { viewport } = window.tesseraPanes(window)[1];
-    await viewport.setStack([...viewport.getImageIds()], 0);
+    window.hasReloaded = false;
+    viewport.setStack([...viewport.getImageIds()], 0).then(() => (window.hasReloaded = true));
   });
+  await viewer.waitForFunction(() => window.hasReloaded);
   await atSlices(viewer, 0, 15);
   await hasWidths(viewer, 256, 256);
   await button(viewer, '纵隔/软组织窗').click();

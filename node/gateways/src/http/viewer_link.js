@@ -66,7 +66,8 @@ function tesseraLinkedPanes(ohif) {
   const pair = [panes[0], panes.find(it => it.series.StudyInstanceUID !== panes[0].series.StudyInstanceUID)];
   const isLoaded = (/** @type {any} */ it) => {
     const imageId = it?.viewport?.getCornerstoneImage?.()?.imageId;
-    return imageId?.includes(`/series/${it.series.SeriesInstanceUID}/`) && it.viewport.hasImageId(imageId);
+    // Scrolling a stack that is being loaded again would keep OHIF from finishing that.
+    return imageId?.includes(`/series/${it.series.SeriesInstanceUID}/`) && it.viewport.hasImageId(imageId) && !it.viewport.stackInvalidated;
   };
   return !pair.every(isLoaded) ? undefined : pair.map(it => {
     const { voiRange, isComputedVOI } = it.viewport.getProperties();

@@ -38,7 +38,7 @@ fn an_administrator_backs_up_drills_sees_damage_and_confirms_a_restore() {
 
     node.kill();
     std::fs::remove_dir_all(&node.directory).expect("removed");
-    node.run(&["restore", "--from", &backups]).success();
+    node.run(&["restore", "--from", &backups, "--only"]).success();
     flip(&node.directory.join("archive/pixels/packs/0000000001.pack"), 1 << 20);
     node.configure(&[("free_bytes_min", "1000000000000000")]);
     node.start();
