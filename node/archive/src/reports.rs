@@ -226,9 +226,16 @@ impl Archive {
         }
     }
 
-    /// `None` if the object is lost or malformed. Blocks for the disk.
+    /// `None` if the object is lost or malformed, or a later version is lost and so cannot name it. Blocks for the disk.
     pub fn report_facts(&self, object: &ObjectRecord) -> anyhow::Result<Option<ReportFacts>> {
         self.check_available(std::slice::from_ref(object))?;
+        for later in retired::later_versions(self.catalogue.view(), object)? {
+            self.check_available(std::slice::from_ref(&later))?;
+            match self.pixels.reader(&ObjectHash::blake3(later.hash)) {
+                Err(StoreError::NotFound { .. } | StoreError::Damaged { .. }) => return Ok(None),
+                reader => _ = reader?,
+            }
+        }
         let syntax = TransferSyntax::of(&Uid::parse(&object.receipt.transfer_syntax)?);
         let reader = match self.pixels.reader(&ObjectHash::blake3(object.hash)) {
             Err(StoreError::NotFound { .. } | StoreError::Damaged { .. }) => return Ok(None),

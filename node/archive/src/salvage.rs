@@ -29,7 +29,8 @@ impl Archive {
                 self.salvage_record(record, is_deleted, done)?;
             }
         }
-        Ok(())
+        // The operator reads the list of missing images next.
+        if self.pixels.has_lacking() { self.review_missing() } else { Ok(()) }
     }
 
     fn salvage_record(&self, old: &Salvaged, is_deleted: IsDeleted, done: &mut OldImages) -> anyhow::Result<()> {

@@ -14,7 +14,7 @@ use tessera_base::home::{Home, remove_if_there, replace, sync_entry_of};
 use tessera_base::locked;
 use tessera_base::shares;
 use tessera_site::Site;
-use tessera_site::store::{JournalFiles, ReplayedLog};
+use tessera_site::store::{JournalFiles, ReplayedLog, Vault};
 use tessera_storage::engine::{Batch, wait_durable};
 
 pub const FOLDER: &str = "restrictions";
@@ -26,6 +26,8 @@ const COMPLETE: &str = "restrictions.complete";
 const RESTORED: &str = "restored";
 /// Exists from a restore that found no journal beside its backup, until one is imported or the restore is confirmed.
 const UNREAD: &str = "restrictions.unread";
+/// Exists from a restore that read the journal of a continuous copy without a change log, until it is confirmed.
+const FROM_COPY: &str = "restrictions.from-copy";
 /// Changes at each restore and rebuild.
 pub(crate) const GENERATION: &str = "archive/generation";
 /// How long a restriction's acknowledgement waits for the mirror, which may be on a share that hangs.
@@ -57,6 +59,15 @@ fn write(root: &Path, name: &str, content: &[u8]) -> io::Result<()> {
         sync_entry_of(&folder).map_err(io::Error::other)?;
     }
     replace(&folder.join(name), content, 0o600).map_err(io::Error::other)
+}
+
+/// Whether `from` has a file of this node's journal that [`import`] can use. Those of an off-site copy are sealed twice.
+pub fn has_own_journal(home: &Home, from: &Path) -> anyhow::Result<bool> {
+    let federation = crate::founding::installed(home)?.1.federation_id();
+    let secrets = home.load_secrets()?;
+    let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
+    let all = names(from).with_context(|| from.display().to_string())?;
+    Ok(all.iter().any(|name| read(from, name).is_ok_and(|file| vault.opens_journal_file(&file))))
 }
 
 /// Copies the files that are missing or damaged here from an old directory of the node, or from a backup directory.
@@ -105,8 +116,14 @@ pub fn mark_replayed(home: &Home, log: ReplayedLog) -> anyhow::Result<()> {
     Ok(replace(&home.root().join(RESTORED), &serde_json::to_vec(&log)?, 0o600)?)
 }
 
+/// Follows [`mark_restored`] if the whole journal was read from a continuous copy that has no change log.
+pub(crate) fn mark_from_copy(home: &Home) -> anyhow::Result<()> {
+    Ok(replace(&home.root().join(FROM_COPY), b"", 0o600)?)
+}
+
 /// The database is new, and the journal's files are the original ones.
 pub fn mark_rebuilt(home: &Home) -> anyhow::Result<()> {
+    remove_if_there(&home.root().join(FROM_COPY))?;
     replace(&home.root().join(GENERATION), tessera_base::time::now_ms().to_string().as_bytes(), 0o600)?;
     Ok(replace(&home.root().join(RESTORED), b"", 0o600)?)
 }
@@ -214,6 +231,7 @@ impl JournalFiles for Folder {
             // The journal has taken over what release 0.2 kept in that file.
             true => replace(&path, count.to_string().as_bytes(), 0o600)
                 .and_then(|()| remove_if_there(&self.0.home.sensitivity_copy()))
+                .and_then(|()| remove_if_there(&self.root().join(FROM_COPY)))
                 .and_then(|()| remove_if_there(&self.root().join(UNREAD))),
             false => remove_if_there(&path),
         };
@@ -222,6 +240,10 @@ impl JournalFiles for Folder {
 
     fn end_with_backup(&self) -> bool {
         self.root().join(UNREAD).exists()
+    }
+
+    fn are_from_copy(&self) -> bool {
+        self.root().join(FROM_COPY).exists()
     }
 }
 

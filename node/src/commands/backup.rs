@@ -9,9 +9,11 @@ use tessera_base::say;
 use tessera_base::say::tell;
 use tessera_base::time::now_ms;
 use tessera_member::backup::create::{self, Created, Target};
+use tessera_member::backup::report::UNRESTORED;
 use tessera_member::backup::schedule;
 use tessera_member::backup::source::{Checkpointing, lock_stopped};
 use tessera_site::message;
+use tessera_site::text::Message;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 
@@ -57,11 +59,13 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     let outcome = create::run(&home, &config, &secrets.site, &target, running, &progress());
     schedule::record(&home, &config, &target.directory, began_ms, &outcome);
     let created = outcome?;
+    let problems = Message::join(created.problems.iter().map(|it| crate::locale::term(it)), "; ");
     let verdict = match created.problems.is_empty() {
         true => Ok(()),
+        false if created.problems[0] == UNRESTORED => Err(anyhow::anyhow!(problems)),
         false => Err(anyhow::anyhow!(message!(
             "{}. On the running node, `tessera status` names the studies and `tessera repair` heals them",
-            created.problems.join("; ")
+            problems
         ))),
     };
     if options.json {

@@ -5,7 +5,7 @@ use tessera_api::restrictions::{self as api, RestoreConfirmation, RestrictionSta
 use tessera_base::home::Home;
 use tessera_base::say::{say, tell};
 use tessera_base::time::beijing_text;
-use tessera_member::restrictions::{FOLDER, import};
+use tessera_member::restrictions::{FOLDER, has_own_journal, import};
 use tessera_site::message;
 
 use super::{call, json};
@@ -28,6 +28,13 @@ pub async fn run(command: Restrictions) -> anyhow::Result<()> {
             let home = Home::new(&listing.dir.dir);
             call(&listing.dir, api::restriction_status()).await?;
             home.check_owner()?;
+            ensure!(
+                has_own_journal(&home, &from)?,
+                message!(
+                    "{} has no readable restrictions of this node: name its old directory, or its backup directory",
+                    from.display()
+                )
+            );
             import(&home, &from)?;
             (listing, api::replay_restrictions())
         }

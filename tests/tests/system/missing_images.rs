@@ -9,6 +9,7 @@ use tessera_tests::{
 };
 
 use crate::off_site::{add_section, await_copy};
+use crate::procedures::in_chinese;
 
 /// Starts a node with a copy in `nas`, and returns the file of its recovery sheet.
 fn started(scratch: &Scratch) -> (Node, String) {
@@ -45,6 +46,7 @@ fn a_node_without_its_packs_outlasts_an_outage_and_the_restore_of_its_incomplete
     assert!(!pack.exists());
 
     fs::rename(&nas, &away).expect("unmounted");
+    in_chinese(&node, &["restore", "--sheet", &sheet, "--list"]).exits_with(1).says("无法访问").says("是否已挂载");
     node.start();
     node.send(&images[2..]);
     let status = node.await_status("the outage shows", |status| finds(status, "images.stalled"));
@@ -86,7 +88,7 @@ fn studies_that_the_copy_lacks_are_listed_until_they_are_sent_again_or_written_o
     };
     listed(2);
     node.run(&["missing-images"]).success().says("lacks 1 of 2 objects").says(&images[4].study);
-    node.run(&["backup", "--to", &backup]).exits_with(1).says("incomplete");
+    node.run(&["backup", "--to", &backup]).exits_with(1).says("incomplete").says("tessera missing-images");
     node.send(&images[2..4]);
     assert_eq!(listed(1)["studies"][0]["missing_objects"], 2);
     node.run(&["missing-images", "--write-off", "all", "--reason", "设备上已删除"]).success().says("send again: 0");

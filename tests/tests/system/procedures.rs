@@ -6,7 +6,7 @@ use tessera_tests::{A, ALLIANCE, D, Federation, Node, Outcome, files_below, run,
 
 use crate::off_site::{add_section, await_copy};
 
-fn in_chinese(node: &Node, arguments: &[&str]) -> Outcome {
+pub(crate) fn in_chinese(node: &Node, arguments: &[&str]) -> Outcome {
     let mut command = node.command();
     command.env("LC_ALL", "zh_CN.UTF-8").args(arguments).arg("--dir").arg(&node.directory);
     run(command)

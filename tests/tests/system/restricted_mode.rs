@@ -92,6 +92,10 @@ fn a_lone_node_is_restricted_until_it_has_read_a_journal() {
     node.start();
     node.kill();
     node.start();
+    let other = scratch.folder("other").display().to_string();
+    fs::create_dir(format!("{other}/restrictions")).expect("a folder");
+    fs::write(format!("{other}/restrictions/00.sealed"), [7_u8; 64]).expect("written");
+    node.run(&["restrictions", "import", "--from", &other]).exits_with(1).says("no readable restrictions");
     assert_eq!(program.get("/dicom-web/studies").code(), REFUSED);
     node.run(&["restrictions", "import", "--from", &old]).success();
     assert_eq!(program.get("/dicom-web/studies").code(), "account.invalid_token");

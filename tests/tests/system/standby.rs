@@ -115,6 +115,9 @@ fn a_standby_takes_over_without_the_copy_and_imports_what_only_the_old_machine_r
     standby.run(&["standby", "promote"]).success().says("every record from before").says("could not be read");
 
     standby.run(&["standby", "import", "--from", text(&standby.directory)]).exits_with(1).says("not an old directory");
+    for wrong in [scratch.folder("empty"), scratch.path().join("burnt")] {
+        standby.run(&["standby", "import", "--from", text(&wrong)]).exits_with(1).says("not an old directory");
+    }
     for stored in [3, 0] {
         assert_eq!(standby.ask(&["standby", "import", "--from", text(&primary.directory)])["stored"], stored);
     }

@@ -99,6 +99,7 @@ impl Catalogue {
     /// Retires a study's missing objects, in one write with `batch`. Without any other, its ledger record is withdrawn.
     pub fn write_off(&self, mut batch: Batch, uid: &str, sops: &[String], now_ms: u64) -> Result<(), CatalogueError> {
         let _writing = self.lock();
+        self.withdraw_predecessors(uid, sops, now_ms)?;
         if let Some(record) = study(self.view(), uid)?.filter(|_| !sops.is_empty()) {
             retired::retire(self.view(), uid, sops, (Retirement::Trimmed, now_ms), &mut batch)?;
             store(&mut batch, key(LOSS, &[uid]), &Loss { missing: 0, is_written_off: true });

@@ -80,6 +80,7 @@ impl Catalogue {
     /// It also applies to a study that arrives later. Takes the writer lock.
     pub(crate) fn replay_withdrawal(&self, (study, sop): (String, String), at_ms: u64) -> Result<(), CatalogueError> {
         let (_writing, mut batch) = (self.lock(), Batch::new());
+        self.withdraw_predecessors(&study, std::slice::from_ref(&sop), at_ms)?;
         batch.put(CATALOGUE, retired::barred_key(&study, &sop), []);
         retired::retire(self.view(), &study, &[sop], (Retirement::Withdrawn, at_ms), &mut batch)?;
         Ok(self.submit(batch).map(drop)?)

@@ -65,6 +65,13 @@ pub fn is_replacement(view: &dyn View, study: &str, sop: &str) -> Result<bool, C
     Ok(super::replaced::of_study(view, study)?.iter().any(|it| it.by == sop))
 }
 
+/// The later versions of a report that are in its study.
+pub fn later_versions(view: &dyn View, report: &ObjectRecord) -> Result<Vec<ObjectRecord>, CatalogueError> {
+    let all = super::replaced::of_study(view, &report.description.study)?;
+    let later = super::replaced::successors(&all, &report.description.sop_instance);
+    later.into_iter().filter_map(|sop| queries::object(view, sop).transpose()).collect()
+}
+
 pub fn of_study(view: &dyn View, study: &str) -> Result<Vec<Retired>, CatalogueError> {
     read_all(view, &retired_key(study, ""), STUDY_OBJECTS_MAX)
 }
@@ -191,6 +198,7 @@ impl Catalogue {
         (why, now_ms): (Retirement, u64),
     ) -> Result<Ticket, CatalogueError> {
         let _writing = self.lock();
+        self.withdraw_predecessors(study, sops, now_ms)?;
         retire(self.view(), study, sops, (why, now_ms), &mut batch)?;
         for sop in sops.iter().filter(|_| why == Retirement::Withdrawn) {
             self.journal_withdrawal(&mut batch, study, sop);

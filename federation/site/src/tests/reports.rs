@@ -262,3 +262,26 @@ fn a_misfiled_capture_is_withdrawn_for_good_but_no_scanners_image() {
     let retired = catalogue::retired::of_study(world[A].base.catalogue.view(), STUDY).unwrap();
     assert_eq!(Vec::from_iter(retired.iter().map(|it| it.is_withdrawn_report())), [false; 2]);
 }
+
+#[test]
+fn a_correction_that_leaves_its_study_revives_nothing() {
+    for way in ["lost", "lost, replayed backwards", "written off", "trimmed"] {
+        let world = World::with_assessed_study();
+        let (first, catalogue) = (store_reported(&world[A], STUDY, "Phantom^One"), &world[A].base.catalogue);
+        let sop = |number: u32| report(&first, number).sop_instance;
+        let replay = |number: u32| {
+            let it = catalogue::replaced::Replacement { study: STUDY.into(), report: sop(number), by: sop(number + 1) };
+            catalogue.replay_replacement(it, 5).unwrap();
+        };
+        replay(if way.ends_with("backwards") { 2 } else { 1 });
+        match way {
+            "lost" => replay(2),
+            "written off" => catalogue.write_off(Batch::new(), STUDY, &[sop(2)], 5).unwrap(),
+            "trimmed" => _ = catalogue.retire_objects(STUDY, &[sop(2)], Retirement::Trimmed, 5).unwrap(),
+            _ => replay(1),
+        }
+        assert_eq!(reports(&world[A], STUDY), "", "{way}");
+        let withheld = catalogue::replaced::withheld(catalogue.view(), STUDY).unwrap();
+        assert_eq!(withheld.len(), if way.starts_with("lost") { 2 } else { 0 }, "{way}");
+    }
+}

@@ -83,11 +83,19 @@ impl Message {
     /// Recovers the code of one message that a released format stores in English.
     pub fn from_stored(text: &str) -> Self {
         let Some((template, values)) = catalogue::parse(text) else { return text.into() };
-        let listed = |value: &str| {
+        let takes_message =
+            |at: usize| catalogue::find(template).is_some_and(|it| it.takes_message.get(at) == Some(&true));
+        let parameter = |(at, value): (usize, &str)| {
             let is_list = value.contains(" and ") && value.split(" and ").all(|it| Self::from(it).is_coded());
-            if is_list { Self::join(value.split(" and "), " and ") } else { Self::plain(value) }
+            if is_list {
+                Self::join(value.split(" and "), " and ")
+            } else if takes_message(at) && !Self::from(value).is_coded() {
+                Self::from_stored(value)
+            } else {
+                Self::plain(value)
+            }
         };
-        Self::filled(template, &Vec::from_iter(values.into_iter().map(listed)))
+        Self::filled(template, &Vec::from_iter(values.into_iter().enumerate().map(parameter)))
     }
 
     /// The English, for a released `String` field of an error that is returned at once.

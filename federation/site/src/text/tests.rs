@@ -134,6 +134,10 @@ fn stored_notes_and_errors_of_the_operating_system_are_translated() {
         (r#"declared "", read as ISO_IR 192 by assumption"#, r#"声明为 ""，以 ISO_IR 192 读取（推测）"#),
         (r#"declared "{}", and nothing fits"#, r#"声明为 "{}"，没有匹配的字符集"#),
         ("the row contradicts its own ID number in sex and birth date", "该行的性别、出生日期与其身份证号不符"),
+        (
+            "the backup is incomplete: it has no good copy of damaged images (pack 1 at byte 32: the envelope is unreadable)",
+            "备份不完整：损坏的影像没有完好副本（影像包 1 第 32 字节处：附加信息无法读取）",
+        ),
         ("and in other ways", "及其他情况"),
         ("x (y): Connection refused (os error 111); z", "x (y): 连接被拒绝（系统错误 111）; z"),
         ("Unheard of (os error 999)", "Unheard of (os error 999)"),

@@ -29,8 +29,8 @@ export const STORAGE_TEXT = {
   backupsUnscheduledHelp: ['Choose a directory on the Set-up page.', '请在“开通向导”中设置备份目录。'],
   noBackups: ['The directory holds no backup. Check that its disk is mounted.', '备份目录中没有备份，请检查备份磁盘是否已挂载。'],
   backupFailed: [
-    'The last backup failed or is incomplete. Check the backup disk, and the damaged studies below.',
-    '最近一次备份失败或不完整。请检查备份磁盘的挂载和剩余空间，并查看下方是否有损坏的检查。',
+    'The last backup failed or is incomplete. Unless the cause below names a remedy, check the backup disk and the damaged studies.',
+    '最近一次备份失败或不完整。请按下列原因处理；原因不明时，请检查备份磁盘的挂载和剩余空间，并查看下方是否有损坏的检查。',
   ],
   jobRunning: ['{job}: running. You can leave this page.', '{job}进行中，可以离开本页面。'],
   jobBackedUp: ['Backup complete: {size}, of which {written} is new.', '备份完成：共 {size}，本次新增 {written}。'],
@@ -81,7 +81,7 @@ export const STORAGE_TEXT = {
   restoreWaits: ['This node was restored, and waits for your confirmation', '本节点已从备份恢复，等待管理员确认'],
   restoreEffect: [
     'Until then other hospitals get no images, and cloud films and registration are paused. Own images and emergency access work.',
-    '确认前，暂停向外院提供影像、云胶片和检查登记；本院阅片和紧急调阅不受影响。',
+    '确认前，暂停向外院提供影像，云胶片暂停，新检查暂不写入联盟索引；本院阅片和紧急调阅不受影响。',
   ],
   restoreLostReports: [
     'The corrected reports of these studies were lost in the restore, and the earlier ones are withheld. Have their signers correct them again, or the RIS resend those that came from it.',
@@ -123,6 +123,8 @@ export const STORAGE_TEXT = {
     '尚未读完联盟账本，其中可能还有限制记录，同步完成后方可确认。',
   ],
   restoreDamaged: ['Damaged files of restrictions: {count}.', '有 {count} 个限制记录文件已损坏。'],
+  restoreByCommand: ['Several hospitals share this node, so its operator confirms on the server:', '本节点由多家医院共用，请运维人员在服务器上执行以下命令确认：'],
+  restoreSampleReason: ['checked', '已核对'],
   confirmRestore: ['Confirm and resume sharing', '确认并恢复共享'],
   restoreChecked: ['What you have checked', '核对情况'],
   undeliveredMessages: ['Undelivered messages', '未送达的消息'],

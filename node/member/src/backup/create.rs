@@ -91,7 +91,9 @@ pub fn run(
         let database = if running.is_some() { source::checkpoint_of(&home.database()) } else { home.database() };
         let index = ReadOnlyTable::open(&database, OBJECTS).context("cannot read the archive database")?;
         let inventory = Inventory::new(&home.pixels(), SiteKey::new(*site_key), &index);
-        copy(&repository, &sources, Some(&inventory), reserve_bytes, progress)
+        let mut copied = copy(&repository, &sources, Some(&inventory), reserve_bytes, progress)?;
+        copied.checked.report.separate_unrestored(&index);
+        Ok(copied)
     });
     source::remove_checkpoints(home, federation)?;
     let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, has_pending, .. } } = copied?;

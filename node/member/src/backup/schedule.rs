@@ -85,7 +85,9 @@ fn save(home: &Home, state: &BackupState) {
 /// For `tessera status`.
 pub fn coded_warning(home: &Home) -> Option<Message> {
     let BackupState { last_success, failure, .. } = state(home);
-    let last = last_success.map_or("never".into(), |at| rfc3339(at * 1000));
+    let was_restored = home.root().join(crate::restrictions::GENERATION).exists();
+    let none = if was_restored { "none since the restore or promotion" } else { "never" };
+    let last = last_success.map_or(none.into(), |at| rfc3339(at * 1000));
     Some(message!("the last backup failed: {}. Last success: {last}", Message::from_stored(&failure?)))
 }
 

@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use tessera_base::home::sync_entry_of;
 use tessera_base::shares::{self, LONG, SHORT};
+use tessera_site::message;
 
 use super::repository::{create_directory, holds_repository, names_in};
 
@@ -75,7 +76,10 @@ impl Directory {
             self.held_repository.store(true, Ordering::SeqCst);
             return Ok(());
         }
-        ensure!(self.root.is_dir(), "{} is not a directory: check that its disk is mounted", self.root.display());
+        ensure!(
+            self.root.is_dir(),
+            message!("{} is not a directory: check that its disk is mounted", self.root.display())
+        );
         ensure!(!self.held_repository.load(Ordering::SeqCst), "the data in {} has disappeared", self.root.display());
         Ok(shares::check_mounted(&self.root)?)
     }

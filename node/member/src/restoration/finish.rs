@@ -108,6 +108,8 @@ impl Restoration {
                 (true, false) => LogEnd::Open,
             };
             restrictions::mark_replayed(home, ReplayedLog::new(UnixMillis(held.until_ms()), end))?;
+        } else if self.journal_at.is_some() && self.damaged_journal.is_empty() {
+            restrictions::mark_from_copy(home)?;
         }
         let has_lost_seat = forfeit_seats(home).context("the restored databases cannot be opened")?;
         let keys = if self.keeps_keys { Keys::Keep } else { Keys::Replace };

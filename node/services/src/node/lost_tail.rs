@@ -76,7 +76,7 @@ impl Context {
                  referrals, discharges and withdrawn invitations. Tell the regulator of those critical findings, \
                  because its count may differ"
             ));
-            if restore.log.is_none() {
+            if restore.log.is_none() || !restore.is_rollback() {
                 tail.summary.push(message!(
                     "a report that is signed again may get the version number of the lost one, so recall the lost \
                  one's printouts and delete it in the PACS"

@@ -24,8 +24,11 @@ impl Node {
                 from.display()
             )
         })?;
+        // Without packs, only the journal shows whose directory it is.
+        let is_identified = !old.packs()?.is_empty()
+            || (Home::new(from).pixels().is_dir() && tessera_member::restrictions::has_own_journal(&self.home, from)?);
         ensure!(
-            is_own && from.canonicalize()? != self.home.root().canonicalize()?,
+            is_own && is_identified && from.canonicalize()? != self.home.root().canonicalize()?,
             message!("{} is not an old directory of this node: check --from", from.display())
         );
         tessera_member::restrictions::import(&self.home, from)?;

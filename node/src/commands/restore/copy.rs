@@ -12,7 +12,7 @@ use tessera_base::say::{say, tell};
 use tessera_base::time::beijing;
 use tessera_member::backup::journal;
 use tessera_member::backup::manifest::Manifest;
-use tessera_member::backup::repository::Repository;
+use tessera_member::backup::repository::{CONTINUOUS, Repository};
 use tessera_member::backup::restore::{Backup, LARGE_BYTES};
 use tessera_member::backup::source::resolve;
 use tessera_member::off_site;
@@ -61,6 +61,9 @@ pub(super) fn run(sheet: &Path, options: &cli::Restore) -> anyhow::Result<()> {
 
 fn open(sheet: &mut Sheet, options: &cli::Restore) -> anyhow::Result<Source> {
     let from = options.from.as_ref().map(std::path::absolute).transpose()?;
+    // A backup directory holds its continuous copy in a folder.
+    let from =
+        from.map(|it| if Repository::exists(&it) && it.join(CONTINUOUS).is_dir() { it.join(CONTINUOUS) } else { it });
     let printed = from.clone().map(|it| std::mem::replace(&mut sheet.location, Location::Directory(it)));
     let repository = sheet.open(options.off_site.ca_file.as_deref(), options.off_site.approval.as_deref())?;
     let mut source = Source::new(&sheet.name, repository);

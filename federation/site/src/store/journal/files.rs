@@ -9,7 +9,7 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{self, Entry, PIECE_BYTES, Reader};
 use super::{PAGE, Source};
-use crate::store::{Store, tables};
+use crate::store::{Store, Vault, tables};
 use crate::{Result, SiteError, lock};
 
 tables! {
@@ -37,6 +37,10 @@ pub trait JournalFiles: Send + Sync + 'static {
     fn set_complete(&self, is_complete: bool) -> io::Result<()>;
     /// Whether the files are only those that a backup held, because its directory had no copy of the journal.
     fn end_with_backup(&self) -> bool {
+        false
+    }
+    /// Whether the latest restore read them all from a continuous copy that has no change log.
+    fn are_from_copy(&self) -> bool {
         false
     }
 }
@@ -76,6 +80,14 @@ fn unreadable(error: io::Error) -> SiteError {
     tessera_storage::engine::EngineError::Io { detail: format!("cannot read the restriction journal: {error}") }.into()
 }
 
+impl Vault {
+    /// Whether this is an undamaged file of the node's own journal.
+    pub fn opens_journal_file(&self, file: &[u8]) -> bool {
+        let mut reader = Reader::default();
+        file.chunks(PIECE_BYTES).any(|piece| reader.push(self, piece).is_some())
+    }
+}
+
 impl Store {
     pub(super) fn queue_for_file(&self, batch: &mut Batch, entry: &Entry) {
         self.journal.unfiled.fetch_add(1, Ordering::SeqCst);
@@ -102,6 +114,10 @@ impl Store {
     pub(crate) fn lacks_journal_files(&self) -> bool {
         self.journal.damaged_files.load(Ordering::SeqCst) > 0
             || self.journal.files.get().is_some_and(|it| it.end_with_backup())
+    }
+
+    pub(super) fn has_journal_of_copy(&self) -> bool {
+        self.journal.files.get().is_some_and(|it| it.are_from_copy()) && !self.lacks_journal_files()
     }
 
     fn known_files(&self) -> Result<usize> {

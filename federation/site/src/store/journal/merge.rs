@@ -80,6 +80,7 @@ impl Store {
     pub fn may_lack_revocations(&self) -> bool {
         let is_unread = || self.journal.is_unread.load(Ordering::SeqCst);
         self.restored().is_some_and(|it| it.is_waiting && (it.awaits_ledger || is_unread()) && !it.has_short_tail())
+            && !self.has_journal_of_copy()
     }
 
     /// Completes when [`Self::restored`] next changes, or entries have been replayed.

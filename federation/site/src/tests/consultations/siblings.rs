@@ -323,8 +323,7 @@ fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
 fn each_acknowledged_finding_and_report_outlasts_the_disk() {
     let mut world = county();
     let (id, doctor, expert) = assigned(&world);
-    // Each restore skips 16 numbers.
-    for (step, version) in [None, None, Some(33), Some(50), Some(67)].into_iter().enumerate() {
+    for (step, version) in [None, None, Some(1), Some(2), Some(3)].into_iter().enumerate() {
         world.journal(A);
         let (copy, node, service) = (world.copy_of(A), &world[A], &world[A].exchange.consultations);
         let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
@@ -361,8 +360,50 @@ fn the_number_of_a_report_in_a_lost_tail_is_not_reused() {
     let copy = world.copy_of(A);
     copy.set_link(crate::store::CopyLink::Unreachable);
     assert_eq!((sign(&world), ready(world[A].base.store.copied())), (1, false));
-    world.recover(A, &copy);
+    // It has left no trace, and the operator has not confirmed.
+    world.restore_copy(A, &copy);
+    world.journal(A);
     assert_eq!([sign(&world), sign(&world)], [17, 18]);
+}
+
+#[test]
+fn a_lost_second_correction_revives_nothing_and_its_import_yields_to_the_next() {
+    for is_imported_first in [true, false] {
+        let mut world = county();
+        world.activate_protocol_3();
+        let (id, _, expert) = assigned(&world);
+        let sign = |world: &World| {
+            let written = Submission { is_confirmed: true, reason: "笔误".into(), ..report("右肺上叶结节。") };
+            assert!(ok(world[A].exchange.consultations.submit(&expert, &id, written)).0);
+            ready(world[A].base.store.copied());
+            world[A].file_reports(true);
+        };
+        let filed = |world: &World, version: u32| {
+            catalogue::object(world[A].base.catalogue.view(), &report_uids(id.parse().unwrap(), version).1).unwrap()
+        };
+        // The versions in the study, and the operator's warnings.
+        let seen = |world: &World| {
+            let versions = Vec::from_iter((1..30).filter(|it| filed(world, *it).is_some()));
+            (versions, world[A].base.catalogue.lost_reports().unwrap().len())
+        };
+        (0..2).for_each(|_| sign(&world));
+        world.journal(A);
+        let copy = world.copy_of(A);
+        copy.set_link(crate::store::CopyLink::Unreachable);
+        sign(&world);
+        let third = filed(&world, 3).unwrap();
+        let import = |world: &World| _ = world[A].base.catalogue.record_object(&third, world.now().0).unwrap();
+        world.journal(A);
+        world.recover(A, &copy);
+        assert_eq!(seen(&world), (vec![], 1));
+        if is_imported_first {
+            import(&world);
+            assert_eq!(seen(&world), (vec![3], 1));
+        }
+        sign(&world);
+        import(&world);
+        assert_eq!(seen(&world), (vec![19], 0));
+    }
 }
 
 #[test]

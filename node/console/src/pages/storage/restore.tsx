@@ -7,10 +7,12 @@ import { ActionForm, TextField } from '../../components/form';
 import { DataTable } from '../../components/table';
 import { formatTime } from '../../format';
 import { useText } from '../../i18n';
+import { useSession } from '../../session/state';
 import { usePolled } from './polling';
 
 export function RestoreWait() {
   const { t } = useText();
+  const { is_shared } = useSession();
   const { data, refetch } = usePolled('restrictions', () => call(api.GET('/restrictions', BACKGROUND)));
   if (!data) return null;
   const lost = (
@@ -45,9 +47,13 @@ export function RestoreWait() {
       <div className="stack">
         <Notice type="error" title={t('restoreWaits')} lines={lines.filter(Boolean)} />
         {lost}
-        <ActionForm danger submit="confirmRestore" action={confirm}>
-          <TextField name="reason" label="restoreChecked" charsMax={500} required />
-        </ActionForm>
+        {is_shared ? (
+          <p>{t('restoreByCommand')} <code>sudo -u tessera tessera restrictions confirm --dir /var/lib/tessera --reason {t('restoreSampleReason')}</code></p>
+        ) : (
+          <ActionForm danger submit="confirmRestore" action={confirm}>
+            <TextField name="reason" label="restoreChecked" charsMax={500} required />
+          </ActionForm>
+        )}
       </div>
     </Card>
   );

@@ -2,6 +2,7 @@
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
+use tessera_site::message;
 
 use super::{Keys, OFF_SITE_HEADER, Repository};
 use crate::backup::snapshot::ChunkId;
@@ -32,7 +33,7 @@ impl Repository {
     /// Whether the store holds this node's copy. Fails if it holds another's.
     pub(crate) fn is_initialised(&self) -> anyhow::Result<bool> {
         let shown = self.root.display();
-        let json = self.store.get(OFF_SITE_HEADER).with_context(|| format!("cannot reach {shown}"))?;
+        let json = self.store.get(OFF_SITE_HEADER).with_context(|| message!("cannot reach {shown}"))?;
         if let Some(header) = json.as_ref().and_then(|json| serde_json::from_slice::<Header>(json).ok()) {
             ensure!(header.version == VERSION, "{shown} was written by a newer release: upgrade Tessera");
             if header.key_check == self.off_site_header().key_check {
@@ -49,7 +50,7 @@ impl Repository {
     }
 
     pub(crate) fn existing(self) -> anyhow::Result<Self> {
-        ensure!(self.is_initialised()?, "there is no off-site copy in {}", self.root.display());
+        ensure!(self.is_initialised()?, message!("there is no off-site copy in {}", self.root.display()));
         Ok(self)
     }
 

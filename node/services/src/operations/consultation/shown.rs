@@ -45,6 +45,10 @@ pub(super) fn held_reading(study: catalogue::StudyRecord) -> HeldReading {
     }
 }
 
+/// Shown in place of the logged text, which earlier releases parse and which states a loss as certain.
+const VERSIONS_SKIPPED: &str = "【报告版本号不连续】服务器曾恢复或切换，此前签发的报告可能未能找回。\
+                                为避免重号，已跳过部分版本号，请以最新版本为准。";
+
 /// An entry's kind, text, assignment and detail. `None` for one that means nothing to people.
 fn event_parts<'a>(
     state: &'a CaseState,
@@ -56,7 +60,7 @@ fn event_parts<'a>(
             Remark::Doubt => (Kind::IdentityInDoubt, "", None, None),
             Remark::Confirmed(by) => (Kind::PatientConfirmed, "", None, Some(by.into())),
             Remark::Moved => return None,
-            Remark::VersionsLost(_) => (Kind::Note, wording?, None, None),
+            Remark::VersionsLost(_) => (Kind::Note, VERSIONS_SKIPPED, None, None),
             Remark::Resolved => (Kind::IdentityResolved, "", None, None),
             Remark::ReportWithdrawn(version) => (Kind::ReportWithdrawn, "", None, Some(version.to_string())),
         });

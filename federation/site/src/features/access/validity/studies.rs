@@ -63,6 +63,8 @@ impl Validity {
         corrected.retain(|it| had(&it.report) && !had(&it.by));
         corrected.retain(|it| present.contains_key(it.by.as_str()) || withheld.contains(&it.report));
         lost.retain(|object| corrected.iter().all(|it| it.report != object.sop_instance.as_str()));
+        // The versions before a corrected one leave the study with it.
+        lost.retain(|object| corrected.is_empty() || withheld.iter().all(|it| it != object.sop_instance.as_str()));
         lost.retain(|it| match &it.content {
             ObjectContent::Verified { hash, .. } => present.get(it.sop_instance.as_str()) != Some(&hash.as_bytes()),
             ObjectContent::Declared => false,

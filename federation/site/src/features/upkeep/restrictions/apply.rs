@@ -6,6 +6,7 @@ use tessera_storage::engine::Batch;
 
 use super::Restrictions;
 use crate::Result;
+use crate::catalogue::replaced::Replacement;
 use crate::catalogue::{self, declared::Presence};
 use crate::retry::{Round, retry_on_error};
 use crate::store::journal::UNAPPLIED;
@@ -40,6 +41,25 @@ impl Restrictions {
         }
         entries.sort_by_key(|it| (is_record(it, Prefix::UndoneMerges), it.kind, it.at));
         Ok(entries)
+    }
+
+    /// A case journals its corrections before the catalogue notes them, so the earlier ones may be only in the journal.
+    fn replay_replacement(&self, entry: &Entry) -> Result<()> {
+        let replayed: Replacement = entry.read()?;
+        let objects = crate::catalogue::objects_of(self.catalogue.view(), &replayed.study, None)?.into_iter();
+        let mut seen = std::collections::BTreeSet::new();
+        for mut report in objects.filter(crate::catalogue::moves::is_document).map(|it| it.description.sop_instance) {
+            while seen.insert(report.clone()) {
+                let subject = Replacement { study: replayed.study.clone(), report, by: String::new() }.subject();
+                let name = Entry { subject: subject.into_bytes(), ..entry.clone() }.name();
+                let Some(known) = self.store.newest_entry(&name)? else { break };
+                let known: Replacement = known.read()?;
+                self.catalogue.note_replacement(&known)?;
+                report = known.by;
+            }
+        }
+        let at_ms = self.store.restored().map_or(entry.at, |it| it.at.0);
+        Ok(self.catalogue.replay_replacement(replayed, at_ms)?)
     }
 
     pub(super) fn apply_queued(&self) -> Result<()> {
@@ -79,7 +99,7 @@ impl Restrictions {
             Kind::Rows => self.merges.replay_rows(&entry.subject, entry.read()?),
             Kind::Patient => Ok(self.catalogue.replay_patient(&entry.read()?)?),
             Kind::WithdrawnReport => Ok(self.catalogue.replay_withdrawal(entry.read()?, entry.at)?),
-            Kind::ReplacedReport => Ok(self.catalogue.replay_replacement(entry.read()?, entry.at)?),
+            Kind::ReplacedReport => self.replay_replacement(entry),
             Kind::Deleted => {
                 let presence = if entry.read::<bool>()? { Presence::Deleted } else { Presence::Present };
                 Ok(self

@@ -44,6 +44,7 @@ impl CaseReports {
         let Filing { case: id, version } = *filing;
         let stands = |case: &Arc<Case>| case.state.version(version).is_some_and(|it| !it.is_withdrawn);
         let Some(case) = self.cases.revalidate(&id)?.filter(stands) else { return Ok(Outcome::Done) };
+        self.cases.replace_lost_versions(&case, version)?;
         if self.signing.awaits_signature(&case, version) {
             return Ok(Outcome::postponed(Blocks::Nothing, SIGNATURE_POLL));
         }
