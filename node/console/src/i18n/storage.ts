@@ -97,7 +97,7 @@ export const STORAGE_TEXT = {
   ],
   restoreConfirmedEarly: [
     'Images for other hospitals and registration wait until the ledger is read, and cloud films may too.',
-    '尚未读完联盟账本，向外院提供影像和检查登记仍暂停，云胶片也可能暂不可用。',
+    '尚未读完联盟账本，向外院提供影像和写入联盟索引仍暂停，云胶片也可能暂不可用。',
   ],
   restoreEncounters: ['The encounters that the HIS opened are closed. Doctors can open them again.', '由 HIS 登记的就诊已全部结束，医师可重新登记。'],
   restoreTail: ['What to send again', '数据恢复情况与补传范围'],
