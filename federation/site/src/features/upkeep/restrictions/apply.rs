@@ -51,7 +51,7 @@ impl Restrictions {
         for mut report in objects.filter(crate::catalogue::moves::is_document).map(|it| it.description.sop_instance) {
             while seen.insert(report.clone()) {
                 let subject = Replacement { study: replayed.study.clone(), report, by: String::new() }.subject();
-                let name = Entry { subject: subject.into_bytes(), ..entry.clone() }.name();
+                let name = Kind::ReplacedReport.name_of(subject.as_bytes());
                 let Some(known) = self.store.newest_entry(&name)? else { break };
                 let known: Replacement = known.read()?;
                 self.catalogue.note_replacement(&known)?;

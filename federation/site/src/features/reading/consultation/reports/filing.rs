@@ -52,6 +52,14 @@ impl CaseReports {
         let pdf = if lacks_pdf { Some(filer.render(&case, version).await) } else { None };
         // The study may have been moved to another patient a moment ago.
         let Some(study) = self.cases.study_of(&case)? else { return Ok(Outcome::Done) };
+        // Its correction was withdrawn before it was filed, so it would be current. The filer stores nothing barred.
+        let withdrawn = case.state.reports.iter().find(|it| it.is_withdrawn && it.version > Some(version));
+        if let Some(later) = withdrawn.filter(|_| lacks_text) {
+            let text = report_uids(id, version).1;
+            for sop in [pdf_uid(&text), text] {
+                self.catalogue.replay_withdrawal((study.description.study.clone(), sop), later.at.0)?;
+            }
+        }
         let signed = case.state.reports.iter().filter(|it| it.signer.is_some()).filter_map(|it| it.version);
         let report = SignedReport { predecessor: signed.filter(|it| *it < version).max(), case, version, study };
         let mut stored = match pdf {
