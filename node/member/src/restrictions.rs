@@ -61,13 +61,13 @@ fn write(root: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     replace(&folder.join(name), content, 0o600).map_err(io::Error::other)
 }
 
-/// Whether `from` has a file of this node's journal that [`import`] can use. Those of an off-site copy are sealed twice.
+/// Whether `from` has an empty journal, or one that [`import`] can use. An off-site copy's files are sealed twice.
 pub fn has_own_journal(home: &Home, from: &Path) -> anyhow::Result<bool> {
     let federation = crate::founding::installed(home)?.1.federation_id();
     let secrets = home.load_secrets()?;
     let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
     let all = names(from).with_context(|| from.display().to_string())?;
-    Ok(all.iter().any(|name| read(from, name).is_ok_and(|file| vault.opens_journal_file(&file))))
+    Ok(all.is_empty() || all.iter().any(|name| read(from, name).is_ok_and(|file| vault.opens_journal_file(&file))))
 }
 
 /// Copies the files that are missing or damaged here from an old directory of the node, or from a backup directory.

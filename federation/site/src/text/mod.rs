@@ -82,6 +82,8 @@ impl Message {
 
     /// Recovers the code of one message that a released format stores in English.
     pub fn from_stored(text: &str) -> Self {
+        /// Bounds the recursion.
+        const NESTED_BYTES_MAX: usize = 512;
         let Some((template, values)) = catalogue::parse(text) else { return text.into() };
         let takes_message =
             |at: usize| catalogue::find(template).is_some_and(|it| it.takes_message.get(at) == Some(&true));
@@ -89,7 +91,10 @@ impl Message {
             let is_list = value.contains(" and ") && value.split(" and ").all(|it| Self::from(it).is_coded());
             if is_list {
                 Self::join(value.split(" and "), " and ")
-            } else if takes_message(at) && !Self::from(value).is_coded() {
+            } else if takes_message(at)
+                && value.len() < text.len().min(NESTED_BYTES_MAX)
+                && !Self::from(value).is_coded()
+            {
                 Self::from_stored(value)
             } else {
                 Self::plain(value)
