@@ -13,6 +13,7 @@ use anyhow::Context;
 use tessera_base::home::{Home, remove_if_there, replace, sync_entry_of};
 use tessera_base::locked;
 use tessera_base::shares;
+use tessera_consensus::FederationId;
 use tessera_site::Site;
 use tessera_site::store::{JournalFiles, ReplayedLog, Vault};
 use tessera_storage::engine::{Batch, wait_durable};
@@ -62,8 +63,7 @@ fn write(root: &Path, name: &str, content: &[u8]) -> io::Result<()> {
 }
 
 /// Whether `from` has an empty journal, or one that [`import`] can use. An off-site copy's files are sealed twice.
-pub fn has_own_journal(home: &Home, from: &Path) -> anyhow::Result<bool> {
-    let federation = crate::founding::installed(home)?.1.federation_id();
+pub fn has_own_journal(home: &Home, federation: FederationId, from: &Path) -> anyhow::Result<bool> {
     let secrets = home.load_secrets()?;
     let vault = Vault::new(&secrets.site, federation, tessera_base::rng());
     let all = names(from).with_context(|| from.display().to_string())?;

@@ -5,6 +5,7 @@ use tessera_api::restrictions::{self as api, RestoreConfirmation, RestrictionSta
 use tessera_base::home::Home;
 use tessera_base::say::{say, tell};
 use tessera_base::time::beijing_text;
+use tessera_member::founding::installed;
 use tessera_member::restrictions::{FOLDER, has_own_journal, import};
 use tessera_site::message;
 
@@ -29,7 +30,7 @@ pub async fn run(command: Restrictions) -> anyhow::Result<()> {
             call(&listing.dir, api::restriction_status()).await?;
             home.check_owner()?;
             ensure!(
-                has_own_journal(&home, &from)?,
+                has_own_journal(&home, installed(&home)?.1.federation_id(), &from)?,
                 message!(
                     "{} has no readable restrictions of this node: name its old directory, or its backup directory",
                     from.display()

@@ -26,7 +26,8 @@ impl Node {
         })?;
         // Without packs, only the journal shows whose directory it is.
         let is_identified = !old.packs()?.is_empty()
-            || (Home::new(from).pixels().is_dir() && tessera_member::restrictions::has_own_journal(&self.home, from)?);
+            || (Home::new(from).pixels().is_dir()
+                && tessera_member::restrictions::has_own_journal(&self.home, self.member.replica.federation(), from)?);
         ensure!(
             is_own && is_identified && from.canonicalize()? != self.home.root().canonicalize()?,
             message!("{} is not an old directory of this node: check --from", from.display())
