@@ -131,9 +131,11 @@ class TesseraLink {
     for (const name of /** @type {const} */ (['index', 'window'])) {
       const leaders = changed(name);
       if (isPresented || !leaders.length || !this.isOn[name] || !this.isPossible[name]) continue;
-      const leader = leaders.length > 1 ? preferred : leaders[0];
-      // While it opens, OHIF may load a pane again, at its first image.
-      if (name === 'index') this.scroll(this.isUsed || panes[leader].index ? leader : opener);
+      const mover = leaders.length > 1 ? preferred : leaders[0];
+      // While it opens, OHIF may load a pane again, at its first image and with its own window.
+      const isReset = !this.isUsed && (name === 'index' ? !panes[mover].index : changed('imageIds').includes(mover));
+      const leader = isReset ? opener : mover;
+      if (name === 'index') this.scroll(leader);
       else tesseraCopyWindow(panes[leader], panes[1 - leader]);
       this.panes = tesseraLinkedPanes(ohif) ?? panes;
     }
