@@ -1,6 +1,6 @@
 //! Brings a restored node's image packs back from a copy or a backup, while the node already serves.
 //!
-//! [`attach`] ends a restore, [`mirror`] keeps a standby's packs current, and [`copy_back`] runs in the restored node.
+//! [`attach()`] ends a restore, [`mirror()`] keeps a standby's packs current, and [`copy_back`] runs in the node.
 
 mod attach;
 mod carrying;
