@@ -3,7 +3,7 @@
 //! A record passes a dozen small tasks there. On one thread each hands it to the next, where several would wake one another; and no
 //! heartbeat waits behind images. What takes long gives that thread's tasks to another one meanwhile ([`ASIDE`]).
 
-use std::sync::OnceLock;
+use std::sync::{Condvar, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use tessera_consensus::raft::aside::Aside;
@@ -11,7 +11,11 @@ use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
 /// How long what still blocks for the disk may hold up the end. A crash in the midst of it would lose nothing either.
 const END_MAX: Duration = Duration::from_secs(5);
+/// How long a detached thread may hold it up.
+const DETACHED_END_MAX: Duration = Duration::from_secs(2);
 
+static DETACHED: Mutex<usize> = Mutex::new(0);
+static DETACHED_ENDED: Condvar = Condvar::new();
 static OF_RAFT: OnceLock<Handle> = OnceLock::new();
 
 pub const ASIDE: Aside = Aside(|work| match Handle::current().runtime_flavor() {
@@ -28,7 +32,29 @@ pub fn run<T>(program: impl Future<Output = T>) -> std::io::Result<T> {
     let ending = Instant::now();
     general.shutdown_timeout(END_MAX);
     raft.shutdown_timeout(END_MAX.saturating_sub(ending.elapsed()));
+    drop(DETACHED_ENDED.wait_timeout_while(crate::locked(&DETACHED), DETACHED_END_MAX, |count| *count > 0));
     Ok(ended)
+}
+
+struct Detached;
+
+impl Drop for Detached {
+    fn drop(&mut self) {
+        *crate::locked(&DETACHED) -= 1;
+        DETACHED_ENDED.notify_all();
+    }
+}
+
+/// Starts a thread for work that may hang. The program's end waits briefly for it: it may hold the last handle to a
+/// database, and RocksDB aborts if one closes while the process exits.
+pub fn detach(name: &str, work: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
+    *crate::locked(&DETACHED) += 1;
+    let counted = Detached;
+    let thread = std::thread::Builder::new().name(name.into()).spawn(move || {
+        work();
+        drop(counted);
+    });
+    thread.map(drop)
 }
 
 /// Where Raft runs; in a test, on that test's runtime.

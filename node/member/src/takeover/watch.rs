@@ -22,14 +22,14 @@ const COPY_WAIT: Duration = Duration::from_secs(5);
 const COPY_INTERVAL: Duration = Duration::from_secs(3);
 const MARKER_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Works on a copy in a thread for which no shutdown waits. An outage gives `None`; the copy's own worker reports it.
+/// Works on a copy in a detached thread. An outage gives `None`; the copy's own worker reports it.
 async fn attempt<T: Send + 'static>(
     limit: Duration,
     work: impl FnOnce() -> anyhow::Result<T> + Send + 'static,
 ) -> anyhow::Result<Option<T>> {
     let ((sender, receiver), runtime) = (oneshot::channel(), tokio::runtime::Handle::current());
     // Without a thread, the sender is dropped.
-    drop(std::thread::Builder::new().spawn(move || {
+    drop(tessera_base::runtimes::detach("fence", move || {
         let _runtime = runtime.enter();
         drop(sender.send(work()));
     }));

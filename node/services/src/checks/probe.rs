@@ -57,8 +57,7 @@ impl Probe {
     async fn attempt(&self) -> Option<Report> {
         let turn = self.running.clone().lock_owned().await;
         let (work, (sender, receiver)) = (self.work.clone(), oneshot::channel());
-        // The runtime would wait for one of its own blocking threads when the process ends.
-        let thread = std::thread::Builder::new().name("check".into()).spawn(move || {
+        let thread = tessera_base::runtimes::detach("check", move || {
             let (_turn, mut report) = (turn, Report::default());
             work(&mut report);
             drop(sender.send(report));
