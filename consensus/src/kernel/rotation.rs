@@ -5,7 +5,7 @@
 //!
 //! Invariants: no key serves twice, at one node or at two. A seat keeps its checkpoint key, so a core node leaves the core
 //! first, except in a [`TAKEOVER`]. The sealing key stays for good: what others sealed to it must remain readable. A node
-//! whose directory somebody else has read joins anew.
+//! whose directory somebody else has read joins again.
 
 use serde::{Deserialize, Serialize};
 use tessera_storage::engine::EngineError;

@@ -27,7 +27,7 @@ use crate::backup::source::SourceFile;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 /// A log that has grown this often is uploaded again in one piece.
 const APPENDS_MAX: u64 = 256;
-const MENDED_SHELVES_MAX: usize = 2;
+const HEALED_SHELVES_MAX: usize = 2;
 
 /// After an error it must be dropped, and a new one continues from the last commit.
 pub(super) struct Copier<'t> {
@@ -57,7 +57,7 @@ fn packs_of(shelf: u64) -> std::ops::Range<u64> {
 /// The damage that one round looks at. A copy that is being refilled has some in every evicted pack, for weeks.
 fn some_of(mut resends: Vec<Resend>) -> Vec<Resend> {
     let shelves = BTreeSet::from_iter(resends.iter().filter_map(|it| Some(it.pack? / SHELF_PACKS)));
-    let shelves = shelves.into_iter().choose_multiple(&mut tessera_base::rng(), MENDED_SHELVES_MAX);
+    let shelves = shelves.into_iter().choose_multiple(&mut tessera_base::rng(), HEALED_SHELVES_MAX);
     resends.retain(|it| it.pack.is_none_or(|pack| shelves.contains(&(pack / SHELF_PACKS))));
     resends
 }

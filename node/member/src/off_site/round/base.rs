@@ -1,4 +1,4 @@
-//! Decides when the databases are captured anew, and keeps the snapshot in step with the change log.
+//! Decides when the databases are captured again, and keeps the snapshot in step with the change log.
 //!
 //! While the old base still serves, the new one's table files go up a slice in each round, so that images do not wait
 //! behind them. Their names are unique in a database, so they lie in the snapshot beside the old ones.
