@@ -224,7 +224,7 @@ bench-access: release ## Policy decision, a history of 200 studies at 20 sites, 
 
 bench-gateway: release ## C-STORE, C-MOVE, queries and DICOMweb, compared with Orthanc (ARGS="--only store,query --rounds 3")
 	@tests/bootstrap.sh bench-gateway
-	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc" $(ARGS)
+	$(RELEASE) bench gateway --orthanc "$(TESSERA_CACHE)/orthanc-current" $(ARGS)
 
 bench-algorithms: $(if $(filter dev,$(PROFILE)),build,release) ## The time from a complete study until an algorithm has it
 	@tests/bootstrap.sh test

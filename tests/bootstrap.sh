@@ -16,6 +16,7 @@ jsqr_version=1.4.0
 axe_version=4.14.1
 fhir_version=4.12.0
 seaweedfs_version=4.18
+orthanc_version=1.13
 # It must know the rustdoc JSON format of the toolchain; this one reads that of Rust 1.95.
 semver_checks_version=0.46.0
 mkdir -p "$cache/state" "$cache/logs"
@@ -164,7 +165,7 @@ monitoring_tools() {
     touch "$folder/.complete"
 }
 
-# Orthanc and its DICOMweb plugin: the tests' PACS and the benchmark's peer. Installing them would start a service, so
+# Orthanc and its DICOMweb plugin: the tests' PACS. Installing them would start a service, so
 # they are unpacked. Start it as $cache/orthanc/Orthanc, which confines it to loopback.
 orthanc_server() {
     local folder="$cache/orthanc" packages=(orthanc orthanc-dicomweb) libraries stamp file
@@ -192,6 +193,54 @@ orthanc_server() {
     chmod +x "$folder/Orthanc"
     logged orthanc "$folder/Orthanc" --version || fail "Orthanc does not start; see $cache/logs/orthanc.log"
     rm -rf "$folder/work"
+    printf '%s\n' "$stamp" >"$folder/.stamp"
+}
+
+debian_mirror() {
+    # shellcheck disable=SC2016 # APT expands it.
+    apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -n 1
+}
+
+# Downloads packages of Debian unstable, with all that they depend on, into FOLDER/archives. APT uses the system's mirror
+# and verifies signatures as usual, but keeps its sources and state in FOLDER, so the system's stay as they are.
+download_unstable() { # folder, package...
+    local work=$1 mirror
+    shift
+    [ -n "$(debian_mirror)" ] || { may_install && logged apt as_root apt-get update -q; }
+    mirror=$(debian_mirror)
+    [ -n "$mirror" ] || fail "APT knows no Debian mirror; run 'sudo apt-get update'"
+    mkdir -p "$work"/{lists,archives}/partial "$work/empty"
+    touch "$work/status"
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror sid main" >"$work/sources.list"
+    # The system's hooks would act on the system's caches.
+    printf '#clear APT::Update::%s;\n' Pre-Invoke Post-Invoke Post-Invoke-Success >"$work/apt.conf"
+    local apt=(apt-get -q -c "$work/apt.conf" -o "Dir::Etc::SourceList=$work/sources.list" -o "Dir::Etc::SourceParts=$work/empty"
+        -o "Dir::State=$work" -o "Dir::State::status=$work/status" -o "Dir::Cache=$work")
+    logged unstable "${apt[@]}" update --error-on=any &&
+        logged unstable "${apt[@]}" install -y --download-only --no-install-recommends "$@"
+}
+
+# The benchmark's peer: the current Orthanc, from Debian unstable. It needs a newer C library, so it is unpacked with
+# all its libraries and runs through their loader. Start it as $cache/orthanc-current/Orthanc, which confines it to loopback.
+current_orthanc() {
+    local folder="$cache/orthanc-current" stamp file
+    stamp="$orthanc_version $(cat "$here/bind_loopback.c" "$here/orthanc.sh" | sha256sum)"
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "$stamp" ] && "$folder/Orthanc" --version >/dev/null 2>&1 && return 0
+    have apt-get || fail "the benchmark needs Debian's orthanc: run it on Debian 12"
+    say "unpacking Orthanc from Debian unstable into $folder"
+    rm -rf "$folder"
+    download_unstable "$folder/work" orthanc orthanc-dicomweb || fail "cannot download Orthanc; see $cache/logs/unstable.log"
+    for file in "$folder"/work/archives/*.deb; do
+        dpkg-deb --extract "$file" "$folder/root" || fail "cannot unpack $file"
+    done
+    cp -L "$folder/root/usr/share/orthanc/plugins/libOrthancDicomWeb.so" "$folder/" || fail "cannot find the plugin in $folder/root"
+    logged orthanc cc -Wall -Werror -shared -fPIC -o "$folder/bind_loopback.so" "$here/bind_loopback.c" ||
+        fail "cannot compile tests/bind_loopback.c; see $cache/logs/orthanc.log"
+    install "$here/orthanc.sh" "$folder/Orthanc"
+    logged orthanc "$folder/Orthanc" --version || fail "Orthanc does not start; see $cache/logs/orthanc.log"
+    grep -qF " $orthanc_version." "$cache/logs/orthanc.log" ||
+        say "Debian unstable no longer has Orthanc $orthanc_version, which the published figures are compared with"
+    rm -rf "$folder/work" "$folder"/root/usr/share/{doc,locale,man}
     printf '%s\n' "$stamp" >"$folder/.stamp"
 }
 
@@ -427,7 +476,8 @@ s3) s3 || fail "there is no S3 server: $why" ;;
 postgresql) postgresql_server ;;
 fhir) fhir_validator ;;
 monitoring) monitoring_tools ;;
-orthanc | bench-gateway) orthanc_server ;;
+orthanc) orthanc_server ;;
+bench-gateway) current_orthanc ;;
 # pydicom's sample files are seeds.
 fuzz) toolchain && python_clients ;;
 api) toolchain && semver_checks ;;

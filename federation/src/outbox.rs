@@ -192,6 +192,9 @@ const fn slot(lane: Lane) -> usize {
     }
 }
 
+/// Precedes what [`Outbox::sign_evidence_pin`] signs, so that it cannot pass for a command.
+pub const EVIDENCE_PIN_CONTEXT: &[u8] = b"tessera/v4/evidence-pin\0";
+
 /// See the module's header.
 pub struct Outbox {
     engine: Arc<dyn Engine>,
@@ -362,6 +365,11 @@ impl Outbox {
             None => body.sign(self.federation, &self.key),
         };
         Submission { command, sealed: stored.sealed }
+    }
+
+    /// Signs a holder's promise to keep a case's images with the command key.
+    pub fn sign_evidence_pin(&self, promise: &[u8]) -> Signature {
+        self.key.sign_raw(&[EVIDENCE_PIN_CONTEXT, promise].concat())
     }
 
     fn stream(&self, incarnation: Incarnation, lane: Lane) -> Stream {

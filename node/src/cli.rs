@@ -6,6 +6,7 @@
 mod access;
 mod backup;
 mod clock;
+mod compression;
 mod consent;
 mod consult;
 mod devices;
@@ -44,8 +45,9 @@ mod users;
 use clap::{FromArgMatches, Parser, Subcommand};
 
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
-pub use backup::{Backup, ProtectKeys, Restore};
+pub use backup::{Backup, ExportImages, ProtectKeys, Restore};
 pub use clock::{Clock, ClockCommand};
+pub use compression::{Compression, CompressionDecision};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
 pub use devices::{Ae, AeAdd, AeNamed, SendStudy};
@@ -150,12 +152,17 @@ pub enum Command {
     Backup(Backup),
     /// Restore a node from a backup, or check a backup
     Restore(Restore),
+    /// Export the own images of a stopped node or a backup as DICOM files
+    ExportImages(ExportImages),
     /// Show and check the continuous off-site copies, and print their recovery sheets
     #[command(subcommand)]
     OffSite(OffSite),
     /// Keep a second machine ready to take over, and promote it
     #[command(subcommand)]
     Standby(Standby),
+    /// Show the saving from lossless compression, or compress an existing archive
+    #[command(subcommand)]
+    Compression(Compression),
     /// Heal a running node's damaged images from a backup or an off-site copy
     Repair(Repair),
     /// List the studies to send again after a restore, or write them off

@@ -7,12 +7,14 @@ mod allowance;
 mod backup;
 mod backup_setup;
 mod clock;
+mod compression;
 mod consent;
 mod consult;
 mod crosswalk;
 mod devices;
 mod directory;
 mod expiries;
+mod export_images;
 mod film;
 mod guide;
 mod handover;
@@ -116,6 +118,8 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Repair(options) => repair::repair(options).await,
         Command::Backup(options) => backup::backup(options).await,
         Command::Restore(options) => restore::run(options).await,
+        Command::Compression(command) => compression::run(command).await,
+        Command::ExportImages(options) => export_images::run(options).await,
         Command::Clock(options) => clock::run(options).await,
         Command::Restrictions(command) => restrictions::run(command).await,
         Command::OffSite(command) => off_site::run(command).await,
@@ -343,7 +347,8 @@ async fn erase(options: cli::Erase) -> anyhow::Result<()> {
 
 async fn contract(options: Contract) -> anyhow::Result<()> {
     let shown: Vec<ContractShown> = match options {
-        Contract::Propose { dir, with, purposes, hours, days } => {
+        Contract::Propose { dir, with, mut purposes, hours, days, pinned_evidence } => {
+            purposes.extend(pinned_evidence.then(|| api::contracts::PINNED_EVIDENCE.to_owned()));
             let call_for = ProposeCall { with, purposes, hours, days };
             vec![call(&dir, api::contracts::propose_contract(call_for)).await?]
         }

@@ -19,8 +19,9 @@ use crate::cli::LogFormat;
 /// openraft warns several times a second about a node that is away; the core's network logs its loss and its return.
 const FILTER_DEFAULT: &str = "info,openraft=error,libp2p=warn,libp2p_gossipsub=error,object_store=warn";
 
-pub fn init(format: LogFormat) {
-    let filter = EnvFilter::try_from_env("TESSERA_LOG").unwrap_or_else(|_| FILTER_DEFAULT.into());
+pub fn init(format: LogFormat, is_quiet: bool) {
+    let default = if is_quiet { "warn" } else { FILTER_DEFAULT };
+    let filter = EnvFilter::try_from_env("TESSERA_LOG").unwrap_or_else(|_| default.into());
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     match format {
         LogFormat::Text => builder.with_ansi(std::io::stderr().is_terminal()).init(),

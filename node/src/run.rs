@@ -247,6 +247,8 @@ fn start_workers(node: &Node, stop: CancellationToken) -> anyhow::Result<()> {
     node.harvests.service.start_workers(supervisor);
     supervisor.spawn("backup", member, tessera_member::backup::schedule::run);
     supervisor.spawn("backup report", member, tessera_member::index_keys::report_backups);
+    supervisor.spawn("compression", member, tessera_member::backup::compression::run);
+    supervisor.spawn("image export audit", member, tessera_member::export::collect_records);
     supervisor.spawn("eviction", member, tessera_member::tiers::run);
     supervisor.spawn("copying back", member, tessera_member::images::copy_back);
     supervisor.spawn("missing images", archive, tessera_archive::missing::run);

@@ -103,6 +103,8 @@ enum Faults {
     FalseTime,
     /// A site moves or retires under partitions and crashes; sixteen seeds cover the variants.
     SiteMove,
+    /// Readers drop the evidence that its holder has pinned, under partitions and crashes.
+    PinnedEvidence,
     /// No faults.
     None,
 }
@@ -145,6 +147,7 @@ impl Arguments {
         match self.faults {
             Faults::FalseTime => |plan| run_drill(Drill::FalseTime, plan),
             Faults::SiteMove => |plan| run_drill(Drill::SiteMove, plan),
+            Faults::PinnedEvidence => |plan| run_drill(Drill::PinnedEvidence, plan),
             _ if self.capacity => run_capacity,
             _ => run,
         }
@@ -232,6 +235,7 @@ impl Plans {
             (None, Faults::WideArea) => Plan::wide_area(seed),
             (None, Faults::FalseTime) => Drill::FalseTime.plan(seed),
             (None, Faults::SiteMove) => Drill::SiteMove.plan(seed),
+            (None, Faults::PinnedEvidence) => Drill::PinnedEvidence.plan(seed),
             (None, Faults::None) => Plan { faults: Vec::new(), ..swarm() },
         };
         let lines = self.lines.map_or(plan.lines, Profile::lines);

@@ -6,10 +6,27 @@ use tessera_consensus::SiteId;
 
 use crate::network::Host;
 use crate::plan::{Plan, Size};
+use crate::scenario::Scenario;
 use crate::script::Person;
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
+const PINNED_EVIDENCE: &str = r#"
+about = "A township has its studies read under a contract with pinned evidence."
+meets = []
+core = 1
+members = 2
+matters = 14
+over = "60s"
+patience = "6m"
+consultation = { province = "core 1", county = "member 1", townships = ["member 2"], cases = 10, stale-for = "10m" }
+event = [
+    { at = "25s", lasts = "3s", what = "power-cut-in-write", who = ["member 2"] },
+    { at = "35s", lasts = "8s", what = "partition", side = ["member 2"] },
+    { at = "50s", lasts = "3s", what = "power-cut", who = ["member 1"] },
+    { at = "75s", lasts = "3s", what = "power-cut", who = ["member 2"] },
+]
+"#;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -18,11 +35,16 @@ pub enum Drill {
     FalseTime,
     /// A township that shares a node moves or retires.
     SiteMove,
+    /// Readers leave their evidence with a township, while either side is cut off or loses power.
+    PinnedEvidence,
 }
 
 impl Drill {
     /// The federation and the workload that this drill needs.
     pub fn plan(self, seed: u64) -> Plan {
+        if self == Self::PinnedEvidence {
+            return Scenario::parse(PINNED_EVIDENCE).expect("a valid scenario").plan(seed);
+        }
         let commands = match self.site_move(seed) {
             // The workload would write in the township's name at both nodes.
             Some(it) if it.kind == MoveKind::ToOwnNode => 0,

@@ -233,3 +233,8 @@ fn drill_of_a_site_that_retires_to_another_node() {
         &["site imported", "site retired", "moved studies fetched", "denial outlasts the move"],
     );
 }
+
+#[test]
+fn drill_of_readers_that_drop_pinned_evidence() {
+    drill_meets(Drill::PinnedEvidence, 1, &["pinned evidence dropped"]);
+}

@@ -16,6 +16,12 @@ async function backUpAndDrill() {
   await page.locator('.ant-descriptions').getByText(/^\d{4}-\d\d-\d\d /).waitFor();
   await page.locator('.ant-statistic').filter({ hasText: /预计可用天数\d/ }).waitFor();
   await row(page, 'nas').getByText('正常').waitFor();
+  await see(page, '两份数据并存');
+  await button(page, '压缩存量影像').scrollIntoViewIfNeeded();
+  await driver.captureBoth(page, 'storage-compression');
+  await button(page, '压缩存量影像').click();
+  await page.locator('.ant-popconfirm .ant-btn-primary').click();
+  await page.locator('.ant-statistic').filter({ hasText: /节省空间\d+%/ }).waitFor();
   renameSync(backups, `${backups}-unmounted`);
   await button(page, '立即备份').click();
   await see(page, '备份失败。');

@@ -25,9 +25,11 @@ _config.STORE_SEND_CHUNKED_DATASET = True
 logging.getLogger("pynetdicom").setLevel(logging.CRITICAL)
 
 # An association's reactor looks for requests without blocking, and now and then takes the very answer that
-# send_c_store waits for (pynetdicom 3.0.4: its pause is announced before it begins). Nobody requests anything here.
+# send_c_store waits for (pynetdicom 3.0.4: its pause is announced before it begins). Only acceptors need to look.
 get_message = DIMSEServiceProvider.get_msg
-DIMSEServiceProvider.get_msg = lambda self, block=False: get_message(self, block) if block else (None, None)
+DIMSEServiceProvider.get_msg = lambda self, block=False: (
+    get_message(self, block) if block or self.assoc.is_acceptor else (None, None)
+)
 
 FOLDERS = ("test_files", "charset_files")
 

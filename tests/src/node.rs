@@ -106,7 +106,8 @@ pub struct Node {
     environment: Vec<(&'static str, OsString)>,
     /// Replaces the program that the tests run by default.
     program: Option<PathBuf>,
-    small_disks_mib: Option<u32>,
+    /// Folders on file systems of their own, and the size of each in MiB.
+    small_disks: Option<(&'static [&'static str], u32)>,
     process: Option<Process>,
 }
 
@@ -147,7 +148,7 @@ impl Node {
             place: None,
             environment: Vec::new(),
             program: None,
-            small_disks_mib: None,
+            small_disks: None,
             process: None,
         }
     }
@@ -275,7 +276,12 @@ impl Node {
     /// From its next start on its ledger, and a core node's log, lie on file systems of their own, in memory and each of
     /// this size.
     pub fn ledger_on_small_disks(&mut self, mib: u32) {
-        self.small_disks_mib = Some(mib);
+        self.folders_on_small_disks(&SMALL_DISKS, mib);
+    }
+
+    /// The same for any of its folders.
+    pub fn folders_on_small_disks(&mut self, folders: &'static [&'static str], mib: u32) {
+        self.small_disks = Some((folders, mib));
     }
 
     /// Takes so much of one away, or all that there is.
@@ -301,13 +307,13 @@ impl Node {
     }
 
     /// In a mount namespace of its own, where these folders are small file systems with what was in them.
-    fn on_small_disks(&self, mib: u32) -> Command {
-        const MOUNTED: &str = "set -e; for disk in \"$1\"/federation \"$1\"/core; do cp -a \"$disk\" \"$disk.before\"; \
+    fn on_small_disks(&self, folders: &[&str], mib: u32) -> Command {
+        const MOUNTED: &str = "set -e; for it in $4; do disk=\"$1/$it\"; cp -a \"$disk\" \"$disk.before\"; \
                                mount -t tmpfs -o size=\"$2\"m tmpfs \"$disk\"; cp -a \"$disk.before/.\" \"$disk\"; done; \
                                exec \"$3\" node --dir \"$1\"";
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-c", MOUNTED, "sh"]);
-        command.arg(&self.directory).arg(mib.to_string()).arg(tessera_program());
+        command.arg(&self.directory).arg(mib.to_string()).arg(tessera_program()).arg(folders.join(" "));
         command
     }
 
@@ -343,7 +349,7 @@ impl Node {
             command.arg("node").arg("--dir").arg(&self.directory);
             command
         };
-        let mut command = self.small_disks_mib.map_or_else(command, |mib| self.on_small_disks(mib));
+        let mut command = self.small_disks.map_or_else(command, |(folders, mib)| self.on_small_disks(folders, mib));
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         Process::start(self.seat.name, &self.logs, self.beside(command))
     }

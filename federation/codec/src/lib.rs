@@ -1,18 +1,22 @@
-//! Compresses the blocks that nodes exchange, without loss: Zstandard, after a reversible prediction of pixels.
+//! Compresses the blocks that nodes store and exchange, without loss: Zstandard, after a prediction of pixels.
 //!
 //! A layout affects only a block's size, never its decoded bytes. Blocks have no checksum, so the caller must verify
 //! what it decodes. docs/formats.md defines the format, and docs/benchmarks.md compares it with other codecs.
 
+mod decoder;
+mod encoder;
 mod layout;
+mod pool;
 mod prediction;
+mod rows;
 #[cfg(test)]
 mod tests;
 
-use std::io;
-
+use decoder::{Block, Decoder};
+use encoder::Encoder;
 pub use layout::{PixelLayout, Raster, SampleFormat, is_compressed_syntax};
+use pool::Pool;
 use prediction::Region;
-use zstd::bulk::Compressor;
 
 /// The most that a block may decode to.
 pub const DECODED_BYTES_MAX: usize = 2 << 20;
@@ -20,9 +24,8 @@ pub const DECODED_BYTES_MAX: usize = 2 << 20;
 /// A group that shrinks by less than this share is not worth decoding.
 const SAVING_PERCENT_MIN: usize = 5;
 
-/// Prediction errors have few repeats, so a higher level does not make them smaller.
-const PIXELS_LEVEL: i32 = 1;
-const BYTES_LEVEL: i32 = 3;
+static ENCODERS: Pool<Encoder> = Pool::new();
+static DECODERS: Pool<Decoder> = Pool::new();
 
 // The methods, which a block's first byte names.
 const STORED: u8 = 0;
@@ -39,11 +42,11 @@ pub fn compress_group(group: &[u8], offset: u64, layout: Option<&PixelLayout>) -
     if group.len() > DECODED_BYTES_MAX {
         return None;
     }
-    let block = match layout.and_then(|layout| Region::within(layout, offset, group.len())) {
-        Some(region) => predicted(group, &region),
-        None => frames(vec![ZSTANDARD], [group], BYTES_LEVEL),
-    };
-    block.ok().filter(|block| block.len() * 100 <= group.len() * (100 - SAVING_PERCENT_MIN))
+    let region = layout.and_then(|layout| Region::within(layout, offset, group.len()));
+    ENCODERS.with(|encoder| {
+        let block = encoder.encode(group, region.as_ref())?;
+        (block.len() * 100 <= group.len() * (100 - SAVING_PERCENT_MIN)).then(|| block.to_vec())
+    })
 }
 
 /// Compresses at most [`DECODED_BYTES_MAX`] bytes of any kind. The block is at most one byte longer than they are.
@@ -51,48 +54,30 @@ pub fn compress_bytes(bytes: &[u8]) -> Vec<u8> {
     compress_group(bytes, 0, None).unwrap_or_else(|| [&[STORED], bytes].concat())
 }
 
-/// Decodes a block to exactly `size` bytes. It takes three times `size` of memory and Zstandard's fixed context,
-/// whatever the block declares.
+/// Decodes a block to exactly `size` bytes. It takes twice `size` of memory and at most 2 MiB more, whatever the block
+/// declares.
 pub fn decompress(block: &[u8], size: usize) -> Result<Vec<u8>, CorruptBlock> {
-    if size > DECODED_BYTES_MAX || block.len() > size + 1 {
-        return Err(CorruptBlock);
-    }
-    match block {
-        [STORED, bytes @ ..] if bytes.len() == size => Ok(bytes.to_vec()),
-        [ZSTANDARD, frames @ ..] => decode_frames(frames, size),
-        [PREDICTED, rest @ ..] => {
-            let (header, frames) = rest.split_first_chunk().ok_or(CorruptBlock)?;
-            let region = Region::from_header(*header, size).ok_or(CorruptBlock)?;
-            let mut bytes = decode_frames(frames, size)?;
-            region.restore(&mut bytes);
-            Ok(bytes)
-        }
-        _ => Err(CorruptBlock),
-    }
-}
-
-/// Each plane gets its own frame, because their statistics differ.
-fn predicted(group: &[u8], region: &Region) -> io::Result<Vec<u8>> {
-    let (planes, range) = (region.planes(group), region.range());
-    let parts = [&group[..range.start]].into_iter().chain(planes.iter().map(Vec::as_slice));
-    frames([&[PREDICTED], &region.header()[..]].concat(), parts.chain([&group[range.end..]]), PIXELS_LEVEL)
-}
-
-/// Appends one Zstandard frame for each part that is not empty.
-fn frames<'a>(mut block: Vec<u8>, parts: impl IntoIterator<Item = &'a [u8]>, level: i32) -> io::Result<Vec<u8>> {
-    let mut compressor = Compressor::new(level)?;
-    for part in parts.into_iter().filter(|part| !part.is_empty()) {
-        block.extend_from_slice(&compressor.compress(part)?);
-    }
-    Ok(block)
-}
-
-/// Decodes in one pass into a buffer of our size. Unlike the streaming decoder, this allocates no window of the size
-/// that a frame asks for.
-fn decode_frames(frames: &[u8], size: usize) -> Result<Vec<u8>, CorruptBlock> {
+    let block = Block::parse(block, size)?;
     let mut bytes = vec![0; size];
-    match zstd::bulk::decompress_to_buffer(frames, &mut bytes) {
-        Ok(decoded) if decoded == size => Ok(bytes),
-        _ => Err(CorruptBlock),
+    DECODERS.with(|decoder| decoder.decode(&block, &mut bytes))?;
+    Ok(bytes)
+}
+
+/// Decodes a block to exactly the length of `out`. After an error, `out` holds nothing of use.
+pub fn decompress_into(block: &[u8], out: &mut [u8]) -> Result<(), CorruptBlock> {
+    let block = Block::parse(block, out.len())?;
+    DECODERS.with(|decoder| decoder.decode(&block, out))
+}
+
+/// Decodes the bytes before the first predicted pixel of a block of `size` bytes: in an object's first group, its
+/// header. A block without predicted pixels gives all its bytes. Damage to the pixels may go unnoticed.
+///
+/// `block` may be cut short: the result is then the same, or an error if the header's frame is incomplete.
+pub fn decompress_leading(block: &[u8], size: usize) -> Result<Vec<u8>, CorruptBlock> {
+    match Block::parse(block, size)? {
+        Block::Predicted(region, frames) => {
+            DECODERS.with(|decoder| decoder.leading(frames, region.range().start, size))
+        }
+        Block::Stored(_) | Block::Zstandard(_) => decompress(block, size),
     }
 }

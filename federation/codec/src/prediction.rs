@@ -2,11 +2,15 @@
 //!
 //! Samples are one sequence, in which the row above lies `columns` samples back. A group may therefore begin anywhere
 //! in a row or a frame. All arithmetic wraps, so the transform is reversible for any bytes.
+//!
+//! Every format is mapped to `i16` in the order of its values, since all processors compare vectors of those. The loops
+//! are written for the compiler to vectorise: slices of one length, and no arithmetic that is checked for overflow.
 
 use std::num::NonZeroU16;
 use std::ops::Range;
 
 use crate::layout::{PixelLayout, SampleFormat};
+use crate::rows::Rows;
 
 const HEADER_BYTES: usize = 11;
 
@@ -51,101 +55,140 @@ impl Region {
         start..start + self.pixels as usize * self.format.pixel_bytes()
     }
 
-    /// The planes of the pixels in `group`, which together are as long as those.
-    pub fn planes(&self, group: &[u8]) -> Vec<Vec<u8>> {
-        let (bytes, columns) = (&group[self.range()], self.columns.get().into());
-        let narrow = |samples: Vec<u16>| errors(&samples, columns).into_iter().map(|error| error as u8).collect();
+    /// Whether samples have 16 bits.
+    pub fn is_wide(&self) -> bool {
+        self.format.pixel_bytes() == 2
+    }
+
+    /// The length of a plane.
+    pub fn pixels(&self) -> usize {
+        self.pixels as usize
+    }
+
+    /// Writes the planes of the pixels in `bytes`. Both have the length of the region.
+    pub fn predict(&self, bytes: &[u8], planes: &mut [u8]) {
+        let (columns, flip) = (self.columns.get().into(), sign_flip(self.format));
         match self.format {
-            SampleFormat::Unsigned8 => vec![narrow(bytes.iter().map(|byte| u16::from(*byte)).collect())],
+            SampleFormat::Unsigned8 => predict_narrow(bytes, columns, planes),
             SampleFormat::Rgb8 => {
-                let channel =
-                    |at: usize| bytes.as_chunks().0.iter().map(|rgb| subtract_green(*rgb)[at].into()).collect();
-                (0..3).map(|at| narrow(channel(at))).collect()
+                let [mut reds, mut greens, mut blues] = [(); 3].map(|()| vec![0; self.pixels()]);
+                for (((red, green), blue), rgb) in
+                    reds.iter_mut().zip(&mut greens).zip(&mut blues).zip(bytes.as_chunks().0)
+                {
+                    [*red, *green, *blue] = subtract_green(*rgb);
+                }
+                for (samples, plane) in [reds, greens, blues].iter().zip(planes.chunks_mut(self.pixels())) {
+                    predict_narrow(samples, columns, plane);
+                }
             }
-            wide => {
-                let samples: Vec<u16> = bytes.as_chunks().0.iter().map(|pair| read_sample(wide, *pair)).collect();
-                let errors = errors(&samples, columns);
-                [0, 8].map(|shift| errors.iter().map(|error| (zigzag(*error) >> shift) as u8).collect()).into()
+            SampleFormat::Unsigned16Little | SampleFormat::Signed16Little => {
+                predict_wide(bytes, columns, planes, move |pair| i16::from_le_bytes(pair) ^ flip);
+            }
+            SampleFormat::Unsigned16Big | SampleFormat::Signed16Big => {
+                predict_wide(bytes, columns, planes, move |pair| i16::from_be_bytes(pair) ^ flip);
             }
         }
     }
 
-    /// Replaces the planes in `group` with the pixels that they were made from.
-    pub fn restore(&self, group: &mut [u8]) {
-        let (bytes, columns, pixels) = (&mut group[self.range()], self.columns.get().into(), self.pixels as usize);
+    /// The inverse of [`Self::predict`].
+    pub fn restore(&self, planes: &[u8], bytes: &mut [u8]) {
+        let (columns, flip) = (self.pixels().min(self.columns.get().into()), sign_flip(self.format));
         match self.format {
-            SampleFormat::Unsigned8 => restore_narrow(bytes, columns),
-            SampleFormat::Rgb8 => {
-                bytes.chunks_exact_mut(pixels).for_each(|plane| restore_narrow(plane, columns));
-                let planes = bytes.to_vec();
-                let channels = planes.iter().zip(&planes[pixels..]).zip(&planes[2 * pixels..]);
-                for (rgb, ((red, green), blue)) in bytes.as_chunks_mut().0.iter_mut().zip(channels) {
-                    *rgb = add_green([*red, *green, *blue]);
-                }
+            SampleFormat::Unsigned8 => restore_grey(planes, columns, bytes),
+            SampleFormat::Rgb8 => restore_rgb(planes, columns, bytes.as_chunks_mut().0),
+            SampleFormat::Unsigned16Little | SampleFormat::Signed16Little => {
+                restore_wide(planes, columns, bytes, move |sample| (sample ^ flip).to_le_bytes());
             }
-            wide => {
-                let halves = bytes.iter().zip(&bytes[pixels..]);
-                let mut samples: Vec<u16> =
-                    halves.map(|(low, high)| unzigzag(u16::from_le_bytes([*low, *high]))).collect();
-                add_predictions(&mut samples, columns, u16::MAX);
-                for (pair, sample) in bytes.as_chunks_mut().0.iter_mut().zip(samples) {
-                    *pair = write_sample(wide, sample);
-                }
+            SampleFormat::Unsigned16Big | SampleFormat::Signed16Big => {
+                restore_wide(planes, columns, bytes, move |sample| (sample ^ flip).to_be_bytes());
             }
         }
     }
 }
 
-/// The median of `left`, `above` and `left + above - diagonal`.
-fn predict(left: u16, above: u16, diagonal: u16) -> u16 {
-    let (left, above) = (i32::from(left), i32::from(above));
-    let gradient = left.wrapping_add(above.wrapping_sub(diagonal.into()));
-    gradient.min(left.max(above)).max(left.min(above)) as u16
+/// The prediction, which is the median of `left`, `above` and `left + above - diagonal`, equals `left + above` less this
+/// median of the neighbours. That form needs no wider type.
+fn median<T: Ord + Copy>(left: T, above: T, diagonal: T) -> T {
+    left.max(above.min(diagonal)).min(above.max(diagonal))
 }
 
-/// Each sample less its prediction. The first row and the sample after it lack a diagonal neighbour, and are predicted
-/// by their predecessors.
-fn errors(samples: &[u16], columns: usize) -> Vec<u16> {
-    let (first, rest) = samples.split_at(samples.len().min(columns + 1));
-    let mut errors = Vec::with_capacity(samples.len());
-    errors.extend(first.iter().zip([&0].into_iter().chain(first)).map(|(sample, left)| sample.wrapping_sub(*left)));
-    if !rest.is_empty() {
-        let neighbours = samples[columns..].iter().zip(&samples[1..]).zip(samples);
-        let predictions = neighbours.map(|((left, above), diagonal)| predict(*left, *above, *diagonal));
-        errors.extend(rest.iter().zip(predictions).map(|(sample, prediction)| sample.wrapping_sub(prediction)));
-    }
-    errors
+/// The samples from the one at `columns + 1`, each followed by its left, upper and diagonal neighbours. Earlier samples
+/// lack a diagonal neighbour, and are predicted by their left ones.
+fn neighbourhoods<T: Copy>(samples: &[T], columns: usize) -> impl Iterator<Item = (T, T, T, T)> {
+    let from = |start: usize| samples.get(start..).unwrap_or_default();
+    let all = from(columns + 1).iter().zip(from(columns)).zip(from(1)).zip(samples);
+    all.map(|(((sample, left), above), diagonal)| (*sample, *left, *above, *diagonal))
 }
 
-/// The inverse of [`errors`], in place, for samples that have the bits of `mask`.
-fn add_predictions(values: &mut [u16], columns: usize, mask: u16) {
+fn predict_narrow(samples: &[u8], columns: usize, plane: &mut [u8]) {
+    let (first, rest) = plane.split_at_mut(samples.len().min(columns + 1));
     let mut left = 0;
-    for value in values.iter_mut().take(columns + 1) {
-        left = value.wrapping_add(left) & mask;
-        *value = left;
+    for (error, sample) in first.iter_mut().zip(samples) {
+        (*error, left) = (sample.wrapping_sub(left), *sample);
     }
-    for start in (columns + 1..values.len()).step_by(columns) {
-        let (done, rest) = values.split_at_mut(start);
-        for (value, upper) in rest.iter_mut().zip(done[start - columns - 1..].windows(2)) {
-            left = value.wrapping_add(predict(left, upper[1], upper[0])) & mask;
-            *value = left;
+    for (error, (sample, left, above, diagonal)) in rest.iter_mut().zip(neighbourhoods(samples, columns)) {
+        *error = sample.wrapping_sub(left).wrapping_sub(above).wrapping_add(median(left, above, diagonal));
+    }
+}
+
+fn predict_wide(bytes: &[u8], columns: usize, planes: &mut [u8], read: impl Fn([u8; 2]) -> i16) {
+    let pairs = bytes.as_chunks().0;
+    let (lows, highs) = planes.split_at_mut(pairs.len());
+    let first = pairs.len().min(columns + 1);
+    let mut left = i16::MIN;
+    for ((low, high), pair) in lows.iter_mut().zip(&mut *highs).zip(&pairs[..first]) {
+        [*low, *high] = zigzag(read(*pair).wrapping_sub(left));
+        left = read(*pair);
+    }
+    let rest = lows[first..].iter_mut().zip(&mut highs[first..]);
+    for ((low, high), (sample, left, above, diagonal)) in rest.zip(neighbourhoods(pairs, columns)) {
+        let (left, above) = (read(left), read(above));
+        let prediction = left.wrapping_add(above).wrapping_sub(median(left, above, read(diagonal)));
+        [*low, *high] = zigzag(read(sample).wrapping_sub(prediction));
+    }
+}
+
+fn restore_wide(planes: &[u8], columns: usize, bytes: &mut [u8], write: impl Fn(i16) -> [u8; 2]) {
+    let (pairs, mut rows) = (bytes.as_chunks_mut().0, Rows::new(columns));
+    let (lows, highs) = planes.split_at(pairs.len());
+    for ((row, lows), highs) in pairs.chunks_mut(columns).zip(lows.chunks(columns)).zip(highs.chunks(columns)) {
+        let samples = rows.restore(lows.iter().zip(highs).map(|(low, high)| unzigzag(*low, *high)));
+        row.iter_mut().zip(samples).for_each(|(pair, sample)| *pair = write(*sample));
+    }
+}
+
+fn restore_grey(plane: &[u8], columns: usize, bytes: &mut [u8]) {
+    let mut rows = Rows::new(columns);
+    for (row, errors) in bytes.chunks_mut(columns).zip(plane.chunks(columns)) {
+        row.iter_mut().zip(narrow_row(&mut rows, errors)).for_each(|(byte, sample)| *byte = sample);
+    }
+}
+
+fn restore_rgb(planes: &[u8], columns: usize, pixels: &mut [[u8; 3]]) {
+    let mut channels = [0, 1, 2].map(|at| (Rows::new(columns), &planes[at * pixels.len()..]));
+    for (number, row) in pixels.chunks_mut(columns).enumerate() {
+        let [reds, greens, blues] =
+            channels.each_mut().map(|(rows, plane)| narrow_row(rows, &plane[number * columns..][..row.len()]));
+        for (((rgb, red), green), blue) in row.iter_mut().zip(reds).zip(greens).zip(blues) {
+            *rgb = add_green([red, green, blue]);
         }
     }
 }
 
-fn restore_narrow(plane: &mut [u8], columns: usize) {
-    let mut samples: Vec<u16> = plane.iter().map(|error| u16::from(*error)).collect();
-    add_predictions(&mut samples, columns, u8::MAX.into());
-    plane.iter_mut().zip(samples).for_each(|(byte, sample)| *byte = sample as u8);
+/// Restores bytes as the high halves of samples, where they wrap as bytes do.
+fn narrow_row(rows: &mut Rows, errors: &[u8]) -> impl Iterator<Item = u8> {
+    let samples = rows.restore(errors.iter().map(|error| i16::from(*error) << 8));
+    samples.iter().map(|sample| ((sample ^ i16::MIN) >> 8) as u8)
 }
 
 /// Orders errors as 0, -1, 1, -2, ..., so that small ones of either sign have a high byte of zero.
-fn zigzag(error: u16) -> u16 {
-    (error << 1) ^ (error >> 15).wrapping_neg()
+fn zigzag(error: i16) -> [u8; 2] {
+    ((error << 1) ^ (error >> 15)).to_le_bytes()
 }
 
-fn unzigzag(code: u16) -> u16 {
-    (code >> 1) ^ (code & 1).wrapping_neg()
+fn unzigzag(low: u8, high: u8) -> i16 {
+    let code = u16::from_le_bytes([low, high]);
+    ((code >> 1) ^ (code & 1).wrapping_neg()) as i16
 }
 
 /// Makes red and blue constant wherever a colour image is grey.
@@ -157,20 +200,7 @@ fn add_green([red, green, blue]: [u8; 3]) -> [u8; 3] {
     [(red ^ 0x80).wrapping_add(green), green, (blue ^ 0x80).wrapping_add(green)]
 }
 
-/// Flips the sign bit of a signed sample, so that -1 and 0 are neighbours.
-fn read_sample(format: SampleFormat, pair: [u8; 2]) -> u16 {
-    (if is_big_endian(format) { u16::from_be_bytes(pair) } else { u16::from_le_bytes(pair) }) ^ sign_bit(format)
-}
-
-fn write_sample(format: SampleFormat, sample: u16) -> [u8; 2] {
-    let sample = sample ^ sign_bit(format);
-    if is_big_endian(format) { sample.to_be_bytes() } else { sample.to_le_bytes() }
-}
-
-fn is_big_endian(format: SampleFormat) -> bool {
-    matches!(format, SampleFormat::Unsigned16Big | SampleFormat::Signed16Big)
-}
-
-fn sign_bit(format: SampleFormat) -> u16 {
-    if matches!(format, SampleFormat::Signed16Little | SampleFormat::Signed16Big) { 0x8000 } else { 0 }
+/// The bit to flip so that unsigned samples keep their order as `i16`.
+fn sign_flip(format: SampleFormat) -> i16 {
+    if matches!(format, SampleFormat::Signed16Little | SampleFormat::Signed16Big) { 0 } else { i16::MIN }
 }

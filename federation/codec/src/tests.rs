@@ -1,5 +1,7 @@
 //! Tests the block format: golden blocks, round trips and corrupt blocks.
 
+mod reference;
+
 use std::num::NonZeroU16;
 
 use rand::{Rng, SeedableRng};
@@ -104,10 +106,36 @@ fn any_layout_gives_the_same_bytes() {
         let columns = [1, 2, random.random_range(0..100), u16::MAX][case % 4];
         let layout = layout(start, bytes, columns, SampleFormat::ALL[random.random_range(0..6)]);
         let block = compress_group(&group, offset, Some(&layout)).unwrap_or_else(|| compress_bytes(&group));
+        let mut out = vec![0xaa; group.len()];
+        assert_eq!(decompress_into(&block, &mut out).map(|()| &out), Ok(&group), "{layout:?} at {offset}");
+        assert!(group.starts_with(&decompress_leading(&block, group.len()).expect("our block")));
         assert_eq!(decompress(&block, group.len()), Ok(group), "{layout:?} at {offset}");
         methods[usize::from(block[0])] += 1;
     }
     assert!(methods.iter().all(|count| *count > 20), "every method is reached: {methods:?}");
+}
+
+#[test]
+fn a_header_is_decoded_without_the_pixels() {
+    let (mut random, format) = (ChaCha8Rng::seed_from_u64(6), SampleFormat::Signed16Little);
+    let header = noise(&mut random, 300);
+    let object = [header.clone(), image(&mut random, format)].concat();
+    let layout = layout(300, u32::MAX, 200, format);
+    let block = compress_group(&object, 0, Some(&layout)).expect("an image shrinks");
+    for length in 0..=block.len() {
+        match decompress_leading(&block[..length], object.len()) {
+            Ok(leading) => assert_eq!(leading, header),
+            Err(CorruptBlock) => assert!(length < 330, "cut to {length} bytes"),
+        }
+    }
+    let later = compress_group(&object[1000..], 1000, Some(&layout)).expect("an image shrinks");
+    assert_eq!(decompress_leading(&later, object.len() - 1000), Ok(vec![]));
+
+    let [plain, one_frame, ..] = golden();
+    assert_eq!(decompress_leading(&plain, SAMPLE_BYTES), Ok(sample()));
+    let mut later_pixels = one_frame;
+    later_pixels[4] = 3;
+    assert_eq!(decompress_leading(&later_pixels, SAMPLE_BYTES), Ok(vec![0x00, 0x80, 0x7f]));
 }
 
 #[test]
@@ -126,7 +154,7 @@ fn incompressible_bytes_are_stored() {
 fn malformed_blocks_are_refused() {
     let [plain, _, rgb, ..] = golden();
     let changed = |at: usize, bytes: &[u8]| [&rgb[..at], bytes, &rgb[at + bytes.len()..]].concat();
-    let zeros = |size| frames(vec![ZSTANDARD], [&vec![0; size][..]], 1).expect("a frame");
+    let zeros = |size| [vec![ZSTANDARD], zstd::bulk::compress(&vec![0; size], 1).expect("a frame")].concat();
     let table = [
         ("empty", vec![], 0),
         ("unknown method", changed(0, &[3]), SAMPLE_BYTES),
@@ -170,6 +198,7 @@ fn damaged_blocks_give_an_error_or_the_announced_size() {
             }
             assert_eq!(decompress(&damaged, size).map_or(size, |bytes| bytes.len()), size);
         }
+        assert!(decompress(&block, size).is_ok(), "a context recovers from errors");
     }
 }
 

@@ -1,8 +1,10 @@
-//! What de-identified copies need from the pixel store. Every method may block.
+//! What de-identified copies and pinned evidence need from the pixel store. Every method may block.
 
 use tessera_clinical::deidentification::{KnownValues, Mask};
+use tessera_federation::wire::v1::ManifestObject;
 
 use crate::catalogue::ObjectRecord;
+use crate::catalogue::copies::CopyId;
 use crate::catalogue::deidentified::CopyKey;
 use crate::ports::ImageError;
 
@@ -51,4 +53,14 @@ pub trait CopyImages: Send + Sync {
     fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError>;
     fn read(&self, object: &ObjectRecord, offset: u64, bytes: u64) -> Result<Vec<u8>, ImageError>;
     fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError>;
+
+    /// Receives an object of a site's evidence copy, which it lists with [`crate::catalogue::evidence::put`].
+    fn receive_evidence(
+        &self,
+        _of: &CopyKey,
+        _copy: &CopyId,
+        _listed: &ManifestObject,
+    ) -> Result<Box<dyn Incoming>, ImageError> {
+        Err(ImageError("this store takes no evidence back".into()))
+    }
 }

@@ -172,6 +172,11 @@ pub trait Images: Send + Sync + 'static {
         None
     }
 
+    /// How long a reader keeps evidence after its holder has pinned it, so that the holder's backups take the pin.
+    fn evidence_overlap_ms(&self) -> u64 {
+        7 * crate::DAY_MS
+    }
+
     /// Starts to bring one of this site's studies back from the cold tier, if it is there. Does not block.
     fn prefetch(&self, _study_uid: &str) {}
 

@@ -27,8 +27,14 @@ impl ObjectReader {
         Self { host, layouts: Mutex::default() }
     }
 
-    /// The compressed form of a group, if that is worth sending.
-    pub fn compress(&self, object: &ServedObject, group: u32, bytes: &[u8]) -> Option<Vec<u8>> {
+    /// A group, and its block if that is worth sending. A stored block is not coded again.
+    pub fn read_compressed(&self, object: &ServedObject, group: u32) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
+        let (bytes, stored) = self.host.read_group_with_block(&object.hash, object.size, group)?;
+        let block = stored.or_else(|| self.compress(object, group, &bytes));
+        Some((bytes, block))
+    }
+
+    fn compress(&self, object: &ServedObject, group: u32, bytes: &[u8]) -> Option<Vec<u8>> {
         let syntax = object.transfer_syntax.as_str();
         if tessera_codec::is_compressed_syntax(syntax) {
             return None;

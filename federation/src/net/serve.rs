@@ -55,6 +55,10 @@ pub trait HolderHost: HolderView + Send + Sync + 'static {
     fn group_hashes(&self, hash: &Hash, size: u64) -> Option<Vec<GroupHash>>;
     /// `None` when the object is damaged or not here.
     fn read_group(&self, hash: &Hash, size: u64, group: u32) -> Option<Vec<u8>>;
+    /// Like [`Self::read_group`], with the block that the group was decoded from if it is stored compressed.
+    fn read_group_with_block(&self, hash: &Hash, size: u64, group: u32) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
+        Some((self.read_group(hash, size, group)?, None))
+    }
     /// The refusal that ends a session if an object could not be read for a reason that will pass.
     fn outage(&self, _hash: &Hash) -> Option<Ruling> {
         None
@@ -271,15 +275,16 @@ impl Serving {
         let (host, reader) = (Arc::clone(&self.host), Arc::clone(&self.reader));
         let to_compress = self.session.served(object).filter(|_| self.compresses).cloned();
         self.pump.beside(ready(()), move |()| {
-            let bytes = host.read_group(&hash, size, group);
+            let (bytes, block) = match to_compress {
+                Some(served) => reader.read_compressed(&served, group).unzip(),
+                None => (host.read_group(&hash, size, group), None),
+            };
             if bytes.is_none()
                 && let Some(refusal) = host.outage(&hash)
             {
                 return Some(Event::Session(HolderInput::Decided(refusal)));
             }
-            let block =
-                to_compress.zip(bytes.as_ref()).and_then(|(served, bytes)| reader.compress(&served, group, bytes));
-            Some(Event::GroupRead { object, group, bytes, block })
+            Some(Event::GroupRead { object, group, bytes, block: block.flatten() })
         });
     }
 

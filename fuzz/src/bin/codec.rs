@@ -3,9 +3,11 @@
 
 use std::num::NonZeroU16;
 
-use tessera_codec::{PixelLayout, Raster, SampleFormat, compress_bytes, compress_group, decompress};
+use tessera_codec::{
+    PixelLayout, Raster, SampleFormat, compress_bytes, compress_group, decompress, decompress_into, decompress_leading,
+};
 
-const MEGABYTES_MAX: usize = 8;
+const MEGABYTES_MAX: usize = 10;
 const SEED_BYTES: usize = 3000;
 
 libfuzzer_sys::fuzz_target!(init: tessera_fuzz::start(seeds), |input: &[u8]| {
@@ -15,12 +17,19 @@ libfuzzer_sys::fuzz_target!(init: tessera_fuzz::start(seeds), |input: &[u8]| {
 fn check(input: &[u8]) {
     let Some((&[first, second, third], bytes)) = input.split_first_chunk() else { return };
     let size = u32::from_le_bytes([first, second, third, 0]) as usize;
+    let leading = decompress_leading(bytes, size);
     if let Ok(decoded) = decompress(bytes, size) {
         assert_eq!(decoded.len(), size);
+        assert!(decoded.starts_with(&leading.expect("a valid block has leading bytes")));
+        let mut out = vec![0xaa; size];
+        assert_eq!(decompress_into(bytes, &mut out).map(|()| out), Ok(decoded));
     }
     let layout = layout(SampleFormat::ALL[usize::from(first) % SampleFormat::ALL.len()], second);
     let block = compress_group(bytes, third.into(), Some(&layout)).unwrap_or_else(|| compress_bytes(bytes));
     assert_eq!(decompress(&block, bytes.len()).as_deref(), Ok(bytes));
+    if let Ok(leading) = decompress_leading(&block[..block.len() / 2], bytes.len()) {
+        assert!(bytes.starts_with(&leading));
+    }
 }
 
 fn layout(format: SampleFormat, columns: u8) -> PixelLayout {

@@ -6,6 +6,9 @@ use utoipa::ToSchema;
 use crate::operation::operations;
 use crate::states::states;
 
+/// Stands among the purposes of a contract under which readers leave the images of their evidence with the requester.
+pub const PINNED_EVIDENCE: &str = "pinned-evidence";
+
 operations! {
     /// Making and ending contracts.
     pub trait ContractApi {
@@ -56,6 +59,7 @@ states! {
 #[schema(as = NewContract)]
 pub struct ProposeCall {
     pub with: Vec<String>,
+    /// With `consultation`, `pinned-evidence` lets readers leave the images of their evidence with the requester.
     pub purposes: Vec<String>,
     /// How old the parties' knowledge may be.
     pub hours: u32,

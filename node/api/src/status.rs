@@ -52,6 +52,8 @@ pub struct StatusDone {
     pub quarantined: u64,
     pub copies: u64,
     #[serde(default)]
+    pub compression: Option<crate::compression::CompressionStatus>,
+    #[serde(default)]
     pub off_site: Vec<crate::off_site::OffSiteStatus>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standbys: Vec<crate::standby::StandbyStatus>,

@@ -1,4 +1,4 @@
-//! Writes and reads the bytes of de-identified copies.
+//! Writes and reads the bytes of de-identified copies, and of evidence that returns from its holder.
 //!
 //! Their receipts are those of copies, so crash recovery deletes an unlisted one and never files it as an own object.
 
@@ -11,8 +11,10 @@ use tessera_dicom::deidentify::{DeidentifyError, Recipe, deidentify};
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
+use tessera_federation::wire::v1::ManifestObject;
+use tessera_site::catalogue::copies::CopyId;
 use tessera_site::catalogue::deidentified::{self, CopyKey};
-use tessera_site::catalogue::{ObjectRecord, Receipt};
+use tessera_site::catalogue::{ObjectRecord, Receipt, evidence};
 use tessera_site::features::deidentified::port::{CopyImages, Incoming, Job, Outcome};
 use tessera_site::ports::ImageError;
 use tessera_storage::engine::Batch;
@@ -27,6 +29,8 @@ pub struct CopyStore(pub Arc<Archive>);
 struct NewObject {
     archive: Arc<Archive>,
     copy: CopyKey,
+    /// The evidence copy to list it in, unless it is de-identified.
+    evidence_copy: Option<CopyId>,
     receipt: Receipt,
     writer: PackWriter,
 }
@@ -41,11 +45,11 @@ impl NewObject {
         let receipt =
             Receipt { fetched_from: Some(site.clone()), site, ..archive.receipt_here(&Uid::parse(EXPLICIT_LITTLE)?) };
         let writer = PackWriter(archive.pixels.begin_large(&encode(&receipt))?);
-        Ok(Self { archive: archive.clone(), copy: copy.clone(), receipt, writer })
+        Ok(Self { archive: archive.clone(), copy: copy.clone(), evidence_copy: None, receipt, writer })
     }
 
     fn store(self) -> anyhow::Result<()> {
-        let Self { archive, copy, receipt, writer } = self;
+        let Self { archive, copy, evidence_copy, receipt, writer } = self;
         let nothing_is_deleted = archive.keeping.blocking_read();
         let written = writer.0.finish()?;
         let listed = archive.describe_again(&written.hash, receipt).and_then(|object| {
@@ -53,7 +57,10 @@ impl NewObject {
             let is_valid = Uid::parse(&it.series).is_ok() && Uid::parse(&it.sop_instance).is_ok();
             anyhow::ensure!(is_valid && it.study == copy.uid, "the copy does not read back");
             let mut batch = Batch::new();
-            deidentified::put(&mut batch, &copy, &object);
+            match &evidence_copy {
+                Some(id) => evidence::put(&mut batch, id, &object),
+                None => deidentified::put(&mut batch, &copy, &object),
+            }
             Ok(archive.submit(batch)?)
         });
         drop(nothing_is_deleted);
@@ -107,5 +114,17 @@ impl CopyImages for CopyStore {
 
     fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError> {
         Ok(Box::new(NewObject::begin(&self.0, copy).map_err(failed)?))
+    }
+
+    fn receive_evidence(
+        &self,
+        of: &CopyKey,
+        copy: &CopyId,
+        listed: &ManifestObject,
+    ) -> Result<Box<dyn Incoming>, ImageError> {
+        let receipt = Receipt { site: of.site.to_string(), ..self.0.copy_receipt(copy, listed, None).map_err(failed)? };
+        let writer = PackWriter(self.0.pixels.begin_large(&encode(&receipt)).map_err(failed)?);
+        let (archive, evidence_copy) = (self.0.clone(), Some(copy.clone()));
+        Ok(Box::new(NewObject { archive, copy: of.clone(), evidence_copy, receipt, writer }))
     }
 }

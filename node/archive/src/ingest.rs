@@ -34,6 +34,11 @@ use crate::{Archive, ArchiveError, describe, flags, missing};
 /// Version of the receipts in the packs.
 const RECEIPT_VERSION: u8 = 1;
 
+/// Objects that are parsed, compressed and sealed at once. More would only add threads and their buffers.
+pub(crate) fn sealing_max() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from).max(8)
+}
+
 /// The SOP class and instance that a C-STORE request named.
 pub type Announced = (ReceivedUid, ReceivedUid);
 
@@ -138,11 +143,13 @@ impl Archive {
         let _keeping = self.keeping.read().await;
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let (archive, bytes) = (self.clone(), data_set.len() as u64);
+        let turn = self.sealing.acquire().await.map_err(|error| died(&error.to_string()))?;
         let begun =
             tokio::task::spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
         let Some((record, facts)) = begun.await.map_err(|error| died(&error.to_string()))?? else {
             return Ok(Filed { disposition: Disposition::Known, is_damaged: false, is_too_deep: false, bytes });
         };
+        drop(turn);
         let receipt: PackReceipt = receiver.await.map_err(|_| died("the pack writer stopped"))??;
         let (archive, is_damaged) = (self.clone(), record.is_damaged);
         let (is_too_deep, observation) = (facts.damage == Some(Damage::TooDeep), facts.charset_observation);
@@ -174,6 +181,7 @@ impl Archive {
         let size = data_set.len() as u64;
         let is_damaged = describe::is_damaged(&facts);
         let record = ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged };
+        self.prepare_metadata(&record, &syntax, data_set);
         Ok(Some((record, facts)))
     }
 

@@ -13,7 +13,7 @@
 //! - [`ingest`]: what happens to one received object
 //! - [`missed`]: what a crash kept from the catalogue
 //! - [`copying`]: what was fetched from other sites, kept apart from the own studies
-//! - [`pixel_layout`]: where an object's pixels are, for transfers
+//! - [`pixel_layout`]: where an object's pixels are, for compression
 //! - [`arrivals`]: the copies that are being downloaded
 //! - [`aside`]: how much may be kept of senders that nobody listed
 //! - [`releasing`], [`review`]: the quarantine, and decisions on its objects
@@ -49,6 +49,7 @@ pub mod import;
 pub mod ingest;
 mod inspection;
 pub mod messages;
+pub mod metadata;
 pub mod missed;
 #[cfg(test)]
 mod missed_tests;
@@ -77,11 +78,11 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
-use tessera_base::config::Config;
+use tessera_base::config::{Config, StorageCompression};
 use tessera_site::catalogue::{CATALOGUE, Catalogue, CatalogueError};
 use tessera_storage::engine::{Batch, Engine, EngineError, Ticket, wait_durable};
 use tessera_storage::pixels::{PixelStore, Recovered, SiteKey, StoreError, StoreOptions};
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, Semaphore};
 
 use crate::devices::Devices;
 
@@ -137,6 +138,8 @@ pub struct Archive {
     /// Bytes of objects of unlisted senders that are being received.
     coming_aside: AtomicU64,
     arrivals: arrivals::Arrivals,
+    sealing: Semaphore,
+    prepared: metadata::Prepared,
     devices: Arc<Devices>,
     config: Config,
     condition: scrubbing::Condition,
@@ -179,6 +182,14 @@ impl Archive {
         };
         let (store, report) =
             PixelStore::open_with_tier(pixels, site_key, engine, options, Some(pending.clone()), &mut on_recovered)?;
+        match config.compression_mode() {
+            StorageCompression::Off => match store.defer_compression() {
+                // A full disk must not prevent the start.
+                Err(StoreError::Engine(EngineError::DiskFull { .. })) => {}
+                deferred => deferred?,
+            },
+            mode => store.set_compression(pixel_layout::packing, mode == StorageCompression::OnArrival),
+        }
         let archive = Arc::new(Self {
             catalogue,
             index,
@@ -189,6 +200,8 @@ impl Archive {
             deletions: AtomicU64::default(),
             coming_aside: AtomicU64::new(0),
             arrivals: arrivals::Arrivals::default(),
+            sealing: Semaphore::new(ingest::sealing_max()),
+            prepared: metadata::Prepared::default(),
             devices: Devices::new(&config),
             config,
             condition: scrubbing::Condition::default(),

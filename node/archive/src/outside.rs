@@ -5,8 +5,9 @@ use std::io::{self, BufReader, Read, Write};
 use tessera_dicom::correction::{Correction, correct};
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
+use tessera_dicom::pixels::Demand;
 use tessera_dicom::source::in_file;
-use tessera_dicom::syntax::TransferSyntax;
+use tessera_dicom::syntax::{JPEG_LS_LOSSLESS, TransferSyntax};
 use tessera_dicom::transcode::Target;
 use tessera_site::catalogue::{CatalogueError, ObjectRecord, outside};
 use tessera_storage::engine::Batch;
@@ -43,15 +44,38 @@ impl Archive {
             Some(target) => Box::new(self.transcoded(record, target).map_err(io::Error::other)?),
             None => Box::new(stored()?),
         };
+        self.write_marked(record, source, target.map(Target::uid), mark, out)
+    }
+
+    /// The same in JPEG-LS Lossless.
+    pub fn write_jpeg_ls(
+        &self,
+        record: &ObjectRecord,
+        demand: Demand,
+        mark: Option<&Correction>,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let source = self.in_jpeg_ls(record, demand).map_err(io::Error::other)?;
+        self.write_marked(record, Box::new(source), Some(JPEG_LS_LOSSLESS), mark, out)
+    }
+
+    fn write_marked(
+        &self,
+        record: &ObjectRecord,
+        source: Box<dyn Read>,
+        converted_to: Option<&str>,
+        mark: Option<&Correction>,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
         let Some(mark) = mark else {
             return io::copy(&mut BufReader::with_capacity(COPY_BYTES, source), out).map(drop);
         };
         let syntax_of = |uid: &str| Uid::parse(uid).map(|uid| TransferSyntax::of(&uid)).map_err(io::Error::other);
         let syntax = syntax_of(&record.receipt.transfer_syntax)?;
         let policy = charset_policy(record.receipt.character_set.as_deref());
-        let facts = ObjectFacts::read(in_file(stored()?, record.size, &syntax), &syntax, &policy);
+        let facts = ObjectFacts::read(in_file(self.sparse_reader(record), record.size, &syntax), &syntax, &policy);
         let facts = facts.map_err(io::Error::other)?;
-        let syntax = target.map_or(Ok(syntax), |target| syntax_of(target.uid()))?;
+        let syntax = converted_to.map_or(Ok(syntax), syntax_of)?;
         correct(source, &syntax, facts.charset.used(), mark, out).map_err(io::Error::other)
     }
 }

@@ -1,15 +1,18 @@
-//! Finds the Pixel Data in the first bytes of a stored object, for the wire codec and for sending headers alone.
+//! Finds the Pixel Data in the first bytes of a stored object, for the codec and for sending headers alone.
 
 use std::io::Cursor;
 use std::num::NonZeroU16;
 
 use dicom_dictionary_std::tags;
 use tessera_codec::{PixelLayout, Raster, SampleFormat};
+use tessera_consensus::wire::decode;
 use tessera_dicom::elements::is_pixel_data;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::source::in_file;
 use tessera_dicom::syntax::{ByteOrder, TransferSyntax};
 use tessera_dicom::walk::{Token, Walker};
+use tessera_site::catalogue::Receipt;
+use tessera_storage::pixels::Packing;
 
 /// The longest value that is read: a code string.
 const VALUE_BYTES_MAX: usize = 16;
@@ -23,6 +26,17 @@ struct ImagePixel {
     is_signed: bool,
     is_planar: bool,
     is_subsampled: bool,
+}
+
+/// How the pixel store keeps the object with this receipt. What its sender has compressed would not shrink.
+pub(crate) fn packing(envelope: &[u8], first_group: &[u8]) -> Packing {
+    let Ok(Receipt { transfer_syntax, .. }) = decode("receipt", envelope, envelope.len()) else {
+        return Packing::Compress(None);
+    };
+    match Uid::parse(&transfer_syntax).map(|uid| TransferSyntax::of(&uid)) {
+        Ok(syntax) if syntax.is_encapsulated() || syntax.is_deflated() => Packing::Skip,
+        _ => Packing::Compress(find(&transfer_syntax, first_group)),
+    }
 }
 
 /// `None` if the data set is deflated or malformed, or `first_bytes` ends before the value of its Pixel Data begins.

@@ -209,11 +209,15 @@ impl Archive {
 mod tests {
     use tessera_dicom::identifiers::Uid;
     use tessera_dicom::syntax::EXPLICIT_LITTLE;
+    use tessera_site::catalogue::deidentified::CopyKey;
+    use tessera_site::catalogue::evidence;
     use tessera_site::catalogue::quarantine::{Justification, Selection};
+    use tessera_site::features::deidentified::port::CopyImages;
 
     use super::super::releasing::Action;
-    use super::super::testing::{data_set, open};
+    use super::super::testing::{self, data_set, open};
     use super::*;
+    use crate::deidentified::CopyStore;
     use crate::ingest::Origin;
 
     #[test]
@@ -230,6 +234,41 @@ mod tests {
             assert_eq!(round.due(packs, counts), expected, "after {event}");
             round.live.extend(expected);
         }
+    }
+
+    #[tokio::test]
+    async fn dropped_evidence_frees_its_space_once_no_other_copy_has_it() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let archive = open(testing::engine(), folder.path());
+        let test = move || {
+            let [working, first, second] = [1, 2, 3].map(|record| testing::copy_id("county-b", record, 1));
+            // With 8 MiB of pixel data, it has a pack of its own.
+            let pixel_data = b"\xe0\x7f\x10\0OW\0\0\0\0\x80\0".to_vec();
+            let images = [[data_set("1.4", "1.4.1", ""), pixel_data, vec![0; 8 << 20]].concat()];
+            let (manifest, of) = (testing::manifest(&working, &images), CopyKey::new("1.4", &working.holder));
+            let store = CopyStore(archive.clone());
+            let mut incoming = store.receive_evidence(&of, &first, &manifest.objects[0]).expect("begun");
+            incoming.write(&images[0]).expect("written");
+            incoming.finish().expect("stored");
+            let object = evidence::objects(archive.catalogue.view(), "1.4", &first).expect("read").remove(0);
+            let pack = archive.pixels.own_pack(&ObjectHash::blake3(object.hash)).expect("the index").expect("a pack");
+            let (file, mut batch) = (folder.path().join(format!("packs/{pack:010}.pack")), Batch::new());
+            evidence::put(&mut batch, &second, &object);
+            archive.submit(batch).expect("written");
+            for copy in [first, second] {
+                assert!(file.exists() && store.read(&object, 0, 256).expect("read") == images[0][..256]);
+                let mut batch = Batch::new();
+                evidence::remove(&mut batch, &copy, &object);
+                archive.submit(batch).expect("written");
+                archive.give_back_some(&mut Round::default(), &CancellationToken::new()).expect("reclaimed");
+            }
+            let begun = Instant::now();
+            while file.exists() {
+                assert!(begun.elapsed().as_secs() < 60, "the pack stays");
+                archive.give_back_some(&mut Round::default(), &CancellationToken::new()).expect("reclaimed");
+            }
+        };
+        tokio::task::spawn_blocking(test).await.expect("it passes");
     }
 
     #[tokio::test]

@@ -10,10 +10,12 @@
 pub mod address;
 mod backup;
 mod cds;
+mod compression;
 mod connections;
 mod consultation;
 mod former_issuer;
 mod hl7;
+mod jpeg_ls;
 pub mod keys;
 mod monitoring;
 mod off_site;
@@ -43,10 +45,12 @@ use tessera_site::message;
 
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
+pub use self::compression::{CompressionConfig, StorageCompression};
 pub use self::connections::ConnectionsConfig;
 pub use self::consultation::{ConsultationConfig, mobile_number};
 pub use self::former_issuer::FormerIssuerConfig;
 pub use self::hl7::{Hl7Config, Hl7SenderConfig};
+pub use self::jpeg_ls::JpegLsConfig;
 pub use self::monitoring::{AlertsConfig, AuditExportConfig, MonitoringConfig};
 pub use self::off_site::OffSiteConfig;
 pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
@@ -112,6 +116,8 @@ pub struct Config {
     /// The local image archive.
     #[serde(default)]
     pub archive: ArchiveConfig,
+    /// Lossless compression of stored images. Without this section, this default applies.
+    pub compression: Option<CompressionConfig>,
     /// Retention of the local ledger replica.
     #[serde(default)]
     pub ledger: LedgerConfig,
@@ -140,6 +146,8 @@ pub struct Config {
     pub connections: Option<ConnectionsConfig>,
     /// Reverse proxies, revocation lists and checks at the identity provider. Without this section, these defaults apply.
     pub trust: Option<TrustConfig>,
+    /// Devices behind a slow line that get losslessly compressed images. The section is optional.
+    pub jpeg_ls: Option<JpegLsConfig>,
     /// Bandwidth and compression of image transfers between nodes. The section is optional.
     pub transfers: Option<TransfersConfig>,
     /// The patient portal for cloud films and consents. Without this section, it is off.

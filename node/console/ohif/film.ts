@@ -11,7 +11,9 @@ const portal = new URL('..', window.location.href);
 const api = `${portal.href}api`;
 const back = { onClick: () => window.history.back(), style: { color: '#fff', fontSize: '15px' } };
 Object.assign(config, { routerBasename: `${portal.pathname}viewer`, showStudyList: false, measurementTrackingMode: 'simplified' });
-Object.assign(source, { wadoUriRoot: api, qidoRoot: api, wadoRoot: api });
+// The expert is behind a slow line. Frames that JPEG-LS does not suit come as they are stored.
+const acceptHeader = ['multipart/related; type=image/jls', 'multipart/related; type=application/octet-stream; transfer-syntax=*'];
+Object.assign(source, { wadoUriRoot: api, qidoRoot: api, wadoRoot: api, acceptHeader });
 config.whiteLabeling.createLogoComponentFn = react => react.createElement('button', back, say('‹ 返回报告', '‹ Report'));
 
 const read = <Answer>(path: string): Promise<Answer | null> => fetch(`${api}/${path}`).then(answer => (answer.ok ? answer.json() : null)).catch(() => null);

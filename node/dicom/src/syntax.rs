@@ -12,6 +12,7 @@ pub const EXPLICIT_LITTLE: &str = "1.2.840.10008.1.2.1";
 pub const EXPLICIT_BIG: &str = "1.2.840.10008.1.2.2";
 pub const DEFLATED: &str = "1.2.840.10008.1.2.1.99";
 pub const RLE_LOSSLESS: &str = "1.2.840.10008.1.2.5";
+pub const JPEG_LS_LOSSLESS: &str = "1.2.840.10008.1.2.4.80";
 const ENCAPSULATED_UNCOMPRESSED: &str = "1.2.840.10008.1.2.1.98";
 const DEFLATED_FRAMES: &str = "1.2.840.10008.1.2.8.1";
 /// General Electric's private syntax: implicit little endian with pixels in big endian.

@@ -1,4 +1,4 @@
-//! Converts a data set to Explicit or Implicit VR Little Endian while it is read (PS3.5 annex A).
+//! Converts a data set to Explicit or Implicit VR Little Endian, or to JPEG-LS Lossless, while it is read (PS3.5 annex A).
 //!
 //! Memory is one piece of a value, or one decoded frame. Text keeps its bytes and the object its UID. Sequences get undefined
 //! lengths. Whatever describes the old encoding is dropped: group lengths, offset tables, padding and compressed icons.
@@ -16,7 +16,7 @@ use crate::elements::{self, PIXEL_DATA};
 use crate::frames::FrameTable;
 use crate::identifiers::Uid;
 use crate::json_values::{is_binary, is_number, swap_words, word_bytes};
-use crate::pixels::{Frame, Image, Open, PixelError, can_decode};
+use crate::pixels::{Demand, Frame, Image, Open, PixelError, can_decode, unsuitable};
 use crate::source::Source;
 use crate::syntax::{ByteOrder, EXPLICIT_LITTLE, IMPLICIT_LITTLE, TransferSyntax};
 use crate::walk::{Element, Token, Walker};
@@ -58,6 +58,8 @@ pub fn can_transcode(transfer_syntax: &str) -> bool {
 pub struct Transcoded<'a> {
     walker: Walker<'a>,
     target: Target,
+    /// Set if the frames are encoded.
+    jpeg_ls: Option<Demand>,
     image: Image,
     pixel_order: ByteOrder,
     frames: Option<Frames<'a>>,
@@ -97,24 +99,51 @@ enum State {
 impl<'a> Transcoded<'a> {
     /// Decodes the first frame, on which the attributes before the pixel data depend.
     pub fn open(open: Open<'_, 'a>, transfer_syntax: &Uid, target: Target) -> Result<Self, TranscodeError> {
+        Self::open_as(open, transfer_syntax, target, None)
+    }
+
+    /// Converts to JPEG-LS Lossless, with one fragment for each frame.
+    pub fn open_jpeg_ls(open: Open<'_, 'a>, transfer_syntax: &Uid, demand: Demand) -> Result<Self, TranscodeError> {
+        Self::open_as(open, transfer_syntax, Target::ExplicitLittle, Some(demand))
+    }
+
+    fn open_as(
+        open: Open<'_, 'a>,
+        transfer_syntax: &Uid,
+        target: Target,
+        jpeg_ls: Option<Demand>,
+    ) -> Result<Self, TranscodeError> {
         if !can_transcode(transfer_syntax.as_str()) {
             return Err(PixelError::Unsupported(format!("transfer syntax {transfer_syntax}")));
         }
         let (open, syntax) = (|| open().map_err(PixelError::Read), TransferSyntax::of(transfer_syntax));
         let image = Image::read(open()?, transfer_syntax)?;
         let (mut frames, mut changes) = (None, BTreeMap::new());
-        if image.is_encapsulated {
+        if jpeg_ls == Some(Demand::Preferred) && !image.has_pixels() {
+            return Err(unsuitable("an object without pixels"));
+        }
+        if image.is_encapsulated || (jpeg_ls.is_some() && image.has_pixels()) {
             let (table, mut source) = (FrameTable::locate(open()?, &syntax)?, open()?);
             if image.frame_bytes().saturating_mul(table.len() as u64) >= u64::from(UNDEFINED_LENGTH - 1) {
                 return Err(PixelError::Unsupported("more than 4 GiB of pixel data into one object".into()));
             }
-            let first = image.frame(&table, &mut *source, 1)?;
+            if image
+                .native_bytes
+                .is_some_and(|it| u64::from(it) >= image.frame_bytes().max(2) * (table.len() as u64 + 1))
+            {
+                return Err(unsuitable("more frames than the object declares"));
+            }
+            if let Some(demand) = jpeg_ls {
+                image.try_jpeg_ls(&table, &mut *open()?, 2..table.len() + 1, demand)?;
+            }
+            let first = read_frame(&image, &table, &mut *source, 1, jpeg_ls)?;
             changes = changes_of(&image, &first);
             frames = Some(Frames { table, source, photometric: first.photometric.clone(), first: Some(first) });
         }
         Ok(Self {
             walker: Walker::new(open()?, syntax.encoding()),
             target,
+            jpeg_ls,
             image,
             pixel_order: syntax.pixel_order(),
             frames,
@@ -160,6 +189,10 @@ impl<'a> Transcoded<'a> {
             return Ok(self.walker.skip_attribute(&token)?);
         }
         match &token {
+            Token::Element(element) if self.depth == 0 && element.tag == PIXEL_DATA && self.frames.is_some() => {
+                self.walker.skip_attribute(&token)?;
+                self.fragments(element);
+            }
             Token::Element(element) => self.element(element),
             Token::SequenceStart(element) => {
                 self.depth += 1;
@@ -229,23 +262,34 @@ impl<'a> Transcoded<'a> {
         let Some(frames) = self.frames.as_ref().filter(|_| is_image) else {
             return self.header(element.tag, VR::OB, 0);
         };
+        self.state = State::Frames { next: 1 };
+        if self.jpeg_ls.is_some() {
+            self.header(PIXEL_DATA, VR::OB, UNDEFINED_LENGTH);
+            // An empty Basic Offset Table.
+            return self.delimiter(ITEM, 0);
+        }
         // Checked when the object was opened.
         let length = (self.image.frame_bytes() * frames.table.len() as u64).next_multiple_of(2) as u32;
         self.header(PIXEL_DATA, if self.image.bits_allocated > 8 { VR::OW } else { VR::OB }, length);
-        self.state = State::Frames { next: 1 };
     }
 
     fn next_frame(&mut self, number: usize) -> Result<(), PixelError> {
         let Some(frames) = self.frames.as_mut().filter(|frames| number <= frames.table.len()) else {
             let is_odd = self.image.frame_bytes() * (number as u64 - 1) % 2 == 1;
-            self.out.extend(is_odd.then_some(0));
+            match self.jpeg_ls {
+                Some(_) => self.delimiter(SEQUENCE_END, 0),
+                None => self.out.extend(is_odd.then_some(0)),
+            }
             (self.frames, self.state) = (None, State::Elements);
             return Ok(());
         };
-        let frame =
-            frames.first.take().map_or_else(|| self.image.frame(&frames.table, &mut *frames.source, number), Ok)?;
+        let read = || read_frame(&self.image, &frames.table, &mut *frames.source, number, self.jpeg_ls);
+        let frame = frames.first.take().map_or_else(read, Ok)?;
         if frame.photometric != frames.photometric {
             return Err(PixelError::Malformed("its frames have different colour spaces".into()));
+        }
+        if self.jpeg_ls.is_some() {
+            self.delimiter(ITEM, frame.bytes.len() as u32);
         }
         (self.frame, self.state) = (Some(frame), State::Frames { next: number + 1 });
         Ok(())
@@ -294,6 +338,19 @@ impl Read for Transcoded<'_> {
         let count = self.unread().read(buffer)?;
         self.taken += count;
         Ok(count)
+    }
+}
+
+fn read_frame(
+    image: &Image,
+    table: &FrameTable,
+    source: &mut dyn Source,
+    number: usize,
+    jpeg_ls: Option<Demand>,
+) -> Result<Frame, PixelError> {
+    match jpeg_ls {
+        Some(demand) => image.jpeg_ls_frame(table, source, number, demand),
+        None => image.frame(table, source, number),
     }
 }
 

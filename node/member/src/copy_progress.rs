@@ -1,6 +1,6 @@
 //! How far each copy has come. Its threads, the status and those who wait for the copy meet here, without any I/O.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -62,6 +62,8 @@ pub(crate) struct Progress {
     pub has_round_failed: bool,
     pub pending_bytes: u64,
     pub written_bytes: u64,
+    /// Packs that the copy has whole, and keeps until it has the compressed packs that replace them.
+    pub replaced: BTreeSet<u64>,
 }
 
 impl Progress {
@@ -159,6 +161,12 @@ impl Copies {
 
     pub(crate) fn of(&self, name: &str) -> Arc<Shared> {
         self.0.get(name).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn set_replaced(&self, pack: u64, is_replaced: bool) {
+        for copy in self.0.values() {
+            copy.set(|it| _ = if is_replaced { it.replaced.insert(pack) } else { it.replaced.remove(&pack) });
+        }
     }
 
     /// The newest segment that was shipped.

@@ -2,8 +2,10 @@
 
 pub mod arguments;
 pub mod backup;
+mod conversion_state;
 mod copy_progress;
 pub mod databases;
+pub mod export;
 pub mod founding;
 pub mod images;
 pub mod index_keys;

@@ -109,7 +109,7 @@ fn searched(repository: &Repository, count: usize) -> anyhow::Result<Vec<String>
     Ok(names)
 }
 
-/// Tries each version of the pack, newest first.
+/// Tries each version of the pack, newest first. A snapshot from before it was compressed has the pack that it replaced.
 fn heal(
     pixels: &PixelStore,
     repository: &Arc<Repository>,
@@ -120,18 +120,21 @@ fn heal(
         return Ok(());
     }
     let (mut tried, mut failures) = (Vec::new(), Vec::new());
-    for name in &searched(repository, snapshots)? {
-        let attempt = repository.pack(name, damaged.pack).and_then(|file| {
+    let packs = Vec::from_iter([damaged.pack].into_iter().chain(pixels.converted_from(damaged.pack)?));
+    let names = searched(repository, snapshots)?;
+    for (name, &pack) in names.iter().flat_map(|name| packs.iter().map(move |pack| (name, pack))) {
+        let attempt = repository.pack(name, pack).and_then(|file| {
             let Some(file) = file.filter(|file| !tried.contains(&file.chunks)) else { return Ok(()) };
             tried.push(file.chunks.clone());
             let copy = StoredPack { repository: repository.clone(), file, reading: Mutex::default() };
-            Ok(pixels.repair(damaged, Box::new(copy))?)
+            let repair = if pack == damaged.pack { PixelStore::repair } else { PixelStore::repair_from_original };
+            Ok(repair(pixels, damaged, Box::new(copy))?)
         });
         failures.extend(attempt.err());
         if damaged.flaws.is_empty() {
             return Ok(());
         }
-        if failures.len() == BAD_CHUNKS_MAX {
+        if failures.len() == BAD_CHUNKS_MAX * packs.len() {
             break;
         }
     }

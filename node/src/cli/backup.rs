@@ -104,3 +104,36 @@ pub struct ProtectKeys {
     #[arg(long, conflicts_with = "key_file")]
     pub undo: bool,
 }
+
+#[derive(Args)]
+#[command(after_help = "\
+    Stop the node first, or use --from. Repeat the command to continue or update an export.\n\
+    It exits with 1 unless everything was exported.\n\n\
+    Examples:\n  \
+    tessera export-images --dir /var/lib/tessera --to /mnt/export\n  \
+    tessera export-images --from /mnt/backup/tessera --to /mnt/export")]
+pub struct ExportImages {
+    #[command(flatten)]
+    pub dir: Dir,
+    /// Directory for the files: empty, or an earlier export of this node
+    #[arg(long, value_name = "DIR")]
+    pub to: PathBuf,
+    /// Export from this directory of `tessera backup` instead of the node
+    #[arg(long, value_name = "DIR")]
+    pub from: Option<PathBuf>,
+    /// File with the passphrase of an encrypted backup
+    #[arg(long, value_name = "FILE", requires = "from")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Name or number of the backup [default: the newest]
+    #[arg(long, value_name = "NAME", requires = "from")]
+    pub backup: Option<String>,
+    /// Export only this site [default: all of the node's]
+    #[arg(long, value_name = "SITE")]
+    pub site: Option<String>,
+    /// Also apply the restrictions in this directory of the node or of its backups; may be repeated
+    #[arg(long, value_name = "DIR")]
+    pub restrictions_from: Vec<PathBuf>,
+    /// Where the databases and keys are opened meanwhile [default: the system's temporary directory]
+    #[arg(long, value_name = "DIR")]
+    pub scratch: Option<PathBuf>,
+}

@@ -28,6 +28,10 @@ pub enum Contract {
         /// Days until it expires (1 to 3660)
         #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3660))]
         days: u32,
+        /// For consultations: the requesting hospital keeps the images that were read, and the reading one only their
+        /// manifest, the report and the key images (protocol 4)
+        #[arg(long)]
+        pinned_evidence: bool,
     },
     /// Agree to a contract that another party proposed
     Agree {

@@ -173,6 +173,14 @@ pub enum Consult {
         #[arg(long, value_name = "DIR")]
         to: PathBuf,
     },
+    /// Fetch back all pinned evidence from a hospital, before it leaves the federation
+    ReclaimEvidence {
+        #[command(flatten)]
+        acting: Acting,
+        /// Site ID of the hospital that keeps the images
+        #[arg(long, value_name = "SITE")]
+        from: String,
+    },
     /// List the experts on the rosters in force
     Experts(Listing),
     /// Propose this hospital's whole roster, for the core to approve

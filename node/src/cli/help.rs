@@ -28,8 +28,10 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
         &[
             "backup",
             "restore",
+            "export-images",
             "off-site",
             "standby",
+            "compression",
             "repair",
             "missing-images",
             "restrictions",

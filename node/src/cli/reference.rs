@@ -23,10 +23,10 @@ address = "10.0.0.5"
 "#;
 /// The required keys of the optional sections.
 const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_url = ''\nmapping = [{ value = '' }]\n\
-    [hl7]\nsender = [{ application = '' }]\n\
+    [compression]\n[hl7]\nsender = [{ application = '' }]\n\
     [portal]\nlisten = '127.0.0.1:8081'\npublic_url = ''\n\
     [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[sms]\n[signature]\nurl = ''\n\
-    [connections]\n[trust]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
+    [connections]\n[trust]\n[jpeg_ls]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
     [[former_issuer]]\nsite = ''\nissuer = ''\nlast_day = ''\n\
     [[results]]\nname = ''\n[monitoring]\n[alerts]\nwebhook = ''\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
@@ -201,7 +201,7 @@ fn type_name(rust_type: &str) -> &'static str {
         "bool" => "boolean",
         "u32" | "u64" | "usize" => "integer",
         "f64" => "number",
-        "String" | "SiteId" | "ReplicaRole" | "CompressionMode" | "SecurityProfile" => "string",
+        "String" | "SiteId" | "ReplicaRole" | "CompressionMode" | "StorageCompression" | "SecurityProfile" => "string",
         "Vec<String>" => "array of strings",
         "Vec<IpAddr>" => "array of IP addresses",
         "PathBuf" => "path",

@@ -53,6 +53,14 @@ fn back_up(options: &cli::Backup) -> anyhow::Result<()> {
     }
     let is_running = std::os::unix::net::UnixStream::connect(home.socket()).is_ok();
     let _stopped = if is_running { None } else { lock_stopped(&home)? };
+    if is_running {
+        // A node of an earlier release does not know this call.
+        _ = Handle::current().block_on(client::call(
+            &home.socket(),
+            api::compression::compress_before_backup(),
+            |_| {},
+        ));
+    }
     let checkpoints =
         || Handle::current().block_on(client::call(&home.socket(), api::ledger::write_checkpoints(), |_| {}));
     let running = is_running.then_some::<Checkpointing>(&checkpoints);

@@ -14,9 +14,11 @@ use tessera_api::consultation::{
     HostingEntry, NewAttachment, NewConsultation, NewMaterial, Participant, RosterImport, SiteRoster,
 };
 use tessera_api::quality::TABLE_BYTES_MAX;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
 use tessera_services::operations::settlement_table;
 use tessera_site::features::consultation::ATTACHMENT_BYTES_MAX;
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::access::print_all;
 use super::call;
@@ -50,11 +52,8 @@ pub async fn run(options: Consult) -> anyhow::Result<()> {
             }
         }
         Consult::Report { on, format, number, to } => save_report(on, number, &format, &to).await,
-        Consult::Evidence { on: OnCase { acting, case }, to } => {
-            let files: Vec<PathBuf> =
-                call_as(&acting, api::consultation::export_case_evidence(case, std::path::absolute(&to)?)).await?;
-            print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))
-        }
+        Consult::Evidence { on: OnCase { acting, case }, to } => export_evidence(&acting, case, &to).await,
+        Consult::ReclaimEvidence { acting, from } => reclaim_evidence(&acting, from).await,
         Consult::Experts(listing) => {
             let rosters = call(&listing.dir, api::consultation::rosters()).await?;
             print_all(&listing, &rosters, "no hospital has a roster; see `tessera consult roster`", print_roster)
@@ -99,6 +98,30 @@ fn attachments(material: &Material) -> anyhow::Result<Vec<NewAttachment>> {
         );
     }
     Ok(read)
+}
+
+/// Fails after the export if some images are not here, so that no script takes it for complete.
+async fn export_evidence(acting: &Acting, case: String, to: &Path) -> anyhow::Result<()> {
+    let pinned = call_as(acting, api::evidence::pinned_evidence(case.clone())).await?;
+    let files: Vec<PathBuf> =
+        call_as(acting, api::consultation::export_case_evidence(case, std::path::absolute(to)?)).await?;
+    print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))?;
+    let absent = Vec::from_iter(pinned.items.iter().filter(|it| it.objects_here < it.objects).map(|it| &it.text));
+    ensure!(
+        absent.is_empty(),
+        message!(
+            "the export is incomplete ({}): a dispute or a legal hold on the case fetches the images back",
+            Message::join(absent, "; ")
+        )
+    );
+    Ok(())
+}
+
+async fn reclaim_evidence(acting: &Acting, holder: String) -> anyhow::Result<()> {
+    let count = call_as(acting, api::evidence::reclaim_evidence_from(holder)).await?;
+    print_one(&acting.listing, &count, |count| {
+        tell!("{count} studies are not back yet; repeat this command until none is left")
+    })
 }
 
 async fn request(it: Requesting) -> anyhow::Result<()> {

@@ -74,6 +74,7 @@ pub async fn run(options: cli::Status) -> anyhow::Result<()> {
         "archive",
         message!("{} studies, {} objects, {:.1} MB", status.studies, status.objects, status.bytes as f64 / 1e6),
     );
+    status.compression.iter().flat_map(super::compression::summary).for_each(|line| row("compression", line));
     row("copies", message!("{} working copies from other sites", status.copies));
     row(
         "in progress",

@@ -16,12 +16,13 @@ use tessera_policy::{Purpose, Uid};
 use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_site::catalogue::corrections::Corrected;
 use tessera_site::catalogue::{self, Catalogue, CatalogueError, Description, ObjectRecord, Receipt, StudyRecord};
+use tessera_site::features::deidentified::port::CopyImages;
 use tessera_site::ledger::Changes;
 use tessera_site::ports::{ImageError, Images, StudyCorrection, Transfer, Transfers};
 use tessera_storage::engine::Batch;
 
 use super::witness::local_id;
-use super::{DAY_MS, Mailbox, Request};
+use super::{DAY_MS, Mailbox, Request, pins};
 use crate::clock::MachineClock;
 use crate::images::Examination;
 use crate::runtime::lock;
@@ -178,6 +179,14 @@ impl Images for SimulatedArchive {
     fn inspect(&self, object: &ObjectRecord, _: bool) -> Result<Option<ImageFacts>, ImageError> {
         let it = &object.description;
         Ok(Some(ImageFacts::sample(&it.modality, &it.study_description, &it.series_description)))
+    }
+
+    fn copies(&self) -> Option<Box<dyn CopyImages>> {
+        Some(Box::new(pins::GeneratedBytes))
+    }
+
+    fn evidence_overlap_ms(&self) -> u64 {
+        pins::OVERLAP_MS
     }
 
     fn evict_expired_copies(&self, now: UnixMillis) -> Result<Vec<CopyId>, ImageError> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{Message, ReviewMessage, Topic};
-use tessera_federation::{AssignmentId, MessageId, RecognitionId};
+use tessera_federation::{AssignmentId, ConsultationId, MessageId, RecognitionId};
 
 use super::readings::CaseRecord;
 use super::transfer_checks::Queued;
@@ -61,6 +61,8 @@ pub(super) struct Casebook {
     pub cases: CaseRecord,
     pub referrals: super::referrals::ReferralRecord,
     pub restores: super::restores::Restores,
+    /// By case and reader: the versions of studies whose images it was seen to lack.
+    pub dropped: BTreeMap<ConsultationId, BTreeMap<Host, usize>>,
     pub transfers: BTreeMap<Host, Queued>,
     orders: BTreeMap<Host, Orders>,
     /// By holder.

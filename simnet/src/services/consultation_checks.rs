@@ -253,6 +253,7 @@ impl Services {
 
     /// At the end, the owner has each acknowledged case with all that its experts wrote, and the ledger has its steps.
     pub(super) fn check_consultations(&self) -> Result<()> {
+        self.check_pins()?;
         let requested = self.witness.casebook().cases.requested.clone();
         for (id, _) in requested.into_iter().filter(|(_, owner)| *owner == self.host) {
             if !self.survives([self.host], id.as_bytes(), EXISTS)

@@ -105,6 +105,7 @@ impl Services {
                 self.work_on_referrals(ladder).await.unwrap_or_else(|error| self.judge(&error));
             }
             self.watch_transfers().await;
+            self.check_pins().unwrap_or_else(|error| self.judge(&error));
             for id in self.cases_to_look_at(&memory) {
                 let is_over = match ladder.townships.contains(&self.host) {
                     true if ladder.is_shared(self.host) => self.work_on_both_sides(id, &mut memory, &mut rng).await,
@@ -161,7 +162,7 @@ impl Services {
             }
             memory.has_roster = true;
         }
-        if !memory.has_signed {
+        if !memory.has_signed && (!self.witness.pins_evidence || self.site.base.ledger.has_protocol_4()?) {
             memory.has_signed = self.sign_for_consultations(ladder).await?;
         }
         Ok(())
@@ -180,7 +181,11 @@ impl Services {
                 let others = others.map(|host| self.world.founding.identity(host).site.clone());
                 let with = others.chain([self.reading_site()]).collect();
                 let (purposes, offline_ms) = (vec![Purpose::Consultation], ladder.stale_ms);
-                contracts.propose(&caller, ProposeContract { with, purposes, offline_ms, days: CONTRACT_DAYS }).await
+                let terms = ProposeContract { with, purposes, offline_ms, days: CONTRACT_DAYS };
+                match self.witness.pins_evidence {
+                    true => contracts.propose_with_pinned_evidence(&caller, terms).await,
+                    false => contracts.propose(&caller, terms).await,
+                }
             }
         };
         match signed {

@@ -7,6 +7,7 @@
 //! - `orders`, `order_checks`, `recorded`: doctors' order checks and decisions, and that each is counted once
 //! - `reviews`, `review_checks`: peer review, and that each of its messages takes effect once
 //! - `consultations`, `consultation_checks`, `readings`: consultations, and their four invariants
+//! - `pins`: that a reader lacks only evidence that its holder has pinned
 //! - `filing`: that every signed report is filed once
 //! - `pool`, `shared_node`: hosted reading, and a county that reads on its township's node
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
@@ -46,6 +47,7 @@ mod orders;
 mod oversight_checks;
 mod pacs;
 mod peers;
+mod pins;
 mod pool;
 mod readings;
 mod recorded;

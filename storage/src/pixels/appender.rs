@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::JoinHandle;
 
 use crate::engine::{Batch, EngineError};
@@ -24,7 +24,10 @@ use crate::pixels::core::{Core, Counters};
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, IndexChanges};
+use crate::pixels::moved::UNCOVERED;
 use crate::pixels::record::{HEADER_BYTES, Header, PACK_HEADER_BYTES, Place, ReceiptId, RecordKind};
+use crate::pixels::restored::mark;
+use crate::pixels::tally::TallyChanges;
 
 /// Sealed bytes that wait to be written. When full, `push` blocks its caller: back-pressure on the senders.
 const QUEUE_BYTES_MAX: u64 = 64 * 1024 * 1024;
@@ -50,6 +53,8 @@ pub(crate) struct Job {
     pub(crate) object_bytes: u64,
     pub(crate) work: Work,
     pub(crate) done: Completion,
+    /// Whether compression was tried, so that conversion need not.
+    is_tried: bool,
     /// Set by the queue.
     push: u64,
 }
@@ -65,7 +70,11 @@ pub(crate) enum Work {
 
 impl Job {
     pub(crate) fn new(header: Header, object_bytes: u64, work: Work, done: Completion) -> Self {
-        Self { header, object_bytes, work, done, push: 0 }
+        Self { header, object_bytes, work, done, is_tried: false, push: 0 }
+    }
+
+    pub(crate) fn tried(self, is_tried: bool) -> Self {
+        Self { is_tried, ..self }
     }
 
     fn bytes(&self) -> u64 {
@@ -105,6 +114,8 @@ struct Queue {
     dead: Option<String>,
     closing: bool,
     wants_roll: bool,
+    /// Threads that wait for the next pack to begin.
+    roll_waiters: Vec<mpsc::Sender<Result<(), StoreError>>>,
 }
 
 impl Appender {
@@ -127,6 +138,18 @@ impl Appender {
     pub(crate) fn request_roll(&self) {
         self.shared.lock().wants_roll = true;
         self.shared.wake.notify_one();
+    }
+
+    /// Begins the next pack ahead of what is queued.
+    pub(crate) fn roll_and_wait(&self) -> Result<(), StoreError> {
+        let (sender, receiver) = mpsc::channel();
+        {
+            let mut queue = self.shared.lock();
+            queue.check_alive()?;
+            queue.roll_waiters.push(sender);
+        }
+        self.shared.wake.notify_one();
+        receiver.recv().unwrap_or(Err(StoreError::BrokenOff))
     }
 
     /// Ends the store, as after a failed write of its own: all that follows fails.
@@ -216,7 +239,7 @@ impl Shared {
     /// The next group, which is empty if a roll was requested; `None` when the store closes.
     fn next_group(&self) -> Option<VecDeque<Job>> {
         let mut queue = self.lock();
-        while queue.jobs.is_empty() {
+        while queue.jobs.is_empty() && queue.roll_waiters.is_empty() {
             if queue.closing || queue.dead.is_some() {
                 return None;
             }
@@ -224,6 +247,9 @@ impl Shared {
                 break;
             }
             queue = self.wake.wait(queue).unwrap_or_else(PoisonError::into_inner);
+        }
+        if !queue.roll_waiters.is_empty() {
+            return Some(VecDeque::new());
         }
         queue.bytes = 0;
         self.room.notify_all();
@@ -300,7 +326,12 @@ impl Writer {
     /// Writes a group in runs that fit into the growing pack; on failure gives back what is not durable.
     fn write_group(&mut self, mut group: VecDeque<Job>) -> Result<(), (VecDeque<Job>, StoreError)> {
         if group.is_empty() {
-            return self.roll().map_err(|error| (group, error));
+            let waiters = std::mem::take(&mut self.shared.lock().roll_waiters);
+            // After a failed sync, the present pack must stay the newest (invariant 3).
+            let alive = self.shared.lock().check_alive();
+            let rolled = alive.and_then(|()| self.roll());
+            waiters.iter().for_each(|waiter| drop(waiter.send(rolled.clone())));
+            return rolled.map_err(|error| (group, error));
         }
         while let Some(first) = group.front() {
             if (self.is_full_for(first.bytes()) || self.shared.growing_inode() != self.inode)
@@ -456,19 +487,25 @@ impl Writer {
                     Work::Adopted(own) => {
                         settlement.written(job.header.receipt, *own, own.offset + job.header.record_bytes());
                     }
-                    Work::Move(_) => settlement.passed(place.pack, end),
+                    Work::Move(_) => {
+                        settlement.passed(place.pack, end);
+                        if !settlement.is_settled(place.pack) {
+                            batch.put(index::OBJECTS, mark(UNCOVERED, job.header.receipt.0), place.pack.to_le_bytes());
+                        }
+                    }
                 }
             }
         }
-        let mut changes = IndexChanges::default();
+        let (mut changes, mut tallies) = (IndexChanges::default(), TallyChanges::default());
         for Placed { job, place } in placed {
             let place = if let Work::Adopted(own) = &job.work { own } else { place };
             changes.add(core.engine.as_ref(), &job.header, *place)?;
+            tallies.of(core.engine.as_ref(), place.pack)?.count(&job.header, place.offset, job.is_tried);
             index::put_end(&mut batch, place.pack, place.offset + job.header.record_bytes());
         }
         changes.put(&mut batch);
         index::put_highest_receipt(&mut batch, core.highest_receipt());
-        match core.engine.submit(batch) {
+        match core.submit_tallied(batch, tallies) {
             Ok(_) => Ok(()),
             // The engine's reserve is reached.
             Err(EngineError::DiskFull { detail }) => Err(StoreError::DiskFull { detail }),

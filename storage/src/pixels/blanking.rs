@@ -141,9 +141,10 @@ impl PixelStore {
         blank_ranges(self.core.engine.as_ref(), pack)
     }
 
-    /// Blanks a local pack's removed objects. The growing pack is only completed, and stays due. The caller keeps
-    /// compaction and backups from running.
+    /// Blanks a local pack's removed objects. The growing pack is only completed, and stays due, as does one that is
+    /// being converted or compacted. The caller keeps backups from running.
     pub fn blank(&self, pack: u64, now_ms: u64) -> Result<(), StoreError> {
+        let Ok(_claim) = self.core.claim(pack) else { return Ok(()) };
         let (engine, mut batch, is_incomplete) = (self.core.engine.as_ref(), Batch::new(), self.is_incomplete(pack));
         let (records, has_duplicates) = self.removed_records(pack)?;
         if !records.is_empty() {

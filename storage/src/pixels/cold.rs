@@ -17,6 +17,7 @@ use crate::pixels::keyfile::write_durably;
 use crate::pixels::pack::create_directory;
 use crate::pixels::record::Place;
 use crate::pixels::store::PixelStore;
+use crate::pixels::tally::TallyChanges;
 
 const MAGIC: [u8; 8] = *b"TSRcold1";
 
@@ -123,9 +124,9 @@ impl PixelStore {
         self.core.is_evicted(hash)
     }
 
-    /// Replaces a complete pack with its stub. The caller has verified the pack and the copies that the stub names,
-    /// and keeps compaction from running.
+    /// Replaces a complete pack with its stub. The caller has verified the pack and the copies that the stub names.
     pub fn evict(&self, stub: &Stub) -> Result<(), StoreError> {
+        let _claim = self.core.claim(stub.pack)?;
         self.prepare_eviction(stub)?;
         self.core.write_stub(stub)?;
         self.or_end(self.core.packs.remove(stub.pack))
@@ -147,7 +148,9 @@ impl PixelStore {
         let ticket = {
             let _changing = self.core.changing_index();
             records.iter().try_for_each(|(header, place)| self.core.put_evicted(&mut batch, header, *place))?;
-            engine.submit(batch)?
+            let mut tallies = TallyChanges::default();
+            tallies.of(engine, pack)?.is_due = false;
+            self.core.submit_tallied(batch, tallies)?
         };
         Ok(wait_durable(engine, ticket)?)
     }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::engine::{Engine, View};
+use crate::pixels::compression::Compression;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry};
@@ -18,6 +19,7 @@ use crate::pixels::seal::Keyring;
 use crate::pixels::settlement::Settlement;
 use crate::pixels::store::StoreOptions;
 use crate::pixels::survey::Space;
+use crate::pixels::tally::Totals;
 
 pub(crate) struct Core {
     pub(crate) directory: PathBuf,
@@ -36,12 +38,27 @@ pub(crate) struct Core {
     index_turn: Mutex<()>,
     pub(crate) counters: Counters,
     pub(crate) space: Mutex<Space>,
+    pub(crate) compression: Mutex<Option<Compression>>,
+    pub(crate) totals: Mutex<Totals>,
+    claimed: Mutex<BTreeSet<u64>>,
     /// False unless a restore has left lacking packs, so that other stores pay nothing for them.
     pub(crate) has_lacking: AtomicBool,
     next_pack: AtomicU64,
     next_receipt: AtomicU64,
     /// Of objects with smaller receipt numbers there may be tombstones that the start could not read.
     doubted_until: AtomicU64,
+}
+
+/// The sole right to convert, compact, blank or evict a pack.
+pub(crate) struct Claim<'a> {
+    core: &'a Core,
+    pack: u64,
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.core.claimed.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.pack);
+    }
 }
 
 /// Counted since open. Relaxed: they are for people.
@@ -80,6 +97,9 @@ impl Core {
             index_turn: Mutex::default(),
             counters: Counters::default(),
             space: Mutex::default(),
+            compression: Mutex::default(),
+            totals: Mutex::default(),
+            claimed: Mutex::default(),
             has_lacking: AtomicBool::new(false),
             next_pack: AtomicU64::new(1),
             next_receipt: AtomicU64::new(1),
@@ -103,6 +123,11 @@ impl Core {
 
     pub(crate) fn is_in_the_making(&self, pack: u64) -> bool {
         self.in_the_making.lock().unwrap_or_else(PoisonError::into_inner).contains(&pack)
+    }
+
+    pub(crate) fn claim(&self, pack: u64) -> Result<Claim<'_>, StoreError> {
+        let is_free = self.claimed.lock().unwrap_or_else(PoisonError::into_inner).insert(pack);
+        if is_free { Ok(Claim { core: self, pack }) } else { Err(StoreError::PackInUse { pack }) }
     }
 
     pub(crate) fn highest_pack(&self) -> u64 {
@@ -238,8 +263,11 @@ impl Core {
 
     /// Refuses what would take the disk below its reserve. `coming` is what will be written, bytes.
     pub(crate) fn check_watermark(&self, coming: u64) -> Result<(), StoreError> {
+        self.check_free(coming, self.options.free_bytes_min)
+    }
+
+    pub(crate) fn check_free(&self, coming: u64, limit_bytes: u64) -> Result<(), StoreError> {
         let free_bytes = free_bytes(&self.directory)?;
-        let limit_bytes = self.options.free_bytes_min;
         if free_bytes < limit_bytes.saturating_add(coming) {
             return Err(StoreError::WatermarkReached { free_bytes, limit_bytes });
         }

@@ -16,6 +16,9 @@
 //! 'U', 'u', 'Z', 'z'          -> see `blanking`
 //! 'p', 'm', 'k'               -> see `restored`
 //! 'N', 'n'                    -> see `carried`
+//! 'T', 't'                    -> see `tally`
+//! 'K'                         -> see `conversion`
+//! 'M'                         -> see `moved`
 //! ```
 //! Numbers in keys are big-endian, so that they sort; values are little-endian.
 //!
@@ -31,7 +34,7 @@ use crate::pixels::cold::Stub;
 use crate::pixels::error::DamageKind;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::record::{Header, Place, ReceiptId, RecordKind};
-use crate::pixels::{blanking, carried, redaction, restored};
+use crate::pixels::{blanking, carried, redaction, restored, tally};
 
 /// The engine's table that the pixel store owns; open the engine with it.
 pub const OBJECTS: Table = "objects";
@@ -216,7 +219,7 @@ pub(crate) fn delete_watermark(batch: &mut Batch, pack: u64) {
     batch.delete(OBJECTS, watermark_key(pack));
     batch.delete(OBJECTS, end_key(pack));
     batch.delete(OBJECTS, stub_key(pack));
-    for kind in [blanking::UNDATED, blanking::DATED, blanking::BLANKED, restored::COMPACTING] {
+    for kind in [blanking::UNDATED, blanking::DATED, blanking::BLANKED, restored::COMPACTING, tally::TALLY] {
         batch.delete(OBJECTS, restored::mark(kind, pack));
     }
 }

@@ -15,6 +15,7 @@ use crate::pixels::pack::{PackFile, Packs, read_exact_at};
 use crate::pixels::record::{PACK_HEADER_BYTES, Place, decode_pack_header};
 use crate::pixels::restored;
 use crate::pixels::seal::{Keyring, SiteKey};
+use crate::pixels::tally;
 use crate::pixels::walk::{Step, Walk};
 
 const FIRST_RECORD: u64 = PACK_HEADER_BYTES as u64;
@@ -62,6 +63,11 @@ impl<'a> Inventory<'a> {
     /// Whether a restore did not bring the pack's end.
     pub fn is_lacking(&self, pack: u64) -> Result<bool, StoreError> {
         Ok(restored::is_lacking(self.view, pack)?)
+    }
+
+    /// The pack that conversion replaced with this one.
+    pub fn converted_from(&self, pack: u64) -> Result<Option<u64>, StoreError> {
+        tally::converted_from(self.view, pack)
     }
 
     /// Where removed objects were overwritten.

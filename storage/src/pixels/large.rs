@@ -3,7 +3,7 @@
 //! The first 8 MiB are gathered in memory. An object that ends within them goes through the group-committed pack; a
 //! larger one streams, segment by segment, into a file in `incoming/` that becomes a pack of its own: synced, then
 //! renamed, then its directory synced. A crash before that leaves a file that the next start removes; nobody was told
-//! success.
+//! success. Compression on arrival needs the final envelope, so it copies the finished file, which is then never synced.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -12,9 +12,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::pixels::appender::Receipt;
+use crate::pixels::compression::ChoosePacking;
+use crate::pixels::core::Core;
+use crate::pixels::draft::Draft;
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::{GroupHasher, OBJECT_BYTES_MAX, ObjectHash};
-use crate::pixels::record::{HEADER_BYTES, Header, PACK_HEADER_BYTES, RecordKind};
+use crate::pixels::pack::PackFile;
+use crate::pixels::read::OpenRecord;
+use crate::pixels::record::{HEADER_BYTES, Header, PACK_HEADER_BYTES, Place, RecordKind};
 use crate::pixels::seal::{RecordKey, SEGMENT_BYTES, Stream, TAG_BYTES, random_bytes, segment_offset};
 use crate::pixels::store::{ENVELOPE_BYTES_MAX, INCOMING, PixelStore, SMALL_OBJECT_BYTES_MAX};
 
@@ -46,19 +51,26 @@ struct Streaming {
     out: SealedOut,
 }
 
-/// A file in `incoming/` that is removed unless it was adopted.
-struct Spool {
-    path: PathBuf,
-    file: File,
-    adopted: bool,
+/// A file in `incoming/` that is removed unless it was renamed.
+pub(crate) struct Spool {
+    pub(crate) path: PathBuf,
+    pub(crate) file: File,
+}
+
+impl Spool {
+    pub(crate) fn create(core: &Core) -> Result<Self, StoreError> {
+        let name = random_bytes::<16>().ok_or(StoreError::NoRandomness)?;
+        let path = core.directory.join(INCOMING).join(format!("{}.pack", hex::encode(name)));
+        let opened = OpenOptions::new().read(true).write(true).create_new(true).open(&path);
+        let file = opened.map_err(|error| StoreError::io("creating a pack", &path, &error))?;
+        Ok(Self { path, file })
+    }
 }
 
 impl Drop for Spool {
     fn drop(&mut self) {
-        if !self.adopted {
-            // What can't be removed now is removed by the next start.
-            drop(std::fs::remove_file(&self.path));
-        }
+        // What can't be removed now is removed by the next start.
+        drop(std::fs::remove_file(&self.path));
     }
 }
 
@@ -194,14 +206,10 @@ impl Streaming {
         store.check_new(SMALL_OBJECT_BYTES_MAX, OBJECT_BYTES_MAX, &[])?;
         // The hash is not known yet and stands in the header only at the end.
         let header = store.header(RecordKind::Object, ObjectHash::blake3([0; 32]), &[])?;
-        let name = random_bytes::<16>().ok_or(StoreError::NoRandomness)?;
-        let path = store.core.directory.join(INCOMING).join(format!("{}.pack", hex::encode(name)));
-        let opened = OpenOptions::new().read(true).write(true).create_new(true).open(&path);
-        let file = opened.map_err(|error| StoreError::io("creating a large object", &path, &error))?;
         let key = store.core.keys.record_key(&header.salt);
         let position = (PACK_HEADER_BYTES + HEADER_BYTES) as u64;
         Ok(Self {
-            spool: Spool { path, file, adopted: false },
+            spool: Spool::create(&store.core)?,
             header,
             key,
             hasher: GroupHasher::new(),
@@ -256,7 +264,6 @@ impl Streaming {
         }
         self.header.hash = hash;
         finish_file(store, &mut self.header, &self.key, &groups, envelope, (&self.spool.path, &self.spool.file))
-            .inspect(|_| self.spool.adopted = true)
     }
 }
 
@@ -277,5 +284,30 @@ pub(crate) fn finish_file(
     key.seal_stream(Stream::Envelope, envelope, &mut tail);
     let written = file.write_all_at(&tail, PACK_HEADER_BYTES as u64 + header.groups_offset());
     written.map_err(|error| StoreError::io("finishing a large object", path, &error))?;
-    store.adopt(path, file, header.clone())
+    match store.core.arrival_packing().map(|choose| compress_file(&store.core, header, path, choose)) {
+        Some(Ok(Some((spool, header)))) => store.adopt(&spool.path, &spool.file, header, true),
+        Some(Ok(None)) => store.adopt(path, file, header.clone(), true),
+        None | Some(Err(StoreError::WatermarkReached { .. } | StoreError::DiskFull { .. })) => {
+            store.adopt(path, file, header.clone(), false)
+        }
+        Some(Err(StoreError::Damaged { .. })) => {
+            let altered = io::Error::other("the disk has altered an incoming object");
+            Err(StoreError::io("finishing a large object", path, &altered))
+        }
+        Some(Err(error)) => Err(error),
+    }
+}
+
+/// A compressed copy of the one record at `path`, if that pays.
+fn compress_file(
+    core: &Core,
+    header: &Header,
+    path: &Path,
+    choose: ChoosePacking,
+) -> Result<Option<(Spool, Header)>, StoreError> {
+    let file = File::open(path).map_err(|error| StoreError::io("finishing a large object", path, &error))?;
+    let (place, mut draft) = (Place { pack: 0, offset: PACK_HEADER_BYTES as u64 }, Draft::new(core)?);
+    let record = OpenRecord::new(header.clone(), place, &Arc::new(PackFile::Local(file)), &core.keys);
+    draft.add_compressed(&record, choose, &mut |_| Ok(()))?;
+    Ok(draft.records.pop().map(|(header, _)| (draft.spool, header)))
 }

@@ -7,7 +7,7 @@
 //! <store>/packs/0000000001.pack   records, appended; a large object has a pack of its own
 //! <store>/cold/0000000001.stub    where an evicted pack is
 //! <store>/suspect/                packs in which a backup found damage, until the store has checked them
-//! <store>/incoming/               large objects being written; emptied at start
+//! <store>/incoming/               large objects and converted packs being written; emptied at start
 //! <store>/partial/<hash>/         objects being received in groups: plan, body, progress; survive a kill
 //! ```
 //!
@@ -19,14 +19,19 @@
 //! 4. Neither content nor envelopes stand in clear in any file; a wrong key is told from damage.
 //! 5. The disk is never filled: new objects are refused at a watermark, and a full disk leaves no harm.
 //!
-//! Hashes and lengths of objects do stand in clear: who steals a disk can confirm that it holds an object that he has.
+//! Hashes and lengths of objects, also compressed, do stand in clear: who steals a disk can confirm that
+//! it holds an object that he has.
 
 mod appender;
 mod blanking;
+mod blocks;
 mod carried;
 mod cold;
+mod compression;
+mod conversion;
 mod core;
 mod damages;
+mod draft;
 mod error;
 mod hash;
 mod index;
@@ -38,6 +43,7 @@ mod pack;
 mod partial;
 mod read;
 mod reclaim;
+mod reconversion;
 mod record;
 mod recovery;
 mod redaction;
@@ -51,10 +57,13 @@ mod seal;
 mod settlement;
 mod store;
 mod survey;
+mod tally;
 mod walk;
 
 pub use appender::{Completion, Receipt};
 pub use cold::{ColdTier, PackCopy, Stub};
+pub use compression::{ChoosePacking, Packing};
+pub use conversion::Conversion;
 pub use error::{Damage, DamageKind, StoreError};
 pub use hash::{
     GROUP_BYTES, HashAlgorithm, OBJECT_BYTES_MAX, ObjectHash, ParseHashError, group_bytes, group_count, group_hash,
@@ -76,6 +85,7 @@ pub use scrub::{ScrubCursor, ScrubReport};
 pub use seal::SiteKey;
 pub use store::{ENVELOPE_BYTES_MAX, PixelStore, SMALL_OBJECT_BYTES_MAX, StoreOptions, StoreStats};
 pub use survey::{DamagedPack, SURVEYED_PACKS_MAX, Space};
+pub use tally::{Backlog, Savings};
 
 #[cfg(test)]
 mod tests;

@@ -262,6 +262,24 @@ pub(crate) fn read_exact_at(file: &PackFile, out: &mut [u8], offset: u64) -> io:
     }
 }
 
+/// As [`read_exact_at`], into a new buffer that is not zeroed first.
+pub(crate) fn read_new_at(file: &PackFile, bytes: usize, offset: u64) -> io::Result<Vec<u8>> {
+    let mut out = Vec::<u8>::with_capacity(bytes);
+    if let PackFile::Local(file) = file
+        && bytes > 0
+    {
+        #[cfg(test)]
+        failing::read(file, offset..offset + bytes as u64)?;
+        rustix::io::retry_on_intr(|| rustix::io::pread(file, rustix::buffer::spare_capacity(&mut out), offset))?;
+    }
+    let filled = out.len();
+    out.resize(bytes, 0);
+    if filled < bytes {
+        read_exact_at(file, &mut out[filled..], offset + filled as u64)?;
+    }
+    Ok(out)
+}
+
 pub(crate) fn read_file_at(file: &File, out: &mut [u8], offset: u64) -> io::Result<()> {
     #[cfg(test)]
     failing::read(file, offset..offset + out.len() as u64)?;

@@ -10,7 +10,7 @@
 //! Progress is appended and synced only after the data that it speaks of is synced, so a torn end of it forgets groups
 //! and never invents one. A group that is written again has the same content, hence the same ciphertext.
 //!
-//! Finishing reads everything back against the hash. A large body then becomes a pack by renaming; a small one is
+//! Finishing reads everything back against the hash. A large body then becomes a pack, as in `large`; a small one is
 //! stored like any other object. Once an envelope was sealed under the plan's key (the empty file `ending` says so,
 //! durably and before), no other is: an end that is begun again copies the object under a new key.
 
@@ -381,6 +381,7 @@ impl Partial {
             kind: RecordKind::Object,
             envelope_bytes: 0,
             body_bytes: object_bytes,
+            compressed_bytes: None,
             receipt: ReceiptId(0),
             salt: self.plan.salt,
             hash,

@@ -4,13 +4,15 @@
 //! Bytes that do not open are named as [`Damage`], with pack and offset.
 
 use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
 use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
-use crate::pixels::hash::{GroupHasher, group_count, verify_groups};
-use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at};
+use crate::pixels::hash::{GROUP_BYTES, GroupHasher, group_count, verify_groups};
+use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at, read_new_at};
+use crate::pixels::reclaim::Pace;
 use crate::pixels::record::{HEADER_BYTES, Header, HeaderFault, Place, RecordKind};
 use crate::pixels::seal::{
     CHECK_BYTES, Keyring, RecordKey, SEGMENT_BYTES, Stream, TAG_BYTES, sealed_bytes, segment_count, segment_offset,
@@ -18,9 +20,6 @@ use crate::pixels::seal::{
 
 /// Largest object or range that is returned in one piece, bytes; larger ones are read as a stream.
 pub const READ_BYTES_MAX: u64 = 256 * 1024 * 1024;
-
-/// Segments that a stream decrypts at a time: 1 MiB of memory for each reader.
-const STREAM_SEGMENTS: u64 = 16;
 
 /// A record whose header was read and passed its check.
 pub(crate) struct OpenRecord {
@@ -40,6 +39,10 @@ pub(crate) enum Found {
 }
 
 impl OpenRecord {
+    pub(crate) fn new(header: Header, place: Place, file: &Arc<PackFile>, keys: &Keyring) -> Self {
+        Self { key: Box::new(keys.record_key(&header.salt)), header, place, file: Arc::clone(file) }
+    }
+
     /// Reads the header at `place`; the file ends at `file_bytes`.
     pub(crate) fn find(file: &Arc<PackFile>, place: Place, file_bytes: u64, keys: &Keyring) -> io::Result<Found> {
         if file_bytes.saturating_sub(place.offset) < HEADER_BYTES as u64 {
@@ -48,10 +51,7 @@ impl OpenRecord {
         let mut bytes = [0; HEADER_BYTES];
         read_exact_at(file, &mut bytes, place.offset)?;
         Ok(match Header::decode(&bytes, keys) {
-            Ok(header) => {
-                let key = Box::new(keys.record_key(&header.salt));
-                Found::Record(Self { header, place, key, file: Arc::clone(file) })
-            }
+            Ok(header) => Found::Record(Self::new(header, place, file, keys)),
             Err(fault) => Found::Fault(fault),
         })
     }
@@ -61,7 +61,7 @@ impl OpenRecord {
         self.place.offset.saturating_add(self.header.record_bytes())
     }
 
-    fn damage(&self, what: DamageKind) -> StoreError {
+    pub(crate) fn damage(&self, what: DamageKind) -> StoreError {
         StoreError::Damaged { damage: Damage { place: self.place, hash: Some(self.header.hash), what } }
     }
 
@@ -77,11 +77,8 @@ impl OpenRecord {
     }
 
     /// Bytes of the part of a record that is `what` when it is damaged.
-    fn read_at(&self, offset: u64, bytes: u64, what: DamageKind) -> Result<Vec<u8>, StoreError> {
-        let mut buffer = vec![0; bytes as usize];
-        let read = read_exact_at(&self.file, &mut buffer, self.place.offset + offset);
-        read.map_err(|error| self.failed(&error, what))?;
-        Ok(buffer)
+    pub(crate) fn read_at(&self, offset: u64, bytes: u64, what: DamageKind) -> Result<Vec<u8>, StoreError> {
+        read_new_at(&self.file, bytes as usize, self.place.offset + offset).map_err(|error| self.failed(&error, what))
     }
 
     pub(crate) fn is_evicted(&self) -> bool {
@@ -123,28 +120,47 @@ impl OpenRecord {
         Ok(opened.as_chunks::<32>().0.to_vec())
     }
 
-    /// Plaintext of the segments `from..to` of the body, appended to `out`.
-    fn segments(&self, from: u64, to: u64, out: &mut Vec<u8>) -> Result<(), StoreError> {
-        let count = segment_count(self.header.body_bytes);
+    /// Plaintext of the segments `from..to` of the body.
+    fn segments(&self, from: u64, to: u64) -> Result<Vec<u8>, StoreError> {
+        let count = segment_count(self.header.stored_bytes());
         let start = segment_offset(from);
-        let end = segment_offset(to).min(sealed_bytes(self.header.body_bytes));
+        let end = segment_offset(to).min(sealed_bytes(self.header.stored_bytes()));
+        let mut out = self.read_at(HEADER_BYTES as u64 + start, end - start, DamageKind::Body)?;
         // Decrypting in place closes the gaps that the tags leave, which saves a copy.
-        let (mut plain_end, mut sealed_at) = (out.len(), out.len());
-        out.resize(sealed_at + (end - start) as usize, 0);
-        let read = read_exact_at(&self.file, &mut out[sealed_at..], self.place.offset + HEADER_BYTES as u64 + start);
-        let opened = read.map_err(|error| self.failed(&error, DamageKind::Body)).and_then(|()| {
-            for number in from..to {
-                let sealed_end = out.len().min(sealed_at + SEGMENT_BYTES + TAG_BYTES);
-                let buffer = &mut out[plain_end..sealed_end];
-                let opened = self.key.open_body_within(number, number + 1 == count, buffer, sealed_at - plain_end);
-                plain_end += opened.map_err(|_| self.damage(DamageKind::Body))?;
-                sealed_at = sealed_end;
-            }
-            Ok(())
-        });
-        // Also after an error, only authenticated bytes remain.
+        let (mut plain_end, mut sealed_at) = (0, 0);
+        for number in from..to {
+            let sealed_end = out.len().min(sealed_at + SEGMENT_BYTES + TAG_BYTES);
+            let buffer = &mut out[plain_end..sealed_end];
+            let opened = self.key.open_body_within(number, number + 1 == count, buffer, sealed_at - plain_end);
+            plain_end += opened.map_err(|_| self.damage(DamageKind::Body))?;
+            sealed_at = sealed_end;
+        }
         out.truncate(plain_end);
-        opened
+        Ok(out)
+    }
+
+    /// The segments that hold `range` of the stored body, and where they begin.
+    fn segments_around(&self, range: &Range<u64>) -> Result<(u64, Vec<u8>), StoreError> {
+        let behind = segment_count(range.end);
+        let first = (range.start / SEGMENT_BYTES as u64).min(behind - 1);
+        Ok((first * SEGMENT_BYTES as u64, self.segments(first, behind)?))
+    }
+
+    /// A range within the body as it is stored.
+    pub(crate) fn stored(&self, range: Range<u64>) -> Result<Vec<u8>, StoreError> {
+        Ok(trim(self.segments_around(&range)?, &range))
+    }
+
+    /// See [`PixelStore::read_some`](crate::pixels::PixelStore::read_some).
+    pub(crate) fn some(&self, offset: u64, wanted: u64) -> Result<(u64, Vec<u8>), StoreError> {
+        let (object_bytes, end) = (self.header.body_bytes, offset.saturating_add(wanted.clamp(1, READ_BYTES_MAX)));
+        if offset >= object_bytes {
+            return Err(StoreError::OutOfRange { offset, end, object_bytes });
+        }
+        if self.header.is_compressed() {
+            return self.decode(offset..offset + 1);
+        }
+        self.segments_around(&(offset..end.min(object_bytes)))
     }
 
     /// Bytes `offset .. offset + bytes` of the object.
@@ -157,25 +173,25 @@ impl OpenRecord {
         if bytes > READ_BYTES_MAX {
             return Err(StoreError::ObjectTooLarge { bytes, bytes_max: READ_BYTES_MAX });
         }
-        let segment = SEGMENT_BYTES as u64;
-        let (first, behind) = (offset / segment, segment_count(end));
-        let mut plain = Vec::new();
-        self.segments(first.min(behind - 1), behind, &mut plain)?;
-        plain.drain(..(offset - first.min(behind - 1) * segment) as usize);
-        plain.truncate(bytes as usize);
-        Ok(plain)
+        match self.header.is_compressed() {
+            false => self.stored(offset..end),
+            true if bytes == 0 => Ok(Vec::new()),
+            true => Ok(trim(self.decode(offset..end)?, &(offset..end))),
+        }
     }
 
     /// Reads everything and compares it with what the header says.
     pub(crate) fn verify(&self) -> Result<(), StoreError> {
+        self.verify_paced(&mut |_| Ok(()))
+    }
+
+    pub(crate) fn verify_paced(&self, pace: Pace<'_>) -> Result<(), StoreError> {
         if self.header.kind == RecordKind::Object {
             let mut hasher = GroupHasher::new();
-            let count = segment_count(self.header.body_bytes);
-            let mut plain = Vec::new();
-            for from in (0..count).step_by(STREAM_SEGMENTS as usize) {
-                plain.clear();
-                self.segments(from, count.min(from + STREAM_SEGMENTS), &mut plain)?;
-                hasher.update(&plain);
+            for index in 0..group_count(self.header.body_bytes) {
+                let group = self.group(index)?;
+                pace(group.len() as u64)?;
+                hasher.update(&group);
             }
             let (hash, groups) = hasher.finish();
             if hash != self.header.hash {
@@ -195,48 +211,31 @@ impl OpenRecord {
     }
 }
 
-/// A stored object as a stream. Memory: 1 MiB, whatever the object's size.
-pub struct ObjectReader {
-    record: OpenRecord,
-    core: Arc<Core>,
+/// Cuts `range` out of bytes that begin at `start`.
+fn trim((start, mut bytes): (u64, Vec<u8>), range: &Range<u64>) -> Vec<u8> {
+    bytes.truncate((range.end - start) as usize);
+    bytes.drain(..(range.start - start) as usize);
+    bytes
+}
+
+/// A position in an object, with up to a group of the bytes around it.
+#[derive(Default)]
+pub(crate) struct Cursor {
     position: u64,
     /// Plaintext from `buffer_at` on.
     buffer: Vec<u8>,
     buffer_at: u64,
 }
 
-impl ObjectReader {
-    pub(crate) fn new(record: OpenRecord, core: Arc<Core>) -> Self {
-        Self { record, core, position: 0, buffer: Vec::new(), buffer_at: 0 }
-    }
-
-    /// Bytes of the object.
-    pub fn object_bytes(&self) -> u64 {
-        self.record.header.body_bytes
-    }
-
-    /// Number of 1 MiB groups.
-    pub fn group_count(&self) -> u64 {
-        group_count(self.object_bytes())
-    }
-
-    fn fill(&mut self) -> Result<(), StoreError> {
-        let first = self.position / SEGMENT_BYTES as u64;
-        let behind = segment_count(self.object_bytes()).min(first + STREAM_SEGMENTS);
-        self.buffer.clear();
-        self.buffer_at = first * SEGMENT_BYTES as u64;
-        let read = self.record.segments(first, behind, &mut self.buffer);
-        self.core.noting(read)
-    }
-}
-
-impl Read for ObjectReader {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        if self.position >= self.object_bytes() || out.is_empty() {
+impl Cursor {
+    pub(crate) fn read(&mut self, record: &OpenRecord, out: &mut [u8]) -> Result<usize, StoreError> {
+        if self.position >= record.header.body_bytes || out.is_empty() {
             return Ok(0);
         }
         if self.position < self.buffer_at || self.position >= self.buffer_at + self.buffer.len() as u64 {
-            self.fill().map_err(io::Error::other)?;
+            self.buffer = Vec::new();
+            let wanted = GROUP_BYTES - self.position % SEGMENT_BYTES as u64;
+            (self.buffer_at, self.buffer) = record.some(self.position, wanted)?;
         }
         let available = &self.buffer[(self.position - self.buffer_at) as usize..];
         let count = available.len().min(out.len());
@@ -244,17 +243,55 @@ impl Read for ObjectReader {
         self.position += count as u64;
         Ok(count)
     }
-}
 
-impl Seek for ObjectReader {
-    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+    pub(crate) fn seek(&mut self, record: &OpenRecord, to: SeekFrom) -> io::Result<u64> {
         let target = match to {
             SeekFrom::Start(offset) => Some(offset),
-            SeekFrom::End(offset) => self.object_bytes().checked_add_signed(offset),
+            SeekFrom::End(offset) => record.header.body_bytes.checked_add_signed(offset),
             SeekFrom::Current(offset) => self.position.checked_add_signed(offset),
         };
         let before = || io::Error::new(io::ErrorKind::InvalidInput, "seek before the start of the object");
         self.position = target.ok_or_else(before)?;
         Ok(self.position)
+    }
+}
+
+/// A stored object as a stream. Memory: 1 MiB, whatever the object's size.
+pub struct ObjectReader {
+    record: OpenRecord,
+    core: Arc<Core>,
+    cursor: Cursor,
+}
+
+impl ObjectReader {
+    pub(crate) fn new(record: OpenRecord, core: Arc<Core>) -> Self {
+        Self { record, core, cursor: Cursor::default() }
+    }
+
+    /// Bytes of the object.
+    pub fn object_bytes(&self) -> u64 {
+        self.record.header.body_bytes
+    }
+
+    /// Bytes of the object in its pack, which are fewer if it is compressed.
+    pub fn stored_bytes(&self) -> u64 {
+        self.record.header.stored_bytes()
+    }
+
+    /// Number of 1 MiB groups.
+    pub fn group_count(&self) -> u64 {
+        group_count(self.object_bytes())
+    }
+}
+
+impl Read for ObjectReader {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        self.core.noting(self.cursor.read(&self.record, out)).map_err(io::Error::other)
+    }
+}
+
+impl Seek for ObjectReader {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.cursor.seek(&self.record, to)
     }
 }

@@ -13,8 +13,9 @@
 
 use std::sync::mpsc;
 
-use crate::engine::{Batch, wait_durable};
+use crate::engine::{Batch, EngineError, wait_durable};
 use crate::pixels::appender::{Completion, Job, Receipt, Work};
+use crate::pixels::core::Core;
 use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry};
@@ -22,6 +23,7 @@ use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{Header, PACK_HEADER_BYTES, Place, RecordKind};
 use crate::pixels::restored;
 use crate::pixels::store::{PixelStore, SMALL_OBJECT_BYTES_MAX};
+use crate::pixels::tally::{Tally, TallyChanges};
 use crate::pixels::walk::{Step, Walk};
 
 /// How much of a pack is still needed.
@@ -34,7 +36,7 @@ pub struct PackUsage {
 }
 
 /// What becomes of a record when its pack goes.
-enum Fate {
+pub(crate) enum Fate {
     Keep,
     /// The content lives elsewhere, the envelope only here.
     KeepEnvelope,
@@ -106,13 +108,13 @@ impl PixelStore {
     /// `pace` hears the bytes of each record before it is read, and again before it is copied. It holds up the work as long
     /// as it likes, and breaks it off by an error; what was copied until then lies in two places, and does no harm.
     pub fn compact(&self, pack: u64, pace: Pace<'_>) -> Result<u64, StoreError> {
-        let bytes = self.check_removable(pack)?;
+        let _claim = self.core.claim(pack)?;
+        let (bytes, is_tried) = (self.check_removable(pack)?, !self.core.totals().is_due(pack));
         if !self.can_move(pack, pace)? {
             return Ok(0);
         }
-        let (mut moves, mut begun) = (Moves::new(), Batch::new());
-        begun.put(index::OBJECTS, restored::mark(restored::COMPACTING, pack), []);
-        wait_durable(self.core.engine.as_ref(), self.core.engine.submit(begun)?)?;
+        let moves = Moves::new();
+        self.core.begin_compaction(pack)?;
         self.for_each_record(pack, |record| {
             let fate = self.fate(&record)?;
             pace(fate.bytes(&record))?;
@@ -120,9 +122,13 @@ impl PixelStore {
                 Fate::Keep => {
                     // Once more: it may have been read long ago by now.
                     record.verify()?;
-                    self.move_record(self.moved_header(&record)?, record.raw()?, &mut moves)?;
+                    // Of two copies the one in the higher pack counts, and a converted pack may be the highest.
+                    if self.core.growing().pack < pack {
+                        self.appender.roll_and_wait()?;
+                    }
+                    self.move_record((self.moved_header(&record)?, record.raw()?), is_tried, &moves)?;
                 }
-                Fate::KeepEnvelope => self.move_envelope(&record, &mut moves)?,
+                Fate::KeepEnvelope => self.move_record(self.seal_envelope_of(&record)?, is_tried, &moves)?,
                 Fate::Drop => {}
                 Fate::Damaged(damage) => return Err(StoreError::Damaged { damage }),
             }
@@ -130,14 +136,12 @@ impl PixelStore {
         })?;
         moves.wait()?;
         self.core.packs.remove_stub(pack)?;
-        let mut batch = Batch::new();
-        index::delete_watermark(&mut batch, pack);
         let ticket = {
-            let _turn = self.core.changing_index();
-            self.core.settlement().drop_pack(pack);
+            let (_turn, mut batch, mut tallies) = (self.core.changing_index(), Batch::new(), TallyChanges::default());
+            self.core.put_removed(&mut batch, &mut tallies, pack)?;
             self.core.settlement().put_watermarks(&mut batch);
             batch.put(index::OBJECTS, restored::mark(restored::COMPACTING, pack), []);
-            self.core.engine.submit(batch)?
+            self.core.submit_tallied(batch, tallies)?
         };
         // The index that names the copies must outlive the pack that it named before.
         wait_durable(self.core.engine.as_ref(), ticket)?;
@@ -200,10 +204,12 @@ impl PixelStore {
         }
     }
 
-    fn fate(&self, record: &OpenRecord) -> Result<Fate, StoreError> {
+    pub(crate) fn fate(&self, record: &OpenRecord) -> Result<Fate, StoreError> {
         let header = &record.header;
         let tombstone = self.core.forgotten(&header.hash)?;
         Ok(match header.kind {
+            // A repair has written it elsewhere.
+            RecordKind::Tombstone if record.is_blank(&self.core.keys) => Fate::Drop,
             RecordKind::Tombstone => Fate::Keep,
             _ if tombstone.is_some_and(|tombstone| tombstone > header.receipt) => Fate::Drop,
             RecordKind::Receipt if record.is_blank(&self.core.keys) => Fate::Drop,
@@ -223,7 +229,7 @@ impl PixelStore {
 
     /// The header of a record's copy. After a restore, the index may name the record under a later receipt's number,
     /// and would not follow a copy with a lower one.
-    fn moved_header(&self, record: &OpenRecord) -> Result<Header, StoreError> {
+    pub(crate) fn moved_header(&self, record: &OpenRecord) -> Result<Header, StoreError> {
         let mut header = record.header.clone();
         if let Some(Entry::Live { place, receipt, .. }) = index::entry(self.core.engine.as_ref(), &header.hash)?
             && place == record.place
@@ -233,18 +239,39 @@ impl PixelStore {
         Ok(header)
     }
 
-    fn move_envelope(&self, record: &OpenRecord, moves: &mut Moves) -> Result<(), StoreError> {
+    /// A receipt with the record's number and envelope.
+    pub(crate) fn seal_envelope_of(&self, record: &OpenRecord) -> Result<(Header, Vec<u8>), StoreError> {
         let envelope = record.envelope()?;
         let mut header = self.header(RecordKind::Receipt, record.header.hash, &envelope)?;
         header.receipt = record.header.receipt;
         let sealed = self.seal(&header, &[], &[], &envelope);
-        self.move_record(header, sealed, moves)
+        Ok((header, sealed))
     }
 
-    fn move_record(&self, header: Header, record: Vec<u8>, moves: &mut Moves) -> Result<(), StoreError> {
+    fn move_record(
+        &self,
+        (header, record): (Header, Vec<u8>),
+        is_tried: bool,
+        moves: &Moves,
+    ) -> Result<(), StoreError> {
         let object_bytes = header.body_bytes;
-        let job = Job::new(header, object_bytes, Work::Move(record), moves.completion());
+        let job = Job::new(header, object_bytes, Work::Move(record), moves.completion()).tried(is_tried);
         self.appender.push(job).map(|_| ())
+    }
+}
+
+impl Core {
+    /// Takes a pack out of the index. The caller holds [`Self::changing_index`].
+    pub(crate) fn put_removed(
+        &self,
+        batch: &mut Batch,
+        tallies: &mut TallyChanges,
+        pack: u64,
+    ) -> Result<(), EngineError> {
+        *tallies.of(self.engine.as_ref(), pack)? = Tally::default();
+        index::delete_watermark(batch, pack);
+        self.settlement().drop_pack(pack);
+        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! What a pack holds: a pack header, then records, each of which explains itself.
 //!
 //! ```text
-//! pack    magic 8 | version 1 | kind 1 | zero 6 | check 16                                           = 32 bytes
+//! pack    magic 8 | version 1 | kind 1 | source 6 | check 16                                         = 32 bytes
 //! record  magic 8 | version 1 | kind 1 | hash algorithm 1 | cipher 1 | envelope bytes 4 | body bytes 8
 //!         | receipt 8 | salt 32 | hash 32 | check 16                                                 = 112 bytes
 //!         sealed body | sealed group hashes (only with more than one group) | sealed envelope
@@ -10,7 +10,11 @@
 //! tombstone has an envelope only. `check` authenticates the bytes before it under the site key, so a header that
 //! passes was written by this store, and its lengths can be trusted.
 //!
-//! Version 1 is frozen: what is written once must be readable for decades. A new layout is a new version.
+//! A record of version 2 is a compressed object. It has `salt 24 | compressed bytes 8` in place of the salt, and its
+//! body is the codec's block of each group, then the offset (8 bytes) of each block but the first. The hashes and
+//! `body bytes` are the original's.
+//!
+//! Both are frozen: what is written once must be readable for decades. A new layout is a new version.
 
 use crate::pixels::hash::{ObjectHash, group_count};
 use crate::pixels::seal::{CHECK_BYTES, CIPHER_AES_256_GCM_SEGMENTS, Keyring, SALT_BYTES, sealed_bytes};
@@ -20,16 +24,20 @@ pub(crate) const HEADER_BYTES: usize = 112;
 pub(crate) const RECORD_MAGIC: [u8; 8] = *b"TSRrecd1";
 const PACK_MAGIC: [u8; 8] = *b"TSRpack1";
 const VERSION: u8 = 1;
+const COMPRESSED_VERSION: u8 = 2;
+/// The rest of a compressed record's salt is zero, and not stored.
+pub(crate) const COMPRESSED_SALT_BYTES: usize = 24;
 const CHECKED_BYTES: usize = HEADER_BYTES - CHECK_BYTES;
 
 /// How a pack came to be, which tells what a scan may conclude from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
 pub(crate) enum PackKind {
     /// Records were appended in groups; only the newest such pack can have an unsynced end.
-    Appended = 1,
+    Appended,
     /// One large object, complete and synced before the file got its name.
-    Single = 2,
+    Single,
+    /// Records of the pack `source`, in their order; complete and synced before the file got its name.
+    Converted { source: u64 },
 }
 
 /// What a record states.
@@ -78,7 +86,10 @@ impl Place {
 pub(crate) struct Header {
     pub(crate) kind: RecordKind,
     pub(crate) envelope_bytes: u32,
+    /// The object's own length.
     pub(crate) body_bytes: u64,
+    /// The length of the blocks and their table, if the object is compressed.
+    pub(crate) compressed_bytes: Option<u64>,
     pub(crate) receipt: ReceiptId,
     pub(crate) salt: [u8; SALT_BYTES],
     pub(crate) hash: ObjectHash,
@@ -107,6 +118,10 @@ impl Header {
         bytes[16..24].copy_from_slice(&self.body_bytes.to_le_bytes());
         bytes[24..32].copy_from_slice(&self.receipt.0.to_le_bytes());
         bytes[32..64].copy_from_slice(&self.salt);
+        if let Some(compressed) = self.compressed_bytes {
+            bytes[8] = COMPRESSED_VERSION;
+            bytes[56..64].copy_from_slice(&compressed.to_le_bytes());
+        }
         bytes[64..96].copy_from_slice(self.hash.digest());
         let check = keys.check(&bytes[..CHECKED_BYTES]);
         bytes[CHECKED_BYTES..].copy_from_slice(&check);
@@ -120,7 +135,7 @@ impl Header {
         if bytes[CHECKED_BYTES..] != keys.check(&bytes[..CHECKED_BYTES]) {
             return Err(HeaderFault::Unauthentic);
         }
-        if bytes[8] != VERSION || bytes[11] != CIPHER_AES_256_GCM_SEGMENTS {
+        if bytes[11] != CIPHER_AES_256_GCM_SEGMENTS {
             return Err(HeaderFault::Newer);
         }
         let kind = match bytes[9] {
@@ -129,14 +144,42 @@ impl Header {
             3 => RecordKind::Tombstone,
             _ => return Err(HeaderFault::Newer),
         };
+        let mut salt: [u8; SALT_BYTES] = array(&bytes[32..64]);
+        let compressed_bytes = match (bytes[8], kind) {
+            (VERSION, _) => None,
+            (COMPRESSED_VERSION, RecordKind::Object) => {
+                salt[COMPRESSED_SALT_BYTES..].fill(0);
+                Some(u64::from_le_bytes(array(&bytes[56..64])))
+            }
+            _ => return Err(HeaderFault::Newer),
+        };
         Ok(Self {
             kind,
+            compressed_bytes,
             envelope_bytes: u32::from_le_bytes(array(&bytes[12..16])),
             body_bytes: u64::from_le_bytes(array(&bytes[16..24])),
             receipt: ReceiptId(u64::from_le_bytes(array(&bytes[24..32]))),
-            salt: array(&bytes[32..64]),
+            salt,
             hash: ObjectHash::from_parts(bytes[10], array(&bytes[64..96])).map_err(|_| HeaderFault::Newer)?,
         })
+    }
+
+    pub(crate) fn is_compressed(&self) -> bool {
+        self.compressed_bytes.is_some()
+    }
+
+    pub(crate) fn is_plain_object(&self) -> bool {
+        self.kind == RecordKind::Object && !self.is_compressed()
+    }
+
+    /// Plaintext bytes of the body as it is stored.
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.compressed_bytes.unwrap_or(self.body_bytes)
+    }
+
+    /// How much longer the record would be without compression.
+    pub(crate) fn saved_bytes(&self) -> u64 {
+        sealed_bytes(self.body_bytes).saturating_sub(sealed_bytes(self.stored_bytes()))
     }
 
     /// Plaintext bytes of the group hashes: none when the only group is the root.
@@ -146,7 +189,7 @@ impl Header {
     }
 
     pub(crate) fn sealed_body_bytes(&self) -> u64 {
-        if self.kind == RecordKind::Object { sealed_bytes(self.body_bytes) } else { 0 }
+        if self.kind == RecordKind::Object { sealed_bytes(self.stored_bytes()) } else { 0 }
     }
 
     pub(crate) fn sealed_groups_bytes(&self) -> u64 {
@@ -176,7 +219,13 @@ pub(crate) fn encode_pack_header(kind: PackKind, keys: &Keyring) -> [u8; PACK_HE
     let mut bytes = [0; PACK_HEADER_BYTES];
     bytes[..8].copy_from_slice(&PACK_MAGIC);
     bytes[8] = VERSION;
-    bytes[9] = kind as u8;
+    let (number, source) = match kind {
+        PackKind::Appended => (1, 0),
+        PackKind::Single => (2, 0),
+        PackKind::Converted { source } => (3, source),
+    };
+    bytes[9] = number;
+    bytes[10..16].copy_from_slice(&source.to_le_bytes()[..6]);
     let check = keys.check(&bytes[..16]);
     bytes[16..].copy_from_slice(&check);
     bytes
@@ -188,6 +237,9 @@ pub(crate) fn decode_pack_header(bytes: &[u8; PACK_HEADER_BYTES], keys: &Keyring
     match (&bytes[..8] == PACK_MAGIC.as_slice(), authentic, bytes[8], bytes[9]) {
         (true, true, VERSION, 1) => Some(PackKind::Appended),
         (true, true, VERSION, 2) => Some(PackKind::Single),
+        (true, true, VERSION, 3) => {
+            Some(PackKind::Converted { source: u64::from_le_bytes(array(&bytes[8..16])) >> 16 })
+        }
         _ => None,
     }
 }
@@ -211,6 +263,7 @@ mod tests {
             kind: RecordKind::Object,
             envelope_bytes: 300,
             body_bytes: 5 << 20,
+            compressed_bytes: None,
             receipt: ReceiptId(42),
             salt: [9; SALT_BYTES],
             hash: ObjectHash::of(b"object"),

@@ -2,8 +2,9 @@
 //!
 //! 1. Every record behind a watermark goes into the index and to the catalogue above, at least once.
 //! 2. Nothing that could be a record is destroyed. Cut off is only what never completed, at the end of the newest
-//!    appended pack: a record longer than the file, less than a header, zeros. Anything else that does not verify
-//!    is reported and left in place.
+//!    appended pack: a record longer than the file, less than a header, zeros. The same goes for a converted pack
+//!    that the index does not know, while its source exists. Anything else that does not verify is
+//!    reported and left in place.
 //! 3. Bodies are verified where a sync may have been missed: in the newest appended pack. All other packs were synced
 //!    as a whole before another was begun, and are the scrubber's.
 //! 4. A pack that is shorter than its watermark is never appended to: the watermark would hide what comes.
@@ -28,6 +29,7 @@ use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at, read_file_at};
 use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
 use crate::pixels::restored::{self, Bounds};
+use crate::pixels::tally::{Tally, TallyChanges};
 use crate::pixels::walk::{Step, Walk};
 
 /// Records between two writes of the watermark during a scan: the work that a crash in the middle repeats.
@@ -73,6 +75,8 @@ pub(crate) struct Scan<'a> {
     report: RecoveryReport,
     /// Gaps that came and went, to be written with the next watermarks.
     gaps: Batch,
+    /// Also written with the next watermarks.
+    tallies: TallyChanges,
 }
 
 /// A pack as the directory and the index know it.
@@ -87,17 +91,25 @@ struct Candidate {
 
 impl<'a> Scan<'a> {
     pub(crate) fn new(core: &'a Core, on_recovered: OnRecovered<'a>) -> Self {
-        Self { core, on_recovered, moved: BTreeSet::new(), report: RecoveryReport::default(), gaps: Batch::new() }
+        Self {
+            core,
+            on_recovered,
+            moved: BTreeSet::new(),
+            report: RecoveryReport::default(),
+            gaps: Batch::new(),
+            tallies: TallyChanges::default(),
+        }
     }
 
     /// Scans all packs and returns the file to append to, with [`Core::growing`] at its end.
     pub(crate) fn run(mut self) -> Result<(File, RecoveryReport), StoreError> {
         self.core.skip_receipt(index::highest_receipt(self.core.engine.as_ref())?);
-        self.moved = self.core.recover_compactions()?;
+        self.moved = self.core.moved_receipts()?;
         let bounds = Bounds::read(self.core.engine.as_ref())?;
         self.core.skip_pack(bounds.reserved);
+        self.core.remove_replaced()?;
         let candidates = self.candidates(bounds)?;
-        let newest = candidates.iter().rev().find(|candidate| candidate.kind != Some(PackKind::Single));
+        let newest = candidates.iter().rev().find(|it| matches!(it.kind, None | Some(PackKind::Appended)));
         let newest = newest.map(|candidate| candidate.pack);
         let mut growing = None;
         for candidate in &candidates {
@@ -115,6 +127,10 @@ impl<'a> Scan<'a> {
         if !self.report.damages.is_empty() {
             self.go_on_without_unread()?;
         }
+        for pack in restored::marked(self.core.engine.as_ref(), restored::COMPACTING)? {
+            self.core.end_compaction(pack)?;
+        }
+        self.core.count_totals()?;
         Ok((self.open_growing(growing)?, self.report))
     }
 
@@ -181,6 +197,7 @@ impl<'a> Scan<'a> {
         // Written before any watermark, so that an interrupted scan is not taken for a complete one.
         let (mut batch, file_bytes) = (Batch::new(), stub.bytes);
         index::put_stub(&mut batch, &stub);
+        Tally::read(self.core.engine.as_ref(), pack)?.put(&mut batch, pack);
         self.core.engine.submit(batch)?;
         Ok(Some(Candidate { pack, kind: Some(PackKind::Single), file_bytes, watermark, expected: file_bytes }))
     }
@@ -197,7 +214,7 @@ impl<'a> Scan<'a> {
 
     /// Takes in what lies in gaps and behind the watermark. Returns the offset behind the last record.
     fn scan_pack(&mut self, candidate: &Candidate, is_newest: bool) -> Result<u64, StoreError> {
-        let Candidate { pack, file_bytes, watermark, expected, .. } = *candidate;
+        let Candidate { pack, file_bytes, mut watermark, expected, .. } = *candidate;
         if file_bytes < PACK_HEADER_BYTES as u64 && expected == 0 {
             // The store died while it made this file: no record can be in it.
             self.report.cut_bytes += file_bytes;
@@ -223,11 +240,18 @@ impl<'a> Scan<'a> {
         for gap in index::gaps(self.core.engine.as_ref(), pack)? {
             self.scan_gap(&file, pack, gap)?;
         }
+        let mut may_cut = is_newest;
+        if let Some(PackKind::Converted { source }) = candidate.kind.filter(|_| expected == 0) {
+            watermark = self.core.adopt_converted(pack, source)?;
+            // A copy was still receiving this pack, and has its source.
+            may_cut =
+                self.core.packs.exists(source) || restored::pending_bytes(self.core.engine.as_ref(), source)?.is_some();
+        }
         let offset = watermark.max(PACK_HEADER_BYTES as u64);
         let mut walk = Walk { file, pack, offset, end: file_bytes, keys: &self.core.keys };
         for steps in 1_u64.. {
             match self.step(&mut walk, |scan, record| scan.take_in(record, is_newest))? {
-                Step::Unfinished(_) if is_newest => {
+                Step::Unfinished(_) if may_cut => {
                     self.cut(pack, walk.offset, file_bytes)?;
                     break;
                 }
@@ -311,6 +335,8 @@ impl<'a> Scan<'a> {
     fn take_in(&mut self, record: &OpenRecord, verify: bool) -> Result<(), StoreError> {
         let header = &record.header;
         self.core.skip_receipt(header.receipt);
+        let Place { pack, offset } = record.place;
+        self.tallies.of(self.core.engine.as_ref(), pack)?.count(header, offset, record.is_evicted());
         if record.is_evicted() {
             let mut batch = Batch::new();
             self.core.put_evicted(&mut batch, header, record.place)?;
@@ -378,6 +404,7 @@ impl<'a> Scan<'a> {
 
     fn put_watermarks(&mut self) -> Result<(), StoreError> {
         let mut batch = std::mem::take(&mut self.gaps);
+        std::mem::take(&mut self.tallies).put(&mut batch);
         self.core.settlement().put_watermarks(&mut batch);
         if !batch.is_empty() {
             self.core.engine.submit(batch)?;

@@ -7,7 +7,7 @@
 //! ```text
 //! 'p'        -> reserved 8 | pending 8: see `Bounds`
 //! 'm' pack 8 -> nothing: the pack is lacking
-//! 'k' pack 8 -> nothing: compaction has begun to move its records
+//! 'k' pack 8 -> nothing: compaction or conversion has begun to move its records
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +26,7 @@ use crate::pixels::pack::PackFile;
 use crate::pixels::record::{Header, PACK_HEADER_BYTES, Place, RecordKind};
 use crate::pixels::seal::Keyring;
 use crate::pixels::store::PixelStore;
+use crate::pixels::tally::{Tally, TallyChanges};
 use crate::pixels::walk::{Step, Walk};
 
 const BOUNDS_KEY: &[u8] = b"p";
@@ -241,15 +242,21 @@ impl PixelStore {
         let engine = self.core.engine.as_ref();
         for pack in self.lacking_packs()? {
             let (bytes, mut batch) = (self.core.packs.file_bytes(pack)?, Batch::new());
+            let objects = (bytes > 0).then(|| objects_in_file(&self.core.packs.path(pack), pack, &self.core.keys));
+            let left = Tally::of(&objects.transpose()?.unwrap_or_default().0, bytes);
+            let (turn, mut tallies) = (self.core.changing_index(), TallyChanges::default());
             if self.core.packs.is_evicted(pack) {
                 // It was repaired before.
             } else if bytes == 0 {
-                index::delete_watermark(&mut batch, pack);
+                self.core.put_removed(&mut batch, &mut tallies, pack)?;
             } else {
                 index::put_watermark(&mut batch, pack, bytes.min(index::watermark(engine, pack)?));
                 index::put_end(&mut batch, pack, bytes);
+                let tally = tallies.of(engine, pack)?;
+                (tally.end, tally.saved) = (left.end, left.saved);
             }
-            engine.submit(std::mem::take(&mut batch))?;
+            self.core.submit_tallied(std::mem::take(&mut batch), tallies)?;
+            drop(turn);
             self.check_pack(pack, false)?;
             batch.delete(OBJECTS, mark(LACKING, pack));
             engine.submit(batch)?;

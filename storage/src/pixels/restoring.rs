@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::engine::{Batch, Engine, wait_durable};
+use crate::pixels::conversion::REPLACED;
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::index::{self, Entry, OBJECTS};
 use crate::pixels::keyfile::write_durably;
 use crate::pixels::pack::Packs;
+use crate::pixels::read::OpenRecord;
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, encode_pack_header};
 use crate::pixels::restored::{self, Bounds, COMPACTING, LACKING};
 use crate::pixels::seal::{Keyring, SiteKey};
+use crate::pixels::tally::{Tally, converted_from};
 use crate::pixels::{blanking, carried};
 
 /// Pack numbers that are left to what the old machine wrote after its last copied change.
@@ -58,6 +61,7 @@ impl<'a> Restoring<'a> {
 
     /// Records the lacking packs. Every other absent pack is pending from now on. Repeat it after an interruption.
     pub fn finish(self, lacking: &BTreeSet<u64>) -> Result<(), StoreError> {
+        lacking.iter().try_for_each(|pack| self.discard_slices(*pack))?;
         let (known, local) = (index::expected_packs(self.engine)?, self.packs.list()?);
         let highest = known.keys().next_back().max(local.last()).copied().unwrap_or(0);
         let reserved = highest.max(Bounds::read(self.engine)?.reserved) + RESERVED_PACKS;
@@ -69,6 +73,9 @@ impl<'a> Restoring<'a> {
         }
         Bounds { reserved, pending }.put(&mut batch);
         batch.delete(OBJECTS, blanking::PASS_KEY);
+        for pack in restored::marked(self.engine, REPLACED)? {
+            batch.delete(OBJECTS, restored::mark(REPLACED, pack));
+        }
         self.engine.submit(batch)?;
         let compacting = restored::marked(self.engine, COMPACTING)?;
         let mut compacted = local.iter().filter(|pack| !known.contains_key(pack) || compacting.contains(pack));
@@ -77,6 +84,24 @@ impl<'a> Restoring<'a> {
             self.unload(hash, pack)?;
         }
         Ok(wait_durable(self.engine, self.engine.submit(Batch::new())?)?)
+    }
+
+    /// Removes the beginning of a converted pack, if the pack that it replaced is here and has those objects intact.
+    fn discard_slices(&self, pack: u64) -> Result<(), StoreError> {
+        let Some(source) = converted_from(self.engine, pack)? else { return Ok(()) };
+        let (new, old) = (self.packs.path(pack), self.packs.path(source));
+        if !new.exists() || !old.exists() || index::expected_bytes(self.engine, source)? > 0 {
+            return Ok(());
+        }
+        let Some(file) = self.packs.readable(source)? else { return Ok(()) };
+        let sliced = restored::objects_in_file(&new, pack, &self.keys)?.0;
+        let mut needed = BTreeSet::from_iter(sliced.iter().map(|it| it.0.hash));
+        for (header, place) in restored::objects_in_file(&old, source, &self.keys)?.0 {
+            if needed.remove(&header.hash) && OpenRecord::new(header, place, &file, &self.keys).verify().is_err() {
+                return Ok(());
+            }
+        }
+        if needed.is_empty() { self.packs.remove(pack) } else { Ok(()) }
     }
 
     /// An object is then either whole or beyond the file's end.
@@ -100,13 +125,14 @@ impl<'a> Restoring<'a> {
         Ok(lacks.then_some((place, receipt, body_bytes)))
     }
 
-    /// Points the index back at the records that compaction had moved from this pack to a place that the copy lacks.
+    /// Points the index back at the records that compaction or conversion had moved to a place that the copy lacks.
     ///
     /// A pack that compaction had removed counts as catalogued: a scan would file its withdrawn objects again. It is
     /// due for blanking at once, because it holds deleted objects.
     fn undo_compaction(&self, pack: u64, is_known: bool) -> Result<(), StoreError> {
         let (objects, end) = restored::objects_in_file(&self.packs.path(pack), pack, &self.keys)?;
         let (mut batch, mut was_removed) = (Batch::new(), !is_known && !objects.is_empty());
+        let tally = Tally::of(&objects, end);
         for (header, place) in objects {
             was_removed &= match index::entry(self.engine, &header.hash)? {
                 Some(Entry::Live { place: now, receipt, .. } | Entry::Damaged { place: now, receipt, .. }) => {
@@ -115,11 +141,16 @@ impl<'a> Restoring<'a> {
                 Some(Entry::Forgotten { receipt }) => receipt >= header.receipt,
                 None => false,
             };
-            if let Some((_, receipt, body_bytes)) = self.missing(&header.hash)? {
+            // A copy that is newer than the index is left to the start, which needs the old place to tell whether the
+            // record was catalogued.
+            if let Some((old, receipt, body_bytes)) = self.missing(&header.hash)?
+                && (is_known || receipt != header.receipt || old > place)
+            {
                 index::put_entry(&mut batch, &header.hash, Entry::Live { place, receipt, body_bytes });
             }
         }
         if was_removed {
+            tally.put(&mut batch, pack);
             index::put_watermark(&mut batch, pack, end);
             batch.put(OBJECTS, restored::mark(blanking::DATED, pack), 0_u64.to_be_bytes());
         }
@@ -134,6 +165,8 @@ impl<'a> Restoring<'a> {
         write_durably(&self.packs.path(pack), &content)?;
         let (place, mut batch) = (Place { pack, offset: PACK_HEADER_BYTES as u64 }, Batch::new());
         index::put_entry(&mut batch, hash, Entry::Live { place, receipt, body_bytes });
+        let (objects, end) = restored::objects_in_file(&self.packs.path(pack), pack, &self.keys)?;
+        Tally::of(&objects, end).put(&mut batch, pack);
         index::put_end(&mut batch, pack, content.len() as u64);
         if old.offset < index::watermark(self.engine, old.pack)? {
             index::put_watermark(&mut batch, pack, content.len() as u64);

@@ -1,20 +1,19 @@
 //! Reads the packs of a store that is not open, without its index. Nothing is written, so its disk may be read-only.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use crate::pixels::error::StoreError;
 use crate::pixels::hash::ObjectHash;
 use crate::pixels::inventory::read_header;
 use crate::pixels::pack::Packs;
-use crate::pixels::read::OpenRecord;
+use crate::pixels::read::{Cursor, OpenRecord};
 use crate::pixels::record::{PACK_HEADER_BYTES, PackKind, Place, ReceiptId, RecordKind, decode_pack_header};
 use crate::pixels::seal::{Keyring, SiteKey};
 use crate::pixels::store::PixelStore;
 use crate::pixels::walk::{Step, Walk};
 
-const READ_BYTES: usize = 1 << 20;
 /// The packs whose headers tell whose store this is.
 const IDENTIFYING_PACKS: usize = 16;
 
@@ -138,7 +137,7 @@ impl Salvaged {
     }
 
     pub fn reader(&self) -> impl Read + Seek + '_ {
-        BufReader::with_capacity(READ_BYTES, Body { record: &self.0, position: 0 })
+        Body { record: &self.0, cursor: Cursor::default() }
     }
 
     /// Whether `store` has the bytes, and not only an index entry for them. Those in an unreachable copy count.
@@ -162,28 +161,17 @@ impl Salvaged {
 
 struct Body<'a> {
     record: &'a OpenRecord,
-    position: u64,
+    cursor: Cursor,
 }
 
 impl Read for Body<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        let count = self.record.header.body_bytes.saturating_sub(self.position).min(out.len().min(READ_BYTES) as u64);
-        if count > 0 {
-            out[..count as usize].copy_from_slice(&self.record.range(self.position, count).map_err(io::Error::other)?);
-            self.position += count;
-        }
-        Ok(count as usize)
+        self.cursor.read(self.record, out).map_err(io::Error::other)
     }
 }
 
 impl Seek for Body<'_> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        let target = match to {
-            SeekFrom::Start(offset) => Some(offset),
-            SeekFrom::End(offset) => self.record.header.body_bytes.checked_add_signed(offset),
-            SeekFrom::Current(offset) => self.position.checked_add_signed(offset),
-        };
-        self.position = target.ok_or(io::ErrorKind::InvalidInput)?;
-        Ok(self.position)
+        self.cursor.seek(self.record, to)
     }
 }

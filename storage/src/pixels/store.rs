@@ -140,8 +140,11 @@ impl PixelStore {
             } else {
                 let mut header = self.header(RecordKind::Object, hash, envelope)?;
                 header.body_bytes = object_bytes;
-                let record = self.seal(&header, bytes, &groups, envelope);
-                let job = Job::new(header, object_bytes, Work::Append(record), done);
+                let choose = self.core.arrival_packing();
+                let (header, record) = choose
+                    .and_then(|choose| self.seal_compressed(choose, &header, bytes, &groups, envelope))
+                    .unwrap_or_else(|| (header.clone(), self.seal(&header, bytes, &groups, envelope)));
+                let job = Job::new(header, object_bytes, Work::Append(record), done).tried(choose.is_some());
                 self.appender.push(job)?.map(|job| job.done)
             };
             match refused {
@@ -204,9 +207,29 @@ impl PixelStore {
         self.core.noting(record.range(0, bytes))
     }
 
-    /// Bytes `offset .. offset + bytes`; decrypts only the 64 KiB segments that these touch.
+    /// Bytes `offset .. offset + bytes`; decrypts only the 64 KiB segments that these touch. Of a compressed object it
+    /// decodes the groups that they touch, and no pixels if they end before those.
     pub fn read_range(&self, hash: &ObjectHash, offset: u64, bytes: u64) -> Result<Vec<u8>, StoreError> {
         self.core.noting(self.found(hash)?.range(offset, bytes))
+    }
+
+    /// All that must be opened to read the byte at `offset`, and where that begins: the segments of the next `wanted`
+    /// bytes, or of a compressed object either the bytes before its pixels or one group.
+    pub fn read_some(&self, hash: &ObjectHash, offset: u64, wanted: u64) -> Result<(u64, Vec<u8>), StoreError> {
+        self.core.noting(self.found(hash)?.some(offset, wanted))
+    }
+
+    /// A group, and its stored block if that is compressed.
+    pub fn read_group_with_block(
+        &self,
+        hash: &ObjectHash,
+        group: u64,
+    ) -> Result<(Vec<u8>, Option<Vec<u8>>), StoreError> {
+        self.core.noting(self.found(hash)?.group_with_block(group))
+    }
+
+    pub fn is_compressed(&self, hash: &ObjectHash) -> Result<bool, StoreError> {
+        Ok(self.found(hash)?.header.is_compressed())
     }
 
     /// The object as a stream that can seek.
@@ -271,7 +294,7 @@ impl PixelStore {
         let salt = random_bytes::<SALT_BYTES>().ok_or(StoreError::NoRandomness)?;
         // Envelopes are bounded far below 4 GiB.
         let envelope_bytes = envelope.len() as u32;
-        Ok(Header { kind, envelope_bytes, body_bytes: 0, receipt: ReceiptId(0), salt, hash })
+        Ok(Header { kind, envelope_bytes, body_bytes: 0, compressed_bytes: None, receipt: ReceiptId(0), salt, hash })
     }
 
     /// A whole record with zeros in place of its header.
@@ -322,9 +345,15 @@ impl PixelStore {
     }
 
     /// Makes the complete file at `path` a pack, and its object one of the store's.
-    pub(crate) fn adopt(&self, path: &Path, file: &File, header: Header) -> Result<Receipt, StoreError> {
+    pub(crate) fn adopt(
+        &self,
+        path: &Path,
+        file: &File,
+        header: Header,
+        is_tried: bool,
+    ) -> Result<Receipt, StoreError> {
         let (header, place) = self.make_pack(path, file, header)?;
-        self.take_in(header, place)
+        self.take_in(header, place, is_tried)
     }
 
     /// Writes a pack's headers, syncs it and gives it its name. The object's receipt is numbered from then on.
@@ -348,9 +377,10 @@ impl PixelStore {
 
     /// Tells the index of an object in a pack of its own. Somebody may have stored the same content meanwhile, and another
     /// given it up: that tombstone speaks of this record too, whose number is older. It is an error then, and no success.
-    pub(crate) fn take_in(&self, header: Header, place: Place) -> Result<Receipt, StoreError> {
+    pub(crate) fn take_in(&self, header: Header, place: Place, is_tried: bool) -> Result<Receipt, StoreError> {
         let object_bytes = header.body_bytes;
-        let adopted = |done| self.appender.push(Job::new(header, object_bytes, Work::Adopted(place), done)).map(|_| ());
+        let job = |done| Job::new(header, object_bytes, Work::Adopted(place), done).tried(is_tried);
+        let adopted = |done| self.appender.push(job(done)).map(|_| ());
         let receipt = self.wait(adopted).inspect(|_| self.core.pack_is_made(place.pack))?;
         if !self.contains(&receipt.hash)? {
             self.settled(receipt.id);

@@ -158,7 +158,7 @@ impl PixelStore {
     }
 
     /// Stops reporting unreadable stretches that hold no object any more.
-    fn write_off(&self, damaged: &mut DamagedPack) -> Result<(), StoreError> {
+    pub(crate) fn write_off(&self, damaged: &mut DamagedPack) -> Result<(), StoreError> {
         let mut batch = Batch::new();
         for flaw in damaged.flaws.iter().filter(|it| it.damage.hash.is_none() && it.damage.what.takes_the_body()) {
             index::put_written_off(&mut batch, damaged.pack, &flaw.range);

@@ -12,6 +12,8 @@ use crate::engine::{Engine, Table};
 use crate::memory::MemoryEngine;
 
 mod cold;
+mod compression;
+mod conversion;
 mod damage;
 mod durability;
 mod large;

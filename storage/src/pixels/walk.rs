@@ -5,12 +5,14 @@
 //! between: a damaged record never hides those behind it.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
-use crate::pixels::error::{Damage, DamageKind};
+use crate::pixels::core::Core;
+use crate::pixels::error::{Damage, DamageKind, StoreError};
 use crate::pixels::pack::{PackFile, is_unreadable, read_exact_at};
 use crate::pixels::read::{Found, OpenRecord};
-use crate::pixels::record::{HEADER_BYTES, HeaderFault, Place, RECORD_MAGIC};
+use crate::pixels::record::{HEADER_BYTES, Header, HeaderFault, PACK_HEADER_BYTES, Place, RECORD_MAGIC};
 use crate::pixels::seal::Keyring;
 
 /// Bytes that the search for the next header reads at a time.
@@ -134,6 +136,44 @@ impl Walk<'_> {
             start += bytes as u64;
         }
         Ok(true)
+    }
+}
+
+/// What a walk over a whole pack has met.
+pub(crate) struct Contents<'a> {
+    walk: Walk<'a>,
+    pub(crate) end: u64,
+    /// With their offsets.
+    pub(crate) headers: Vec<(Header, u64)>,
+    pub(crate) unreadable: Vec<(Range<u64>, Damage)>,
+}
+
+impl<'a> Contents<'a> {
+    /// `None` if there is no such pack. One that is not on this disk appears empty.
+    pub(crate) fn of_pack(core: &'a Core, pack: u64) -> Result<Option<Self>, StoreError> {
+        // The offsets must be those of the file that is there now.
+        core.packs.close(pack);
+        core.packs.handle(pack)?.map(|file| Self::read(core, file, pack, core.packs.file_bytes(pack)?)).transpose()
+    }
+
+    pub(crate) fn read(core: &'a Core, file: Arc<PackFile>, pack: u64, end: u64) -> Result<Self, StoreError> {
+        let mut walk = Walk { file, pack, offset: PACK_HEADER_BYTES as u64, end, keys: &core.keys };
+        let (mut headers, mut unreadable) = (Vec::new(), Vec::new());
+        loop {
+            match walk.next().map_err(|error| StoreError::io("reading a pack", &core.packs.path(pack), &error))? {
+                Step::Record(record) => headers.push((record.header, record.place.offset)),
+                Step::Damage(damage) => unreadable.push((damage.place.offset..walk.offset, damage)),
+                Step::Unfinished(damage) => unreadable.push((std::mem::replace(&mut walk.offset, end)..end, damage)),
+                Step::Newer => return Err(StoreError::NewerFormat { pack }),
+                Step::End => return Ok(Self { walk, end, headers, unreadable }),
+            }
+        }
+    }
+
+    pub(crate) fn records(&self) -> impl Iterator<Item = OpenRecord> {
+        self.headers.iter().cloned().map(|(header, offset)| {
+            OpenRecord::new(header, Place { pack: self.walk.pack, offset }, &self.walk.file, self.walk.keys)
+        })
     }
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 pub const USAGE: &str = "\
 Usage: bench_wan [OPTIONS]
 
-  --only PARTS        Some of slow, fast, orthanc, compression, loopback and memory, separated by commas.
+  --only PARTS        Some of slow, fast, orthanc, compression, stored, loopback and memory, separated by commas.
                       `orthanc` adds its transfers to slow (10 Mbit/s) and fast (200 Mbit/s)
   --megabytes N       The size of the CT study [default: 300]
   --object-mib N      The size of the memory part's object [default: 1536]
@@ -14,7 +14,7 @@ Usage: bench_wan [OPTIONS]
   --baseline FILE     Another tessera program, measured side by side on loopback
   --congestion NAME   TCP's congestion control on the link, such as cubic or bbr [default: the kernel's]";
 
-const PARTS: [&str; 6] = ["slow", "fast", "orthanc", "compression", "loopback", "memory"];
+const PARTS: [&str; 7] = ["slow", "fast", "orthanc", "compression", "stored", "loopback", "memory"];
 
 pub struct Options {
     parts: Vec<String>,

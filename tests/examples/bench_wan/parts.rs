@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use tessera_tests::{Phantom, Sample, Scratch, ct_study, large_object, real_studies, tessera_program};
+use tessera_tests::{
+    A, ALLIANCE, Federation, Phantom, Sample, Scratch, ct_study, large_object, real_studies, tessera_program,
+};
 
 use super::link::{Cost, Link};
 use super::options::Options;
@@ -25,6 +27,9 @@ const REAL: [(&str, &str); 9] = [
     ("US, colour", "US1_UNCR.dcm"),
     ("CR, stored as JPEG 2000", "RG1_J2KR.dcm"),
 ];
+/// With those of [`REAL`], all such CT and MR images.
+const REAL_MULTI_FRAME: [(&str, &str); 2] =
+    [("CT, perfusion map", "eCT_Supplemental.dcm"), ("MR, 64 x 64", "emri_small.dcm")];
 
 pub fn run(options: &Options) {
     let scratch = Scratch::new();
@@ -48,6 +53,9 @@ pub fn run(options: &Options) {
         if options.has("compression") {
             compression(&link);
         }
+    }
+    if options.has("stored") {
+        stored();
     }
     if options.has("loopback") {
         loopback(&ct, options.baseline.as_deref(), options.rounds);
@@ -133,6 +141,30 @@ fn compression(link: &Link) {
         let [plain, compressed] = [&plain, &compressed].map(|wire| wire[index] as f64 / 1e3);
         println!("  {label:<26} {file:>8.0} {plain:>20.0} {compressed:>9.0} {:>7.2}", plain / compressed);
     }
+}
+
+/// What each real image adds to a node's packs once it is compressed.
+fn stored() {
+    let federation = Federation::found(&[ALLIANCE[A]], &[]);
+    let (labels, names): (Vec<_>, Vec<_>) = REAL
+        .into_iter()
+        .chain(REAL_MULTI_FRAME)
+        .filter(|(label, _)| label.starts_with("CT") || label.starts_with("MR"))
+        .unzip();
+    let (node, samples) = (&federation.nodes[0], real_studies(&federation.scratch.folder("real"), &names, PATIENT));
+    let row = |label: &str, samples: &[Sample], bytes: f64| {
+        let (file, stored) = (megabytes(samples) * 1e3, bytes / 1e3);
+        println!("  {label:<26} {file:>8.0} {stored:>12.0} {:>7.1} %", 100.0 * stored / file);
+    };
+    println!("\n  {:<26} file, kB   stored, kB     share", "Real images at rest");
+    let mut total = 0.0;
+    for (label, study) in labels.iter().zip(samples.chunks(1)) {
+        node.run(&["import", &study[0].file.display().to_string()]).success();
+        let after = node.ask(&["compression", "now"])["stored_bytes"].as_f64().expect("a number");
+        row(label, study, after - total);
+        total = after;
+    }
+    row("All (target 40 %)", &samples, total);
 }
 
 /// The median and the range.

@@ -39,6 +39,14 @@ fn exchange(federation: &Federation, number: u32, holder: usize, requester: usiz
     (study, patient)
 }
 
+/// Hospital D then sends stored blocks to older nodes, while the others code theirs for each transfer.
+fn upgrade_hospital(federation: &mut Federation, node: usize, current: &Path) {
+    if node == D {
+        federation.nodes[node].replace_section("compression", "mode = 'on-arrival'");
+    }
+    federation.nodes[node].replace_program(current);
+}
+
 fn assert_same_state(federation: &Federation) {
     let states = federation.settle();
     assert!(states.iter().all(|status| status["state_digest"] == states[A]["state_digest"]), "{states:#?}");
@@ -120,7 +128,7 @@ fn from_8905e2b(mut federation: Federation, current: &Path) {
             assert_old_core_node_blocks(&federation, "2");
         }
         federation.nodes[node].replace_section("transfers", "compression = 'always'");
-        federation.nodes[node].replace_program(current);
+        upgrade_hospital(&mut federation, node, current);
         let other = if node == C { A } else { C };
         exchange(&federation, 10 + number, node, other);
         exchange(&federation, 20 + number, other, node);
@@ -238,7 +246,7 @@ fn upgrade_hospitals(
         if node == C {
             assert_old_core_node_blocks(federation, next_protocol);
         }
-        federation.nodes[node].replace_program(current);
+        upgrade_hospital(federation, node, current);
         let other = if node == C { A } else { C };
         exchange(federation, 10 + number, node, other);
         exchange(federation, 20 + number, other, node);

@@ -273,6 +273,7 @@ impl Day<'_> {
         all.extend(questions::standing_offers(&self.truth));
         all.extend(questions::figures(&self.truth, &sites, backlog));
         all.extend(sites.iter().map(|site| questions::repeats(&self.truth, *site)));
+        all.extend(self.truth.has_copy.then(|| questions::compression(self.driver, &self.truth)));
         questions::settle(self.driver, &all, backlog);
     }
 

@@ -23,6 +23,7 @@ pub enum Kind {
     Oversight,
     Access,
     Expiry,
+    Storage,
     Request,
 }
 

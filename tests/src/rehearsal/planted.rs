@@ -22,10 +22,8 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     })?;
     let first = truth.charts.keys().next().copied().expect("a patient");
     let history = questions::history(truth, first, Doctor::first(Site::City));
-    plant(driver, "A stranger's study is filed under a patient", &history, || {
-        let own = truth.studies().next().expect("that patient's study").exam;
-        driver.scan(&Exam { number: 0, site: Site::County, ..own })
-    })?;
+    let misfiled = Exam { number: 0, site: Site::County, ..truth.studies().next().expect("that patient's study").exam };
+    plant(driver, "A stranger's study is filed under a patient", &history, || driver.scan(&misfiled))?;
     plant(driver, "An open order is lost", &questions::modality_worklist(truth, exam.site), || {
         driver.hl7("ORM^O01", exam.site, exam.person, &hl7::order("CA", &exam, doctor))
     })?;
@@ -52,6 +50,7 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     })?;
     // For the year's comparisons.
     truth.tampered = vec![first, exam.person];
+    truth.add_study(misfiled, None);
     truth.chart(critical.person).study(critical).finding = Some(Finding::Acknowledged);
     truth.chart(exam.person).orders.iter_mut().for_each(|order| order.outcome = Outcome::Repeated("01"));
     Ok(())

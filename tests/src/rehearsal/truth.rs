@@ -321,6 +321,8 @@ pub struct Truth {
     pub has_copy: bool,
     /// The day on which each ends.
     pub terms: BTreeMap<Term, usize>,
+    /// The images that an export must set apart, each with its folder. They are in no chart.
+    pub set_apart: Vec<(Exam, &'static str)>,
 }
 
 impl Truth {

@@ -1,4 +1,4 @@
-//! The year after the day, on the same nodes: a join, a township's move, a departure and the expiries.
+//! The year after the day, on the same nodes: a join, a township's move, a departure, the expiries and an export.
 
 use std::collections::BTreeSet;
 
@@ -51,7 +51,9 @@ pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doct
     year.lose_city()?;
     year.warn()?;
     year.expire()?;
-    year.plant_faults()
+    year.plant_faults()?;
+    year.restrict_studies()?;
+    year.export()
 }
 
 impl Year<'_> {
@@ -175,6 +177,34 @@ impl Year<'_> {
         })?;
         plant(driver, "An end date too many is listed", &questions::expiries(truth, Site::County), || {
             self.alliance.add_token("planted").map(drop)
+        })
+    }
+
+    /// No story has a study that an export omits or sets apart, so the county gets one of each.
+    fn restrict_studies(&mut self) -> Attempt {
+        self.driver.journal.note("the county hides, erases and deletes a study, and one is resent for another patient");
+        let [hidden, erased, doubtful, mut deleted] = [14, 14, 14, 17 * 365].map(|age| self.exam(Site::County, age));
+        // Retention takes 1 January for the date of a reset clock.
+        deleted.age_days += usize::from(deleted.date().ends_with("0101"));
+        let resent = Exam { person: self.exam(Site::County, 0).person, ..doubtful };
+        [hidden, erased, doubtful, deleted].iter().try_for_each(|exam| self.driver.scan(exam))?;
+        self.alliance.federation.settle();
+        self.driver.scan(&resent)?;
+        self.alliance.hide_and_erase(self.driver, hidden, erased)?;
+        self.truth.set_apart =
+            vec![(hidden, "sensitive"), (erased, "withdrawn"), (doubtful, "doubtful"), (resent, "quarantined")];
+        self.alliance.delete_old_studies(self.driver)
+    }
+
+    fn export(&mut self) -> Attempt {
+        self.driver.journal.note("the county compresses its recent images, stops, and exports all");
+        self.alliance.compress_county()?;
+        self.settle([questions::compression(self.driver, &self.truth)]);
+        let root = self.alliance.export_county(self.driver)?;
+        let export = questions::export(self.driver, &self.truth, root.clone());
+        // This compares the untouched export first.
+        plant(self.driver, "The export lacks a site", &export, || {
+            std::fs::remove_dir_all(root.join("village")).map_err(|error| format!("the village's export: {error}"))
         })
     }
 

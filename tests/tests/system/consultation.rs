@@ -3,6 +3,7 @@
 
 mod document;
 mod open_study;
+mod pinned_evidence;
 mod quality;
 mod results;
 mod signatures;

@@ -85,6 +85,7 @@ const API: &[(&str, &str)] = &[
         "administrator",
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
+         GET /storage/compression, PUT /storage/compression, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          GET /standbys, POST /standbys/{name}/drill, DELETE /standbys/{name}, \
          POST /setup/sms, POST /setup/sms-trials, \
@@ -183,6 +184,7 @@ const API: &[(&str, &str)] = &[
          GET /reading-requests, POST /reading-requests/answer, \
          POST /consultations/{id}/actions, POST /consultations/material, POST /consultations/search, \
          GET /referrals/{study}, GET /alarm/ticket, POST /consultations/{id}/appraisals, GET /consultations/{id}/meeting, \
+         GET /consultations/{id}/pinned-evidence, POST /consultations/{id}/pinned-evidence/returns, \
          GET /consultations/{id}/attachments/{attachment}, GET /consultations/{id}/reports/{version}/page, \
          GET /consultations/{id}/reports/{version}/pdf, GET /consultations/{id}/reports/{version}/signature, \
          GET /consultations/{id}/reports/{version}/fhir, GET /consultations/{id}/reports/{version}/dicom",

@@ -1,6 +1,6 @@
 //! The files that pydicom and pydicom-data carry for their own tests, all transfer syntaxes, odd character sets and
 //! broken ones among them: through two senders into two hospitals, and from both by consent to a third. What arrives
-//! is compared with what was sent by the bytes of the data set.
+//! is compared with what was sent by the bytes of the data set. One hospital compresses them on arrival, the other later.
 //!
 //! pynetdicom sends a data set as it lies in the file. DCMTK's storescu writes it anew (lengths of sequences, group
 //! lengths); what it really sends is what its own storescp, which changes nothing, gets from it at the same time.
@@ -13,8 +13,8 @@ use std::process::Command;
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, C, D, DataSet, Federation, Process, RealFile, START_DEADLINE, data_sets, dcmtk, files_below,
-    free_port, python, real_files, retrieve, storescu_answers, wait_until,
+    A, ALLIANCE, C, D, DataSet, Federation, Node, Process, RealFile, START_DEADLINE, Scratch, data_sets, dcmtk,
+    files_below, free_port, python, real_files, retrieve, storescu_answers, wait_until,
 };
 
 /// What storescu must propose so that a file goes in the transfer syntax that it is in; any other is sent with `-xe`.
@@ -188,7 +188,10 @@ struct Case {
 
 impl Case {
     fn new() -> Case {
-        let federation = Federation::found(&ALLIANCE[..4], &[]);
+        let scratch = Scratch::new();
+        let nodes = Vec::from_iter(ALLIANCE[..4].iter().map(|seat| Node::init(&scratch, *seat)));
+        nodes[A].replace_section("compression", "mode = 'on-arrival'");
+        let federation = Federation::of(scratch, nodes, &[]);
         let files = real_files(&federation.scratch.path().join("copies"));
         let mut paths: Vec<&PathBuf> = files.iter().map(|file| &file.file).collect();
         paths.extend(files.iter().filter_map(|file| file.travels.as_ref()));
@@ -501,10 +504,10 @@ fn check_dumps(case: &Case, holding: &Holding, fetched: &BTreeMap<PathBuf, DataS
 }
 
 /// WADO-RS gives every object of the node in the transfer syntax that it came in.
-fn check_retrieval(case: &Case, holder: usize, holding: &Holding) {
+fn check_retrieval(case: &Case, holder: usize, holding: &Holding, folder: &str) {
     let node = &case.federation.nodes[holder];
     let studies: Vec<&str> = holding.keys().map(String::as_str).collect();
-    let parts = retrieve(&node.url("/dicom-web"), &studies, &case.folder(&format!("wado-{}", node.seat.name)));
+    let parts = retrieve(&node.url("/dicom-web"), &studies, &case.folder(&format!("{folder}-{}", node.seat.name)));
     let shown: BTreeMap<String, DataSet> =
         data_sets(&parts).into_values().map(|object| (object.sop_instance.clone(), object)).collect();
     assert_eq!(parts.len(), shown.len(), "an object was sent twice");
@@ -517,12 +520,17 @@ fn real_files_in_every_transfer_syntax_reach_another_hospital_byte_for_byte() {
     let processes: Vec<u32> = case.federation.nodes.iter_mut().map(|node| node.process().id()).collect();
     let holdings = [(A, through_storescu(&case)), (C, through_pynetdicom(&case))];
     check_counts(&case.federation.settle()[A], &holdings[0].1);
+    check_retrieval(&case, C, &holdings[1].1, "plain");
+    case.federation.nodes[C].run(&["compression", "now"]).success();
     for (holder, holding) in &holdings {
         let syntaxes: BTreeSet<&str> =
             holding.values().flat_map(BTreeMap::values).map(|object| object.transfer_syntax.as_str()).collect();
         let known = PROPOSED.iter().map(|(syntax, _)| *syntax).filter(|syntax| *syntax != NEVER_STORED);
         assert_eq!(syntaxes, known.collect());
-        check_retrieval(&case, *holder, holding);
+        let saving = case.federation.nodes[*holder].ask(&["compression", "status"]);
+        let [stored, original] = ["stored_bytes", "original_bytes"].map(|it| saving[it].as_u64().expect("a size"));
+        assert!(saving["recent_bytes"] == 0 && stored < original * 3 / 4, "{saving}");
+        check_retrieval(&case, *holder, holding, "compressed");
         fetch_all(&case, *holder, holding);
     }
     for (node, process) in case.federation.nodes.iter_mut().zip(processes) {

@@ -14,8 +14,19 @@ pub fn retrieve(client: &Client, study: &str) -> tessera_tests::Reply {
 
 #[test]
 fn backups_keep_the_last_good_copy_of_lost_images_and_repair_heals_them() {
+    loses_and_heals("off");
+}
+
+#[test]
+fn compressed_images_are_kept_and_healed_in_the_same_way() {
+    loses_and_heals("on-arrival");
+}
+
+/// In these modes a backup replaces no pack, so the damage is to the growing one.
+fn loses_and_heals(compression: &str) {
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.replace_section("compression", &format!("mode = '{compression}'"));
     node.start();
     let samples = small_objects(&scratch.folder("sent"), 1, 3, 2, "SITEA");
     node.send(&samples[..4]);
@@ -64,7 +75,7 @@ fn backups_keep_the_last_good_copy_of_lost_images_and_repair_heals_them() {
     check(&node, "--drill").success().says("3 studies, 6 objects");
 
     // A first backup copies damage, and the one after the repair replaces it.
-    flip(&pack, 500);
+    flip(&pack, intact.len() as u64 - 500);
     let other = scratch.path().join("other").display().to_string();
     for _ in 0..2 {
         node.run(&["backup", "--to", &other]).exits_with(1).says("the backup is incomplete");

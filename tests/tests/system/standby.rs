@@ -130,6 +130,23 @@ fn a_standby_takes_over_without_the_copy_and_imports_what_only_the_old_machine_r
 }
 
 #[test]
+fn a_standby_follows_the_compression_of_an_existing_archive() {
+    let scratch = Scratch::new();
+    let mut primary = Node::init(&scratch, ALLIANCE[A]);
+    let nas = add_copy(&primary, &scratch);
+    let images = tessera_tests::ct_study(&scratch.folder("ct"), 1, &[1, 17], ["SITEA", "P1"], &[]);
+    crate::compression::store_uncompressed(&mut primary, &images);
+    primary.start();
+    let standby = standby_of(&primary, &scratch, &nas, &[]);
+    crate::compression::convert_existing(&primary);
+    await_standby(&primary, &standby);
+    primary.kill();
+    use_own_ports(&standby);
+    standby.run(&["standby", "promote", "--force"]).success();
+    kept_exactly(&standby, &images, &scratch.folder("retrieved"));
+}
+
+#[test]
 fn a_forced_promotion_stops_a_member_whose_pending_study_is_registered_once_the_core_is_back() {
     let scratch = Scratch::new();
     let nodes = [A, D].map(|it| Node::init(&scratch, ALLIANCE[it]));

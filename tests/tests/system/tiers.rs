@@ -13,6 +13,8 @@ use crate::hl7::feed::{Feed, append_config, order, visit};
 use crate::repair::retrieve;
 use crate::retention::approve;
 
+/// They compress to about 11 MiB: two full chunks of a copy, and a part of a third.
+const FRAMES: u32 = 7;
 const EVICT: &str = "evict_after_days = 0\ncache_bytes = 25000000";
 const UNAVAILABLE: &str = "temporarily unavailable";
 
@@ -57,7 +59,7 @@ fn packs_leave_once_two_copies_are_verified_and_survive_kills_a_restore_and_a_re
     node.replace_section("tiers", "");
     node.start();
     let samples =
-        [1, 2, 3].map(|seed| large_object(&scratch.path().join(format!("{seed}.dcm")), seed, 5, "P1", "SITEA"));
+        [1, 2, 3].map(|seed| large_object(&scratch.path().join(format!("{seed}.dcm")), seed, FRAMES, "P1", "SITEA"));
     node.send(&samples);
     node.await_status("both copies", |status| {
         (0..2)
@@ -136,7 +138,7 @@ fn a_deleted_study_leaves_both_copies_and_an_older_backup_reads_the_other_study(
     });
     node.start();
     let samples = [(1, "P1"), (2, "P2")]
-        .map(|(seed, id)| large_object(&scratch.path().join(format!("{id}.dcm")), seed, 5, id, "SITEA"));
+        .map(|(seed, id)| large_object(&scratch.path().join(format!("{id}.dcm")), seed, FRAMES, id, "SITEA"));
     let old = samples[0].file.display().to_string();
     dcmtk("dcmodify", &["-nb", "-i", "StudyDate=19950607", "-i", "PatientBirthDate=19500203", &old]).success();
     node.send(&samples);
@@ -192,7 +194,7 @@ fn s3_outages_are_temporary_for_every_client_and_an_order_prefetches_its_priors(
     append_config(&nodes[A], &s3.section("cloud"));
     let feed = Feed::listed_at(&nodes[A], "clinicians = ['D001=li']\nnotice_given = true");
     let mut federation = Federation::of(scratch, nodes, &[]);
-    let sent = ct_study(&federation.scratch.folder("sent"), 1, &[18], ["SITEA", "P1"], &[]);
+    let sent = ct_study(&federation.scratch.folder("sent"), 1, &[48], ["SITEA", "P1"], &[]);
     let (study, patient) = (&sent[0].study, "hospital:SITEA/P1");
     federation.nodes[A].send(&sent);
     federation.settle();
@@ -223,8 +225,10 @@ fn s3_outages_are_temporary_for_every_client_and_an_order_prefetches_its_priors(
     federation.settle();
     let node = &federation.nodes[A];
     node.run(&["user", "add", "li", "--role", "physician"]).success();
-    assert!(cached_bytes(node) < 9 << 20);
+    let stored = node.ask(&["compression", "status"])["stored_bytes"].as_u64().expect("a size");
+    let is_cached = || cached_bytes(node) > stored * 99 / 100;
+    assert!(!is_cached());
     let placed = feed.message("ORM^O01", &["PID|||P1\n", &visit("V1", "D001"), &order("NW", "R1", CHEST_CT)]);
     feed.send(&[(&placed, "AA", "links nobody")]);
-    wait_until("the prefetch", WORK_DEADLINE, || (cached_bytes(node) > 9 << 20).then_some(()));
+    wait_until("the prefetch", WORK_DEADLINE, || is_cached().then_some(()));
 }

@@ -213,3 +213,25 @@ fn a_corrupt_block_is_refused_and_uncompressed_uploads_keep_their_limit() {
     }
     case.assert_identical(&plain);
 }
+
+/// The holder corrupts every block that it codes for a transfer, so only stored blocks can arrive.
+#[test]
+fn stored_blocks_are_sent_without_recoding_unless_the_requester_declines_them() {
+    let mut case = Case::new(["", "compression = 'always'"], true);
+    let [first, second] = [(); 2].map(|()| case.store(&[1, 3], &[]));
+    case.allow();
+    case.federation.nodes[HOLDER].run(&["compression", "now"]).success();
+    case.fetch(&first, &[]).success();
+    assert!(is_compressed(&case.completed(&first)));
+    case.assert_identical(&first);
+
+    let requester = &mut case.federation.nodes[REQUESTER];
+    requester.kill();
+    requester.replace_section("transfers", "compression = 'never'");
+    requester.start();
+    case.federation.settle();
+    case.fetch(&second, &[]).success();
+    let transfer = case.completed(&second);
+    assert!(number(&transfer, "wire_bytes") >= number(&transfer, "bytes_total"), "{transfer:#}");
+    case.assert_identical(&second);
+}

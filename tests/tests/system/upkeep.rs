@@ -45,7 +45,7 @@ fn copies_heal_each_other_and_what_none_has_is_reported_until_it_is_sent_again()
         folder
     });
     node.start();
-    let samples = [large_object(&scratch.path().join("1.dcm"), 1, 5, "P1", "SITEA")];
+    let samples = [large_object(&scratch.path().join("1.dcm"), 1, 7, "P1", "SITEA")];
     node.send(&samples);
     node.await_status("the eviction", |_| files_below(&node.directory.join("archive/pixels/packs")).len() == 1);
     await_copy(&node);

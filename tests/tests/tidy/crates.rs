@@ -1,6 +1,6 @@
 //! Who may know whom: the crate graph, and what the pure crates must not pull in through others.
 //!
-//! The graph is the design's strongest statement: policy and storage know nobody, the ledger knows no medicine, and
+//! The graph is the design's strongest statement: policy knows nobody, storage and the ledger know no medicine, and
 //! what the simulator runs has neither sockets nor disks. It is held here because a manifest is easily edited.
 
 use std::process::Command;
@@ -13,7 +13,7 @@ const MAY_KNOW: [(&str, &[&str]); 15] = [
     ("pki", &[]),
     ("policy", &[]),
     ("clinical", &[]),
-    ("storage", &[]),
+    ("storage", &["codec"]),
     ("consensus", &["storage"]),
     ("codec", &[]),
     ("federation", &["policy", "storage", "consensus", "codec"]),

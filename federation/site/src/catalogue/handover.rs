@@ -11,7 +11,7 @@ use super::keys::{
 };
 use super::{
     Catalogue, CatalogueError, Disposition, ObjectRecord, Phase, Quarantine, StudyRecord, Totals, algorithms, cache,
-    declared, put_totals, queries, removal, retired, summary,
+    declared, evidence, put_totals, queries, removal, retired, summary,
 };
 
 type Result<T> = std::result::Result<T, CatalogueError>;
@@ -36,7 +36,7 @@ pub(crate) enum Place {
 pub(crate) struct Object {
     pub record: ObjectRecord,
     pub place: Place,
-    /// Not if they are only in the PACS, or unreadable.
+    /// Not if they are only in the PACS, unreadable, or a pin's that travel with its study.
     pub has_bytes: bool,
 }
 
@@ -82,7 +82,22 @@ pub(crate) fn read_study(view: &dyn View, record: StudyRecord) -> Result<(Study,
 
 pub(crate) fn read_evidence(view: &dyn View, study: &str) -> Result<Vec<Object>> {
     let rows = view.scan_prefix(COPIES, &key(b'E', &[study.as_bytes(), b""]), usize::MAX)?;
-    rows.into_iter().map(|(name, value)| Ok(kept(copies::load(&value)?, Place::Evidence(name)))).collect()
+    let mut objects = Vec::new();
+    for (name, value) in rows {
+        let record = copies::load(&value)?;
+        objects.extend((!evidence::is_pin(&name, &record)).then(|| kept(record, Place::Evidence(name))));
+    }
+    Ok(objects)
+}
+
+pub(crate) fn read_pin(view: &dyn View, study: &str, pin: &copies::CopyId) -> Result<Vec<Object>> {
+    let object = |record: ObjectRecord| {
+        let sop = &record.description.sop_instance;
+        let is_in_study = queries::object(view, sop)?.is_some_and(|it| it.hash == record.hash)
+            && !cache::is_object_evicted(view, &record.description, &record.hash)?;
+        Ok(Object { place: Place::Evidence(evidence::object_key(study, pin, sop)), has_bytes: !is_in_study, record })
+    };
+    evidence::objects(view, study, pin)?.into_iter().map(object).collect()
 }
 
 /// Visits the site's annotations and quarantined objects, a page at a time.
@@ -258,6 +273,7 @@ impl Catalogue {
             let mut unlisted_bytes = queries::unlisted_bytes(view)?;
             for Object { record, place, .. } in objects {
                 match place {
+                    Place::Evidence(name) if evidence::is_pin(name, record) => _ = batch.delete(COPIES, name.clone()),
                     // Another site's decision may rest on it too.
                     Place::Evidence(_) => continue,
                     Place::Current => delete_current(batch, totals, record),

@@ -91,7 +91,7 @@ impl Selection {
 }
 
 /// Calls `visit` for every item: variants first, then quarantined objects in order of arrival.
-pub(super) fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), CatalogueError> {
+pub(crate) fn walk(view: &dyn View, mut visit: impl FnMut(Item)) -> Result<(), CatalogueError> {
     for (kind, end) in [(b"v", b"w"), (b"q", b"r")] {
         let mut from = kind.to_vec();
         loop {

@@ -16,7 +16,7 @@ fn expected_key(study: &str) -> Vec<u8> {
     [b"H\x10", study.as_bytes()].concat()
 }
 
-fn contradicts(one: &Description, other: &Description) -> bool {
+pub(crate) fn contradicts(one: &Description, other: &Description) -> bool {
     patient_of(one) != patient_of(other) || !demographics(one).conflicts(&demographics(other)).is_empty()
 }
 

@@ -61,6 +61,8 @@ use crate::features::orders::{Orders, Repeats};
 use crate::features::overview::Overviews;
 use crate::features::peer_review::PeerReview;
 use crate::features::peer_review::REVIEWERS;
+use crate::features::pinned_evidence::PinnedEvidence;
+use crate::features::pinned_evidence::wire::EVIDENCE;
 use crate::features::recalls::Recalls;
 use crate::features::recognition::Alerts;
 use crate::features::reconciliation::Reconciliation;
@@ -347,6 +349,7 @@ impl Site {
             supervisor.spawn("consultation prefetch", &consultations.images, |it| it.run_prefetch());
             supervisor.spawn("consultation priors", &self.priors, Priors::run);
             supervisor.spawn("consultation study watch", &consultations.monitor, |it| it.run_studies());
+            supervisor.spawn("pinned evidence", &self.pinned_evidence(), PinnedEvidence::run);
         }
         supervisor.spawn("merge undo", &self.feeds.merges, crate::features::identity::Merges::run);
         supervisor.spawn("link retry", &self.identity.links, Links::run_retries);
@@ -356,6 +359,12 @@ impl Site {
         supervisor.spawn("lookup anchor", &self.lookups.log, LookupLog::run_anchoring);
         supervisor.spawn("receipt", &self.disclosure.receipts, Receipts::run);
         supervisor.spawn("working copy eviction", &self.disclosure.copies, WorkingCopies::run_eviction);
+    }
+
+    pub fn pinned_evidence(&self) -> Arc<PinnedEvidence> {
+        let Ports { images, transfers, runtime, .. } = self.base.ports.clone();
+        let (cases, retention) = (self.exchange.consultations.cases.clone(), self.retention.clone());
+        Arc::new(PinnedEvidence { cases, retention, images, transfers, runtime })
     }
 
     pub fn consoles(&self) -> Consoles {
@@ -382,6 +391,9 @@ impl Site {
             }
             SiteRequest::Deliver(it) if it.topic == COPY_QUESTION => {
                 self.exchange.inbox.answer(from, &it, Box::pin(self.exchange.copies.answer(&it))).await
+            }
+            SiteRequest::Deliver(it) if it.topic == EVIDENCE => {
+                self.exchange.inbox.answer(from, &it, Box::pin(self.pinned_evidence().answer(&it))).await
             }
             SiteRequest::Deliver(it) if it.topic == PRIORITIES => {
                 self.exchange

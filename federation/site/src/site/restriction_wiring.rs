@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::Site;
+use crate::features::image_export::ImageExport;
 use crate::features::joining::Joining;
 use crate::features::restrictions::Restrictions;
 
@@ -19,6 +20,20 @@ impl Site {
             ledger: self.base.ledger.clone(),
             changes: self.base.changes.clone(),
         }
+    }
+
+    /// For a site that is never started. Fails unless every replayed restriction is in force.
+    pub fn image_export(&self) -> crate::Result<ImageExport> {
+        self.restrictions().apply_queued()?;
+        self.feeds.merges.sort_unfinished()?;
+        Ok(ImageExport {
+            identities: self.identity.identities.clone(),
+            registrations: self.registration.registrations.clone(),
+            classifier: self.base.classifier.clone(),
+            images: self.base.ports.images.clone(),
+            catalogue: self.base.catalogue.clone(),
+            store: self.base.store.clone(),
+        })
     }
 
     pub fn restrictions(&self) -> Arc<Restrictions> {

@@ -15,6 +15,16 @@ tables! {
         number: 544, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: When("its slot is used again"),
     }
+    /// Whether the operator agrees that the existing archive is compressed.
+    pub COMPRESSION_AGREED: Table<(), bool> {
+        number: 630, scope: Node, key: Fixed(b"agreed"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// How many bytes of the existing archive were compressed, and how many that freed.
+    pub COMPRESSION_PROGRESS: Table<(), (u64, u64)> {
+        number: 631, scope: Node, key: Fixed(b"progress"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
     /// Epoch: whether this node is a voter in it.
     pub VOTER: Table<Epoch, NodeValue> {
         number: Prefix::Voter, scope: Federation, key: By(seat_name), format: Frozen, indexes: [],

@@ -119,6 +119,7 @@ const CODES: &[&str] = &[
     "consultation.taken",
     "consultation.unconfirmed",
     "consultation.worklist_full",
+    "contract.cannot_pin",
     "contract.ended",
     "contract.invalid_terms",
     "contract.not_a_party",

@@ -12,6 +12,7 @@ use crate::features::accounts::NewAccount;
 use crate::features::consent::{ConsentState, GrantConsent, IssueCode};
 use crate::features::encounters::OpenEncounter;
 use crate::features::identity::{FeedOutcome, PatientRecord, Undone};
+use crate::features::image_export::{Category, Verdict};
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest, Step};
 use crate::features::registration::EraseStudy;
 use crate::{Caller, DAY_MS, Result};
@@ -147,6 +148,22 @@ fn a_dose_stays_with_its_images() {
     check(&world, "a restart");
     world.restore_from(A, &backup);
     check(&world, "a restore");
+}
+
+#[test]
+fn an_export_of_a_backup_doubts_the_studies_of_a_merge_that_was_undone_later() {
+    let mut world = world_with(&["X"]);
+    merge(&world, "X", "Y");
+    let PatientRecord { patient_id, name, .. } = record("Y");
+    world[A].store_quiet(Description { patient_id, patient_name: name, ..image(&uid("Y"), 1) });
+    world.publish(A);
+    let backup = world.backup_of(A);
+    undo(&world, "X");
+    world.restore_from(A, &backup);
+    let export = world[A].image_export().unwrap();
+    for (id, expected) in [("X", Category::Ordinary), ("Y", Category::Doubtful)] {
+        assert!(matches!(export.judge(&uid(id)).unwrap(), Verdict::Export(it) if it.category == expected), "{id}");
+    }
 }
 
 #[test]

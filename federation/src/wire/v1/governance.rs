@@ -59,6 +59,13 @@ pub struct ContractPublic {
 }
 
 impl ContractPublic {
+    /// Among the purposes from protocol 4 on: a requester pins the images of a case, and its reader may drop them.
+    pub const PINNED_EVIDENCE: u16 = 0x8001;
+
+    pub fn pins_evidence(&self) -> bool {
+        self.purposes.contains(&Self::PINNED_EVIDENCE)
+    }
+
     /// Purposes of a later version cover nothing here.
     pub fn covers(&self, purpose: Purpose) -> bool {
         self.purposes.contains(&purpose.into())

@@ -18,6 +18,9 @@ use tessera_site::text::Message;
 
 use super::RequestContext;
 
+/// Waits until an audit record is durable.
+pub type Unsynced = BoxFuture<'static, anyhow::Result<()>>;
+
 /// What the gateways need from this node as a member of the federation. The synchronous methods block for the disk.
 pub trait Federated: Send + Sync + 'static {
     /// Looks up a patient's studies at all sites in the local replica.
@@ -122,6 +125,11 @@ pub trait Federated: Send + Sync + 'static {
     /// The same with a code.
     fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
         self.record(action, about, detail.into())
+    }
+    /// The same in two steps: the result is the wait for the disk, before whose success nothing may be disclosed.
+    fn log_ahead(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<Unsynced>> {
+        let logged = self.log(action, about, detail);
+        Box::pin(async { logged.await.map(|()| Box::pin(std::future::ready(Ok(()))) as Unsynced) })
     }
     /// Writes the pending audit record of an upload, if there is a trail. After an error nothing may be stored.
     fn begin_import(

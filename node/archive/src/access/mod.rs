@@ -43,7 +43,7 @@ use crate::Archive;
 use crate::headers::HeaderCache;
 
 pub use error::{AccessError, CopyUnavailable};
-pub use federated::Federated;
+pub use federated::{Federated, Unsynced};
 pub use preview::{Available, Listed};
 pub use priors::{PRIORS_MAX, PriorsGap};
 pub use proof::StudyAccess;

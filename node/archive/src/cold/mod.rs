@@ -236,8 +236,12 @@ impl Archive {
         let mut room = self.config.tiers.cache_bytes / 2;
         for object in catalogue::objects_of(self.catalogue.view(), study_uid, None)? {
             let hash = ObjectHash::blake3(object.hash);
-            if object.size <= room && self.pixels.is_cold(&hash)? {
-                room -= std::io::copy(&mut self.pixels.reader(&hash)?, &mut std::io::sink())?.min(room);
+            if self.pixels.is_cold(&hash)? {
+                // Opening an object already caches a chunk, so none is tried after the first that does not fit.
+                let mut reader = self.pixels.reader(&hash)?;
+                let Some(left) = room.checked_sub(reader.stored_bytes()) else { break };
+                std::io::copy(&mut reader, &mut std::io::sink())?;
+                room = left;
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
 
 use tessera_base::config::Config;
@@ -38,6 +38,7 @@ pub struct Progress {
 /// The pixel store's cold tier.
 pub struct Pending {
     evicted: Arc<Cold>,
+    preferred: OnceLock<Arc<dyn ColdTier>>,
     /// Apart from `evicted`, so that its failures and its cache end with the restore.
     reader: Arc<Cold>,
     sources: Mutex<Option<Arc<dyn Sources>>>,
@@ -51,7 +52,12 @@ impl Pending {
     pub(crate) fn new(pixels: &Path, config: &Config, evicted: Arc<Cold>) -> Arc<Self> {
         let (sources, located, failed_at, progress) = Default::default();
         let reader = Cold::new(&pixels.join("cache"), config, None);
-        Arc::new(Self { evicted, reader, sources, located, failed_at, progress })
+        Arc::new(Self { evicted, preferred: OnceLock::new(), reader, sources, located, failed_at, progress })
+    }
+
+    /// Evicted packs are read from this tier instead, and pending ones from it first.
+    pub fn prefer(&self, tier: Arc<dyn ColdTier>) {
+        self.preferred.get_or_init(|| tier);
     }
 
     pub fn set_sources(&self, sources: Arc<dyn Sources>) {
@@ -95,10 +101,20 @@ impl Pending {
 
 impl ColdTier for Pending {
     fn read_at(&self, locator: &[u8], out: &mut [u8], offset: u64) -> Result<(), String> {
-        self.evicted.read_at(locator, out, offset)
+        match self.preferred.get() {
+            Some(tier) => tier.read_at(locator, out, offset),
+            None => self.evicted.read_at(locator, out, offset),
+        }
     }
 
     fn read_pending(&self, pack: u64, out: &mut [u8], offset: u64) -> Result<(), String> {
+        let Some(tier) = self.preferred.get() else { return self.read_sources(pack, out, offset) };
+        tier.read_pending(pack, out, offset).or_else(|why| self.read_sources(pack, out, offset).or(Err(why)))
+    }
+}
+
+impl Pending {
+    fn read_sources(&self, pack: u64, out: &mut [u8], offset: u64) -> Result<(), String> {
         let sources = locked(&self.sources).clone().ok_or("the off-site copies are not open")?;
         let (mut names, mut failure) = (sources.names(), String::new());
         names.sort_by_cached_key(|name| locked(&self.failed_at).get(name).copied());

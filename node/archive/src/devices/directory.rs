@@ -47,6 +47,11 @@ impl Devices {
         self.registered.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the configuration wants images sent to this title as JPEG-LS.
+    pub fn prefers_jpeg_ls(&self, title: &str) -> bool {
+        self.config.jpeg_ls.iter().flat_map(|it| &it.devices).any(|it| it.trim() == title)
+    }
+
     /// The registered devices by title, then the configuration's senders.
     pub fn all(&self) -> Vec<Arc<Device>> {
         self.registered().values().chain(&self.configured).cloned().collect()

@@ -6,17 +6,23 @@ use tessera_base::locked;
 use tessera_site::features::audit::{Action, Concerning, LISTED_MAX};
 
 use super::QueryError;
-use crate::access::Access;
+use crate::access::{Access, AccessError, Unsynced};
 
 pub(super) struct Listing {
     access: Arc<Access>,
     /// The studies that are not recorded yet, and the number of those before them.
     studies: Mutex<(Vec<Concerning>, usize)>,
+    /// The record of the search itself, which shares the sync of the first results.
+    search: Mutex<Option<Unsynced>>,
 }
 
 impl Listing {
     pub fn new(access: &Arc<Access>) -> Arc<Self> {
-        Arc::new(Self { access: access.clone(), studies: Mutex::default() })
+        Arc::new(Self { access: access.clone(), studies: Mutex::default(), search: Mutex::default() })
+    }
+
+    pub fn follow(&self, search: Unsynced) {
+        *locked(&self.search) = Some(search);
     }
 
     pub fn add(&self, study: Concerning) {
@@ -35,8 +41,14 @@ impl Listing {
             added.truncate(room);
             self.access.record(Action::Listed, Concerning::Nobody, LIST.into()).await?;
         }
-        record(&self.access, added).await
+        record(&self.access, added).await?;
+        let Some(search) = locked(&self.search).take() else { return Ok(()) };
+        search.await.map_err(unrecorded)
     }
+}
+
+pub(super) fn unrecorded(error: anyhow::Error) -> QueryError {
+    AccessError::Internal(format!("{error:#}")).into()
 }
 
 const LIST: &str = "studies";

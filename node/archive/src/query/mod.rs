@@ -31,9 +31,10 @@ use tessera_site::message;
 use tessera_site::text::{Message, wording};
 
 use self::attributes::{Level, PATIENT_ID, SERIES_INSTANCE_UID, SOP_INSTANCE_UID, STUDY_INSTANCE_UID};
+use self::listing::unrecorded;
 use self::patient_studies::QueriedPatient;
 use self::search::{Hit, Search};
-use crate::access::{Access, AccessError, RequestContext, StudyAccess};
+use crate::access::{Access, AccessError, RequestContext, StudyAccess, Unsynced};
 
 pub use conditions::{Query, audit_term};
 pub use error::QueryError;
@@ -49,9 +50,10 @@ pub async fn studies(
     query: Query,
     context: &RequestContext,
 ) -> Result<(Found<StudyMatch>, Coverage), QueryError> {
-    record_search(access, &query, "studies").await?;
+    let record = begin_record(access, &query, "studies").await?;
     let named = query.listed_values(STUDY_INSTANCE_UID).unwrap_or(query.priors_of()).iter().cloned().collect();
     if let Some(mut studies) = access.deidentified_studies(named).await? {
+        record.await.map_err(unrecorded)?;
         studies.retain(|study| query.matches_study(study));
         let mut warnings = query.warnings(Level::Study);
         let page = paging::page(studies, &query, &mut warnings).into_iter();
@@ -59,12 +61,14 @@ pub async fn studies(
         return Ok((Found { matches, warnings }, Coverage::Local));
     }
     if query.asks_for_priors() {
+        record.await.map_err(unrecorded)?;
         return Ok((priors(access, &query, context).await?, Coverage::Local));
     }
     if let Some(patient) = QueriedPatient::of(&query) {
+        record.await.map_err(unrecorded)?;
         return patient_studies::page(access, query, patient, &context.user).await;
     }
-    Ok((Search::new(access, query, Level::Study, None).page(search::studies).await?, Coverage::Local))
+    Ok((Search::recorded(access, query, Level::Study, record).page(search::studies).await?, Coverage::Local))
 }
 
 /// Returns the study that a proof opens.
@@ -97,8 +101,8 @@ pub async fn instances(
 
 /// Streams the patients of this site's own matching studies.
 pub async fn all_patients(access: &Arc<Access>, query: Query) -> Result<Matches<PatientMatch>, QueryError> {
-    record_search(access, &query, "patients").await?;
-    Ok(Search::new(access, query, Level::Study, None).stream(search::patients))
+    let record = begin_record(access, &query, "patients").await?;
+    Ok(Search::recorded(access, query, Level::Study, record).stream(search::patients))
 }
 
 /// Streams all matching studies. With `history_user`, a query with an exact patient ID and issuer covers all sites, in
@@ -108,10 +112,13 @@ pub async fn all_studies(
     query: Query,
     history_user: Option<&str>,
 ) -> Result<Matches<StudyMatch>, QueryError> {
-    record_search(access, &query, "studies").await?;
+    let record = begin_record(access, &query, "studies").await?;
     match QueriedPatient::of(&query).zip(history_user) {
-        Some((patient, user)) => patient_studies::stream(access, query, patient, user).await,
-        None => Ok(Search::new(access, query, Level::Study, None).stream(search::studies)),
+        Some((patient, user)) => {
+            record.await.map_err(unrecorded)?;
+            patient_studies::stream(access, query, patient, user).await
+        }
+        None => Ok(Search::recorded(access, query, Level::Study, record).stream(search::studies)),
     }
 }
 
@@ -146,7 +153,8 @@ async fn below_study(
     within: Option<StudyAccess>,
 ) -> Result<Search, QueryError> {
     if within.is_none() {
-        record_search(access, &query, if level == Level::Series { "series" } else { "instances" }).await?;
+        let record = begin_record(access, &query, if level == Level::Series { "series" } else { "instances" }).await?;
+        return Ok(Search::recorded(access, query, level, record));
     }
     if let Some(proof) = within.clone().filter(|proof| proof.deidentified().is_some()) {
         let reader = access.clone();
@@ -169,13 +177,15 @@ async fn below_study(
     Ok(Search::new(access, query, level, Some(proof)).within_incomplete(incomplete))
 }
 
-async fn record_search(access: &Access, query: &Query, level: &str) -> Result<(), QueryError> {
+/// Writes the audit record of a search, and returns the wait for the disk.
+async fn begin_record(access: &Access, query: &Query, level: &str) -> Result<Unsynced, QueryError> {
     let patient = patient_identifier(query).or(query.exact(PATIENT_ID).map(str::to_owned));
     let detail = match &query.terms[..] {
         [] => level.into(),
         terms => message!("{} {}", wording(level), Message::join(terms, "; ")),
     };
-    Ok(access.record(Action::Search, patient.map_or(Concerning::Nobody, Concerning::Patient), detail).await?)
+    let about = patient.map_or(Concerning::Nobody, Concerning::Patient);
+    access.recorder("").log_ahead(Action::Search, about, detail).await.map_err(unrecorded)
 }
 
 async fn priors(

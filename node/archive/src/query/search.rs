@@ -19,7 +19,7 @@ use super::paging::Page;
 use super::{
     Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
 };
-use crate::access::{Access, StudyAccess};
+use crate::access::{Access, StudyAccess, Unsynced};
 
 /// A study, with its copy's ID if it is a working copy.
 pub(super) struct Hit {
@@ -103,6 +103,15 @@ impl Search {
     pub fn new(access: &Arc<Access>, query: Query, level: Level, within: Option<StudyAccess>) -> Self {
         let listing = within.is_none().then(|| Listing::new(access));
         Self { access: access.clone(), listing, query, level, progress: Progress::New(within), incomplete: None }
+    }
+
+    /// A search of all studies, which returns nothing until its audit `record` is durable.
+    pub fn recorded(access: &Arc<Access>, query: Query, level: Level, record: Unsynced) -> Self {
+        let search = Self::new(access, query, level, None);
+        if let Some(listing) = &search.listing {
+            listing.follow(record);
+        }
+        search
     }
 
     pub fn within_incomplete(self, incomplete: Option<Contents>) -> Self {

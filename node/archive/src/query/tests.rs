@@ -250,3 +250,15 @@ fn a_search_ends_when_its_client_leaves() {
     drop(waiting);
     assert!(matches!(search.next(&archive, &cancellation), Err(QueryError::Cancelled)));
 }
+
+#[tokio::test]
+async fn a_search_returns_nothing_unless_its_audit_record_is_durable() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let access = Access::new(testing::open(testing::engine(), folder.path()), Arc::new(Told::default()));
+    for is_durable in [true, false] {
+        let synced = || async move { if is_durable { Ok(()) } else { Err(anyhow::anyhow!("the sync failed")) } };
+        let begin = || Search::recorded(&access, Query::default(), Level::Study, Box::pin(synced()));
+        assert_eq!(begin().page(search::studies).await.is_ok(), is_durable);
+        assert_eq!(begin().stream(search::studies).next().await.is_ok(), is_durable);
+    }
+}

@@ -14,6 +14,12 @@ export const OUTCOME_TEXT = {
     'Both hospitals see the reason. The case and its images come under a legal hold, and a privacy officer or administrator can export the evidence.',
     '双方医院均可看到原因。登记后本例记录和影像即被封存，不影响继续诊疗；如需导出证据，请联系管理员。',
   ],
+  pinnedEvidence: ['Images kept as evidence', '留证影像'],
+  pinnedEvidenceHelp: [
+    'The requester keeps the images that were read for at least 15 years, and returns them for a dispute. After 7 days the reader keeps only their manifest, the report and the key images.',
+    '申请会诊或阅片的医院保存阅片时的影像至少 15 年，发生争议时提供给阅片医院；阅片医院 7 天后只保留影像清单、报告和关键图像。',
+  ],
+  reclaimEvidence: ['Fetch the images back', '取回留证影像'],
   exportDispute: ['Export the evidence', '导出证据'],
   exportStatement: ['Export the cases of {month}', '导出 {month} 逐例对账单'],
   feesAfterWaivers: ['Waivers are deducted.', '费用已扣除减免。'],

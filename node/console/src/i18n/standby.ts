@@ -4,8 +4,8 @@ import type { Entry } from '.';
 export const STANDBY_TEXT = {
   standbys: ['Standby', '备用机'],
   noStandby: [
-    'There is no standby. Set one up on a second server with `tessera standby init`.',
-    '尚未设置备用机。可在另一台服务器上用 `tessera standby init` 设置。',
+    'There is no standby. Set one up on a second server with tessera standby init.',
+    '尚未设置备用机。可在另一台服务器上用 tessera standby init 设置。',
   ],
   standbyHelp: [
     'If this server fails, run `tessera standby promote` on the standby. A drill stops neither machine.',

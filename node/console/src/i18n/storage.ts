@@ -15,6 +15,21 @@ export const STORAGE_TEXT = {
     'The disk will be full in about {days} days. The node then refuses new images.',
     '磁盘预计约 {days} 天后写满，届时将无法接收新影像，请尽快扩容。',
   ],
+  compression: ['Lossless compression', '无损压缩'],
+  compressionOriginal: ['Original size', '原始大小'],
+  compressionStored: ['Stored size', '实际占用'],
+  compressionSaved: ['Space saved', '节省空间'],
+  compressionPending: ['Not yet compressed', '尚未压缩'],
+  compressionStalled: ['Compression is held up. The node retries by itself.', '压缩暂时无法继续，系统会自动重试。'],
+  compressionOffered: ['{size} of existing images can be compressed in the background.', '有 {size} 存量影像可在后台压缩。'],
+  compressionRunning: ['Existing images are being compressed; {size} remain.', '正在后台压缩存量影像，剩余 {size}。'],
+  compressionCost: [
+    'Backups and off-site copies receive the compressed images once more, and need room for both forms until their older snapshots expire. New images go first. You can pause at any time. Releases up to 0.3 cannot read compressed images.',
+    '压缩后的影像会重新写入备份和异地副本；在旧备份过期之前，两份数据并存，需要额外空间。新影像优先传送，压缩可随时暂停。0.3 及更早版本的程序无法读取压缩后的影像。',
+  ],
+  compressionAsk: ['Do the backups and copies have room? Start compressing?', '请确认备份和异地副本空间充足。现在开始压缩？'],
+  compressionStart: ['Compress existing images', '压缩存量影像'],
+  compressionPause: ['Pause compression', '暂停压缩'],
   backups: ['Backups', '备份'],
   backUpNow: ['Back up now', '立即备份'],
   startDrill: ['Restore drill', '恢复演练'],
@@ -159,6 +174,11 @@ export const STORAGE_TERMS = {
     unreachable: ['Unreachable; still retrying', '无法连接，仍在重试'],
     rejected: ['Rejected', '被对方拒收'],
     'old-release': ['Its node needs an upgrade', '对方节点需要升级'],
+  },
+  compressionMode: {
+    later: ['New images are compressed after a day, or before a backup. Each is read back exactly as it arrived.', '新影像在一天后或备份前自动压缩，调阅时与原始影像完全一致。'],
+    'on-arrival': ['New images are compressed as they arrive. Each is read back exactly as it arrived.', '新影像在接收时即压缩，调阅时与原始影像完全一致。'],
+    off: ['Compression is turned off in the configuration file.', '配置文件中已关闭压缩。'],
   },
   storageWarning: {
     'key-file': [

@@ -91,6 +91,7 @@ export const TERMS = {
     consultation: ['Consultation', '会诊'],
     emergency: ['Emergency', '急救'],
     'quality-review': ['Quality review', '质控'],
+    'pinned-evidence': ['Evidence stays with the requester', '留证影像由申请医院保存'],
     research: ['Research', '科研'],
     insurance: ['Insurance', '医保审核'],
     'patient-access': ['Patient access', '患者查阅'],

@@ -1,4 +1,5 @@
 //! Decodes one compressed frame with `dicom-pixeldata`, or with `libjpeg-turbo-rs` if it is lossy 12-bit JPEG.
+//! Encodes one with CharLS.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -39,6 +40,23 @@ impl Job {
             }
             Err(_) => Err("the codec failed on a compressed frame".into()),
         }
+    }
+
+    /// Encodes `stored`, whose samples are by pixel and fit into `precision` bits, as JPEG-LS Lossless.
+    pub fn encode(self, precision: u8) -> Result<Vec<u8>, String> {
+        // CharLS trusts the shape.
+        if self.stored.len() != self.decoded_bytes() || u16::from(precision.div_ceil(8)) != self.sample_bytes {
+            return Err("the frame does not have its declared size".into());
+        }
+        let frame = charls::FrameInfo {
+            width: self.columns.into(),
+            height: self.rows.into(),
+            bits_per_sample: precision.into(),
+            component_count: self.samples.into(),
+        };
+        let mode = if self.samples > 1 { charls::InterleaveMode::Line } else { charls::InterleaveMode::None };
+        let mut codec = charls::CharLS::default();
+        codec.set_interleave_mode(mode).and_then(|()| codec.encode(frame, 0, &self.stored)).map_err(|it| it.to_string())
     }
 
     fn decode(mut self) -> Result<Vec<u8>, Box<dyn std::error::Error>> {

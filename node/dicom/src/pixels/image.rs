@@ -25,6 +25,8 @@ pub struct Image {
     pub(crate) photometric: String,
     pub(crate) is_encapsulated: bool,
     pub(crate) has_encapsulated_icon: bool,
+    /// The length of native pixel data.
+    pub(crate) native_bytes: Option<u32>,
 }
 
 impl Image {
@@ -44,6 +46,7 @@ impl Image {
             photometric: String::new(),
             is_encapsulated: false,
             has_encapsulated_icon: false,
+            native_bytes: None,
         };
         let mut walker = Walker::new(source, TransferSyntax::of(transfer_syntax).encoding());
         let mut sequences = Vec::new();
@@ -63,6 +66,7 @@ impl Image {
                     {
                         return Err(PixelError::Malformed("compressed pixel data has a defined length".into()));
                     }
+                    image.native_bytes = element.length;
                     image.is_float = element.tag != PIXEL_DATA;
                     if image.is_float {
                         image.bits_allocated = if element.tag == elements::FLOAT_PIXEL_DATA { 32 } else { 64 };

@@ -7,6 +7,7 @@ mod budget;
 mod codec;
 mod codestream;
 mod image;
+mod jpeg_ls;
 pub mod worker;
 
 use std::io;
@@ -17,6 +18,8 @@ use self::codec::Job;
 pub(crate) use self::codestream::Codec;
 use self::codestream::Codestream;
 pub use self::image::Image;
+pub use self::jpeg_ls::Demand;
+pub(crate) use self::jpeg_ls::unsuitable;
 use crate::frames::{FrameReadError, FrameTable, FramesError};
 use crate::json_values::swap_words;
 use crate::source::{Source, SourceError};
@@ -38,7 +41,7 @@ pub type Open<'o, 'a> = &'o dyn Fn() -> io::Result<Box<dyn Source + 'a>>;
 /// Why an object cannot be transcoded or rendered.
 #[derive(Debug, thiserror::Error)]
 pub enum PixelError {
-    #[error("cannot decode {0}; retrieve the object in its stored transfer syntax")]
+    #[error("cannot convert {0}; retrieve the object in its stored transfer syntax")]
     Unsupported(String),
     #[error("cannot decode the image: {0}; resend it from its device or PACS")]
     Malformed(String),

@@ -1,6 +1,7 @@
 //! Runs the codecs in child processes. Two of them are C or C++, so a bad stream can crash or hang more than a thread.
 //!
 //! A request is five 16-bit numbers and a block; a response is a flag and a block, which holds samples or an error's text.
+//! The first number is the codec, with a precision in its high byte if the frame is to be encoded.
 //! A block starts with its 32-bit length. All numbers are little endian.
 
 use std::io::{self, Read, Write};
@@ -29,14 +30,26 @@ pub fn isolate(command: fn() -> Command) {
 }
 
 pub(super) fn decode(job: Job) -> Result<Vec<u8>, PixelError> {
-    let Some(command) = COMMAND.get() else { return job.run().map_err(PixelError::Malformed) };
+    submit(job, 0)
+}
+
+pub(super) fn encode(job: Job, precision: u8) -> Result<Vec<u8>, PixelError> {
+    submit(job, precision)
+}
+
+fn run(job: Job, precision: u8) -> Result<Vec<u8>, String> {
+    if precision == 0 { job.run() } else { job.encode(precision) }
+}
+
+fn submit(job: Job, precision: u8) -> Result<Vec<u8>, PixelError> {
+    let Some(command) = COMMAND.get() else { return run(job, precision).map_err(PixelError::Malformed) };
     let idle = || IDLE.lock().unwrap_or_else(PoisonError::into_inner);
     let reused = idle().pop().and_then(|mut worker| matches!(worker.0.try_wait(), Ok(None)).then_some(worker));
     let start = || command().stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().map(Worker);
     let mut worker = reused.map_or_else(start, Ok).map_err(PixelError::Worker)?;
     let crashed = |_| PixelError::malformed("the codec crashed, or exceeded its time or memory");
-    let decoded = worker.exchange(&job).map_err(crashed)?.map_err(PixelError::Malformed)?;
-    if decoded.len() <= REUSE_BYTES_MAX {
+    let decoded = worker.exchange(&job, precision).map_err(crashed)?.map_err(PixelError::Malformed)?;
+    if decoded.len().max(job.stored.len()) <= REUSE_BYTES_MAX {
         idle().push(worker);
     }
     Ok(decoded)
@@ -45,9 +58,10 @@ pub(super) fn decode(job: Job) -> Result<Vec<u8>, PixelError> {
 struct Worker(Child);
 
 impl Worker {
-    fn exchange(&mut self, job: &Job) -> io::Result<Result<Vec<u8>, String>> {
+    fn exchange(&mut self, job: &Job, precision: u8) -> io::Result<Result<Vec<u8>, String>> {
         let (input, output) = self.0.stdin.as_mut().zip(self.0.stdout.as_mut()).ok_or(io::ErrorKind::BrokenPipe)?;
-        let numbers = [job.codec as u16, job.rows, job.columns, job.samples, job.sample_bytes];
+        let numbers =
+            [u16::from_le_bytes([job.codec as u8, precision]), job.rows, job.columns, job.samples, job.sample_bytes];
         write_block(input, numbers.map(u16::to_le_bytes).as_flattened(), &job.stored)?;
         let ([is_decoded], block) = read_block(output)?;
         Ok(if is_decoded == 1 { Ok(block) } else { Err(String::from_utf8_lossy(&block).into_owned()) })
@@ -68,9 +82,10 @@ pub fn serve(input: &mut dyn Read, output: &mut dyn Write) -> io::Result<()> {
         let (head, stored) = read_block::<10>(input)?;
         let [codec, rows, columns, samples, sample_bytes] =
             std::array::from_fn(|index| u16::from_le_bytes([head[2 * index], head[2 * index + 1]]));
+        let [codec, precision] = codec.to_le_bytes();
         let codec = *Codec::ALL.get(usize::from(codec)).ok_or(io::ErrorKind::InvalidInput)?;
         let (job, (done, result)) = (Job { codec, rows, columns, samples, sample_bytes, stored }, mpsc::channel());
-        std::thread::Builder::new().spawn(move || done.send(job.run()))?;
+        std::thread::Builder::new().spawn(move || done.send(run(job, precision)))?;
         match result.recv_timeout(DECODE_TIMEOUT).map_err(io::Error::other)? {
             Ok(samples) => write_block(output, &[1], &samples)?,
             Err(why) => write_block(output, &[0], why.as_bytes())?,

@@ -102,7 +102,7 @@ fn a_header_that_contradicts_the_data_set_reaches_no_codec() {
         ("4.50", b"\xFF\xD8\xFF\xC0\0\x0B\x08\xFF\xFF\xFF\xFF\x01\x01\x11\0", "[65535, 65535, 1] rows"),
         ("4.51", b"\xFF\xD8\xFF\xC1\0\x0B\x0C\0\x01\0\x01\x01\x01\x11\0", "lossy JPEG of 12 bits"),
         ("4.90", b"not a codestream", "no valid header"),
-        ("4.102", b"a video", "cannot decode transfer syntax"),
+        ("4.102", b"a video", "cannot convert transfer syntax"),
     ];
     for (syntax, frame, expected) in table {
         let mut out = colour(0, "1");

@@ -85,6 +85,12 @@ impl Service {
         Arc::new(Self { access: self.access.for_caller(caller), ..self.clone() })
     }
 
+    /// Whether the next chunk may be sent. Blocks for the disk.
+    fn recheck(&self, proof: &StudyAccess) -> Result<(), StreamError> {
+        self.confinement.as_ref().map_or(Ok(()), |it| (it.judge)())?;
+        self.access.recheck_audited(proof).map_err(StreamError::Closed)
+    }
+
     /// Streams data of a study from a blocking thread, and aborts as soon as `proof` no longer holds.
     async fn stream(
         self: &Arc<Self>,
@@ -92,12 +98,8 @@ impl Service {
         proof: StudyAccess,
         write: impl FnOnce(&Self, &StudyAccess, &mut Sink) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<Body, error::HttpError> {
-        let (service, access, checked) = (self.clone(), self.access.clone(), proof.clone());
-        let confinement = self.confinement.clone();
-        let judge = move || -> Result<(), StreamError> {
-            confinement.as_ref().map_or(Ok(()), |it| (it.judge)())?;
-            access.recheck_audited(&checked).map_err(StreamError::Closed)
-        };
+        let (service, judging, checked) = (self.clone(), self.clone(), proof.clone());
+        let judge = move || judging.recheck(&checked);
         self.streams.body(turn, judge, move |sink| write(&service, &proof, sink)).await
     }
 

@@ -12,7 +12,7 @@ use std::time::Duration;
 use axum::body::Body;
 use bytes::Bytes;
 use futures::future::ready;
-use futures::stream::{self, StreamExt};
+use futures::stream::{self, Stream, StreamExt};
 use tessera_archive::access::CopyUnavailable;
 use tessera_dicom::frames::FrameReadError;
 use tessera_dicom::pixels::PixelError;
@@ -24,12 +24,14 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::error::HttpError;
 
-/// Transfers at one time; each holds a blocking thread and about three chunks.
+/// Transfers at one time; each holds a blocking thread and three to six chunks.
 const STREAMS_MAX: usize = 96;
 /// Bytes of a chunk; the pixel store reads as much at once.
-const CHUNK_BYTES: usize = 1 << 20;
+pub(super) const CHUNK_BYTES: usize = 1 << 20;
 /// Bytes that are queued as one. A client must take as much within [`CLIENT_WAIT`]: some 35 kbit/s.
 const PIECE_BYTES: usize = 256 << 10;
+/// A rest up to this size goes with the last piece: an image is a round number of bytes and a short header.
+const REST_BYTES_MAX: usize = PIECE_BYTES / 16;
 /// Pieces between writer and client: two chunks.
 const QUEUE_PIECES: usize = 2 * CHUNK_BYTES / PIECE_BYTES;
 /// How long a request waits for its turn.
@@ -61,6 +63,17 @@ pub enum StreamError {
     Failed(#[from] HttpError),
 }
 
+impl StreamError {
+    /// The answer, if nothing has been sent yet.
+    pub(super) fn into_status(self) -> HttpError {
+        match self {
+            Self::Failed(error) => error,
+            Self::Closed(_) => HttpError::Refused(self.to_string()),
+            Self::Gone | Self::Idle(_) => HttpError::ClientLeft,
+        }
+    }
+}
+
 impl From<SourceError> for StreamError {
     fn from(error: SourceError) -> Self {
         Self::Failed(PixelError::from(error).into())
@@ -79,23 +92,30 @@ impl From<io::Error> for StreamError {
     }
 }
 
+/// Bytes with the short head that precedes them, if any. The connection sends both in one write.
+type Piece = [Bytes; 2];
+
 /// Where a writer puts its bytes.
 pub struct Sink {
     judge: Box<dyn FnMut() -> Result<(), StreamError> + Send>,
-    pieces: mpsc::Sender<io::Result<Bytes>>,
+    pieces: mpsc::Sender<Piece>,
     client_wait: Duration,
 }
 
 impl Sink {
     pub fn send(&mut self, bytes: impl Into<Bytes>) -> Result<(), StreamError> {
-        let mut bytes = bytes.into();
-        if bytes.is_empty() {
+        self.send_after(Bytes::new(), bytes.into())
+    }
+
+    /// Sends a short `head` and `bytes` as one chunk.
+    pub(super) fn send_after(&mut self, mut head: Bytes, mut bytes: Bytes) -> Result<(), StreamError> {
+        if head.is_empty() && bytes.is_empty() {
             return Ok(());
         }
         (self.judge)()?;
-        while !bytes.is_empty() {
-            let piece = bytes.split_to(bytes.len().min(PIECE_BYTES));
-            match self.pieces.try_send(Ok(piece)) {
+        while !(head.is_empty() && bytes.is_empty()) {
+            let count = if bytes.len() > PIECE_BYTES + REST_BYTES_MAX { PIECE_BYTES } else { bytes.len() };
+            match self.pieces.try_send([std::mem::take(&mut head), bytes.split_to(count)]) {
                 Ok(()) => {}
                 Err(TrySendError::Closed(_)) => return Err(StreamError::Gone),
                 Err(TrySendError::Full(piece)) => {
@@ -108,7 +128,7 @@ impl Sink {
         Ok(())
     }
 
-    fn send_when_there_is_room(&self, piece: io::Result<Bytes>) -> Result<(), StreamError> {
+    fn send_when_there_is_room(&self, piece: Piece) -> Result<(), StreamError> {
         let sending = self.pieces.send_timeout(piece, self.client_wait);
         // Writers run on blocking threads, where waiting so is allowed.
         Handle::current().block_on(sending).map_err(|error| match error {
@@ -140,6 +160,11 @@ impl Streams {
         turn.map_err(|_| HttpError::Busy)?.map_err(|closed| HttpError::Internal(closed.to_string()))
     }
 
+    /// A place, if one is free now.
+    pub(super) fn free_turn(&self) -> Option<OwnedSemaphorePermit> {
+        self.places.clone().try_acquire_owned().ok()
+    }
+
     /// A body that `write` writes on a blocking thread; `judge` says before each chunk whether it may still go out.
     /// Returns when the first piece is ready, so that a failure before it still becomes a status.
     pub async fn body(
@@ -161,15 +186,17 @@ impl Streams {
         // The end is told apart from the pieces: their queue may be full, and the writer waits no longer.
         let ending = async { writing.await.unwrap_or_else(|panic| Err(HttpError::Internal(panic.to_string()).into())) };
         let Some(first) = receiver.recv().await else {
-            return ending.await.map(|()| Body::empty()).map_err(|error| match error {
-                StreamError::Failed(error) => error,
-                StreamError::Closed(_) => HttpError::Refused(error.to_string()),
-                StreamError::Gone | StreamError::Idle(_) => HttpError::ClientLeft,
-            });
+            return ending.await.map(|()| Body::empty()).map_err(StreamError::into_status);
         };
         let failure = stream::once(ending).filter_map(|ending| ready(ending.err().map(|it| Err(io::Error::other(it)))));
-        Ok(Body::from_stream(stream::once(ready(first)).chain(ReceiverStream::new(receiver)).chain(failure)))
+        let pieces = stream::once(ready(first)).chain(ReceiverStream::new(receiver));
+        Ok(Body::from_stream(pieces.flat_map(parts).chain(failure)))
     }
+}
+
+/// The parts of a body that are in memory.
+pub(super) fn parts(parts: impl IntoIterator<Item = Bytes>) -> impl Stream<Item = io::Result<Bytes>> {
+    stream::iter(parts.into_iter().filter(|part| !part.is_empty()).map(Ok))
 }
 
 #[cfg(test)]

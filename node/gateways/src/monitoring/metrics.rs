@@ -82,6 +82,7 @@ fn archive(out: &mut Exposition, status: &StatusDone) {
     out.gauge("archive_receiving_studies", "Studies that are arriving or await registration.", status.receiving);
     out.gauge("archive_quarantined_objects", "Objects in quarantine.", status.quarantined);
     out.gauge("archive_working_copies", "Working copies of other sites' studies.", status.copies);
+    status.compression.iter().for_each(|it| tessera_member::backup::compression::write_metrics(it, out));
 }
 
 fn storage(out: &mut Exposition, member: &Member) {

@@ -94,7 +94,8 @@ pub fn run(
         copy(&repository, &sources, Some(&inventory), reserve_bytes, progress)
     });
     source::remove_checkpoints(home, federation)?;
-    let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, has_pending, .. } } = copied?;
+    let Copied { files, written_bytes, checked: Checked { report, evicted_bytes, has_pending, originals, .. } } =
+        copied?;
     let key_problem = keys::warning(home, site_key);
     let snapshot = Snapshot { node_name: config.name.clone(), created_ms, files };
     let (name, files, bytes) = (repository.write_snapshot(&snapshot)?, snapshot.files.len(), snapshot.bytes());
@@ -103,7 +104,7 @@ pub fn run(
     let pruned = target
         .keep
         .filter(|_| key_problem.is_none() && !has_pending)
-        .map_or(Ok(0), |keep| pruning::prune(&repository, keep));
+        .map_or(Ok(0), |keep| pruning::prune(&repository, keep, originals));
     let (prune_failure, pruned) = (pruned.as_ref().err().map(tessera_base::say::whole), pruned.unwrap_or(0));
     let (encrypted, problems) = (
         repository.is_encrypted(),

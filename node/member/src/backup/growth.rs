@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use tessera_api::storage::DiskUse;
 use tessera_base::home::{Home, replace};
 use tessera_base::time::now_ms;
+use tessera_site::store::node_tables::COMPRESSION_PROGRESS;
 
 use crate::Member;
 
@@ -47,9 +48,11 @@ pub fn used_and_free(path: &Path) -> anyhow::Result<(u64, u64)> {
     Ok((bytes(disk.f_blocks.saturating_sub(disk.f_bfree)), bytes(disk.f_bavail)))
 }
 
-pub(super) fn sample(home: &Home) -> anyhow::Result<()> {
-    let mut samples = Samples::read(home);
-    if samples.add(now_ms(), used_and_free(&home.pixels())?.0) {
+/// What compressing the existing archive has freed counts as used. It would hide the growth for weeks.
+pub(super) fn sample(member: &Member) -> anyhow::Result<()> {
+    let (_, freed) = COMPRESSION_PROGRESS.get(&member.site.base.store, &())?.unwrap_or_default();
+    let (home, mut samples) = (&member.home, Samples::read(&member.home));
+    if samples.add(now_ms(), used_and_free(&home.pixels())?.0 + freed) {
         replace(&home.root().join(FILE), &serde_json::to_vec(&samples)?, 0o600)?;
     }
     Ok(())

@@ -153,6 +153,6 @@ impl Jobs {
         if scratch.exists() {
             fs::remove_dir_all(scratch)?;
         }
-        growth::sample(&self.member.home)
+        growth::sample(&self.member)
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! A backup is a [`snapshot`]: a list of files, each made of chunks that the [`repository`] stores once. [`source`]
 //! finds a consistent set of files, [`create`] copies what is new, and [`restore`] and [`drill`] read it back.
+//! [`compression`] converts image packs, in step with the backups and copies that carry them.
 
+pub mod compression;
 pub mod create;
 pub(crate) mod download;
 pub mod drill;

@@ -1,6 +1,7 @@
 //! Verifies the pack bytes that a backup is about to copy, and keeps the previous backup's chunks in place of bad ones.
 //!
-//! The newest backup thus always holds the last good copy of every image, and pruning older ones loses nothing.
+//! The newest backup thus always holds the last good copy of every image, and pruning older ones loses nothing. The
+//! exception is a pack that was damaged between its compression and its first backup; pruning spares its original.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -58,6 +59,8 @@ pub(super) struct Checked {
     pub(super) evicted_bytes: u64,
     /// Whether a restore has yet to copy packs back.
     pub(super) has_pending: bool,
+    /// The packs that compression replaced with ones of which this backup lacks a part.
+    pub(super) originals: BTreeSet<u64>,
 }
 
 /// Checks every pack, and amends the planned `files`.
@@ -114,6 +117,7 @@ pub(super) fn check(
             Some((copy, lost)) => substitute(repository, files, copy, &lost, &flawed),
             None => flawed.clone(),
         };
+        checked.originals.extend(inventory.converted_from(pack)?.filter(|_| !lost.is_empty()));
         let is_unrestored = is_only_short && !lost.is_empty() && inventory.is_lacking(pack)?;
         checked.report.packs.insert(pack, Finding { what, flawed, lost, is_unrestored });
     }

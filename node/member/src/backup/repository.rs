@@ -258,6 +258,29 @@ impl Repository {
         Self { _lock: None, ..self }
     }
 
+    /// Lets backups go on during a long read of one snapshot, which pruning spares meanwhile.
+    pub fn holding_only(self, snapshot: &str) -> anyhow::Result<Self> {
+        let path = self.root.join(SNAPSHOTS).join(snapshot);
+        let held = shares::run(&self.root, LONG, move |root| {
+            lock(root, fs::File::open(&path).with_context(at(&path))?, FlockOperation::NonBlockingLockShared)
+        })??;
+        Ok(Self { _lock: Some(held), ..self })
+    }
+
+    /// The snapshots that a reader holds.
+    pub(super) fn held_snapshots(&self) -> anyhow::Result<Vec<String>> {
+        let mut names = self.snapshots()?;
+        Ok(shares::run(&self.root, LONG, move |root| {
+            names.retain(|name| {
+                let path = root.join(SNAPSHOTS).join(name);
+                // NFS grants an exclusive lock only to a writer.
+                let file = fs::File::options().append(true).open(&path).or_else(|_| fs::File::open(&path));
+                file.is_ok_and(|file| lock(root, file, FlockOperation::NonBlockingLockExclusive).is_err())
+            });
+            names
+        })?)
+    }
+
     pub fn root(&self) -> &Path {
         &self.root
     }

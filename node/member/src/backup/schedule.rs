@@ -153,6 +153,7 @@ pub fn check_earlier_backups(home: &Home, configured: &BackupConfig) -> anyhow::
 
 fn back_up(member: &Member, configured: &BackupConfig) -> anyhow::Result<Created> {
     check_earlier_backups(&member.home, configured)?;
+    super::compression::before_backup(member);
     let (target, checkpoints): (Target, _) = (configured.into(), || source::write_checkpoints(member));
     let Member { home, config, secrets, .. } = member;
     create::run(home, config, &secrets.site, &target, Some(&checkpoints), &ProgressBar::hidden())

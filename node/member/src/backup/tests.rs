@@ -103,6 +103,27 @@ fn an_increment_reads_only_what_was_appended() {
 }
 
 #[test]
+fn backups_go_on_during_an_export_and_spare_its_snapshot() {
+    let bench = Bench::new();
+    let replace_and_prune = |seed: u64| {
+        fs::write(bench.path("node").join(PACK), b"").expect("emptied");
+        bench.append(seed, 1_000 - seed as usize);
+        let repository = bench.open(None).expect("not in use");
+        bench.back_up(&repository);
+        super::pruning::prune(&repository, 1, [].into()).expect("pruned")
+    };
+    replace_and_prune(1);
+    let reader = Repository::open(&bench.path("backup"), None).expect("a repository");
+    let name = reader.snapshots().expect("names").remove(0);
+    let reader = reader.holding_only(&name).expect("held");
+    assert_eq!([replace_and_prune(2), replace_and_prune(3)], [0, 1]);
+    let chunks = reader.read_snapshot(&name).expect("spared").files.remove(0).chunks;
+    reader.read_chunk(&chunks[0], &mut Vec::new()).expect("spared");
+    drop(reader);
+    assert_eq!(replace_and_prune(4), 2);
+}
+
+#[test]
 fn an_increment_drops_what_was_blanked_in_a_pack_that_has_also_grown() {
     let (bench, engine) = (Bench::new(), MemoryEngine::open(&[OBJECTS]).expect("an engine").auto_flush(true));
     let (repository, pixels) = (bench.open(None).expect("a repository"), bench.path("node/archive/pixels"));

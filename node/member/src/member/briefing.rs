@@ -14,6 +14,9 @@ impl Member {
         let (approved, needed) = proposal.standing(self.replica.view())?;
         let approvals = Vec::from_iter(proposal.approvals.iter().map(|it| it.0));
         let mut lines = vec![self.consequence(&proposal.proposed.change)?];
+        if let Change::Remove(node) = &proposal.proposed.change {
+            lines.extend(self.site.pinned_evidence().removal_warning(node)?);
+        }
         if let Some(proposer) = approvals.first() {
             lines.extend(self.ledger().approval_lines(proposer, &approvals, needed.saturating_sub(approved))?);
         }

@@ -360,6 +360,15 @@ impl Member {
         Ok(None)
     }
 
+    /// What speaks against a change that the ledger would accept.
+    async fn site_obstacle(&self, caller: &Caller, change: &Change) -> Result<Option<Message>> {
+        Ok(match change {
+            Change::Admit(ticket) => self.site.access.policies.admission_obstacle(&ticket.join)?,
+            Change::Remove(node) => self.site.pinned_evidence().removal_obstacle(caller, node).await?,
+            _ => None,
+        })
+    }
+
     /// Writes this hospital's approval, and says how far the change has come.
     pub async fn change_membership(&self, call: MembershipCall) -> Result<ChangeDone> {
         let nobody = Caller::operator(self.config.default_site().id.clone(), "", tessera_policy::Role::Service);
@@ -402,9 +411,7 @@ impl Member {
             Change::MoveSite { site, to, .. } if *to == self.node => self.site.handover().require_released(site)?,
             _ => {}
         }
-        if let Change::Admit(ticket) = &proposed.change
-            && let Some(why) = self.site.access.policies.admission_obstacle(&ticket.join)?
-        {
+        if let Some(why) = self.site_obstacle(caller, &proposed.change).await? {
             return Err(Error::refused(message!("cannot {what}: {why}")));
         }
         let what = match self.room_for(&proposed.change)? {

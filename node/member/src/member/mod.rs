@@ -95,6 +95,7 @@ pub struct Member {
     pub replica: Arc<Replica>,
     pub site: Arc<Site>,
     pub copies: Arc<crate::copy_progress::Copies>,
+    pub(crate) conversion: crate::conversion_state::ConversionState,
     pub voters: voters::Voters,
     pub(crate) contacts: Mutex<claim::Contacts>,
     rollbacks: Mutex<rollbacks::Rollbacks>,
@@ -185,6 +186,7 @@ impl Member {
         Ok(Arc::new(Self {
             copies,
             voters: voters::Voters::default(),
+            conversion: Default::default(),
             contacts: Mutex::default(),
             rollbacks: Mutex::default(),
             restrictions,

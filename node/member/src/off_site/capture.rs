@@ -47,6 +47,10 @@ pub(super) trait Source {
     fn evicted_to(&self, _pack: u64, _name: &str) -> anyhow::Result<Option<RemoteCopy>> {
         Ok(None)
     }
+    /// The pack that this one replaced when it was compressed.
+    fn converted_from(&self, _pack: u64) -> anyhow::Result<Option<u64>> {
+        Ok(None)
+    }
     /// Where removed objects were overwritten in a local pack.
     fn blank_ranges(&self, pack: u64) -> anyhow::Result<Vec<Range<u64>>>;
     /// Verifies the records that overlap `ranges`, and returns the damage to those that are still needed.
@@ -139,6 +143,10 @@ impl Source for Member {
 
     fn blank_ranges(&self, pack: u64) -> anyhow::Result<Vec<Range<u64>>> {
         Ok(self.archive.pixels().blank_ranges(pack)?)
+    }
+
+    fn converted_from(&self, pack: u64) -> anyhow::Result<Option<u64>> {
+        Ok(self.archive.pixels().converted_from(pack)?)
     }
 
     fn capture(&self, _: &str) -> anyhow::Result<Captured> {

@@ -44,7 +44,11 @@ impl<'t> Pace<'t> {
             let has_passed = self.interval_at.elapsed() >= self.target.interval();
             let is_awaited = progress.stopping_at > Some(self.round_at)
                 || (!has_images && progress.asked_at > Some(self.round_at) && progress.is_awaited());
-            let is_behind = !has_images || is_unfinished || !progress.has_base();
+            let is_behind = !has_images
+                || is_unfinished
+                || copier.is_replacing()
+                || !progress.replaced.is_empty()
+                || !progress.has_base();
             if has_passed || is_awaited || (is_behind && now - self.round_at >= spacing) || self.have_files_changed() {
                 self.round_at = now;
                 if has_passed {

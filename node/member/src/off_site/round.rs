@@ -5,6 +5,7 @@
 //! and are verified first: local damage cannot spread.
 
 mod base;
+mod replacement;
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
@@ -44,6 +45,7 @@ pub(super) struct Copier<'t> {
     source: &'t dyn Source,
     pub databases: Option<&'t dyn Databases>,
     next_base: Option<base::Base>,
+    replacements: replacement::Replacements,
     packs: Packs,
     /// Packs that changed in the last round, and may have changed again.
     recent: BTreeSet<u64>,
@@ -85,6 +87,7 @@ impl<'t> Copier<'t> {
             source,
             databases: None,
             next_base: None,
+            replacements: replacement::Replacements::new(),
             is_quick: false,
             packs,
             recent,
@@ -106,6 +109,7 @@ impl<'t> Copier<'t> {
         self.writer.manifest.preserved.retain(|name| !released.contains(name));
         self.has_sent_blanks = false;
         self.send_base_first()?;
+        self.begin_replacements();
         let (mut due, pending_bytes) = self.survey()?;
         target.progress.set(|it| it.pending_bytes = pending_bytes);
         self.writer.committed_at = Instant::now();
@@ -122,6 +126,7 @@ impl<'t> Copier<'t> {
         due.into_iter().try_for_each(|pack| self.send_pack(pack))?;
         self.upload_until(0)?;
         self.writer.commit(now_ms, self.is_complete)?;
+        self.end_replacements()?;
 
         resends.iter().filter(|it| !self.resends.contains(it)).try_for_each(|it| target.folder.remove(&it.file()))?;
         let missing = self.writer.manifest.missing.len() + self.writer.manifest.flaws.len();
@@ -222,6 +227,7 @@ impl<'t> Copier<'t> {
         }
         match (&file, absence) {
             (Some(file), _) => entry = entry.filter(|entry| !self.writer.has_diverged || extends(file, entry)),
+            (_, Some(Absence::Unneeded)) if self.is_kept(pack)? => {}
             (_, Some(Absence::Unneeded)) => {
                 // The copy may be the only one, and a rebuilt database knows nothing of it.
                 if before.as_ref().is_some_and(|entry| entry.is_evicted) {
@@ -294,6 +300,10 @@ impl<'t> Copier<'t> {
             // The entry keeps its old time until the blanks are sent.
             file.modified_ns = entry.as_ref().map_or(file.modified_ns, |it| it.modified_ns);
         }
+        match self.slice_end(pack, entry.as_ref().map_or(0, |it| it.bytes), file.bytes)? {
+            0 if file.bytes > 0 => return Ok(()),
+            end => file.bytes = end,
+        }
         self.queue(Some(pack), file, entry)
     }
 
@@ -302,6 +312,7 @@ impl<'t> Copier<'t> {
         let absence = (error.kind() == ErrorKind::NotFound).then(|| self.source.absence(pack)).transpose()?;
         let (end, sent) = (self.source.durable_end(), self.writer.pack(pack)?.map(|entry| entry.bytes));
         match absence {
+            Some(Absence::Unneeded) if self.is_kept(pack)? => {}
             // The captured database may still expect it on the disk.
             Some(Absence::Unneeded) => self.is_complete = false,
             Some(Absence::Evicted) if sent.is_some() => {}
@@ -339,12 +350,14 @@ impl<'t> Copier<'t> {
         if let Some(pack) = pack {
             self.resends.retain(|it| it.pack != Some(pack) || chunks.iter().any(|chunk| chunk.id == it.id));
             fresh.push(offset..source.bytes);
+            let began = Instant::now();
             // What cannot be verified counts as damaged until it can.
             for flaw in self.source.flaws(pack, &fresh).unwrap_or(fresh) {
                 let known = self.writer.manifest.flaws.entry(pack).or_default();
                 known.retain(|it| *it != flaw);
                 known.push(flaw);
             }
+            self.replacements.verifying += began.elapsed();
         }
         self.jobs.push(Job { pack, source, chunks, unreadable: None });
         // What was just verified is uploaded while it is still in the page cache.

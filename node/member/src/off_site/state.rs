@@ -40,6 +40,8 @@ pub(super) struct State {
     pub stored_bytes: u64,
     pub missing_packs: u64,
     pub preserved: Vec<String>,
+    /// The packs that the copy keeps until it has the compressed packs that replace them.
+    pub replaced: BTreeSet<u64>,
     /// How many files the journal had when the copy last had them all.
     pub journal_files: usize,
     pub checked_ms: Option<u64>,
@@ -132,7 +134,7 @@ pub fn release(home: &Home, name: &str, snapshot: &str) -> anyhow::Result<()> {
 /// Lets a restored node continue from its snapshot.
 pub fn record_restore(home: &Home, name: &str, snapshot: &str) -> anyhow::Result<()> {
     let folder = Folder::of(home, name);
-    folder.save(&State { heads: vec![snapshot.to_owned()], lineage: None, ..folder.load() })
+    folder.save(&State { heads: vec![snapshot.to_owned()], lineage: None, replaced: BTreeSet::new(), ..folder.load() })
 }
 
 /// Keeps a restored node from starting a new copy in a directory that is not mounted yet.

@@ -81,6 +81,7 @@ struct Bench {
     stubs: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
     flaws: Mutex<Vec<Range<u64>>>,
     blanks: Mutex<Vec<Range<u64>>>,
+    originals: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl Source for Bench {
@@ -94,6 +95,10 @@ impl Source for Bench {
 
     fn evicted_chunks(&self, pack: u64) -> anyhow::Result<Vec<ChunkId>> {
         Ok(locked(&self.stubs).get(&pack).cloned().unwrap_or_default())
+    }
+
+    fn converted_from(&self, pack: u64) -> anyhow::Result<Option<u64>> {
+        Ok(locked(&self.originals).get(&pack).copied())
     }
 
     fn blank_ranges(&self, _: u64) -> anyhow::Result<Vec<Range<u64>>> {
@@ -130,6 +135,7 @@ impl Bench {
             absent,
             stubs: Mutex::default(),
             blanks: Mutex::default(),
+            originals: Mutex::default(),
             flaws,
         }
     }
@@ -469,5 +475,23 @@ fn the_next_thinning_finishes_one_that_broke_at_any_request() {
         assert!(repository.snapshots().expect("names").iter().all(|name| !bench.restored(name).is_empty()));
         bench.thin();
         assert!(files_below(root) == after, "request {fails_at}");
+    }
+}
+
+#[test]
+fn a_converted_pack_goes_up_in_slices_across_restarts_and_its_original_stays_until_then() {
+    let bench = Bench::new();
+    (1..=2).for_each(|pack| bench.append(pack, 100));
+    let mut target = bench.target();
+    bench.copier(&target).round(1).expect("a round");
+    target.progress.set(|it| it.replaced.extend([1]));
+    fs::write(bench.path(3), vec![3; 3 << 20]).expect("written");
+    locked(&bench.originals).insert(3, 1);
+    bench.remove(1, Absence::Unneeded);
+    for expected in [[100, 1 << 20], [100, 2 << 20], [100, 3 << 20], [0, 3 << 20]] {
+        assert!(bench.copier(&target).round(2).expect("a round"));
+        let files = bench.restored(&bench.newest());
+        assert_eq!([1, 3].map(|pack| files.get(&pack_path(pack)).map_or(0, Vec::len)), expected);
+        target = bench.target().resume(&bench.home, Arc::default());
     }
 }

@@ -13,7 +13,7 @@ use tessera_base::home::Home;
 use tessera_base::locked;
 
 use super::state::{Folder, State};
-use crate::backup::manifest::{Chunks, Entry};
+use crate::backup::manifest::{Chunks, Entry, pack_path};
 use crate::backup::repository::Repository;
 use crate::backup::snapshot::Chunk;
 use crate::backup::source::SourceFile;
@@ -61,6 +61,18 @@ impl Target {
         }
     }
 
+    /// Reports to `progress`, which continues from the saved state.
+    pub fn resume(self, home: &Home, progress: Arc<Shared>) -> Self {
+        let State { log_bytes, mut replaced, .. } = self.state();
+        // The conversion of a pack that is still here was interrupted.
+        replaced.retain(|pack| !home.root().join(pack_path(*pack)).exists());
+        progress.set(|it| {
+            it.log_bytes = log_bytes;
+            it.replaced.extend(replaced);
+        });
+        Self { progress, ..self }
+    }
+
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.config.interval_ms)
     }
@@ -69,9 +81,10 @@ impl Target {
         locked(&self.state).clone()
     }
 
+    /// Also saves the replaced packs, which the conversion notes only in memory.
     pub fn update(&self, change: impl FnOnce(&mut State)) -> anyhow::Result<()> {
         let mut state = locked(&self.state);
-        let mut changed = state.clone();
+        let mut changed = State { replaced: self.progress.get().replaced, ..state.clone() };
         change(&mut changed);
         if changed != *state {
             self.folder.save(&changed)?;

@@ -49,11 +49,9 @@ impl Drop for Running {
 
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     let target = |config| {
-        let mut target = Target::new(&member.home, config);
-        target.progress = member.copies.of(&target.config.name);
-        let log_bytes = target.state().log_bytes;
-        target.progress.set(|it| it.log_bytes = log_bytes);
-        Arc::new(target)
+        let target = Target::new(&member.home, config);
+        let progress = member.copies.of(&target.config.name);
+        Arc::new(target.resume(&member.home, progress))
     };
     let running = Running(member.config.off_site.iter().map(target).collect());
     let mut threads = JoinSet::new();

@@ -159,7 +159,7 @@ impl Copies {
         Self { failures: vec![failure], ..Self::default() }
     }
 
-    fn open(home: &Home, config: &Config, backups: Option<&Path>) -> anyhow::Result<Self> {
+    pub(crate) fn open(home: &Home, config: &Config, backups: Option<&Path>) -> anyhow::Result<Self> {
         if config.off_site.is_empty() {
             return Ok(Self::default());
         }

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use tessera_archive::access::{Access, AccessError, StudyAccess};
 use tessera_consensus::SiteId;
 use tessera_dicom::correction::Correction;
+use tessera_dicom::pixels::Demand;
 use tessera_dicom::syntax::DEFLATED;
 use tessera_dicom::transcode::{Target, can_transcode};
 use tessera_site::catalogue::{LocalPatient, ObjectRecord};
 use tessera_site::text::Message;
 use tessera_site::{Site, SiteError, message};
+use tessera_storage::pixels::ObjectHash;
 
 use crate::dimse::scu::Outgoing;
 
@@ -68,13 +70,17 @@ impl Export {
 
     pub fn outgoing(self, objects: Vec<ObjectRecord>) -> Vec<Arc<dyn Outgoing>> {
         let export = Arc::new(self);
-        objects.into_iter().map(|record| Arc::new(Stored { export: export.clone(), record }) as _).collect()
+        objects
+            .into_iter()
+            .map(|record| Arc::new(Stored { export: export.clone(), record, jpeg_ls: None }) as _)
+            .collect()
     }
 }
 
 struct Stored {
     export: Arc<Export>,
     record: ObjectRecord,
+    jpeg_ls: Option<Demand>,
 }
 
 impl Outgoing for Stored {
@@ -93,6 +99,14 @@ impl Outgoing for Stored {
     }
 
     fn write(&self, syntax: &str, out: &mut dyn Write) -> io::Result<()> {
+        if let Some(demand) = self.jpeg_ls {
+            return self.export.access.archive().write_jpeg_ls(
+                &self.record,
+                demand,
+                self.export.rewriting.as_ref(),
+                out,
+            );
+        }
         // DCMTK aborts on a data set of odd length. Conversion pads the values, and a deflate stream may be padded.
         let is_odd = !self.record.size.is_multiple_of(2);
         let target = match syntax == self.record.receipt.transfer_syntax {
@@ -102,6 +116,19 @@ impl Outgoing for Stored {
         let rewriting = self.export.rewriting.as_ref();
         self.export.access.archive().write_data_set(&self.record, target, rewriting, out)?;
         if is_odd && syntax == DEFLATED && rewriting.is_none() { out.write_all(&[0]) } else { Ok(()) }
+    }
+
+    fn read_whole(&self, syntax: &str, bytes_max: usize) -> Option<io::Result<Vec<u8>>> {
+        let Self { export, record, .. } = self;
+        let is_unchanged =
+            syntax == record.receipt.transfer_syntax && record.size.is_multiple_of(2) && export.rewriting.is_none();
+        let read = || export.access.archive().pixels().read(&ObjectHash::blake3(record.hash)).map_err(io::Error::other);
+        (is_unchanged && record.size <= bytes_max as u64).then(read)
+    }
+
+    fn encoder(&self, demand: Demand) -> Option<Arc<dyn Outgoing>> {
+        let encoder = Self { export: self.export.clone(), record: self.record.clone(), jpeg_ls: Some(demand) };
+        can_transcode(&self.record.receipt.transfer_syntax).then(|| Arc::new(encoder) as _)
     }
 
     fn check(&self) -> io::Result<()> {

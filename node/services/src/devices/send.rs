@@ -132,7 +132,9 @@ impl Sends {
         let (audit, destination) = (&self.site.users.audit, message!("to {} at {}", device.title, device.address()));
         let detail = message!("{destination}: {} objects", done.objects);
         audit.log_export(&caller, &about, detail).await.map_err(ExportError::from)?;
-        let transferred = transfer(Storer::new(peer, export.outgoing(objects), None), &mut done, &running).await;
+        let storer = Storer::new(peer, export.outgoing(objects), None);
+        let storer = storer.preferring_jpeg_ls(self.devices.prefers_jpeg_ls(device.title.as_str()));
+        let transferred = transfer(storer, &mut done, &running).await;
         if done.sent > 0 {
             sent.0.note_image_sent(&sent.1);
         }

@@ -46,6 +46,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::devices::DeviceApi>::operations(),
         <Operations as api::displays::DisplaysApi>::operations(),
         <Operations as api::editor::EditorApi>::operations(),
+        <Operations as api::evidence::PinnedEvidenceApi>::operations(),
         <Context as api::film::FilmApi>::operations(),
         <Context as api::patient_archive::PatientArchiveApi>::operations(),
         <Context as api::harvest::HarvestApi>::operations(),
@@ -100,6 +101,7 @@ fn upkeep_operations() -> Vec<Vec<Operation<Context>>> {
     vec![
         <Context as api::checks::CheckApi>::operations(),
         <Context as api::clock::ClockApi>::operations(),
+        <Context as api::compression::CompressionApi>::operations(),
         <Context as api::expiries::ExpiryApi>::operations(),
         <Context as api::false_time::FalseTimeApi>::operations(),
         <Context as api::handover::HandoverApi>::operations(),

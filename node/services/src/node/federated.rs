@@ -9,7 +9,7 @@ use tessera_api::Error;
 use tessera_api::history::{HistoryApi, HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
-use tessera_archive::access::{Federated, RequestContext};
+use tessera_archive::access::{Federated, RequestContext, Unsynced};
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
@@ -159,6 +159,11 @@ impl Federated for Federation {
     fn log(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<()>> {
         let (audit, caller) = (&self.site.users.audit, self.operations.caller());
         async move { Ok(audit.log_access(&caller, action, about, detail).await?) }.boxed()
+    }
+
+    fn log_ahead(&self, action: Action, about: Concerning, detail: Message) -> BoxFuture<'_, anyhow::Result<Unsynced>> {
+        let written = self.site.users.audit.log_ahead(&self.operations.caller(), action, &about, &detail);
+        async { Ok(written?.map(|synced| synced.map_err(anyhow::Error::from)).boxed()) }.boxed()
     }
 
     fn begin_import(

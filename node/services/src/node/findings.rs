@@ -53,6 +53,9 @@ impl Node {
         all.warn("damage", || archive.coded_damage_sentences());
         all.warn("key-file", || Ok(backup::keys::coded_warning(&self.home, &member.secrets.site)));
         all.warn("scrub", || Ok(archive.coded_scrub_warning()));
+        all.check("compression", || {
+            Ok(status.compression.as_ref().and_then(tessera_member::backup::compression::finding))
+        });
         all.warn("tiers", || Ok(archive.cold().coded_warnings()));
         all.check("images", || Ok(tessera_member::images::findings(archive)));
         all.warn("quarantine.limit", || Ok(aside::coded_warnings(engine, &self.config.dicom)?));

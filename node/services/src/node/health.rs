@@ -180,6 +180,7 @@ impl Node {
         self.check_federation(&mut all, status);
         all.findings.retain(|(_, it)| self.may_show(caller, it));
         all.check("consultation", || Ok(self.site.overdue_critical_findings(caller)));
+        all.check("consultation", || Ok(self.site.pinned_evidence().findings(caller)?));
         all
     }
 }

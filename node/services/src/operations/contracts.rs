@@ -1,10 +1,11 @@
 //! `tessera contract`.
 
-use tessera_api::contracts::{ContractApi, ContractCall, ContractShown, ContractStage, ProposeCall};
+use tessera_api::contracts::{ContractApi, ContractCall, ContractShown, ContractStage, PINNED_EVIDENCE, ProposeCall};
 use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
 use tessera_federation::ContractId;
+use tessera_federation::wire::v1::ContractPublic;
 use tessera_policy::Purpose;
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 use tessera_site::message;
@@ -40,6 +41,7 @@ impl ContractApi for Operations {
         let purposes = call
             .purposes
             .iter()
+            .filter(|name| *name != PINNED_EVIDENCE)
             .map(|name| name.parse().map_err(|why| Error::refused(format!("--purpose {name}: {why}"))));
         let request = ProposeContract {
             with: with.collect::<Result<_, _>>()?,
@@ -47,7 +49,11 @@ impl ContractApi for Operations {
             offline_ms: u64::from(call.hours) * HOUR_MS,
             days: call.days,
         };
-        self.contract_answer(self.site.contracts.propose(&self.caller(), request).await)
+        let (contracts, caller) = (&self.site.contracts, self.caller());
+        self.contract_answer(match call.purposes.iter().any(|name| name == PINNED_EVIDENCE) {
+            true => contracts.propose_with_pinned_evidence(&caller, request).await,
+            false => contracts.propose(&caller, request).await,
+        })
     }
 
     async fn agree_to_contract(&self, call: ContractCall) -> Result<ContractShown> {
@@ -87,15 +93,16 @@ impl Operations {
     }
 
     fn contract_shown(&self, Contract { terms, state }: Contract) -> ContractShown {
-        let purposes = terms.purposes.iter().map(|number| {
+        let numbers = || terms.purposes.iter().filter(|it| **it != ContractPublic::PINNED_EVIDENCE);
+        let purposes = numbers().map(|number| {
             Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())
         });
-        let briefing = match &state {
+        let mut briefing = match &state {
             ContractState::Proposed(missing) if terms.not_after >= self.site.base.clock.now() => vec![
                 message!(
                     "{} will work together for {} until {}",
                     joined(terms.parties.iter().map(|site| self.site_name(site)), ", "),
-                    Message::join(terms.purposes.iter().map(|it| purpose_text(*it)), ", "),
+                    Message::join(numbers().map(|it| purpose_text(*it)), ", "),
                     rfc3339(terms.not_after.0)
                 ),
                 message!(
@@ -107,11 +114,18 @@ impl Operations {
             ],
             _ => Vec::new(),
         };
+        if terms.pins_evidence() && !briefing.is_empty() {
+            briefing.insert(1, message!(
+                "a hospital that requests a reading keeps the images that were read for at least 15 years, even those \
+                 of its PACS, and returns them for a dispute after the contract has ended too; the reading hospital \
+                 keeps only their manifest, the report and the key images"
+            ));
+        }
         ContractShown {
             briefing,
             contract: terms.contract.to_string(),
             between: terms.parties.iter().map(|site| self.site_name(site)).collect(),
-            purposes: purposes.collect(),
+            purposes: purposes.chain(terms.pins_evidence().then(|| PINNED_EVIDENCE.to_owned())).collect(),
             hours: terms.freshness_limit_ms / HOUR_MS,
             until: rfc3339(terms.not_after.0),
             stage: match &state {

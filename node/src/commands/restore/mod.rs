@@ -28,7 +28,7 @@ pub async fn run(options: cli::Restore) -> anyhow::Result<()> {
 }
 
 /// The name of the wanted backup, or of the newest.
-fn find(repository: &Repository, wanted: Option<&str>) -> anyhow::Result<String> {
+pub(super) fn find(repository: &Repository, wanted: Option<&str>) -> anyhow::Result<String> {
     let has_number =
         |name: &str, it: &str| name.trim_start_matches('0').starts_with(&format!("{}-", it.trim_start_matches('0')));
     let is_wanted = |name: &String| wanted.is_none_or(|it| name == it || has_number(name, it));

@@ -236,7 +236,7 @@ fn success_is_not_said_of_what_was_given_up_while_it_was_stored() {
         if is_given_up {
             forget(&rig, &hash);
         }
-        let stored = rig.store.take_in(header, place);
+        let stored = rig.store.take_in(header, place, false);
         assert_eq!(
             stored.map(|receipt| receipt.hash),
             if is_given_up { Err(StoreError::NotFound { hash }) } else { Ok(hash) }

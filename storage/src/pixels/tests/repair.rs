@@ -16,7 +16,7 @@ impl PackCopy for Vec<u8> {
 /// Gets a pack of three objects and the offset of the second. Returns what is left of the file.
 type Harm = fn(Vec<u8>, usize) -> Option<Vec<u8>>;
 
-fn flipped(mut pack: Vec<u8>, at: usize) -> Vec<u8> {
+pub(super) fn flipped(mut pack: Vec<u8>, at: usize) -> Vec<u8> {
     pack[at] ^= 1;
     pack
 }

@@ -1,8 +1,12 @@
 //! What the operators do during the year, step by step as the manual says.
 
+use std::path::PathBuf;
+
+use serde_json::json;
+
 use super::{Alliance, configure};
-use crate::rehearsal::driver::{Driver, Host};
-use crate::rehearsal::truth::{Doctor, Site};
+use crate::rehearsal::driver::{Account, Driver, Host, office};
+use crate::rehearsal::truth::{Doctor, Exam, Site};
 use crate::rehearsal::{Attempt, calendar, list, text};
 use crate::{Node, Role, Seat};
 
@@ -143,6 +147,42 @@ impl Alliance {
 
     pub fn renew_token(&self, name: &str) -> Attempt {
         self.attempt(Host::County, &["token", "renew", name]).map(drop)
+    }
+
+    /// An erasure is refused while the study's registration is pending.
+    pub fn hide_and_erase(&self, driver: &Driver, hidden: Exam, erased: Exam) -> Attempt {
+        self.attempt(Host::County, &["sensitive", "set", &hidden.uid(), "--visibility", "hidden", "--reason", "演练"])?;
+        driver.retry(|| self.attempt(Host::County, &["erase", &erased.uid(), "--reason", "演练"])).map(drop)
+    }
+
+    /// Two people delete what the county has kept for 15 years (docs/retention.md).
+    pub fn delete_old_studies(&self, driver: &mut Driver) -> Attempt {
+        let (first, second) = (office(Site::County), "county.officer");
+        let added =
+            self.attempt(Host::County, &["user", "add", second, "--site", "county", "--role", "privacy-officer"])?;
+        let password =
+            added.lines().find_map(|line| line.strip_prefix("password: ")).ok_or("no password is printed")?;
+        driver.accounts.insert(second.to_owned(), Account::new(Host::County, password));
+        let plan =
+            driver.retry(|| driver.user(&first).post("/deletion-plans", &json!({"years": 15, "reason": "演练"})))?;
+        for name in [first.as_str(), second] {
+            driver.user(name).post(&format!("/deletion-plans/{}/approval", text(&plan["id"])), &json!({}))?;
+        }
+        driver.retry(|| {
+            let plans = self.node(Host::County).ask(&["retention", "plans"]);
+            list(&plans).iter().any(|it| it["state"] == "done").then_some(()).ok_or(format!("no plan is done: {plans}"))
+        })
+    }
+
+    pub fn compress_county(&self) -> Attempt {
+        self.attempt(Host::County, &["compression", "now"]).map(drop)
+    }
+
+    /// Stops the county's node, and returns the folder of its exported images.
+    pub fn export_county(&mut self, driver: &Driver) -> Attempt<PathBuf> {
+        self.stop(driver, Host::County);
+        let folder = self.path("exported-images");
+        self.attempt(Host::County, &["export-images", "--to", &folder]).map(|_| folder.into())
     }
 
     /// Makes the node repeat its slow checks at once. Their findings are compared in its status.

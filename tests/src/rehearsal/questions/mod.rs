@@ -7,6 +7,7 @@ mod home;
 mod lists;
 mod overview;
 mod patients;
+mod storage;
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -21,6 +22,7 @@ pub use home::home_pages;
 pub use lists::{case, case_alerts, lists, modality_worklist, pool, reported_cases, requested_cases};
 pub use overview::{View, overview, repeats};
 pub use patients::{histories, history, offer, standing_offers};
+pub use storage::{compression, export};
 
 use super::driver::Driver;
 use super::journal::Kind;

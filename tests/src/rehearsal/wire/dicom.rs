@@ -95,8 +95,20 @@ pub fn image(exam: &Exam) -> Vec<u8> {
         short(0x0028_0101, 12), // Bits Stored
         short(0x0028_0102, 11), // High Bit
         short(0x0028_0103, 0),  // Pixel Representation
-        (0x7FE0_0010, (0..SIDE_PIXELS * SIDE_PIXELS).flat_map(u16::to_le_bytes).collect()),
+        (0x7FE0_0010, pixels()),
     ])
+}
+
+pub fn pixels() -> Vec<u8> {
+    (0..SIDE_PIXELS * SIDE_PIXELS).flat_map(u16::to_le_bytes).collect()
+}
+
+/// Finds a file's first Patient ID, in implicit or explicit VR.
+pub fn patient_id(file: &[u8]) -> Option<&str> {
+    let start = memchr::memmem::find(file, &PATIENT_ID.rotate_left(16).to_le_bytes())?;
+    let (head, rest) = file[start + 4..].split_at_checked(4)?;
+    let length = if head.starts_with(b"LO") { head[2] } else { head[0] };
+    std::str::from_utf8(rest.get(..usize::from(length))?).ok()
 }
 
 /// The study's image as a DICOM file.

@@ -3,12 +3,13 @@
 use std::process::Command;
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, Client, Node, Scratch, flip, large_object, run, tests_folder, warns};
+use tessera_tests::{A, ALLIANCE, Client, Node, Scratch, flip, large_object, largest, run, tests_folder, warns};
 
 #[test]
 fn an_administrator_backs_up_drills_sees_damage_and_confirms_a_restore() {
     let scratch = Scratch::new();
     let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.replace_section("compression", "mode = 'off'");
     node.start();
     let image = large_object(&scratch.path().join("large.dcm"), 1, 1, "A-100", "SITEA");
     node.run(&["import", "--wait", &image.file.display().to_string()]).success();
@@ -19,6 +20,7 @@ fn an_administrator_backs_up_drills_sees_damage_and_confirms_a_restore() {
     assert_eq!(start(json!({"kind": "backup", "to": scratch.path()})), "request.invalid_body");
 
     node.kill();
+    node.replace_section("compression", "");
     let [backups, remote] = ["backups", "remote"].map(|it| scratch.folder(it).display().to_string());
     let file = node.directory.join("tessera.toml");
     let sections = format!("\n[backup]\nto = '{backups}'\n[[off_site]]\nname = 'nas'\ndirectory = '{remote}'\n");
@@ -39,7 +41,7 @@ fn an_administrator_backs_up_drills_sees_damage_and_confirms_a_restore() {
     node.kill();
     std::fs::remove_dir_all(&node.directory).expect("removed");
     node.run(&["restore", "--from", &backups, "--only"]).success();
-    flip(&node.directory.join("archive/pixels/packs/0000000001.pack"), 1 << 20);
+    flip(&largest(&node.directory, ".pack").0, 1 << 20);
     node.configure(&[("free_bytes_min", "1000000000000000")]);
     node.start();
     node.await_status("the damage to be found", |status| warns(status, &image.study));

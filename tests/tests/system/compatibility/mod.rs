@@ -38,10 +38,23 @@ fn a_federation_of_release_8905e2b_opens_and_answers_compatibly() {
     activates_protocol_2(&federation);
     activates_protocol_3(&federation, &[A, B]);
     activates_protocol_4(&federation, &[A, B]);
+    compresses_its_images(&federation);
     federation.nodes.iter_mut().filter(|node| node.is_running()).for_each(|node| node.kill());
     assert!(!shows_a_name(&federation), "the migration left a name in clear");
     drop(federation);
     assert_compatible(&fixture.answers["restored"], &observation::restore(&mut fixture.unpack()));
+}
+
+/// The drill compares each object with the hash that the release recorded.
+fn compresses_its_images(federation: &Federation) {
+    let (node, to) = (&federation.nodes[A], federation.scratch.path().join("compressed").display().to_string());
+    let pack = node.directory.join("archive/pixels/packs/0000000001.pack");
+    assert!(pack.exists(), "the release's pack stays until the operator agrees");
+    let status = crate::compression::convert_existing(node);
+    assert!(!pack.exists(), "{}", status["compression"]);
+    node.run(&["repair", "--check-all"]).success().says("No damage");
+    node.run(&["backup", "--to", &to]).success();
+    node.run(&["restore", "--from", &to, "--drill"]).success();
 }
 
 fn shows_a_name(federation: &Federation) -> bool {
@@ -123,12 +136,15 @@ fn a_federation_of_release_35aa1ad_and_its_backups_open_and_answer_compatibly() 
     let federation = started(&fixture);
     activates_protocol_3(&federation, &[A]);
     activates_protocol_4(&federation, &[A]);
+    compresses_its_images(&federation);
 }
 
 #[test]
 fn a_federation_of_release_fc1cb8f1_and_its_copies_open_and_answer_compatibly() {
     let Some(fixture) = replay_or_rewrite(&V0_3, Release::create) else { return };
-    activates_protocol_4(&started(&fixture), &[A, B]);
+    let federation = started(&fixture);
+    activates_protocol_4(&federation, &[A, B]);
+    compresses_its_images(&federation);
 }
 
 #[test]
@@ -137,6 +153,19 @@ fn the_backups_of_releases_pass_the_upgrade_drill() {
         let federation = release.fixture().unpack();
         let from = federation.scratch.path().join("backups/plain").display().to_string();
         federation.nodes[A].run(&["restore", "--from", &from, "--drill", "--upgrade"]).success().says("drill passed");
+    }
+}
+
+#[test]
+fn the_nodes_and_backups_of_releases_are_exported() {
+    for (release, has_backup) in [(&fixture::RELEASE, false), (&V0_2, true), (&V0_3, true)] {
+        let federation = release.fixture().unpack();
+        let [from, to] = ["backups/plain", "plain"].map(|it| federation.scratch.path().join(it).display().to_string());
+        for options in [&[][..], &["--from", &from]].into_iter().take(1 + usize::from(has_backup)) {
+            let command = [&["export-images", "--to", &to], options].concat();
+            federation.nodes[A].run(&command).success().says("files in images");
+            std::fs::remove_dir_all(&to).expect("removed");
+        }
     }
 }
 

@@ -49,6 +49,8 @@ pub enum ContractError {
     /// The change is durable here, and will reach the ledger.
     #[error("the change is pending in the outbox")]
     Pending,
+    #[error("pinned evidence needs protocol 4, and a contract for consultation")]
+    CannotPin,
 }
 
 #[derive(Clone, Debug)]
@@ -88,6 +90,15 @@ pub struct Contracts {
 
 impl Contracts {
     pub async fn propose(&self, caller: &Caller, request: ProposeContract) -> Result<Contract> {
+        self.propose_with(caller, request, None).await
+    }
+
+    /// Proposes a contract under which a requester pins the images of its cases, and their readers drop them.
+    pub async fn propose_with_pinned_evidence(&self, caller: &Caller, request: ProposeContract) -> Result<Contract> {
+        self.propose_with(caller, request, Some(ContractPublic::PINNED_EVIDENCE)).await
+    }
+
+    async fn propose_with(&self, caller: &Caller, request: ProposeContract, option: Option<u16>) -> Result<Contract> {
         for site in &request.with {
             if !self.ledger.knows_site(site)? {
                 return Err(ContractError::UnknownParty(site.clone()).into());
@@ -98,7 +109,7 @@ impl Contracts {
         }
         let parties: BTreeSet<SiteId> =
             request.with.into_iter().chain([self.config.site_of(caller)?.clone()]).collect();
-        let purposes: BTreeSet<_> = request.purposes.into_iter().map(Into::into).collect();
+        let purposes: BTreeSet<_> = request.purposes.into_iter().map(Into::into).chain(option).collect();
         let now = self.clock.now();
         let terms = ContractPublic {
             version: v1::VERSION,
@@ -170,7 +181,7 @@ impl Contracts {
             let continues = |party: &SiteId| {
                 let covers =
                     |purpose: &u16| later.iter().any(|it| it.parties.contains(party) && it.purposes.contains(purpose));
-                terms.purposes.iter().all(covers)
+                terms.purposes.iter().filter(|it| **it != ContractPublic::PINNED_EVIDENCE).all(covers)
             };
             let closed = self.closed_parties(terms)?;
             let is_settled =
@@ -215,6 +226,9 @@ impl Contracts {
         let own = Vec::from_iter(terms.parties.iter().filter(|site| self.config.is_own(site)));
         if own.len() == terms.parties.len() || own.iter().any(|site| !caller.may_see(site.as_str())) {
             return Err(ContractError::SameNode.into());
+        }
+        if terms.pins_evidence() && !(terms.covers(Purpose::Consultation) && self.ledger.has_protocol_4()?) {
+            return Err(ContractError::CannotPin.into());
         }
         terms.parties.iter().try_for_each(|site| self.ledger.require_open(site))
     }

@@ -3,7 +3,9 @@
 pub mod false_time;
 pub mod handover;
 pub mod harvest;
+pub mod image_export;
 pub mod joining;
+pub mod pinned_evidence;
 pub mod reconciliation;
 pub mod restrictions;
 pub mod retention;

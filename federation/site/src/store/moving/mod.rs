@@ -40,6 +40,9 @@ pub(crate) struct AllPatients;
 /// The UID of another hospital's study on which a decision of the site rested.
 pub(crate) struct EvidenceOf(pub String);
 
+/// An own study's UID, and the evidence copy in which the site has pinned a version of it.
+pub(crate) struct PinOf(pub String, pub crate::catalogue::copies::CopyId);
+
 /// A record between two nodes. The order of fields is part of the folder's format.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Record {

@@ -16,6 +16,7 @@ mod lateness;
 mod linkability;
 pub(super) mod marks;
 mod meetings;
+mod pins;
 mod pool;
 mod priors;
 mod quality;

@@ -20,10 +20,12 @@ use super::harness::{A, B, CLINIC, EXAMINED, HOUR_MS, Node, STUDY, World, examin
 use super::shared_node::{county, doctor_at};
 use crate::catalogue::{self, ObjectRecord};
 use crate::features::audit::{Disclosed, INHERITED_ACCESSES, INHERITED_DISCLOSURES};
+use crate::features::consultation::pins::Lane;
 use crate::features::consultation::{CaseRecord, Group, INHERITED_FINDINGS, MOVING_CASES, Submission};
 use crate::features::contracts::ProposeContract;
 use crate::features::handover::{Contents, DEPARTURES, Folder, Imported, Pixels, SET_ASIDE, STAGED_PAGES};
 use crate::features::patients::CROSSWALK;
+use crate::features::pinned_evidence::Place;
 use crate::features::policy::PolicyDocument;
 use crate::ports::ImageError;
 use crate::store::moving::{ADDED_COUNTS, ARRIVALS, Arrival, ArrivalStage, Record};
@@ -260,6 +262,58 @@ fn an_open_case_between_two_sites_of_a_node_goes_on_whichever_moves() {
             assert_eq!((case.state.reports[0].version, case.record.pending.len()), (Some(1), 0), "{moving}");
         }
     }
+}
+
+#[test]
+fn a_pin_moves_with_its_holder() {
+    let (mut world, site, study) = (county(), "hospital-a", "1.2.77");
+    (1..=3).for_each(|number| world[A].store_quiet(super::consultations::scan(study, number, "胸部CT平扫")));
+    world.register(A);
+    world.agree_to_pins();
+    let (id, expert) = world.assigned_case(study, &[]);
+    world.sign_with_key_image(study, (&id, &expert));
+    [0, 7].into_iter().for_each(|days| world.run_pins(days));
+    assert_eq!(world.evidence_at(B, &id), [(Place::AtHolder, 1)]);
+    let local = world[A].host.config.site_or_default(site).clone();
+    world.restart_with(CLINIC, |host| host.config.sites.push(local));
+    fence_between(&mut world, site, [A, CLINIC]);
+    let disk = hand_over(&mut world, site);
+    world[A].handover().release(&world[A].caller(), &site_id(site), &disk).unwrap();
+    assert!(catalogue::evidence::hashes(world[A].base.catalogue.view(), study).unwrap().is_empty());
+    assert_eq!(world.evidence_at(CLINIC, &id), [(Place::PinnedHere, 3)]);
+    assert_eq!(world.reclaimed(&id), [(Place::Here, 3)]);
+}
+
+#[test]
+fn dropped_evidence_returns_to_a_reader_that_has_moved() {
+    let (mut world, site, study) = (county(), "hospital-a", "1.2.77");
+    (1..=3).for_each(|number| world[B].store_quiet(super::consultations::scan(study, number, "胸部CT平扫")));
+    world.register(B);
+    world.agree_to_pins();
+    let roster = format!("{HEADER}chief,C,chief,county,3A,permanent,permanent,chest,9");
+    world.approve(B, &world.propose(A, PolicyDocument::ExpertRoster, &roster).unwrap()).unwrap();
+    let expert = world[A].new_user_at(site, "chief", Role::Radiologist);
+    let [asking, reading] = [B, A].map(|node| &world[node].exchange.consultations);
+    let id = ok(asking.request(&world[B].caller(), new_case(study, Service::Hosted))).id().to_string();
+    world.settle_cases();
+    ok(reading.fetch(&expert, &id, study, Arc::new(drop)));
+    assert!(ok(reading.submit(&expert, &id, Submission { is_confirmed: true, ..report("右肺上叶结节。") })).0);
+    world.settle_cases();
+    for days in [0, 7] {
+        world.run_pins(days);
+        ok(world[A].pinned_evidence().round(Lane::Routine));
+    }
+    let local = world[A].host.config.site_or_default(site).clone();
+    world.restart_with(CLINIC, |host| host.config.sites.push(local));
+    fence_between(&mut world, site, [A, CLINIC]);
+    let disk = hand_over(&mut world, site);
+    world[A].handover().release(&world[A].caller(), &site_id(site), &disk).unwrap();
+    assert_eq!(world.evidence_at(CLINIC, &id), [(Place::AtHolder, 0)]);
+    let [old, new] = [A, CLINIC].map(|node| world[node].pinned_evidence());
+    assert!(ok(old.round(Lane::Routine)).is_none() && ok(new.round(Lane::Routine)).is_some(), "who renews the pin");
+    assert_eq!(ok(new.reclaim_from(&world[CLINIC].caller(), &world[B].site_id())), 1);
+    ok(new.round(Lane::Returns));
+    assert_eq!(world.evidence_at(CLINIC, &id), [(Place::Here, 3)]);
 }
 
 fn disclosed(node: &Node, holder: &str) -> Disclosed {

@@ -4,13 +4,16 @@ use std::sync::Arc;
 
 use tessera_clinical::deidentification::Mask;
 use tessera_consensus::wire::{decode, encode};
+use tessera_federation::wire::v1::ManifestObject;
 use tessera_storage::engine::Batch;
 
 use super::ports::NoImages;
-use super::{World, object, ok};
-use crate::catalogue::{Catalogue, Description, ObjectRecord, deidentified};
+use super::{World, image, object, ok};
+use crate::catalogue::copies::CopyId;
+use crate::catalogue::{Catalogue, Description, ObjectRecord, deidentified, evidence};
 use crate::features::deidentified::port::{CopyImages, Incoming, Job, Outcome};
 use crate::features::deidentified::{CopyKey, Usage};
+use crate::lock;
 use crate::ports::ImageError;
 
 struct Arriving(Arc<Catalogue>, CopyKey, Vec<u8>);
@@ -27,6 +30,22 @@ impl Incoming for Arriving {
         let record = ObjectRecord { hash: blake3::hash(&bytes).into(), size: bytes.len() as u64, ..record };
         deidentified::put(&mut batch, &copy, &record);
         catalogue.submit(batch).map(drop).map_err(|it| ImageError(it.to_string()))
+    }
+}
+
+/// Evidence, which arrives in one piece.
+struct Returning(Arc<Catalogue>, CopyId, ObjectRecord);
+
+impl Incoming for Returning {
+    fn write(&mut self, bytes: &[u8]) -> Result<(), ImageError> {
+        self.2.hash = blake3::hash(bytes).into();
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>) -> Result<(), ImageError> {
+        let mut batch = Batch::new();
+        evidence::put(&mut batch, &self.1, &self.2);
+        self.0.submit(batch).map(drop).map_err(|it| ImageError(it.to_string()))
     }
 }
 
@@ -48,7 +67,23 @@ impl CopyImages for NoImages {
     }
 
     fn read(&self, object: &ObjectRecord, _: u64, _: u64) -> Result<Vec<u8>, ImageError> {
-        Ok(encode(&object.description))
+        if lock(&self.1).contains(&object.hash) {
+            return Ok(b"damaged".to_vec());
+        }
+        // An original's bytes are its UID, and a corrected object's are the hash before.
+        let uid = object.description.sop_instance.clone().into_bytes();
+        let mut versions = std::iter::successors(Some(uid), |it| Some(blake3::hash(it).as_bytes().to_vec())).take(4);
+        Ok(versions.find(|it| blake3::hash(it) == object.hash).unwrap_or_else(|| encode(&object.description)))
+    }
+
+    fn receive_evidence(
+        &self,
+        of: &CopyKey,
+        copy: &CopyId,
+        listed: &ManifestObject,
+    ) -> Result<Box<dyn Incoming>, ImageError> {
+        let description = Description { sop_instance: listed.sop_instance.as_str().into(), ..image(&of.uid, 1) };
+        Ok(Box::new(Returning(self.0.clone(), copy.clone(), object(of.site.as_str(), description, 1))))
     }
 
     fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError> {

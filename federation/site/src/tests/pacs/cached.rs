@@ -8,14 +8,16 @@ use super::retrievals::{TODAY, chest, contents};
 use super::{STUDY, Scene};
 use crate::catalogue::{self, Description, cache, holds};
 use crate::features::consultation::Step;
+use crate::features::consultation::pins::Lane;
 use crate::features::film::IssueFilm;
 use crate::features::harvest::Change;
 use crate::features::identity::{Attributes, IdentityAction, IdentityDecision, PatientRecord};
+use crate::features::pinned_evidence::Place;
 use crate::features::registration::EraseStudy;
 use crate::features::retention::Target;
 use crate::lock;
 use crate::tests::films;
-use crate::tests::harness::{A, object, ok, patient, ready};
+use crate::tests::harness::{A, B, object, ok, patient, ready};
 
 impl Scene {
     /// `evicted` is 0 or all 3 images. The harvest is paused, and the cache has room again.
@@ -208,5 +210,27 @@ fn what_the_pacs_sends_unasked_after_a_correction_is_not_cached() {
         sent.receipt.calling_ae = "PACS".into();
         held.record_object(&sent, now_ms).map(drop).unwrap();
         assert!(!cache::is_evictable(held.view(), &sent).unwrap(), "{name:?}");
+    }
+}
+
+#[test]
+fn a_pin_retrieves_evicted_images_and_keeps_them_unless_the_pacs_has_rewritten_them() {
+    for (edition, pinned) in [(0, vec![(Place::PinnedHere, 3)]), (1, vec![])] {
+        let scene = Scene::cached(0);
+        let (world, catalogue) = (&scene.world, &scene.world[A].base.catalogue);
+        world.agree_to_pins();
+        let (id, expert) = world.routed_case(STUDY);
+        scene.wait(world[B].exchange.consultations.fetch(&expert, &id, STUDY, Arc::new(drop))).unwrap();
+        world.sign_with_key_image(STUDY, (&id, &expert));
+        scene.pass(40);
+        let evict = || catalogue.evict(&chest(TODAY, 1), world.now().0 + crate::DAY_MS).unwrap();
+        assert_eq!((evict(), scene.evicted()), (true, 3));
+        lock(&scene.pacs).edition = edition;
+        for _ in 0..2 {
+            scene.wait(world[B].pinned_evidence().round(Lane::Routine)).unwrap();
+            scene.pass(40);
+        }
+        assert_eq!(world.evidence_at(A, &id), pinned);
+        assert_eq!((evict(), scene.evicted()), (true, 3 * usize::from(edition)));
     }
 }

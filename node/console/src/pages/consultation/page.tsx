@@ -19,6 +19,7 @@ import { useIsVisible } from './changes';
 import { CriticalFindings } from './critical';
 import { Discussion } from './discussion';
 import { Writing } from './editor';
+import { PinnedEvidence } from './evidence';
 import { useCaseHistory } from './history';
 import { Doubt } from './identity';
 import { CorrectWithImages, Images, ImageTools, type Show, type ShownPlace, useIsViewable, type View } from './images';
@@ -148,6 +149,7 @@ function Heading({ of }: { of: Case }) {
       <p className="muted">{[...patient, ...request].filter(Boolean).join(' · ')}</p>
       <div className="row"><Deadlines of={summary} /></div>
       <Steps of={of} />
+      <PinnedEvidence of={of} />
     </section>
   );
 }

@@ -1,6 +1,6 @@
 // Standing contracts with other hospitals.
 import { useMutation, useQuery } from '@tanstack/react-query';
-import { Button, Popconfirm, Select } from 'antd';
+import { Button, Checkbox, Popconfirm, Select } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
 import { Briefing } from '../../components/briefing';
@@ -13,6 +13,8 @@ import { formatMinute } from '../../format';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { usePolled } from '../storage/polling';
+
+const PINNED = 'pinned-evidence';
 
 export function Contracts({ only }: { only?: string }) {
   const { t, term, terms } = useText();
@@ -41,7 +43,7 @@ export function Contracts({ only }: { only?: string }) {
             keyOf={row => row.contract}
             columns={[
               ['site', row => <><p className="prose">{row.between.join(', ')}</p><Briefing lines={row.briefing} /></>],
-              ['purpose', row => terms('purpose', row.purposes)],
+              ['purpose', row => <p className="slim">{terms('purpose', row.purposes)}</p>],
               ['setupOfflineHours', row => row.hours],
               ['until', row => formatMinute(row.until)],
               ['state', row => term('contractStage', row.stage ?? '')],
@@ -56,13 +58,14 @@ export function Contracts({ only }: { only?: string }) {
 }
 
 function Proposal({ onClose }: { onClose: () => void }) {
-  const { t, options } = useText();
+  const { t, term, options } = useText();
   const own = useSession().session.user.site;
   const status = useQuery({ queryKey: ['status'], queryFn: () => call(api.GET('/status')) });
   const hospitals = status.data?.peers.filter(it => it.role !== 'observer') ?? [];
   const names = new Map(hospitals.flatMap(it => it.site_ids?.map((id, index) => [id, it.sites[index]] as const) ?? []));
   const others = [...names].filter(([id]) => id !== own).map(([value, label]) => ({ value, label }));
-  const propose = (body: Schema['NewContract']) => call(api.POST('/contracts', { body })).then(onClose);
+  const propose = ({ pins, ...terms }: Schema['NewContract'] & { pins?: boolean }) =>
+    call(api.POST('/contracts', { body: { ...terms, purposes: pins ? [...terms.purposes, PINNED] : terms.purposes } })).then(onClose);
   return (
     <FormDialog title={t('setupPropose')} submit="save" action={propose} initial={{ purposes: CARE_PURPOSES, hours: 24, days: 365 }} onCancel={onClose}>
       <Failure error={status.error} retry={status.refetch} />
@@ -70,6 +73,7 @@ function Proposal({ onClose }: { onClose: () => void }) {
       <Field name="purposes" label="purpose" required><Select mode="multiple" showSearch={false} options={options('purpose', [...CARE_PURPOSES, 'quality-review', 'research'])} /></Field>
       <Field name="hours" label="setupOfflineHours" extra={t('setupOfflineHelp')} required><NumberInput min={1} max={336} precision={0} /></Field>
       <DaysField />
+      <Field name="pins" label="pinnedEvidence" extra={t('pinnedEvidenceHelp')} valuePropName="checked"><Checkbox>{term('purpose', PINNED)}</Checkbox></Field>
     </FormDialog>
   );
 }

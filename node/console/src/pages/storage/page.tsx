@@ -9,6 +9,7 @@ import { formatBytes } from '../../format';
 import { useText } from '../../i18n';
 import { CopyAdvice } from '../setup/copy';
 import { Backups, OffSite } from './backups';
+import { Compression } from './compression';
 import { usePolled } from './polling';
 import { RestoreWait, Undelivered } from './restore';
 import { Standbys } from './standbys';
@@ -29,6 +30,7 @@ export function Storage() {
             <OffSite copies={overview.off_site} />
             <CopyAdvice storage={overview} />
             <Standbys />
+            <Compression />
             <Damage studies={overview.damaged} />
           </>
         )}

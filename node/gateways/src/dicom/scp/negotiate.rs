@@ -186,7 +186,7 @@ impl Terms<'_> {
             Some(_) => uncompressed.or(first_of(&[EXPLICIT_BIG])),
             None if class.as_str() != VERIFICATION && !is_storage(&class) => return Err(AbstractSyntaxNotSupported),
             None if is_video => first,
-            // Stored objects can be decompressed, but never compressed.
+            // The one syntax must suit every object of the class, which JPEG-LS does not.
             None if self.received.contains(&class) => uncompressed.or(first),
             // The sender's first choice is usually what it has, unless that would leave it only a lossy syntax.
             None if first.is_some_and(is_lossy) && !has_lossless_context() => {

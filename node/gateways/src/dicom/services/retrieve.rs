@@ -7,6 +7,7 @@ use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
 use tessera_dicom::dimse::identifier::{self, Identifier, TextEncoding};
 use tessera_dicom::dimse::{Command, Context, SubOperations, field, status};
+use tessera_dicom::syntax::JPEG_LS_LOSSLESS;
 use tessera_services::dimse::scu::{self, Chunks, Originator, Outgoing, Peer, Storer};
 
 use super::exchange::{End, Exchange, ExchangeError, Outcome};
@@ -136,7 +137,8 @@ async fn move_to(
 ) -> Result<(), End> {
     let originator = Originator { title: requester.sender.calling_ae.clone(), message_id: exchange.request.message_id };
     let (title, devices) = (peer.called.clone(), requester.node.archive.devices());
-    let mut storer = Storer::new(peer, tally.objects.to_vec(), Some(originator));
+    let mut storer = Storer::new(peer, tally.objects.to_vec(), Some(originator))
+        .preferring_jpeg_ls(devices.prefers_jpeg_ls(title.as_str()));
     let sending = async {
         while !tally.is_finished() {
             exchange.queue_progress(Some(tally.counts(true)));
@@ -170,11 +172,12 @@ async fn get(exchange: &mut Exchange<'_>, requester: &Requester, tally: &mut Tal
         exchange.queue_progress(Some(tally.counts(true)));
         exchange.check_cancelled()?;
         requester.recheck()?;
-        let current =
-            choose(contexts, &**object).map(|(it, _)| (it.id, ahead.take().unwrap_or_else(|| read(object, it))));
+        let usual = choose(contexts, &**object).map(|(context, _)| context);
+        let encoded = scu::in_jpeg_ls(contexts, &**object, usual, prefers_jpeg_ls(contexts, &**object)).await;
+        let current = encoded.or_else(|| usual.map(|it| (it.id, ahead.take().unwrap_or_else(|| read(object, it)))));
         // A conversion that ran ahead could hold the decoding memory that the current object waits for.
         ahead = objects.get(index + 1).and_then(|next| match choose(contexts, &**next) {
-            Some((context, true)) => Some(read(next, context)),
+            Some((context, true)) if !prefers_jpeg_ls(contexts, &**next) => Some(read(next, context)),
             _ => None,
         });
         let Some((context, chunks)) = current else {
@@ -186,6 +189,12 @@ async fn get(exchange: &mut Exchange<'_>, requester: &Requester, tally: &mut Tal
         tally.add(store(exchange, context, &request, chunks).await?);
     }
     Ok(())
+}
+
+/// Whether the requester's first context for the object's class has JPEG-LS.
+fn prefers_jpeg_ls(contexts: &[Context], object: &dyn Outgoing) -> bool {
+    let first = contexts.iter().find(|context| context.abstract_syntax.as_str() == object.sop_class());
+    first.is_some_and(|context| context.transfer_syntax.as_str() == JPEG_LS_LOSSLESS)
 }
 
 /// The best context for an object, and whether it has the stored transfer syntax.

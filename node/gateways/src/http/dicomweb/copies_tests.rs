@@ -319,7 +319,10 @@ async fn by_the_number_here_a_study_is_shown_without_the_core_and_others_say_why
 #[tokio::test]
 async fn a_copy_that_is_closed_while_it_is_sent_goes_no_further() {
     let web = Web::new();
-    let objects: Vec<_> = (1..=40).map(|n| data_set("1.2.3", &format!("1.2.3.1.{n}"), "of b")).collect();
+    // Short metadata is sent in batches, so each object ends in a Text Value of 128 KiB.
+    let text = [&b"\x40\0\x60\xA1UT\0\0\0\0\x02\0"[..], &vec![b'x'; 128 << 10]].concat();
+    let object = |n| [data_set("1.2.3", &format!("1.2.3.1.{n}"), "of b"), text.clone()].concat();
+    let objects: Vec<_> = (1..=60).map(object).collect();
     whole(&web.archive, &copy_id("county-b", 1, 1), &objects);
     for path in [STUDY.to_owned(), format!("{STUDY}/metadata")] {
         *web.told.closed.lock().expect("a lock") = None;

@@ -55,7 +55,8 @@ pub fn write_stored_zip(
     mark: &Correction,
     sink: &mut Sink,
 ) -> Result<(), StreamError> {
-    let files = records.into_iter().map(|record| Ok(Outgoing { object: Object::new(record)?, target: None }));
+    let files =
+        records.into_iter().map(|record| Ok(Outgoing { object: Object::new(record)?, target: None, jpeg_ls: None }));
     write_zip(archive, &files.collect::<Result<Vec<_>, HttpError>>()?, Some(mark), sink)
 }
 
@@ -106,7 +107,7 @@ fn add_checked(
             let name = format!("{folder}/{number:05}.dcm");
             start(zip, name.clone(), record.size > SMALL_FILE_BYTES_MAX)?;
             let mut out = Hashing(&mut *zip, digest::Context::new(&digest::SHA256));
-            out.write_all(&Outgoing { object: Object::new(record.clone())?, target: None }.head()?)?;
+            out.write_all(&Outgoing { object: Object::new(record.clone())?, target: None, jpeg_ls: None }.head()?)?;
             archive.write_data_set(record, None, None, &mut out)?;
             writeln!(sums, "{}  {name}", hex::encode(out.1.finish()))?;
         }

@@ -3,23 +3,26 @@
 //! Compressed frames go out as they are stored, under their codec's media type or as octets with the transfer syntax named.
 //! They are decoded for a client that accepts only uncompressed ones. Uncompressed frames are little endian.
 
+use std::ops::Range;
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::{Extension, Path};
 use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
 use tessera_archive::access::StudyAccess;
 use tessera_dicom::frames::FrameTable;
-use tessera_dicom::pixels::{Image, can_decode};
+use tessera_dicom::pixels::{Demand, Image, can_decode};
 use tessera_dicom::syntax::EXPLICIT_LITTLE;
 
+use super::jpeg_ls::{self, Encoding};
 use super::object::Object;
 use super::packaging::Packaging;
 use super::{Pairs, Target, open_study, root};
 use crate::http::error::HttpError;
-use crate::http::negotiation::{self, Offer};
-use crate::http::stream::{Sink, StreamError};
+use crate::http::negotiation::{self, Offer, Packing};
+use crate::http::stream::{self, CHUNK_BYTES, Sink, StreamError};
 use crate::http::{Service, Shared, blocking, compression};
 
 pub const OCTETS: &str = "application/octet-stream";
@@ -52,12 +55,44 @@ pub async fn frames(
 ) -> Result<Response, HttpError> {
     let proof = open_study(&service, &target, &headers, &pairs).await?;
     let (shared, found) = (service.clone(), proof.clone());
-    let select = move || Frames::select(&shared, Object::find(&shared, &target, &found)?, path.frames.as_deref());
-    let frames = blocking(select).await?;
-    let form = Form::choose(&headers, &frames, frames.numbers().count() == 1)?;
+    let select = move || {
+        let frames = Frames::select(&shared, Object::find(&shared, &target, &found)?, path.frames.as_deref())?;
+        let form = Form::choose(&headers, &frames, frames.numbers().count() == 1);
+        let asked = jpeg_ls_demand(&headers, &frames, form.as_ref().ok());
+        let whole = match &form {
+            Ok(form) if asked.is_none() => frames.respond_at_once(&shared, &headers, &found, form)?,
+            _ => None,
+        };
+        Ok((frames, form, asked, whole, headers))
+    };
+    let (frames, form, asked, whole, headers) = blocking(select).await?;
+    if let Some((packing, demand)) = asked {
+        let (object, numbers) = (Object::new(frames.object.record.clone())?, frames.numbers().collect());
+        let encoding = Encoding { object, table: frames.table.clone(), numbers, demand };
+        if let Some(response) = encoding.respond(&service, proof.clone(), &root(&headers), packing).await? {
+            return Ok(response);
+        }
+    }
+    let form = form?;
     let should_compress = form.transfer_syntax == EXPLICIT_LITTLE && compression::is_wanted(&headers);
-    let response = frames.respond(&service, &headers, proof, form).await?;
+    let response = match whole {
+        Some(response) => {
+            service.access.note_image_sent(&proof);
+            response
+        }
+        None => frames.respond(&service, &headers, proof, form).await?,
+    };
     Ok(if should_compress { compression::compress(response) } else { response })
+}
+
+/// Frames that are stored compressed keep their bytes if that is their `usual` form.
+fn jpeg_ls_demand(headers: &HeaderMap, frames: &Frames, usual: Option<&Form>) -> Option<(Packing, Demand)> {
+    let (ranges, single) = (negotiation::accepted(headers), frames.numbers().count() == 1);
+    let (packing, better) = jpeg_ls::asked(&ranges, &[jpeg_ls::MEDIA, OCTETS], single)?;
+    let Some(usual) = usual else { return Some((packing, Demand::Required)) };
+    let plain = Offer { media: OCTETS, transfer_syntax: EXPLICIT_LITTLE, default_syntax: None, single };
+    let is_preferred = usual.transfer_syntax == EXPLICIT_LITTLE && negotiation::choose(better, &[plain]).is_none();
+    is_preferred.then_some((packing, Demand::Preferred))
 }
 
 fn parse_list(text: &str) -> Result<Vec<usize>, HttpError> {
@@ -132,6 +167,35 @@ impl Frames {
         self.list.iter().flatten().copied().chain(1..=count)
     }
 
+    /// Answers a viewer's usual request, for one stored frame that fits into a chunk, without a writer thread and its
+    /// queue. Blocks for the disk.
+    fn respond_at_once(
+        &self,
+        service: &Service,
+        headers: &HeaderMap,
+        proof: &StudyAccess,
+        form: &Form,
+    ) -> Result<Option<Response>, HttpError> {
+        let Some(&[number]) = self.list.as_deref().filter(|_| !form.is_decoded) else { return Ok(None) };
+        let bytes = self.table.bytes(number).ok().filter(|bytes| *bytes <= CHUNK_BYTES as u64);
+        let Some((bytes, ranges)) = bytes.zip(self.direct_ranges(number)) else { return Ok(None) };
+        let Some(_turn) = service.streams.free_turn() else { return Ok(None) };
+        let head = form.head(&self.object.url(&root(headers)), 0, number, bytes);
+        let (length, mut parts) = (head.len() as u64 + bytes, vec![Bytes::from(head)]);
+        for chunk in service.archive.sparse_reader(&self.object.record).chunks(ranges) {
+            parts.push(chunk?);
+        }
+        parts.push(form.packaging.end().into());
+        service.recheck(proof).map_err(StreamError::into_status)?;
+        let body = Body::from_stream(stream::parts(parts));
+        Ok(Some(form.packaging.respond(Some(&form.transfer_syntax), Some(length), body)))
+    }
+
+    /// Where a frame lies in the stored object, if it can be sent from there.
+    fn direct_ranges(&self, number: usize) -> Option<Vec<Range<u64>>> {
+        self.table.unchanged_ranges(number, DIRECT_READS_MAX).filter(|_| !self.object.syntax.is_deflated())
+    }
+
     pub async fn respond(
         self,
         service: &Shared,
@@ -160,11 +224,15 @@ impl Frames {
 
     fn send_stored(&self, service: &Service, form: &Form, url: &str, sink: &mut Sink) -> Result<(), StreamError> {
         let (Self { object, table, .. }, mut open) = (self, None);
+        let mut reader = service.archive.sparse_reader(&object.record);
         for (index, number) in self.numbers().enumerate() {
-            let head = form.head(url, index, number, table.bytes(number)?);
-            let ranges = table.unchanged_ranges(number, DIRECT_READS_MAX).filter(|_| !object.syntax.is_deflated());
-            if let Some(ranges) = ranges {
-                object.send_stored(service, head, &ranges, sink)?;
+            let mut head = form.head(url, index, number, table.bytes(number)?);
+            if let Some(ranges) = self.direct_ranges(number) {
+                // The head waits for the first chunk, so that most damage is found while the response can have a status.
+                for chunk in reader.chunks(ranges) {
+                    sink.send_after(std::mem::take(&mut head).into(), chunk.map_err(HttpError::from)?)?;
+                }
+                sink.send(head)?;
             } else {
                 sink.send(head)?;
                 table

@@ -16,6 +16,7 @@ mod copies_tests;
 mod download;
 mod frames;
 mod items;
+mod jpeg_ls;
 mod metadata;
 mod object;
 mod outline;
@@ -25,6 +26,9 @@ mod picture;
 #[cfg(test)]
 mod priors_tests;
 mod qido;
+mod read_ahead;
+#[cfg(test)]
+mod reading_tests;
 mod rendered;
 mod retrieve;
 mod stow;

@@ -1,6 +1,5 @@
 //! One stored object, and the ways in which WADO-RS reads it.
 
-use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use dicom_dictionary_std::uids;
@@ -13,16 +12,12 @@ use tessera_dicom::source::Source;
 use tessera_dicom::syntax::TransferSyntax;
 use tessera_dicom::walk::WalkError;
 use tessera_site::catalogue::ObjectRecord;
-use tessera_storage::pixels::ObjectHash;
 
 use super::Target;
 use super::cache::{self, Cache};
 use crate::http::Service;
 use crate::http::error::HttpError;
-use crate::http::stream::{Sink, StreamError};
 
-/// Bytes that are decrypted at once; a multiple of the store's segment.
-const CHUNK_BYTES: u64 = 1 << 20;
 /// Objects of more frames are indexed one at a time, so that concurrent requests share the table.
 const CONCURRENT_FRAMES_MAX: u32 = 10_000;
 
@@ -111,28 +106,5 @@ impl Object {
             cached.renderers.put(key, renderer.clone(), renderer.memory_bytes());
         }
         Ok(renderer)
-    }
-
-    /// Sends stored bytes as they are. `head` goes out only after the first of them has been read, so that most damage is
-    /// found while the response can still have a status.
-    pub(super) fn send_stored(
-        &self,
-        service: &Service,
-        head: Vec<u8>,
-        ranges: &[Range<u64>],
-        sink: &mut Sink,
-    ) -> Result<(), StreamError> {
-        let (hash, mut head) = (ObjectHash::blake3(self.record.hash), head);
-        for range in ranges {
-            let mut start = range.start;
-            while start < range.end {
-                let end = (start + 1).next_multiple_of(CHUNK_BYTES).min(range.end);
-                let chunk = service.archive.pixels().read_range(&hash, start, end - start).map_err(HttpError::from)?;
-                sink.send(std::mem::take(&mut head))?;
-                sink.send(chunk)?;
-                start = end;
-            }
-        }
-        sink.send(head)
     }
 }

@@ -15,6 +15,8 @@ use crate::http::{Service, Shared, blocking};
 /// The most Warning headers in a response, and the most characters in one. Clients limit the size of headers.
 const WARNINGS_MAX: usize = 16;
 const WARNING_CHARS_MAX: usize = 400;
+/// So few results are encoded sooner than another thread would wake.
+const INLINE_MATCHES_MAX: usize = 8;
 const AS_OF: HeaderName = HeaderName::from_static("tessera-as-of");
 
 pub async fn studies(
@@ -81,7 +83,7 @@ async fn prepare(
     Ok((query, Some(service.access.open_preview_listing(&target.study, &context).await?)))
 }
 
-/// Encodes the results on a blocking thread, because a full page has tens of thousands of values.
+/// Encodes many results on a blocking thread, because a full page has tens of thousands of values.
 async fn respond<T: Send + 'static>(
     service: &Service,
     headers: &HeaderMap,
@@ -90,11 +92,12 @@ async fn respond<T: Send + 'static>(
 ) -> Result<Response, HttpError> {
     let Found { matches, warnings } = found;
     let endpoint = Endpoint { root: root(headers), ae_title: service.archive.config().dicom.ae_title.clone() };
-    let body = blocking(move || {
+    let is_short = matches.len() <= INLINE_MATCHES_MAX;
+    let write = move || {
         let items: Vec<Item> = matches.iter().map(|found| encode(found, &endpoint)).collect();
         serde_json::to_vec(&items).map_err(|error| HttpError::Internal(error.to_string()))
-    })
-    .await?;
+    };
+    let body = if is_short { write()? } else { blocking(write).await? };
     let mut response = (StatusCode::OK, [(header::CONTENT_TYPE, "application/dicom+json")], body).into_response();
     for text in warning_headers(warnings) {
         if let Ok(value) = HeaderValue::from_str(&text) {

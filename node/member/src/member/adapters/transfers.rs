@@ -168,6 +168,10 @@ impl HolderHost for Host {
         logged(self.member.archive.pixels().read_range(&hash, u64::from(group) * GROUP_BYTES, bytes))
     }
 
+    fn read_group_with_block(&self, hash: &Hash, _: u64, group: u32) -> Option<(Vec<u8>, Option<Vec<u8>>)> {
+        logged(self.member.archive.pixels().read_group_with_block(&ObjectHash::blake3(*hash.as_bytes()), group.into()))
+    }
+
     fn outage(&self, hash: &Hash) -> Option<Ruling> {
         let (pixels, hash) = (self.member.archive.pixels(), ObjectHash::blake3(*hash.as_bytes()));
         (pixels.is_cold(&hash) == Ok(true) || pixels.is_missing(&hash) == Ok(true))
@@ -178,7 +182,7 @@ impl HolderHost for Host {
         pixel_layout::find(transfer_syntax, first_group)
     }
 
-    /// Tests let a development build damage its blocks; a release build never does.
+    /// Tests let a development build damage the blocks that it codes for a transfer; a release build never does.
     fn compress(&self, group: &[u8], offset: u64, layout: Option<&PixelLayout>) -> Option<Vec<u8>> {
         let mut block = tessera_codec::compress_group(group, offset, layout)?;
         if cfg!(debug_assertions) && std::env::var_os("TESSERA_TEST_CORRUPT_BLOCKS").is_some() {

@@ -92,7 +92,7 @@ impl Copier<'_> {
             }
         }
         // The log must have the changes that go with a dropped pack or a replaced file.
-        end = if self.writer.is_changed() { self.flush_log()? } else { self.log_end()? };
+        end = if self.writer.is_changed() || self.is_replacing() { self.flush_log()? } else { self.log_end()? };
         self.is_complete &= self.writer.lineage() == Some(end.lineage);
         self.writer.log_end = Some(end);
         Ok(())

@@ -3,6 +3,7 @@
 mod association;
 mod error;
 mod find;
+mod jpeg_ls;
 mod outgoing;
 mod retrieve;
 mod store;
@@ -15,6 +16,7 @@ use tokio_rustls::TlsConnector;
 use self::association::{Association, Proposal};
 pub use self::error::ScuError;
 pub use self::find::{Finder, Found};
+pub use self::jpeg_ls::in_jpeg_ls;
 pub use self::outgoing::{Chunks, Outgoing, chunks};
 pub use self::retrieve::{Retrieved, get, move_to};
 pub use self::store::{Originator, Storer};

@@ -5,6 +5,7 @@ mod delivery;
 mod displays;
 mod document;
 mod editor;
+mod evidence;
 mod figures;
 mod marks;
 mod meetings;

@@ -132,7 +132,15 @@ impl Operations {
             let name = file.name.replace(|c: char| !c.is_alphanumeric() && c != '.', "_");
             documents.push((format!("附件/{number}-{name}"), file.bytes));
         }
-        let read = (1_u32..).zip(copies).map(|(number, objects)| (format!("阅片时影像/{number}"), objects));
+        let own = tessera_site::Caller { is_confined: true, ..caller };
+        let locations = self.answer(self.site.pinned_evidence().locations(&own, &case))?;
+        documents.extend(super::evidence::documents(&locations));
+        // Counted in what is exported, since more may have arrived meanwhile.
+        let exported = BTreeSet::from_iter(copies.iter().flatten().map(|it| it.hash));
+        let mut manifests = locations.iter().filter_map(|it| it.manifest.as_ref());
+        let is_whole = manifests.all(|it| tessera_site::catalogue::copies::hashes(it).is_subset(&exported));
+        let folder = if is_whole { "阅片时影像" } else { "阅片时影像（不完整）" };
+        let read = (1_u32..).zip(copies).map(|(number, objects)| (format!("{folder}/{number}"), objects));
         let images = read.chain([("现存影像".to_owned(), study)]).collect();
         Ok(EvidenceFiles { number: case.number(), documents, images })
     }

@@ -11,11 +11,11 @@ use tessera_api::harvest::StartHarvest;
 use tessera_api::identity::CrosswalkCall;
 use tessera_base::config::ArchiveConfig;
 
-use super::Options;
 use super::dimse::{self, SERVER_TITLE};
 use super::objects::Listed;
 use super::servers::{DOCTOR, Server, enable_accounts, set_quiet_period};
 use super::web::Client;
+use super::{Options, Storage};
 use crate::bench::recognition::{patient_seeds, print_percentiles};
 use crate::bench::spread::Spread;
 use crate::demo::federation::{Federation, Planned, path, until_within};
@@ -50,7 +50,14 @@ pub async fn run(options: &Options, root: &Path) -> anyhow::Result<()> {
 
 async fn measure(options: &Options, root: &Path, federation: &Federation) -> anyhow::Result<()> {
     let (holder, orderer) = (&federation.members[HOLDER], &federation.members[ORDERER]);
-    let pacs = Server::orthanc(&root.join("pacs"), &options.orthanc, PACS_TITLE, (SERVER_TITLE, holder.dicom)).await?;
+    let pacs = Server::orthanc(
+        &root.join("pacs"),
+        &options.orthanc,
+        PACS_TITLE,
+        (SERVER_TITLE, holder.dicom),
+        Storage::Recent,
+    )
+    .await?;
     enable_accounts(&holder.dir).await?;
     let mut his = Client::new(orderer.http, Some(enable_accounts(&orderer.dir).await?), 0);
     list(options, federation, &pacs).await?;

@@ -2,7 +2,8 @@
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::path::Path;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -12,6 +13,7 @@ use tessera_api::users::NewApiToken;
 use tessera_api::{self as api, client};
 use tokio::process::{Child, Command};
 
+use super::Storage;
 use super::dimse::{CLIENT_TITLE, PDU_BYTES};
 use super::web::Client;
 use crate::bench::alone::{Alone, peak_megabytes, tessera};
@@ -22,13 +24,15 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// A server is idle if it uses at most one tick of processor time, a hundredth of a second, in this interval.
 const IDLE_INTERVAL: Duration = Duration::from_millis(100);
-/// With the default of 30 s, Tessera would check and register a study during some later pass.
+/// With the default of 30 s, Tessera would check and register a study during some later pass. Orthanc
+/// prepares a series' metadata after such a period too.
 const QUIET_PERIOD_MS: i64 = 1_000;
 
 pub struct Server {
     pub dicom: SocketAddr,
     http: SocketAddr,
     token: Option<String>,
+    images: PathBuf,
     process: Process,
 }
 
@@ -39,10 +43,18 @@ enum Process {
 
 impl Server {
     /// A node with accounts. Its catalogue is empty, or filled with `studies`.
-    pub async fn tessera(root: &Path, destination: SocketAddr, studies: Option<u32>) -> anyhow::Result<Self> {
+    pub async fn tessera(
+        root: &Path,
+        destination: SocketAddr,
+        studies: Option<u32>,
+        storage: Storage,
+    ) -> anyhow::Result<Self> {
         fs::create_dir(root)?;
         let prepare = async |dir: &Path| {
             set_quiet_period(&dir.join("tessera.toml"), QUIET_PERIOD_MS)?;
+            if storage == Storage::Compressed {
+                set(&dir.join("tessera.toml"), "compression", "mode", "on-arrival".into())?;
+            }
             let Some(studies) = studies else { return Ok(()) };
             tessera(root, &format!("bench fill --dir node --studies {studies}")).await
         };
@@ -50,7 +62,8 @@ impl Server {
         let device = format!("{CLIENT_TITLE} --address {destination} --allow store,find,move");
         tessera(root, &format!("ae add {device} --dir node")).await?;
         let token = Some(enable_accounts(&root.join("node")).await?);
-        Ok(Self { dicom: node.dicom, http: node.http, token, process: Process::Tessera(node) })
+        let images = node.dir.join("archive/pixels");
+        Ok(Self { dicom: node.dicom, http: node.http, token, images, process: Process::Tessera(node) })
     }
 
     pub async fn orthanc(
@@ -58,11 +71,14 @@ impl Server {
         installation: &Path,
         title: &str,
         (peer, destination): (&str, SocketAddr),
+        storage: Storage,
     ) -> anyhow::Result<Self> {
         fs::create_dir(root)?;
         let (ports, program) = (free_ports(2)?, installation.join("Orthanc"));
+        let images = root.join("images");
         let settings = json!({
-            "StorageDirectory": root, "IndexDirectory": root, "SyncStorageArea": true, "SaveJobs": false,
+            "StorageDirectory": images, "IndexDirectory": root, "SyncStorageArea": true, "SaveJobs": false,
+            "StorageCompression": storage == Storage::Compressed, "StableAge": QUIET_PERIOD_MS / 1_000,
             "Plugins": [std::path::absolute(installation.join("libOrthancDicomWeb.so"))?], "DefaultEncoding": "Utf8",
             "DicomAet": title, "DicomPort": ports[0].port(), "DicomThreadsCount": 16,
             "DicomModalities": {"bench": [peer, destination.ip(), destination.port()]},
@@ -82,7 +98,18 @@ impl Server {
             }
             tokio::time::sleep(IDLE_INTERVAL).await;
         }
-        Ok(Self { dicom: ports[0], http: ports[1], token: None, process: Process::Orthanc(process) })
+        Ok(Self { dicom: ports[0], http: ports[1], token: None, images, process: Process::Orthanc(process) })
+    }
+
+    /// Empties Tessera's caches.
+    pub async fn restart(self) -> anyhow::Result<Self> {
+        let Process::Tessera(node) = self.process else { bail!("only Tessera is restarted") };
+        Ok(Self { process: Process::Tessera(node.restart(async { Ok(()) }).await?.0), ..self })
+    }
+
+    /// The disk space of the files that hold images.
+    pub fn stored_bytes(&self) -> anyhow::Result<usize> {
+        Ok(allocated_bytes(&self.images)? as usize)
     }
 
     pub fn client(&self, bytes: usize) -> Client {
@@ -123,10 +150,20 @@ impl Server {
     }
 
     async fn has_pending_studies(&self) -> anyhow::Result<bool> {
-        let Process::Tessera(node) = &self.process else { return Ok(false) };
+        let Process::Tessera(node) = &self.process else {
+            let last = self.client(0).get_json("/changes?last").await?;
+            return Ok(last["Changes"][0]["ChangeType"].as_str().is_some_and(|it| it.starts_with("New")));
+        };
         let status = node.status().await?;
         Ok(status.receiving + status.outbox_pending > 0)
     }
+}
+
+fn allocated_bytes(path: &Path) -> std::io::Result<u64> {
+    if path.is_dir() {
+        return fs::read_dir(path)?.map(|entry| allocated_bytes(&entry?.path())).sum();
+    }
+    Ok(fs::metadata(path)?.blocks() * 512)
 }
 
 /// Adds a doctor's account to a running node, which then requires credentials. Returns a program's token.
@@ -137,9 +174,13 @@ pub async fn enable_accounts(dir: &Path) -> anyhow::Result<String> {
 }
 
 pub fn set_quiet_period(file: &Path, milliseconds: i64) -> anyhow::Result<()> {
+    set(file, "archive", "quiet_period_ms", milliseconds.into())
+}
+
+fn set(file: &Path, section: &str, key: &str, value: toml::Value) -> anyhow::Result<()> {
     let mut config: toml::Table = fs::read_to_string(file)?.parse()?;
-    let archive = config.entry("archive").or_insert_with(|| toml::Table::new().into());
-    archive.as_table_mut().context("[archive] is not a table")?.insert("quiet_period_ms".into(), milliseconds.into());
+    let table = config.entry(section).or_insert_with(|| toml::Table::new().into());
+    table.as_table_mut().with_context(|| format!("[{section}] is not a table"))?.insert(key.into(), value);
     Ok(fs::write(file, config.to_string())?)
 }
 

@@ -43,6 +43,12 @@ pub struct Answer {
     body: Range<usize>,
 }
 
+impl Answer {
+    pub fn bytes(&self) -> usize {
+        self.body.len()
+    }
+}
+
 impl Client {
     /// Prepares memory for `bytes` of answers, so that page faults are not timed.
     pub fn new(server: SocketAddr, token: Option<String>, bytes: usize) -> Self {

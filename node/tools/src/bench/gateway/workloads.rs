@@ -5,6 +5,7 @@ use dicom_dictionary_std::tags;
 use futures::future::{FutureExt, try_join_all};
 
 use super::dimse::{self, Association, Destination};
+use super::floor::Floor;
 use super::objects::{Listed, Object, Study};
 use super::servers::Server;
 use super::stopwatch::{Timing, timed};
@@ -23,13 +24,18 @@ pub struct Workloads {
     pub study: Study,
     pub destination: Destination,
     pub catalogue_studies: u32,
+    /// What the study occupies on Tessera's disk.
+    pub stored_bytes: usize,
+    /// The shortest answer to the request for metadata.
+    metadata_bytes: Option<usize>,
     copies: u32,
 }
 
 impl Workloads {
     pub async fn new(slices: u32) -> anyhow::Result<Self> {
         let study = Study::generate(slices)?;
-        Ok(Self { destination: Destination::start(&study).await?, study, catalogue_studies: 0, copies: 0 })
+        let (destination, stored_bytes) = (Destination::start(&study).await?, study.bytes());
+        Ok(Self { destination, study, catalogue_studies: 0, stored_bytes, metadata_bytes: None, copies: 0 })
     }
 
     pub async fn store_study(&self, server: &Server) -> anyhow::Result<Timing> {
@@ -44,7 +50,11 @@ impl Workloads {
 
     pub async fn pass(&mut self, server: &Server, work: Work, round: u32) -> anyhow::Result<Timing> {
         match work {
-            Work::Metadata => metadata(server, &self.study).await,
+            Work::Metadata => {
+                let (bytes, timing) = metadata(server, &self.study).await?;
+                self.metadata_bytes = Some(bytes.min(self.metadata_bytes.unwrap_or(bytes)));
+                Ok(timing)
+            }
             Work::Wado => retrieve(server, &self.study).await,
             Work::Frames => frames(server, &self.study).await,
             Work::Move => {
@@ -58,6 +68,24 @@ impl Workloads {
         }
     }
 
+    /// The floor of a pass that has been made, and the number of requests by which its time is divided.
+    pub fn floor(&self, work: Work) -> (Floor, usize) {
+        let items = self.study.objects.len();
+        let disk = |per_sync| Floor::Disk { items, bytes: self.stored_bytes / items, per_sync };
+        let loopback = |per_request| Floor::Loopback { items, bytes: self.study.bytes() / items, per_request };
+        match work {
+            Work::Metadata => {
+                (Floor::Loopback { items: 1, bytes: self.metadata_bytes.unwrap_or(0), per_request: 1 }, 1)
+            }
+            Work::Wado => (loopback(items), 1),
+            Work::Frames => (loopback(1), items),
+            Work::Move => (loopback(1), 1),
+            Work::Store { senders } => (disk(senders), 1),
+            Work::Stow => (disk(items), 1),
+            Work::Qido(_) | Work::Find(_) => (Floor::Queries(QUERIES), QUERIES),
+        }
+    }
+
     /// [`CLIENTS`] clients, each with a whole study: four each of C-STORE, STOW-RS and WADO-RS, two of C-MOVE, one for
     /// metadata and one for frames.
     pub async fn all_at_once(&mut self, server: &Server) -> anyhow::Result<()> {
@@ -68,7 +96,7 @@ impl Workloads {
             4..8 => stow(server, &new[client]).boxed_local(),
             8..12 => retrieve(server, study).boxed_local(),
             12..14 => move_study(server, study).boxed_local(),
-            14 => metadata(server, study).boxed_local(),
+            14 => metadata(server, study).map(|it| Ok(it?.1)).boxed_local(),
             _ => frames(server, study).boxed_local(),
         });
         try_join_all(clients).await?;
@@ -136,15 +164,16 @@ async fn move_study(server: &Server, study: &Study) -> anyhow::Result<Timing> {
     Ok(timed(dimse::move_study(server.dicom, study)).await?.1)
 }
 
-async fn metadata(server: &Server, study: &Study) -> anyhow::Result<Timing> {
+/// Also returns the answer's length.
+async fn metadata(server: &Server, study: &Study) -> anyhow::Result<(usize, Timing)> {
     let mut client = server.client(study.objects.len() * OVERHEAD_BYTES);
     let (answer, timing) = timed(client.get(&format!("{}/metadata", study.series_path()), web::JSON)).await?;
     check_same("the metadata", client.values(&answer, INSTANCE_UID)?, &instance_uids(study))?;
-    // Image Position (Patient), which neither server's index needs.
-    let has_position = |object: &serde_json::Value| object["00200032"]["Value"][2].is_number();
+    // Image Position (Patient), which neither server's index needs. Orthanc 1.13 writes decimals as strings.
+    let has_position = |object: &serde_json::Value| !object["00200032"]["Value"][2].is_null();
     let is_full = client.json(&answer)?.as_array().is_some_and(|objects| objects.iter().all(has_position));
     ensure!(is_full, "invalid measurement: the metadata lacks attributes");
-    Ok(timing)
+    Ok((answer.bytes(), timing))
 }
 
 fn client_for(server: &Server, study: &Study) -> Client {

@@ -127,16 +127,30 @@ impl Audit {
         (action, about, detail): (Action, Concerning, Message),
         work: impl Future<Output = Result<T>>,
     ) -> Result<T> {
+        let durable = self.log_ahead(caller, action, &about, &detail)?;
+        let result = work.await;
+        durable.await.and(result)
+    }
+
+    /// Writes the record of an access, which is never merged with repeats, and returns the wait for the disk. Nothing may
+    /// be disclosed until that has succeeded. Records that are written meanwhile share its sync.
+    pub fn log_ahead(
+        &self,
+        caller: &Caller,
+        action: Action,
+        about: &Concerning,
+        detail: &Message,
+    ) -> Result<impl Future<Output = Result<()>> + Send + use<>> {
         let mut last = None;
-        for subject in self.subjects(caller, action, &about)? {
-            let written = self.submit(caller, action, subject, &detail).map(|ticket| last = Some(ticket));
+        for subject in self.subjects(caller, action, about)? {
+            let written = self.submit(caller, action, subject, detail).map(|ticket| last = Some(ticket));
             unless_disk_full(written, caller, action)?;
         }
-        let result = work.await;
-        if let Some(ticket) = last {
-            unless_disk_full(self.store.durable(ticket).await, caller, action)?;
-        }
-        result
+        let (store, caller) = (self.store.clone(), caller.clone());
+        Ok(async move {
+            let Some(ticket) = last else { return Ok(()) };
+            unless_disk_full(store.durable(ticket).await, &caller, action)
+        })
     }
 
     /// Like [`Self::record_access`], for the patients whom the search or list called `list` is about to show.

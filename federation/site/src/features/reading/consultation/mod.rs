@@ -68,6 +68,7 @@ pub(crate) use reports::disputes::{DISPUTES, Dispute};
 pub use reports::drafts::Draft;
 pub use reports::filing::{ReportFiler, SignedReport};
 pub use reports::marks::Mark;
+pub(crate) use reports::pins;
 pub use reports::templates::Template;
 pub use reports::{Submission, Warning, derived_uid, report_uids};
 pub(crate) use requests::Requests;

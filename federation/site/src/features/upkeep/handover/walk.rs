@@ -13,13 +13,13 @@ use tessera_storage::engine::Batch;
 
 use super::{Handover, SET_ASIDE};
 use crate::Result;
-use crate::catalogue::handover::{Object, Study, read_evidence, read_study, read_unfiled};
+use crate::catalogue::handover::{Object, Study, read_evidence, read_pin, read_study, read_unfiled};
 use crate::catalogue::numberings::{self, FormerIssuer};
 use crate::catalogue::{self, LocalPatient, StudyRecord};
 use crate::features::film::lacks_early_accesses;
 use crate::features::patients::{CROSSWALK, Row, Statement};
 use crate::store::OwnStudy;
-use crate::store::moving::{AllPatients, EvidenceOf, Packer, Record, Walk};
+use crate::store::moving::{AllPatients, EvidenceOf, Packer, PinOf, Record, Walk};
 
 const PAGE: usize = 256;
 
@@ -209,6 +209,9 @@ impl Walk for SiteWalk<'_> {
     }
 
     fn visit(&self, packer: &mut Packer<'_>, owner: &dyn Any) -> Result<()> {
+        if let Some(PinOf(study, pin)) = owner.downcast_ref() {
+            return self.sink.borrow_mut().objects(None, read_pin(self.handover.catalogue.view(), study, pin)?);
+        }
         if let Some(EvidenceOf(study)) = owner.downcast_ref() {
             return self.sink.borrow_mut().objects(None, read_evidence(self.handover.catalogue.view(), study)?);
         }

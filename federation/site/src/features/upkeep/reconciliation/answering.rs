@@ -65,6 +65,7 @@ impl Reconciliation {
         match item {
             Item::Case(case) => {
                 self.consultations.resend(case, &parties.1)?;
+                self.consultations.book.recheck_pins(case, &parties.1, self.clock.now())?;
                 for log in self.consultations.logs_to_return(case)? {
                     bodies.extend(message_parts(&log).map(|(from, part)| Body::Log {
                         case: *case,

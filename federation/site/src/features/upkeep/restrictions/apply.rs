@@ -62,7 +62,7 @@ impl Restrictions {
         Ok(self.catalogue.replay_replacement(replayed, at_ms)?)
     }
 
-    pub(super) fn apply_queued(&self) -> Result<()> {
+    pub(crate) fn apply_queued(&self) -> Result<()> {
         let entries = self.queued(&UNAPPLIED)?;
         if entries.is_empty() {
             return Ok(());

@@ -14,7 +14,7 @@ use super::{Retention, RetentionError};
 use crate::catalogue::quarantine::{self, ItemId, Justification, Selection};
 use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
-use crate::features::consultation::{DISPUTES, Dispute};
+use crate::features::consultation::{Case, DISPUTES, Dispute};
 use crate::store::moving::moves;
 use crate::store::tables;
 use crate::text::Message;
@@ -125,6 +125,13 @@ impl Retention {
 
     async fn put_hold(&self, caller: &Caller, hold: &Hold) -> Result<()> {
         self.retrieve_held(hold, hold.identifiers.clone())?;
+        if let Target::Case(id) = &hold.target
+            && let Some(case) = id.parse().ok().map(|id| self.cases.get(&id)).transpose()?.flatten()
+        {
+            for site in self.sites_of(&case).iter().filter(|it| caller.may_see(it.as_str())) {
+                self.cases.reclaim_evidence(&case, (site, &hold.justification.by), Batch::new())?;
+            }
+        }
         let (detail, mut batch) = (hold.detail("placed", &hold.justification.reason), Batch::new());
         self.audit.stage(&mut batch, caller, Action::LegalHold, &self.subject_for(caller, hold), &detail)?;
         LEGAL_HOLDS.put(&self.store, &mut batch, &hold.id, hold);
@@ -156,7 +163,9 @@ impl Retention {
                 let (view, uid) = (self.catalogue.view(), uid.trim().to_owned());
                 match catalogue::study(view, &uid)?.filter(|it| caller.may_see(&it.site)) {
                     Some(study) => Ok((Target::Study(uid), [self.identities.resolve(&study)?.local].into(), 1)),
-                    None if evidence::hashes(view, &uid)?.is_empty() => Err(RetentionError::NotFound("study").into()),
+                    None if evidence::hashes(view, &uid)?.is_empty() && !self.cases.has_entrusted(&uid)? => {
+                        Err(RetentionError::NotFound("study").into())
+                    }
                     None => Ok((Target::Study(uid), BTreeSet::new(), 0)),
                 }
             }
@@ -205,6 +214,12 @@ impl Retention {
         let holds = LEGAL_HOLDS.all(&self.store)?;
         let own = holds.iter().filter(|it| it.is_for_dispute() && caller.may_see(it.site.as_str()));
         own.filter_map(|it| self.lost_case(it).transpose()).collect()
+    }
+
+    /// Whether a hold covers a case, or a restore may have lost one that does.
+    pub(crate) fn may_hold(&self, case: &Case) -> Result<bool> {
+        let holds = LEGAL_HOLDS.all(&self.store)?;
+        Ok(self.store.may_lack_restrictions() || self.covering(&holds, &self.ties_of_case(case))?.is_some())
     }
 
     /// The first of these holds that covers something. A lost case's studies are unknown, so its hold covers the patient.

@@ -50,7 +50,7 @@ pub(super) struct Ties {
     /// A patient is known only by another hospital's ID.
     pub is_outside: bool,
     last_use: u32,
-    /// A case is open, an identity is under review, or a PACS would bring the study back.
+    /// A case is open or pinned, an identity is under review, or a PACS would bring the study back.
     is_in_use: bool,
     bytes: u64,
 }
@@ -118,7 +118,9 @@ impl Retention {
     pub(super) fn survey(&self) -> Result<Survey> {
         let mut survey = Survey::default();
         self.cases.for_each(|case| {
-            survey.add(&self.store, &self.ties_of_case(case), case.evidence());
+            let pins = self.cases.pins_of(&case.id())?.into_iter().map(|it| it.promise.reading);
+            let kept = case.evidence().chain(pins.map(|it| (it.study.clone(), it.pin())));
+            survey.add(&self.store, &self.ties_of_case(case), kept);
             survey.records.push(Item::Case(case.id()));
             Ok(())
         })?;
@@ -156,6 +158,12 @@ impl Retention {
         all.filter(|it| self.audit.config.is_own(it)).cloned().collect()
     }
 
+    /// Whether a reader may still rely on this node for a case's images.
+    fn is_pinned(&self, case: &Case) -> bool {
+        let now = self.clock.lower_bound();
+        !self.cases.pins_of(&case.id()).is_ok_and(|all| all.iter().all(|it| it.promise.until < now))
+    }
+
     pub(super) fn ties_of_case(&self, case: &Case) -> Ties {
         let state = &case.state;
         let patient =
@@ -167,7 +175,7 @@ impl Retention {
             cases: [case.id().to_string()].into(),
             is_outside: !case.is_own(),
             last_use: case.entries().map(|it| date_at(it.at.0)).max().unwrap_or(u32::MAX),
-            is_in_use: state.is_open,
+            is_in_use: state.is_open || self.is_pinned(case),
             bytes: state.attachments.iter().map(|it| u64::from(it.bytes)).sum(),
         }
     }

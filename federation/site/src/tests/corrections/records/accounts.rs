@@ -80,6 +80,8 @@ fn restricted_use(scene: &mut Scene) -> Vec<Probe> {
 /// Only the node's crates and earlier releases write these.
 fn node_records(scene: &mut Scene) {
     let (store, mut batch, digest) = (&scene[A].base.store, Batch::new(), [7; 32]);
+    node_tables::COMPRESSION_AGREED.put(store, &mut batch, &(), &true);
+    node_tables::COMPRESSION_PROGRESS.put(store, &mut batch, &(), &(5, 3));
     node_tables::VOTER.put(store, &mut batch, &Epoch(0), &NodeValue);
     node_tables::DEVICES.put(store, &mut batch, "CT1", &NodeValue);
     node_tables::HL7_KEPT.put(store, &mut batch, &[1; 8], &NodeValue);

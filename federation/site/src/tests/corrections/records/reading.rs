@@ -20,6 +20,8 @@ pub(super) fn samples() -> Vec<Sample> {
     vec![
         Sample::new("reading: requester", disputed_report),
         Sample { at: B, ..Sample::new("reading: reader", second_reading) },
+        Sample::new("reading: pin", pinned_evidence),
+        Sample { at: B, ..Sample::new("reading: pinned evidence", pinned_evidence) },
         Sample { world: restored_county, ..Sample::new("reading: township", townships_case) },
         Sample { settle: report_figures, ..Sample::new("reading: referral", referral) },
         Sample { at: REGULATOR, settle: report_figures, ..Sample::new("reading: regulator", referral) },
@@ -30,6 +32,14 @@ fn sign(scene: &Scene, expert: &Caller, id: &str) {
     let submission = Submission { is_confirmed: true, ..report("右肺上叶结节。") };
     assert!(ok(scene[B].exchange.consultations.submit(expert, id, submission)).0);
     scene.settle_cases();
+}
+
+fn pinned_evidence(scene: &mut Scene) -> Vec<Probe> {
+    scene.agree_to_pins();
+    let (id, expert) = scene.assigned_case(EXAMINED, &[]);
+    sign(scene, &expert, &id);
+    scene.run_pins(0);
+    Vec::new()
 }
 
 fn disputed_report(scene: &mut Scene) -> Vec<Probe> {

@@ -111,6 +111,16 @@ impl Merges {
         Ok(round)
     }
 
+    /// Puts the studies of unfinished undos in doubt, where no worker will run.
+    pub(crate) fn sort_unfinished(&self) -> Result<()> {
+        for mut merge in UNDONE_MERGES.select(&self.store, Merge::is_being_undone)? {
+            if let Some(mut undo) = merge.undo.take().filter(|it| !it.is_sorted) {
+                self.sort_holdings(&merge, &mut undo)?;
+            }
+        }
+        Ok(())
+    }
+
     async fn finish(&self, merge: &Merge) -> Result<Undone> {
         let undone = self.advance(&merge.name(), false).await?;
         let keys = async {

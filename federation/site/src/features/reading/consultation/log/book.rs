@@ -160,13 +160,14 @@ pub struct CaseBook {
     active: Mutex<Active>,
     updating: Mutex<()>,
     changed: Signal,
+    pub(crate) pins: crate::features::consultation::pins::PinWork,
 }
 
 impl CaseBook {
     /// `revision` should differ from run to run, so that a client notices a restart.
     pub(crate) fn open(store: Arc<Store>, revision: u32) -> Result<Self> {
         let active = Mutex::new(Active { revision, ..Active::default() });
-        let this = Self { store, active, updating: Mutex::default(), changed: Signal::new() };
+        let this = Self { store, active, updating: Mutex::default(), changed: Signal::new(), pins: Default::default() };
         for id in &ACTIVE_CONSULTATIONS.all(&this.store)? {
             this.get(id)?.inspect(|case| lock(&this.active).replace(case, true));
         }

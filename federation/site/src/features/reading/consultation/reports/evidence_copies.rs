@@ -58,12 +58,19 @@ impl CaseReports {
     ) -> Result<()> {
         let (mut readers, origins) = (self.evidence_readers(case)?, &self.retrieval.copies.origins);
         for (uid, copy) in copies {
+            let mut fetchers = copy.authorisations.iter().map(|it| origins.fetchers.fetcher_of(&copy.id, it));
+            let was_disclosed =
+                self.config.site_ids().len() == 1 || fetchers.any(|it| it.is_ok_and(|it| it.site == *site));
+            if was_disclosed && let Some(id) = self.keep_until_pinned(site, case, &mut change.batch, &copy)? {
+                change.record.evidence.insert((uid, id.clone()));
+                readers.entry(id).or_default().insert(site.clone());
+                continue;
+            }
             if change.record.evidence.insert((uid, copy.id.clone())) {
                 evidence::keep(self.catalogue.view(), &copy, &mut change.batch)?;
                 readers.entry(copy.id.clone()).or_default();
             }
-            let mut fetchers = copy.authorisations.iter().map(|it| origins.fetchers.fetcher_of(&copy.id, it));
-            if self.config.site_ids().len() == 1 || fetchers.any(|it| it.is_ok_and(|it| it.site == *site)) {
+            if was_disclosed {
                 readers.entry(copy.id.clone()).or_default().insert(site.clone());
             }
         }
@@ -88,6 +95,12 @@ impl CaseReports {
             };
             if site.is_none_or(may_export) {
                 objects.push(evidence::objects(self.catalogue.view(), &uid, &copy)?);
+            }
+        }
+        if site.is_none_or(|it| it == state.owner()) {
+            let pins = self.book.pins_of(&case.id())?.into_iter().map(|it| (it.promise.content, it.promise.reading));
+            for reading in BTreeMap::from_iter(pins).values() {
+                objects.push(evidence::objects(self.catalogue.view(), &reading.study, &reading.pin())?);
             }
         }
         Ok(objects)

@@ -6,6 +6,7 @@ pub(super) mod drafts;
 mod evidence_copies;
 pub(super) mod filing;
 pub(super) mod marks;
+pub(crate) mod pins;
 mod renewal;
 mod returns;
 pub(super) mod templates;
