@@ -97,6 +97,8 @@ export const SETUP_TEXT = {
   setupAgree: ['Agree', '同意'],
   setupEnd: ['End', '终止'],
   setupAskAgree: ['Agree in the name of this hospital?', '代表本院同意此协议？'],
+  setupDecline: ['Decline', '拒绝'],
+  setupAskDecline: ['Decline this contract? It will not take effect for any party.', '拒绝此协议？协议对各方均不会生效。'],
   setupAskEnd: ['End this contract for all its parties?', '终止此协议？对所有签约医院生效。'],
   setupOfflineHours: ['Hours offline', '断网可用小时数'],
   setupOfflineHelp: [

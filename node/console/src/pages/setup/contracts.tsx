@@ -27,9 +27,9 @@ export function Contracts({ only }: { only?: string }) {
     },
     onSettled: () => query.refetch(),
   });
-  const button = (id: string, agrees: boolean) => (
-    <Popconfirm title={t(agrees ? 'setupAskAgree' : 'setupAskEnd')} okText={t('confirm')} onConfirm={() => answer.mutate({ id, agrees })}>
-      <Button size="small" danger={!agrees} disabled={answer.isPending}>{t(agrees ? 'setupAgree' : 'setupEnd')}</Button>
+  const button = (id: string, action: 'Agree' | 'Decline' | 'End') => (
+    <Popconfirm title={t(`setupAsk${action}`)} okText={t('confirm')} onConfirm={() => answer.mutate({ id, agrees: action === 'Agree' })}>
+      <Button size="small" danger={action !== 'Agree'} disabled={answer.isPending}>{t(`setup${action}`)}</Button>
     </Popconfirm>
   );
   return (
@@ -47,7 +47,7 @@ export function Contracts({ only }: { only?: string }) {
               ['setupOfflineHours', row => row.hours],
               ['until', row => formatMinute(row.until)],
               ['state', row => term('contractStage', row.stage ?? '')],
-              ['actions', row => <div className="row">{row.stage === 'awaits-us' && button(row.contract, true)}{row.stage !== 'ended' && button(row.contract, false)}</div>],
+              ['actions', row => <div className="row">{row.stage === 'awaits-us' && button(row.contract, 'Agree')}{row.stage !== 'ended' && button(row.contract, row.stage === 'awaits-us' ? 'Decline' : 'End')}</div>],
             ]}
           />
         )}
