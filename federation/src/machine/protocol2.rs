@@ -53,16 +53,16 @@ pub fn case_steps(
 
 /// The steps of every case that a site has opened for the same request as this one, with their cases.
 ///
-/// A request has several cases if it was repeated after a restore. Their IDs agree in bytes 0 to 2 and 4 to 8.
+/// A request has several cases if it was repeated after a restore. Their IDs agree in bytes 0, 1 and 4 to 9.
 pub fn request_steps(
     state: &(impl StateRead + ?Sized),
     case: &crate::ConsultationId,
     requester: &SiteId,
 ) -> Result<Vec<(crate::ConsultationId, LedgerIndex)>, EngineError> {
-    let (prefix, mut steps) = (key(b'C', &case.as_bytes()[..3]), Vec::new());
+    let (prefix, mut steps) = (key(b'C', &case.as_bytes()[..2]), Vec::new());
     for (key, _) in state.read_prefix(&prefix, usize::MAX)? {
-        if let Some((id, rest)) = key[prefix.len() - 3..].split_first_chunk::<16>()
-            && id[4..9] == case.as_bytes()[4..9]
+        if let Some((id, rest)) = key[prefix.len() - 2..].split_first_chunk::<16>()
+            && id[4..10] == case.as_bytes()[4..10]
             && rest.get(8..) == Some(requester.as_str().as_bytes())
         {
             steps.extend(state.value(&key)?.map(|index| (crate::ConsultationId::from_bytes(*id), index)));

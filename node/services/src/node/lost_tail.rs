@@ -79,6 +79,13 @@ impl Context {
                 "repeat a critical finding with the same list item or words, and a case with the same service, \
                  so that each counts once"
             ));
+            // Releases before protocol 4 keep no change log.
+            if restore.log.is_none() || !node.site.base.ledger.has_protocol_4()? {
+                tail.summary.push(message!(
+                    "a repeated case counts twice if this node or the regulator's ran release 0.3 or older at the time; \
+                     give the regulator its number"
+                ));
+            }
         }
         let missing = node.member.archive.missing_images();
         let mut studies = missing.studies.iter().filter(|it| self.caller.may_see(&it.site));

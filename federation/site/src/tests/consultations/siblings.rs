@@ -606,3 +606,19 @@ fn a_lost_case_that_is_requested_again_counts_once_under_a_new_number() {
     assert_ne!(consult(&world, [2, 1]), lost);
     consult(&world, [3, 2]);
 }
+
+#[test]
+fn a_case_that_left_no_trace_keeps_its_number_however_often_one_backup_is_restored() {
+    let mut world = county();
+    let (_, doctor, _) = assigned(&world);
+    let (backup, mut numbers) = (world.backup_of(A), Vec::new());
+    for _ in 0..3 {
+        world.restore_from(A, &backup);
+        world.journal(A);
+        world[A].confirm_restrictions();
+        world.executor.advance(60_000);
+        let case = ok(world[A].exchange.consultations.request(&doctor, new_case(EXAMINED, Service::Emergency)));
+        assert!(!numbers.contains(&case.number()), "{numbers:?}");
+        numbers.push(case.number());
+    }
+}

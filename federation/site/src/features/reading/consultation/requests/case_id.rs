@@ -1,7 +1,7 @@
 //! Chooses a case's ID so that regulators recognise a request that is repeated after a restore.
 //!
 //! The bytes that `machine::request_steps` compares are a keyed hash of the site, the study, the service and the number
-//! of such requests before. Byte 3 gives a repeat its own case number, and the rest is random.
+//! of such requests before. Bytes 2 and 3 give a repeat its own case number, and the rest is random.
 
 use tessera_consensus::LedgerIndex;
 use tessera_consensus::wire::encode;
@@ -22,18 +22,20 @@ impl Requests {
         loop {
             ordinal += 1;
             let hash = self.store.vault().name_hash(&encode(&("case", site, study, request.service, ordinal)));
-            id[..9].copy_from_slice(&blake3::hash(&hash.to_be_bytes()).as_bytes()[..9]);
-            if known.iter().any(|it| it.id().as_bytes()[4..9] == id[4..9]) {
+            id[..10].copy_from_slice(&blake3::hash(&hash.to_be_bytes()).as_bytes()[..10]);
+            if known.iter().any(|it| it.id().as_bytes()[4..10] == id[4..10]) {
                 continue;
             }
             let steps = machine::request_steps(self.ledger.state(), &ConsultationId::from_bytes(id), site)?;
-            // Each restore leaves a gap. It changes the number even if the ledger never heard of the lost case.
-            let first = id[3].wrapping_add(self.audit.gaps()?.len().to_le_bytes()[0]);
-            let is_free = |byte: &u8| steps.iter().all(|it| it.0.as_bytes()[3] != *byte);
-            if let Some(byte) = (0..=u8::MAX).map(|it| first.wrapping_add(it)).find(is_free)
+            // The minute changes the number even if nothing records the lost case: a month has under 2^16 minutes.
+            let minute = self.clock.now().0 / 60_000 + self.audit.gaps()?.len() as u64;
+            let [.., high, low] = (minute + u64::from(u16::from_be_bytes([id[2], id[3]]))).to_be_bytes();
+            let first = u16::from_be_bytes([high, low]);
+            let is_free = |bytes: &[u8; 2]| steps.iter().all(|it| it.0.as_bytes()[2..4] != *bytes);
+            if let Some(bytes) = (0..=u16::MAX).map(|it| first.wrapping_add(it).to_be_bytes()).find(is_free)
                 && steps.iter().all(|it| self.may_be_lost(it.1) && matches!(self.book.get(&it.0), Ok(None)))
             {
-                id[3] = byte;
+                id[2..4].copy_from_slice(&bytes);
                 return Ok(ConsultationId::from_bytes(id));
             }
         }
