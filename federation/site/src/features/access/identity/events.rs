@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tessera_policy::{Identifier, is_placeholder_patient_id};
+use tessera_policy::{Identifier, IdentifierKind, is_placeholder_patient_id};
 
 use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
@@ -37,6 +37,7 @@ moves! {
 /// What a program last said about a patient ID. The order of fields is part of the disk format.
 #[derive(Default, Serialize, Deserialize)]
 struct Said {
+    /// A value may be [`crate::REMOVED`], so that no late message brings it back.
     patient: PatientRecord,
     /// Of the name, the sex and the birth date.
     times: [String; 3],
@@ -153,6 +154,14 @@ impl IdentityFeed {
         self.merges.orders.on_patient_changed(program, id, &survivor).await
     }
 
+    /// Whether the patient is still linked to a resident ID number that this program gave.
+    pub fn has_given_resident_id(&self, program: &Caller, patient: &PatientRecord) -> Result<bool> {
+        let local = self.local(program, &patient.issuer, &patient.patient_id)?;
+        let (said, rows) = (self.said(program, &local)?, self.input.identities.rows.of(&local)?);
+        let is_linked = |number: &Identifier| rows.iter().any(|row| row.parsed.identifier().unified() == *number);
+        Ok(said.documents.iter().any(|it| it.2 && it.1.kind() == IdentifierKind::Resident && is_linked(&it.1)))
+    }
+
     /// Like [`Self::update`], in the order of `sent`. Open orders get the patient's data.
     pub async fn report_patient(
         &self,
@@ -176,6 +185,7 @@ impl IdentityFeed {
         let later = self.later(program, patient, sent)?;
         self.note(program, &later, &valid(documents), None)?;
         let mut outcome = self.update(program, patient, &later.without(documents, &[true, false])).await?;
+        self.apply_removals(program, &later.patient).await?;
         let applied = rest(later.patient.clone()).await;
         self.repeat_merge(program, &later, &mut outcome).await?;
         Ok((outcome, applied?))
@@ -202,6 +212,7 @@ impl IdentityFeed {
         }
         let prior_id = prior_id.filter(|_| !is_settled);
         let mut outcome = self.merge(program, (&later.patient, &given), (prior_id, &taken)).await?;
+        self.apply_removals(program, &later.patient).await?;
         if retires_id {
             self.note(program, &prior, &[], Some(&dropped))?;
         }
