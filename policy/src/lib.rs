@@ -25,6 +25,7 @@ mod demographics;
 mod evaluation;
 mod facts;
 mod folding;
+mod groups;
 mod identifier;
 mod reason;
 mod release;

@@ -141,7 +141,7 @@ states! {
     Obstacle from tessera_clinical::recognition::Obstacle {
         OwnSite, SameNode, NotAssessed, NotMapped, OtherSide, OtherContrast, NotCovered, NoHrMark, DateUnknown, Expired,
         NotAccredited, AccreditationLapsed, QualityNotChecked, QualityFailed, GradeMissing, GradeTooLow,
-        IdentityInDoubt, Incomplete, OrderUnclear, HolderLeft
+        IdentityInDoubt, Incomplete, OrderUnclear, HolderLeft, NotShared, OutsideScope
     }
     /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
     /// after a correction of the patient's data), `unlinked` or `in-doubt` (it may be another person's) or

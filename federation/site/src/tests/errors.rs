@@ -121,6 +121,7 @@ const CODES: &[&str] = &[
     "consultation.worklist_full",
     "contract.cannot_pin",
     "contract.ended",
+    "contract.invalid_group",
     "contract.invalid_terms",
     "contract.not_a_party",
     "contract.not_found",

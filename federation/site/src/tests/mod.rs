@@ -29,6 +29,7 @@ mod false_time;
 mod feed_events;
 mod feeds;
 mod films;
+mod groups;
 mod handover;
 mod harness;
 mod history;

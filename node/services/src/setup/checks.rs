@@ -190,7 +190,7 @@ fn recognition(context: &Context) -> Checks {
         check(Condition::ProtocolActive, base.ledger.has_protocol_2()?),
         check(Condition::CatalogueConfirmed, catalogue.version > 0),
         check(Condition::Accredited, catalogue.accreditation_version == 0 || is_listed),
-        check(Condition::EncounterAccess, base.policy.in_force(site)?.settings.encounter_access),
+        check(Condition::EncounterAccess, base.policy.in_force(site)?.has_encounter_access([site; 2])),
         check(Condition::CrosswalkLoaded, context.site().identity.identities.has_rows()?),
     ])
 }

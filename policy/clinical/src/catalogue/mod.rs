@@ -84,6 +84,8 @@ pub struct Item {
     pub required_grade: Grade,
     /// The mark with its scope, such as 全国HR; `None` if the item is not recognised.
     pub hr_mark: Option<String>,
+    /// If its scope names groups of the directory, it is recognised only between two members of one of them.
+    pub groups: Vec<String>,
     pub price_fen: u64,
     /// Codes of the items that this one can stand for.
     pub covers: Vec<String>,

@@ -184,7 +184,7 @@ impl Authoriser {
 
     /// What standing contracts allow between two sites; nothing if they cannot be read.
     pub(super) fn agreed(&self, holder: &SiteId, requester: &SiteId, purpose: Purpose, now: UnixMillis) -> Agreed {
-        Agreed::between(self.ledger.replica(), holder, requester, purpose, now).unwrap_or_default()
+        self.ledger.agreed(holder, requester, purpose, now).ok().flatten().unwrap_or_default()
     }
 
     /// A study of the catalogue, registered or not.
@@ -267,7 +267,7 @@ impl Authoriser {
             && (is_approved
                 || self.config.are_siblings(&evidence.site, requester)
                 || (*purpose == Purpose::Research && evidence.site == *requester)
-                || Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some());
+                || self.ledger.agreed(&evidence.site, requester, *purpose, now)?.is_some());
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
             question.action = *action;
@@ -278,7 +278,8 @@ impl Authoriser {
         let (ground, break_glass) = match claim {
             Claim::None => (None, None),
             Claim::Encounter => {
-                (self.encounter_ground(request, evidence, is_approved || policy.settings.encounter_access)?, None)
+                let is_approved = is_approved || policy.has_encounter_access([&evidence.site, requester]);
+                (self.encounter_ground(request, evidence, is_approved)?, None)
             }
             Claim::Assignment => (Some(Ground { duty: Duty::Order, standing: GroundStanding::Accepted }), None),
             Claim::Consultation(_) => {

@@ -140,6 +140,7 @@ impl PolicyEditor {
         if document == PolicyDocument::Directory {
             self.check_directory(text)?;
         }
+        self.check_groups(document, text)?;
         if document == PolicyDocument::RegulatorScopes {
             self.check_scopes(text)?;
         }

@@ -7,8 +7,10 @@
 mod backlog_allowance;
 mod briefing;
 mod complexity;
+mod confinement;
 mod directory;
 mod editor;
+mod groups;
 mod in_force;
 mod lookup_gate;
 mod regulator_scopes;

@@ -73,6 +73,17 @@ impl Standards {
         self.load(PolicyDocument::Hosting, site, Hosting::parse)
     }
 
+    /// The groups whose experts get a site's cases first, in order. A document that cannot be loaded names none.
+    pub fn preferred_groups(&self, site: &SiteId) -> Result<Vec<String>> {
+        let Some(document) = self.documents.in_force(&PolicyDocument::Hosting.subject(site))? else {
+            return Ok(Vec::new());
+        };
+        match self.documents.text(&document) {
+            Err(SiteError::Document(_)) => Ok(Vec::new()),
+            text => Ok(Hosting::preferred_groups(&text?).unwrap_or_default()),
+        }
+    }
+
     pub fn consultation_settings(&self) -> Result<Arc<Versioned<ConsultationSettings>>> {
         self.load(PolicyDocument::ConsultationSettings, &self.config.default_site().id, ConsultationSettings::parse)
     }
