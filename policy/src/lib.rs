@@ -27,6 +27,7 @@ mod facts;
 mod folding;
 mod groups;
 mod identifier;
+mod newborn;
 mod reason;
 mod release;
 mod rules;

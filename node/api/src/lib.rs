@@ -35,6 +35,7 @@ pub mod hl7;
 pub mod identity;
 pub mod images;
 pub mod index_keys;
+pub mod insurance;
 pub mod intake;
 pub mod laboratory;
 pub mod ledger;

@@ -41,6 +41,7 @@ const API: &[(&str, &str)] = &[
         "GET /algorithms, GET /policies, POST /policies/text, POST /policies/form",
     ),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
+    ("token", "POST /insurance/image-rows"),
     ("regulator administrator quality-reviewer", "GET /examinations/statistics"),
     ("radiologist quality-reviewer", "POST /examinations/search"),
     ("token", "POST /launches, POST /launches/checks"),

@@ -48,6 +48,7 @@ mod mapping_sharing;
 mod media;
 mod merges;
 mod monthly_reports;
+mod newborns;
 mod order_checks;
 mod overview;
 mod pacs;

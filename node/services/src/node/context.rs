@@ -57,6 +57,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::identity::IdentityReviewApi>::operations(),
         <Operations as api::identity::CrosswalkApi>::operations(),
         <Operations as api::laboratory::LaboratoryApi>::operations(),
+        <Context as api::insurance::InsuranceApi>::operations(),
         <Context as api::intake::IntakeApi>::operations(),
         <Context as api::ledger::LedgerApi>::operations(),
         <Context as api::examinations::ExaminationApi>::operations(),

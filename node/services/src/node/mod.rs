@@ -17,6 +17,7 @@ mod findings;
 mod handover;
 mod harvest;
 mod health;
+mod insurance;
 mod intake;
 mod lists;
 mod lost_tail;

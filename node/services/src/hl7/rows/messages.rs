@@ -54,7 +54,7 @@ fn escape(text: &str) -> String {
     out
 }
 
-fn stated(value: &Option<String>) -> Option<&str> {
+pub(super) fn stated(value: &Option<String>) -> Option<&str> {
     value.as_deref().map(str::trim).filter(|it| !it.is_empty())
 }
 
@@ -62,7 +62,7 @@ fn optional(value: &Option<String>) -> String {
     stated(value).map(escape).unwrap_or_default()
 }
 
-fn missing(field: &'static str) -> Error {
+pub(super) fn missing(field: &'static str) -> Error {
     Error::invalid(field, message!("{field} must not be empty"))
 }
 
@@ -85,7 +85,7 @@ impl<'a> Writer<'a> {
         Self { profile, now_ms, segments: String::new() }
     }
 
-    fn local_time(&self, field: &'static str, text: &str) -> Result<String> {
+    pub(super) fn local_time(&self, field: &'static str, text: &str) -> Result<String> {
         let time = Some(text.trim()).filter(|it| it.len() <= TIME_BYTES_MAX).and_then(|it| self.profile.local_time(it));
         time.ok_or_else(|| Error::invalid(field, message!("{field} is not a time; write it like 2026-01-05 09:30:00")))
     }

@@ -183,6 +183,7 @@ impl IdentityFeed {
         rest: impl FnOnce(PatientRecord) -> F,
     ) -> Result<(FeedOutcome, T)> {
         let later = self.later(program, patient, sent)?;
+        self.ensure_own_id(&later.local, &patient.demographics(), &valid(documents))?;
         self.note(program, &later, &valid(documents), None)?;
         let mut outcome = self.update(program, patient, &later.without(documents, &[true, false])).await?;
         self.apply_removals(program, &later.patient).await?;
@@ -235,6 +236,7 @@ impl IdentityFeed {
     ) -> Result<Vec<Identifier>> {
         let later = self.later(program, patient, sent)?;
         let prior = self.local(program, &patient.issuer, prior_id.unwrap_or(&patient.patient_id))?;
+        self.ensure_own_id(&later.local, &patient.demographics(), &valid(documents))?;
         let (own, others) = (self.merges.group(&prior)?, self.merges.group(&later.local)?);
         if !own.contains(&later.local) {
             self.merges.admit(&prior, &own, &others)?;

@@ -176,8 +176,10 @@ impl IdentityFeed {
         dropped: &[Identifier],
     ) -> Result<BTreeSet<Identifier>> {
         let mut all = BTreeSet::from_iter(stated.iter().cloned());
+        let today = self.today()?;
         for patient in patients {
-            let rows = self.input.identities.rows.of(patient)?;
+            let mut rows = self.input.identities.rows.of(patient)?;
+            rows.retain(|row| !row.parsed.demographics().may_borrow(row.parsed.identifier(), today));
             let held =
                 rows.iter().filter(|row| row.parsed.defect().is_none()).map(|row| row.parsed.identifier().unified());
             all.extend(held.filter(|it| it.kind().is_person_wide() && !dropped.contains(it)));
@@ -208,6 +210,9 @@ impl IdentityFeed {
         let mut dropped = replaced(&stated, prior_documents, prior.is_some());
         let all = self.joined_documents(retired.iter().chain([&local]), &stated, &dropped)?;
         if let Some(prior) = &prior {
+            self.ensure_own_id(&local, &survivor.demographics(), &stated)?;
+            self.ensure_own_id(prior, &survivor.demographics(), &stated)?;
+            self.ensure_not_parent(prior, &survivor.demographics(), &all)?;
             let mut batch = Batch::new();
             // Before the rows change, so that each record names only its own patient.
             if !self.retired(&local)?.contains(prior) {

@@ -79,7 +79,10 @@ impl CrosswalkLoader {
         // A feed corrects what it said earlier. A file's rows have no order, so there both statements stay.
         let is_corrected = |stored: &Row| {
             let mut same = given.iter().filter(|(_, row)| row.parsed.identifier() == stored.parsed.identifier());
-            same.any(|(_, row)| !row.parsed.demographics().disagreements(stored.parsed.demographics()).is_empty())
+            same.any(|(_, row)| {
+                !merge::outlasts(stored, row)
+                    && !row.parsed.demographics().disagreements(stored.parsed.demographics()).is_empty()
+            })
         };
         let is_kept = |row: &&Row| !dropped.contains(&row.parsed.identifier().unified()) && !is_corrected(row);
         let kept: Vec<Row> = before.iter().filter(is_kept).cloned().collect();
