@@ -182,6 +182,9 @@ pub struct CatalogueItem {
     pub price_fen: u64,
     /// The codes of the items that a study of this item also stands for.
     pub covers: Vec<String>,
+    /// Its codes of WS/T 364.8. A `+` joins codes that make up the item together.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub national_codes: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

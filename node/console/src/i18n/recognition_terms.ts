@@ -50,7 +50,7 @@ export const RECOGNITION_TERMS = {
     'no-match': ['No item matches', '没有匹配的项目'],
     ambiguous: ['Several items match', '匹配到多个项目'],
     'side-missing': ['The side is not stated', '未注明左右侧'],
-    conflict: ['The description and the images disagree', '检查描述与图像信息矛盾'],
+    conflict: ['The description disagrees with the code or the images', '检查描述与编码或图像信息矛盾'],
   },
   mappingScope: {
     text: ['Everything with this text', '应用于所有相同描述'],

@@ -18,7 +18,8 @@ const VALIDITY_DAYS_MAX: u16 = 3_650;
 const PRICE_FEN_MAX: u64 = 100_000_000;
 const FEN_PER_YUAN: u64 = 100;
 
-pub(crate) const COLUMNS: [Column; 14] = [
+/// The last one is new in protocol 4.
+pub(crate) const COLUMNS: [Column; 15] = [
     Column::required(
         "code",
         "项目编码|互认项目编码|互认编码|项目代码|检查项目编码|检查编码|编码|代码|项目编号|item code|编号|id",
@@ -49,6 +50,7 @@ pub(crate) const COLUMNS: [Column; 14] = [
         "covers",
         "覆盖项目|覆盖|可覆盖项目|可覆盖|涵盖项目|涵盖|包含项目|包含|可替代项目|可替代|covered items",
     ),
+    Column::optional(super::national::COLUMN, "国家检查编码|国家检查代码|WS/T 364.8编码|WS/T 364.8|national code"),
 ];
 
 /// The DICOM code for a modality as people name it; `None` if the name is not a known one.
@@ -116,10 +118,11 @@ pub(super) fn read_item(record: &Record, price_unit: u64) -> Result<Item, LineEr
         groups,
         hr_mark,
         covers,
+        national_codes: Vec::new(),
     })
 }
 
-pub(super) fn write_item(out: &mut String, item: &Item) {
+pub(super) fn write_item(out: &mut String, item: &Item, columns: usize) {
     let cells: [&str; COLUMNS.len()] = [
         &item.code,
         &item.name,
@@ -135,8 +138,9 @@ pub(super) fn write_item(out: &mut String, item: &Item) {
         &scope(item),
         &format!("{}.{:02}", item.price_fen / FEN_PER_YUAN, item.price_fen % FEN_PER_YUAN),
         &item.covers.join("|"),
+        &Vec::from_iter(item.national_codes.iter().map(|it| it.join("+"))).join("|"),
     ];
-    write_line(out, &cells);
+    write_line(out, &cells[..columns]);
 }
 
 fn short_text(record: &Record, column: &str) -> Result<String, LineError> {

@@ -340,7 +340,14 @@ impl Orders {
             let inferred = names.into_iter().find_map(|it| self.modality_of(&order.site, it));
             details.modality = inferred.unwrap_or_default();
         }
-        if is_other_procedure || details.clinician != order.details.clinician || !is_open(&order) {
+        // Beside a national code, the name takes part in the check.
+        let (name, code) = (&details.procedure_text, &details.procedure_code);
+        let is_renamed = *name != order.details.procedure_text
+            && self
+                .standards
+                .catalogue()
+                .is_ok_and(|it| self.mappings.with_national_code(&it.value, &order.site, name, code).is_some());
+        if is_other_procedure || is_renamed || details.clinician != order.details.clinician || !is_open(&order) {
             (order.step, order.attempts, order.due, order.prompt) = (Step::Check, 0, now, None);
         }
         if !request.study_uid.is_empty() {

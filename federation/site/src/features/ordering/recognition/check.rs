@@ -172,6 +172,13 @@ impl OrderChecks {
         self.mappings.map_parts(&self.standards.catalogue()?.value, site, checked_text(order)?)
     }
 
+    /// The text under which an order with a name and a national code is checked. `None` for any other order.
+    pub fn with_national_code(&self, caller: &Caller, name: &str, code: &str) -> Option<String> {
+        let text =
+            self.mappings.with_national_code(&self.standards.catalogue().ok()?.value, &caller.site, name, code)?;
+        Some(if checked_text(&text).is_ok() { text } else { name.to_owned() })
+    }
+
     /// Whether a text lists more than its code stands for. Some systems send only the first line's code.
     pub fn exceeds_code(&self, caller: &Caller, text: &str, code: &str) -> bool {
         let [Ok(listed), Ok(coded)] = [text, code].map(|it| self.parts(&caller.site, it)) else { return false };
