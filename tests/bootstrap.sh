@@ -301,7 +301,7 @@ python_clients() {
     if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
         install_packages python3-venv || fail "the tests need Python with venv. Install with: $advice"
     fi
-    say "installing pydicom, pynetdicom, dicomweb-client, hl7 and pyodbc into $venv"
+    say "installing pydicom, pynetdicom, dicomweb-client, hl7, zeep and pyodbc into $venv"
     rm -rf "$venv"
     logged venv python3 -m venv "$venv" || fail "python3 -m venv $venv failed; see $cache/logs/venv.log"
     logged pip "$venv/bin/pip" install --disable-pip-version-check -q -r "$here/requirements.txt" ||

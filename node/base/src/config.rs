@@ -20,6 +20,7 @@ pub mod keys;
 mod monitoring;
 mod off_site;
 mod oidc;
+mod platform;
 mod portal;
 mod results;
 mod role_map;
@@ -54,6 +55,7 @@ pub use self::jpeg_ls::JpegLsConfig;
 pub use self::monitoring::{AlertsConfig, AuditExportConfig, MonitoringConfig};
 pub use self::off_site::OffSiteConfig;
 pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
+pub use self::platform::PlatformConfig;
 pub use self::portal::PortalConfig;
 pub use self::results::ResultsConfig;
 pub use self::role_map::RoleMap;
@@ -142,6 +144,9 @@ pub struct Config {
     /// The systems that are sent reports, critical findings and recognition decisions. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub results: Vec<ResultsConfig>,
+    /// Hospital platforms that are sent signed reports as WS/T 500 documents over SOAP. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub platform: Vec<PlatformConfig>,
     /// Limits on HTTP connections. Without this section, these defaults apply, which suit 1,500 consoles.
     pub connections: Option<ConnectionsConfig>,
     /// Reverse proxies, revocation lists and checks at the identity provider. Without this section, these defaults apply.
@@ -607,6 +612,7 @@ impl Config {
         self.sms.iter().try_for_each(|it| it.validate(self.consultation.as_ref()))?;
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
+        self.platform.iter().try_for_each(|it| it.validate(self))?;
         self.alerts.as_ref().map(AlertsConfig::url).transpose()?;
         self.connections.as_ref().map(ConnectionsConfig::validate).transpose()?;
         self.trust.as_ref().map(TrustConfig::validate).transpose()?;

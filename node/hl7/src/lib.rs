@@ -21,6 +21,7 @@ mod report;
 mod syntax;
 #[cfg(test)]
 mod tests;
+pub mod v3;
 mod values;
 mod zone;
 

@@ -146,6 +146,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         consultation: None,
         signature: None,
         results: Vec::new(),
+        platform: Vec::new(),
         compression: None,
         connections: None,
         jpeg_ls: None,

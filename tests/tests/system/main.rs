@@ -93,6 +93,7 @@ mod send_to_pacs;
 mod setup;
 mod shared_node;
 mod sign_in;
+mod soap;
 mod space;
 mod standby;
 mod strangers;

@@ -136,7 +136,7 @@ fn studies(context: &Context) -> Checks {
 
 async fn his(context: &Context) -> Checks {
     let mut checks = blocking(context, senders).await?;
-    for destination in &context.node.config.results {
+    for destination in &context.node.config.result_destinations() {
         let outcome = reach_destination(destination).await;
         checks.push(tested(Condition::DestinationReachable, &destination.name, outcome));
     }

@@ -27,6 +27,8 @@ pub enum Stage {
     /// The same, and the time of the correction.
     Corrected(Digest, String),
     Withdrawn,
+    /// The step IDs of a request's open items.
+    Listed(Vec<String>),
 }
 
 pub trait Row: Serialize + Send + Sync + 'static {
@@ -37,7 +39,7 @@ pub trait Row: Serialize + Send + Sync + 'static {
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)>;
 }
 
-fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.trim().replace("\r\n", "\n").chars() {
         match letter {
@@ -70,7 +72,7 @@ fn required(field: &'static str, value: &str) -> Result<String> {
     Some(escape(value)).filter(|it| !["", "\"\""].contains(&it.trim())).ok_or_else(|| missing(field))
 }
 
-fn flag(value: Option<bool>, yes: &str, no: &str) -> String {
+pub fn flag(value: Option<bool>, yes: &str, no: &str) -> String {
     value.map_or("", |it| if it { yes } else { no }).to_owned()
 }
 
@@ -97,12 +99,12 @@ impl<'a> Writer<'a> {
         Ok(format!("{}{:0<9}", self.local_time("changed", text)?, String::from_iter(digits)))
     }
 
-    fn time(&self, field: &'static str, value: &Option<String>) -> Result<String> {
+    pub(super) fn time(&self, field: &'static str, value: &Option<String>) -> Result<String> {
         stated(value).map(|it| self.local_time(field, it)).transpose().map(|_| optional(value))
     }
 
     /// The values are escaped, and in the order of their positions.
-    fn segment<const N: usize>(&mut self, name: &str, values: [(usize, String); N]) {
+    pub(super) fn segment<const N: usize>(&mut self, name: &str, values: [(usize, String); N]) {
         self.segments.push_str(name);
         let mut written = 0;
         for (position, value) in values {
@@ -112,7 +114,7 @@ impl<'a> Writer<'a> {
         self.segments.push('\r');
     }
 
-    fn patient(&mut self, patient: &IntakePatient) -> Result<()> {
+    pub(super) fn patient(&mut self, patient: &IntakePatient) -> Result<()> {
         let mut numbers = vec![required("patient.id", &patient.id)? + "^^^^MR"];
         numbers.extend(stated(&patient.resident_id).map(|it| escape(it) + "^^^^NNCHN"));
         if let Some(passport) = stated(&patient.passport) {
@@ -239,37 +241,51 @@ impl Row for ReportRow {
     }
 
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)> {
-        let (status, stage) = result_status(self, out, last)?;
-        let issued = match &stage {
-            Stage::Final(_) => optional(&self.issued),
-            Stage::Corrected(_, time) => time.clone(),
-            _ => String::new(),
-        };
-        let is_signed = self.status == ReportRowStatus::Final;
-        let request = [
-            (2, optional(&self.order_id)),
-            (7, out.time("examined", &self.examined)?),
-            (18, optional(&self.accession)),
-            (22, issued),
-            (24, "RAD".to_owned()),
-            (25, status.to_owned()),
-            (32, format!("&{}", optional(&self.author))),
-        ];
-        out.patient(&self.patient)?;
-        out.segment("OBR", request);
-        out.segment("ZDS", [(1, optional(&self.study_uid))]);
-        for (kind, label, prefix, value) in [
-            ("TX", "^影像所见", "", &self.findings),
-            ("TX", "^诊断意见", "", &self.impression),
-            ("ED", "", "^application^pdf^Base64^", &self.pdf),
-        ] {
-            if is_signed && let Some(value) = value.as_deref().filter(|it| !it.trim().is_empty()) {
-                // Escaping removes the tabs and leading blanks of a table.
-                let has_table = prefix.is_empty() && parts(value).iter().any(|it| !it.table.is_empty());
-                let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape(value)) };
-                out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
-            }
-        }
-        Ok(("ORU^R01", stage))
+        write_report(self, [""; 3], out, last)
     }
+}
+
+/// `marks` tell an order's reports apart: the filler's number, the procedure's code and the step's ID.
+pub fn write_report(
+    row: &ReportRow,
+    marks: [&str; 3],
+    out: &mut Writer<'_>,
+    last: Stage,
+) -> Result<(&'static str, Stage)> {
+    let [filler, code, step] = marks.map(escape);
+    let (status, stage) = result_status(row, out, last)?;
+    let issued = match &stage {
+        Stage::Final(_) => optional(&row.issued),
+        Stage::Corrected(_, time) => time.clone(),
+        _ => String::new(),
+    };
+    let is_signed = row.status == ReportRowStatus::Final;
+    let request = [
+        (2, optional(&row.order_id)),
+        (3, filler),
+        (4, code),
+        (7, out.time("examined", &row.examined)?),
+        (18, optional(&row.accession)),
+        (20, step),
+        (22, issued),
+        (24, "RAD".to_owned()),
+        (25, status.to_owned()),
+        (32, format!("&{}", optional(&row.author))),
+    ];
+    out.patient(&row.patient)?;
+    out.segment("OBR", request);
+    out.segment("ZDS", [(1, optional(&row.study_uid))]);
+    for (kind, label, prefix, value) in [
+        ("TX", "^影像所见", "", &row.findings),
+        ("TX", "^诊断意见", "", &row.impression),
+        ("ED", "", "^application^pdf^Base64^", &row.pdf),
+    ] {
+        if is_signed && let Some(value) = value.as_deref().filter(|it| !it.trim().is_empty()) {
+            // Escaping removes the tabs and leading blanks of a table.
+            let has_table = prefix.is_empty() && parts(value).iter().any(|it| !it.table.is_empty());
+            let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape(value)) };
+            out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
+        }
+    }
+    Ok(("ORU^R01", stage))
 }

@@ -2,6 +2,8 @@
 //! the same checks and effects, and a report waits for its study in the same way.
 
 mod messages;
+mod platform;
+pub mod soap;
 #[cfg(test)]
 mod tests;
 
