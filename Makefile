@@ -45,7 +45,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
+	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -237,6 +237,10 @@ bench-algorithms: $(if $(filter dev,$(PROFILE)),build,release) ## The time from 
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_algorithms
 
+bench-cloud: $(if $(filter dev,$(PROFILE)),build,release) ## Rate and memory of listing a DICOMweb archive of 300,000 studies (ARGS=1000000)
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_cloud $(ARGS)
+
 bench-keys: $(if $(filter dev,$(PROFILE)),build,release) ## A first lookup with whole and with shared index keys, at 40 ms round trip
 	@tests/bootstrap.sh network
 	$(CARGO_FRESH) build --locked --workspace --all-targets
@@ -266,7 +270,7 @@ bench-film: $(if $(filter dev,$(PROFILE)),build,release) ## A patient's waits fo
 	$(CARGO_FRESH) build --locked --workspace --example bench_film
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_film
 
-bench: bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
+bench: bench-cloud bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

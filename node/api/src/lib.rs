@@ -11,6 +11,7 @@ pub mod captures;
 pub mod checks;
 pub mod client;
 pub mod clock;
+pub mod cloud;
 pub mod compression;
 pub mod consent;
 pub mod consultation;

@@ -10,6 +10,7 @@
 pub mod address;
 mod backup;
 mod cds;
+mod cloud;
 mod compression;
 mod connections;
 mod consultation;
@@ -46,6 +47,7 @@ use tessera_site::message;
 
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
+pub use self::cloud::CloudConfig;
 pub use self::compression::{CompressionConfig, StorageCompression};
 pub use self::connections::ConnectionsConfig;
 pub use self::consultation::{ConsultationConfig, mobile_number};
@@ -169,6 +171,9 @@ pub struct Config {
     /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watched_folder: Vec<WatchedFolderConfig>,
+    /// Regional imaging clouds, and other archives that are harvested over DICOMweb. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cloud: Vec<CloudConfig>,
     /// The issuers that sites had before a new HIS renumbered their patients. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_issuer: Vec<FormerIssuerConfig>,
@@ -613,6 +618,7 @@ impl Config {
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
         self.platform.iter().try_for_each(|it| it.validate(self))?;
+        self.cloud.iter().try_for_each(|it| it.validate(self))?;
         self.alerts.as_ref().map(AlertsConfig::url).transpose()?;
         self.connections.as_ref().map(ConnectionsConfig::validate).transpose()?;
         self.trust.as_ref().map(TrustConfig::validate).transpose()?;

@@ -158,6 +158,7 @@ fn configuration(options: &arguments::Init) -> anyhow::Result<Config> {
         backup: None,
         tiers: Default::default(),
         watched_folder: Vec::new(),
+        cloud: Vec::new(),
         former_issuer: Vec::new(),
         monitoring: None,
         audit_export: None,

@@ -15,6 +15,7 @@ mod checks;
 mod ci_checkout;
 mod clients;
 mod clocks;
+mod cloud;
 mod compatibility;
 mod compression;
 mod connector;

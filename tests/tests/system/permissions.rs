@@ -86,6 +86,8 @@ const API: &[(&str, &str)] = &[
         "administrator",
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
+         GET /clouds, POST /clouds/{cloud}/preview, PUT /clouds/{cloud}/table, GET /clouds/{cloud}/waiting, \
+         POST /clouds/{cloud}/assignments, \
          GET /storage/compression, PUT /storage/compression, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          GET /standbys, POST /standbys/{name}/drill, DELETE /standbys/{name}, \

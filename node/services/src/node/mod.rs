@@ -4,6 +4,7 @@ mod algorithms;
 mod audit;
 mod captures;
 mod clock;
+mod cloud;
 mod compression;
 mod context;
 mod devices;

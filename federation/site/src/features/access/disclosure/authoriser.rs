@@ -227,7 +227,8 @@ impl Authoriser {
             marks: class.marks,
             rejected: None,
         };
-        let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?;
+        let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?
+            || self.keys.store.has_outgrown_cloud(&self.ledger, &held.site)?;
         let review = if is_paused { Some(Review::Paused) } else { is_in_doubt.then_some(Review::InDoubt) };
         let only_awaits_ledger =
             self.registrations.is_being_replaced(&held.uid)? && !holds::is_disputed(self.catalogue.view(), &held.uid)?;
