@@ -56,3 +56,13 @@ fn a_newborn_neither_takes_the_mothers_patient_id_nor_is_merged_with_her() {
     }
     assert!(is_linked(&world, 1, MOTHER) && !is_linked(&world, 2, MOTHER));
 }
+
+#[test]
+fn removing_a_childs_birth_date_does_not_link_it_to_the_mother() {
+    let (world, documents) = (World::new(), [MOTHER.to_owned()]);
+    for (born, count) in [("20250601", 1_usize), (crate::REMOVED, 0), (crate::REMOVED, 1)] {
+        let child = record("2", "测试小", born);
+        ok(world[A].feeds.identity.report_patient(&world[A].caller(), (&child, &documents[..count]), ""));
+        assert!(!is_linked(&world, 2, MOTHER), "{born:?} {count}");
+    }
+}

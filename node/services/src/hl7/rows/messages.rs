@@ -16,6 +16,7 @@ use crate::hl7::receipts::Digest;
 /// Few systems ever end an outpatient's visit, so it is over this long after its start.
 const OUTPATIENT_VISIT_MS: u64 = 24 * 3_600_000;
 const TIME_BYTES_MAX: usize = 64;
+const ESCAPED_QUOTES: &str = r"\X2222\";
 
 /// What the next row of a record must know. The order of variants is part of the disk format.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +40,12 @@ pub trait Row: Serialize + Send + Sync + 'static {
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)>;
 }
 
+/// For a number or a code. Two quotes name nothing, and must not become HL7's null.
 pub fn escape(text: &str) -> String {
+    Some(escape_text(text)).filter(|it| it != ESCAPED_QUOTES).unwrap_or_default()
+}
+
+pub fn escape_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.trim().replace("\r\n", "\n").chars() {
         match letter {
@@ -53,7 +59,7 @@ pub fn escape(text: &str) -> String {
             _ => out.push(letter),
         }
     }
-    out
+    if out.trim() == "\"\"" { ESCAPED_QUOTES.to_owned() } else { out }
 }
 
 pub(super) fn stated(value: &Option<String>) -> Option<&str> {
@@ -64,12 +70,16 @@ fn optional(value: &Option<String>) -> String {
     stated(value).map(escape).unwrap_or_default()
 }
 
+fn optional_text(value: &Option<String>) -> String {
+    stated(value).map(escape_text).unwrap_or_default()
+}
+
 pub(super) fn missing(field: &'static str) -> Error {
     Error::invalid(field, message!("{field} must not be empty"))
 }
 
 fn required(field: &'static str, value: &str) -> Result<String> {
-    Some(escape(value)).filter(|it| !["", "\"\""].contains(&it.trim())).ok_or_else(|| missing(field))
+    Some(escape(value)).filter(|it| !it.trim().is_empty()).ok_or_else(|| missing(field))
 }
 
 pub fn flag(value: Option<bool>, yes: &str, no: &str) -> String {
@@ -121,7 +131,7 @@ impl<'a> Writer<'a> {
             let (country, number) = passport.split_once('/').unwrap_or(("", passport));
             numbers.push(format!("{}^^^{}^PPN", escape(number), escape(country)));
         }
-        let name = Vec::from_iter(stated(&patient.name).unwrap_or_default().splitn(3, '^').map(escape)).join("^");
+        let name = Vec::from_iter(stated(&patient.name).unwrap_or_default().splitn(3, '^').map(escape_text)).join("^");
         let (born, sex) = (optional(&patient.birth_date), optional(&patient.sex));
         self.segment("PID", [(3, numbers.join("~")), (5, name), (7, born), (8, sex)]);
         Ok(())
@@ -185,17 +195,17 @@ impl Row for OrderRow {
             OrderRowStatus::Completed => ("SC", "CM", Stage::Other),
         };
         let number = required("order_id", &self.order_id)?;
-        let doctor = format!("{}^{}", optional(&self.clinician), optional(&self.clinician_name));
+        let doctor = format!("{}^{}", optional(&self.clinician), optional_text(&self.clinician_name));
         out.patient(&self.patient)?;
-        out.segment("PV1", [(3, optional(&self.location)), (19, optional(&self.visit_id))]);
+        out.segment("PV1", [(3, optional_text(&self.location)), (19, optional(&self.visit_id))]);
         out.segment("ORC", [(1, control.to_owned()), (2, number), (5, status.to_owned()), (12, doctor)]);
         // Without a procedure, the order is closed whatever it was for.
         if stage == Stage::Scheduled {
             stated(&self.procedure).or(stated(&self.procedure_code)).ok_or_else(|| missing("procedure"))?;
             let request = [
-                (4, format!("{}^{}", optional(&self.procedure_code), optional(&self.procedure))),
+                (4, format!("{}^{}", optional(&self.procedure_code), optional_text(&self.procedure))),
                 (5, flag(self.urgent, "S", "R")),
-                (13, optional(&self.reason)),
+                (13, optional_text(&self.reason)),
                 (18, optional(&self.accession)),
                 (21, optional(&self.station)),
                 (24, optional(&self.modality)),
@@ -270,7 +280,7 @@ pub fn write_report(
         (22, issued),
         (24, "RAD".to_owned()),
         (25, status.to_owned()),
-        (32, format!("&{}", optional(&row.author))),
+        (32, format!("&{}", optional_text(&row.author))),
     ];
     out.patient(&row.patient)?;
     out.segment("OBR", request);
@@ -283,7 +293,7 @@ pub fn write_report(
         if is_signed && let Some(value) = value.as_deref().filter(|it| !it.trim().is_empty()) {
             // Escaping removes the tabs and leading blanks of a table.
             let has_table = prefix.is_empty() && parts(value).iter().any(|it| !it.table.is_empty());
-            let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape(value)) };
+            let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape_text(value)) };
             out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
         }
     }

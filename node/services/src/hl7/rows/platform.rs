@@ -5,7 +5,7 @@ use tessera_api::Result;
 use tessera_api::intake::{IntakePatient, ReportRow, ReportRowStatus, VisitRow, VisitRowStatus};
 use tessera_hl7::v3::{self, Status, VisitEvent};
 
-use super::messages::{Row, Stage, Writer, escape, flag, write_report};
+use super::messages::{Row, Stage, Writer, escape, escape_text, flag, write_report};
 use crate::hl7::intake::digest;
 
 /// The items that are remembered of one request. With as many new ones, they fit in a message.
@@ -144,7 +144,7 @@ impl Request {
         let items = Vec::from_iter(form.items.into_iter().map(|it| Item {
             step: short_id(&[number.as_str(), it.code.as_str(), it.text.as_str()]),
             closing: closing(it.status),
-            procedure: format!("{}^{}", escape(&it.code), escape(&it.text)),
+            procedure: format!("{}^{}", escape(&it.code), escape_text(&it.text)),
             modality: it.modality,
             scheduled: Some(it.scheduled),
         }));
@@ -156,9 +156,9 @@ impl Request {
             is_update: form.is_update,
             items,
             is_urgent: form.is_urgent,
-            reason: escape(&String::from_iter(form.reason.chars().take(REASON_CHARS_MAX))),
-            doctor: format!("{}^{}", escape(&form.clinician), escape(&form.clinician_name)),
-            department: escape(&form.department),
+            reason: escape_text(&String::from_iter(form.reason.chars().take(REASON_CHARS_MAX))),
+            doctor: format!("{}^{}", escape(&form.clinician), escape_text(&form.clinician_name)),
+            department: escape_text(&form.department),
             visit: escape(&form.visit),
         }
     }

@@ -12,7 +12,7 @@ use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
 use crate::store::moving::moves;
 use crate::store::tables;
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, REMOVED, Result, SiteError};
 
 /// Documents that are remembered for one program and patient ID.
 const DOCUMENTS_MAX: usize = 32;
@@ -37,7 +37,7 @@ moves! {
 /// What a program last said about a patient ID. The order of fields is part of the disk format.
 #[derive(Default, Serialize, Deserialize)]
 struct Said {
-    /// A value may be [`crate::REMOVED`], so that no late message brings it back.
+    /// On disk, a removed value is empty and has a time, so that no late message brings it back.
     patient: PatientRecord,
     /// Of the name, the sex and the birth date.
     times: [String; 3],
@@ -77,7 +77,13 @@ fn name(program: &Caller, local: &Identifier) -> (String, String, Identifier) {
 
 impl IdentityFeed {
     fn said(&self, program: &Caller, local: &Identifier) -> Result<Said> {
-        Ok(PATIENT_EVENTS.get(&self.merges.store, &name(program, local))?.unwrap_or_default())
+        let mut said: Said = PATIENT_EVENTS.get(&self.merges.store, &name(program, local))?.unwrap_or_default();
+        for (value, time) in values(&mut said.patient).into_iter().zip(&said.times) {
+            if value.is_empty() && !time.is_empty() {
+                value.push_str(REMOVED);
+            }
+        }
+        Ok(said)
     }
 
     fn later(&self, program: &Caller, patient: &PatientRecord, sent: &str) -> Result<Later> {
@@ -132,6 +138,7 @@ impl IdentityFeed {
             said.merged.clone_from(sent);
         }
         self.merges.store.note_program(program)?;
+        let patient = patient.without_removed();
         PATIENT_EVENTS.write(&self.merges.store, &name(program, &later.local), &Said { patient, ..said }).map(drop)
     }
 

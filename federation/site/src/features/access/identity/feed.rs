@@ -32,7 +32,7 @@ impl PatientRecord {
         Demographics::read(&self.name, &self.sex, &self.birth_date)
     }
 
-    fn without_removed(&self) -> Self {
+    pub(super) fn without_removed(&self) -> Self {
         let mut it = self.clone();
         [&mut it.name, &mut it.sex, &mut it.birth_date]
             .into_iter()

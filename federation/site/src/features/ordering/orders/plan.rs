@@ -172,7 +172,7 @@ impl Orders {
                 plan.changed.push(self.tombstone(program, request, patient.clone())?);
             }
             OrderChange::Change if is_whole_order && is_unknown => {
-                self.keep_early(request, self.tombstone(program, request, patient.clone())?, plan);
+                self.keep_early(request, self.tombstone(program, request, patient.clone())?, plan)?;
             }
             _ if is_unknown => meant.push(self.new_order(program, request, patient.clone())?),
             _ => {}

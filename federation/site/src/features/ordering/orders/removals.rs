@@ -42,6 +42,17 @@ impl Orders {
         Ok(())
     }
 
+    /// The details of the early change that a tombstone keeps, as they were reported.
+    pub(super) fn with_removals(&self, mut details: OrderDetails, tombstone: &Order) -> Result<OrderDetails> {
+        let times = ORDER_REMOVALS.get(&self.book.store, &tombstone.id)?.unwrap_or_default();
+        for (position, value) in (0_u8..).zip(details.texts()) {
+            if times.contains_key(&position) {
+                REMOVED.clone_into(value);
+            }
+        }
+        Ok(details)
+    }
+
     /// A late request's details, without those that were removed since.
     pub(super) fn still_stated(&self, late: &OrderRequest, order: &Order) -> Result<OrderDetails> {
         let times = ORDER_REMOVALS.get(&self.book.store, &order.id)?.unwrap_or_default();

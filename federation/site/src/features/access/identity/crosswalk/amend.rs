@@ -50,8 +50,11 @@ impl CrosswalkLoader {
 
     fn blanked(&self, rows: Vec<Row>, positions: &[usize]) -> Result<Vec<Row>> {
         let mut all = Vec::<Row>::new();
-        for Row { mut fields, .. } in rows {
-            fields.iter_mut().enumerate().filter(|it| positions.contains(&it.0)).for_each(|it| it.1.clear());
+        for Row { mut fields, parsed, .. } in rows {
+            // The birth date may be all that keeps a child from being linked to its parent's number.
+            if !parsed.demographics().is_generation_after(parsed.identifier()) {
+                fields.iter_mut().enumerate().filter(|it| positions.contains(&it.0)).for_each(|it| it.1.clear());
+            }
             let row = self.identities.rows.parse(fields)?;
             if all.iter().all(|it| it.pair != row.pair || it.parsed != row.parsed) {
                 all.push(row);
