@@ -40,7 +40,7 @@ pub(crate) use self::phrase::Phrase;
 pub use self::study::map_study;
 
 /// Changes whenever the rules may map a stored study differently, so that nodes map their studies again.
-pub const RULES_VERSION: &[u8] = b"3";
+pub const RULES_VERSION: &[u8] = b"4";
 
 /// Items or suggestions in one [`Mapping`].
 pub const ITEMS_MAX: usize = 8;
