@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tessera_policy::{FEDERATION_DEFAULT, Level, Purpose, Rules, SiteId};
 
-use crate::cases::{grant, holder, request, summary};
+use crate::cases::{break_glass, grant, holder, request, summary};
 
 const OPEN: &str = "ALLOW agreed, patient-consent";
 const CLOSED: &str = "deny rule-forbids";
@@ -40,5 +40,19 @@ fn an_unknown_membership_lifts_no_prohibition() {
         let decision = rules.decide_among(&request, &groups_of, &set(missing));
         assert_eq!(summary(&decision), expected, "{condition}: {of_holder:?} to {of_requester:?} without {missing}");
         assert!(!rules.decide(&request).is_allowed(), "without a directory");
+    }
+}
+
+#[test]
+fn many_missing_groups_refuse_an_emergency_only_if_their_rule_does() {
+    for (exception, is_allowed) in [("unless { context has break_glass }", true), ("", false)] {
+        let text = format!(
+            r#"@id("rest") permit (principal, action, resource);
+               @id("kept") forbid (principal, action in Action::"disclose", resource) {BANNED} {exception};"#
+        );
+        let rules = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, text.as_str())]).unwrap();
+        let mut request = request();
+        request.circumstances.break_glass = Some(break_glass());
+        assert_eq!(rules.decide(&request).is_allowed(), is_allowed, "{exception}");
     }
 }
