@@ -86,3 +86,32 @@ impl Download {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tessera_site::catalogue;
+
+    use super::*;
+    use crate::testing::{Bench, data_set};
+
+    #[test]
+    fn a_large_file_is_stored_whole_and_only_for_its_study() {
+        let (bench, pixels) = (Bench::default(), vec![0; BUFFERED_BYTES_MAX + (2 << 20)]);
+        let mut file = data_set("1.2", "1.2.1.1", "large");
+        file.extend_from_slice(b"\xe0\x7f\x10\0OB\0\0");
+        file.extend((pixels.len() as u32).to_le_bytes());
+        file.extend(pixels);
+        let download = |study: &str| {
+            let origin = Origin::Cloud { name: "CLOUD".into(), site: "county-a".into(), issuer: "RIS".into() };
+            let mut open = Download::new(bench.archive.clone(), origin, study);
+            for piece in file.chunks(1 << 20) {
+                open = bench.runtime.block_on(open.write(piece))?;
+            }
+            bench.runtime.block_on(open.finish())
+        };
+        assert!(matches!(download("1.3"), Err(UploadError::OtherStudy)));
+        assert!(download("1.2").is_ok_and(|it| !it.is_damaged));
+        let stored = catalogue::objects_of(bench.view(), "1.2", None).expect("the catalogue");
+        assert_eq!((stored[0].hash, &*stored[0].description.issuer), (*blake3::hash(&file).as_bytes(), "RIS"));
+    }
+}

@@ -175,6 +175,8 @@ fn a_study_is_indexed_only_under_its_one_site_and_the_rest_is_reported() {
     scene.let_workers_run();
     assert_eq!(["2.25.4", "2.25.5"].map(|it| scene.filed(it)), ["village VILLAGE", ""]);
     assert!(!is_reported());
+    let taken = scene.wait(scene.harvests.assign(&caller, CLOUD, "2.25.3", "village", ""));
+    assert!(taken.unwrap_err().to_string().contains("its own node"));
 
     let sibling = Caller { is_confined: true, ..Caller::operator(site_id("village"), "admin", Role::Service) };
     for (by, line, replaces, expected) in [
@@ -207,4 +209,19 @@ fn a_reassigned_study_closes_without_the_cloud_and_reopens_at_its_new_site() {
         scene.change(Change::Rescan);
         assert_eq!((scene.filed(STUDY).as_str(), scene.reasons_to_wait()), ("", vec!["unmatched"]));
     }
+}
+
+#[test]
+fn a_reassigned_study_with_an_added_object_keeps_it_and_waits() {
+    let scene = Scene::with_cloud(&["A"]);
+    scene.save_table(0, &[["A", "hospital-a", "TRIAL"]]);
+    assert_eq!(scene.fetch(STUDY), Ok(1));
+    let image = lock(&scene.pacs).images[0].clone();
+    let added = Description { sop_instance: "2.25.1.99".into(), issuer: "TRIAL".into(), ..image };
+    let (held, now_ms) = (&scene.world[A].base.catalogue, scene.world.now().0);
+    held.record_object(&object("hospital-a", added, now_ms), now_ms).unwrap();
+    scene.let_workers_run();
+    scene.save_table(1, &[["A", "township", ""]]);
+    assert_eq!((scene.shown(), scene.reasons_to_wait()), (None, vec!["in-use"]));
+    assert_eq!(catalogue::objects_of(held.view(), STUDY, None).unwrap().len(), 2);
 }

@@ -78,12 +78,11 @@ impl WebClient {
     }
 
     async fn search(&mut self, search: &Search, limit: usize) -> Result<Answer, PacsError> {
-        let mut pages = Pages::default();
+        let mut pages = Pages::new(search.level == 0);
         loop {
             let end = match self.page(search, pages.offset(), limit).await? {
                 Ok(page) => pages.add(page, limit, &mut self.longest[search.level]),
-                Err(_) if pages.matches.is_empty() => Some(End::Refused),
-                Err(_) => Some(End::Truncated),
+                Err(_) => Some(pages.refused()),
             };
             if let Some(end) = end {
                 return Ok((pages.matches, end));

@@ -138,20 +138,39 @@ fn identity(found: &Option<Match>) -> Identity {
 ///
 /// Each page begins with the last match of the one before. If it does not, or repeats another, the archive has changed
 /// or has no stable order, and the answer counts as truncated. Success may still hide a cap, as with C-FIND.
-#[derive(Default)]
 pub struct Pages {
     pub matches: Vec<Option<Match>>,
+    /// Whether one more request must confirm that a short page is the last. An archive may limit a page by its bytes,
+    /// or filter it after counting.
+    confirms: bool,
+    was_short: bool,
 }
 
 impl Pages {
+    pub fn new(confirms: bool) -> Self {
+        Self { matches: Vec::new(), confirms, was_short: false }
+    }
+
+    /// How the answer ends if the next page is refused.
+    pub fn refused(&self) -> End {
+        match () {
+            () if self.matches.is_empty() => End::Refused,
+            () if self.was_short => End::Success,
+            () => End::Truncated,
+        }
+    }
+
     pub fn offset(&self) -> usize {
         self.matches.len().saturating_sub(1)
     }
 
-    /// Returns `None` if another page is needed. `longest` is the longest page so far; a shorter one is the last.
+    /// Returns `None` if another page is needed. `longest` is the longest page so far.
     pub fn add(&mut self, Page { matches, has_more }: Page, limit: usize, longest: &mut usize) -> Option<End> {
         let [known, new] = [&self.matches, &matches].map(|all| Vec::from_iter(all.iter().map(identity)));
         let (seen, overlap) = (BTreeSet::from_iter(known.iter().flatten()), usize::from(!known.is_empty()));
+        if self.was_short && !has_more && new.iter().flatten().all(|it| seen.contains(it)) {
+            return Some(End::Success);
+        }
         if overlap > 0 && (new.first() != known.last() || new.iter().skip(1).flatten().any(|it| seen.contains(it))) {
             let ignores_offset = new == known;
             return Some(if ignores_offset && !has_more { End::Success } else { End::Truncated });
@@ -162,7 +181,8 @@ impl Pages {
             self.matches.truncate(limit);
             return Some(End::Truncated);
         }
-        (!has_more && new.len() < (*longest).max(2)).then_some(End::Success)
+        self.was_short = !has_more && new.len() < (*longest).max(2);
+        (self.was_short && (!self.confirms || new.len() < 2)).then_some(End::Success)
     }
 }
 
@@ -179,15 +199,17 @@ mod tests {
         // A digit is a study, and `+` the warning that there are more.
         for (case, sent, count, end) in [
             ("nothing", "", 0, End::Success),
-            ("silent pages", "123 345 56", 6, End::Success),
-            ("a short page with a warning", "123+ 34+ 45", 5, End::Success),
+            ("silent pages", "123 345 56 6", 6, End::Success),
+            ("a short page is not the last", "123 34 456 6", 6, End::Success),
+            ("a page is filtered after counting", "123 34 345", 4, End::Truncated),
+            ("a short page with a warning", "123+ 34+ 45 5", 5, End::Success),
             ("the offset is ignored", "123 123", 3, End::Success),
             ("the same with a warning", "123+ 123+", 3, End::Truncated),
             ("a deletion shifts the pages", "123 456", 3, End::Truncated),
             ("no stable order", "123 315", 3, End::Truncated),
             ("the limit", "12345 56789", 8, End::Truncated),
         ] {
-            let (mut pages, mut longest, mut ended) = (Pages::default(), 0, None);
+            let (mut pages, mut longest, mut ended) = (Pages::new(true), 0, None);
             for page in sent.split(' ') {
                 assert_eq!(ended, None, "{case}");
                 let matches = page.trim_end_matches('+').chars().map(study).collect();

@@ -14,8 +14,8 @@ use tessera_federation::wire::v1::ConsentDetails;
 use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{
     Action, BreakGlass, ConsentDecision, ConsentId, ConsentTerms, Decision, Defect, Duty, EvidenceClass, Grantee,
-    Ground, GroundStanding, Identifier, KnownConsent, Modality, Purpose, PurposeScope, ReleaseState, Standing,
-    StudyFacts, StudyScope, Uid, UserAssertion,
+    Ground, GroundStanding, Identifier, KnownConsent, Modality, Purpose, PurposeScope, Reason, ReasonCode,
+    ReleaseState, Standing, StudyFacts, StudyScope, Uid, UserAssertion,
 };
 
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
@@ -227,8 +227,7 @@ impl Authoriser {
             marks: class.marks,
             rejected: None,
         };
-        let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?
-            || self.keys.store.has_outgrown_cloud(&self.ledger, &held.site)?;
+        let is_paused = holds::is_paused(self.catalogue.view(), &held.uid)?;
         let review = if is_paused { Some(Review::Paused) } else { is_in_doubt.then_some(Review::InDoubt) };
         let only_awaits_ledger =
             self.registrations.is_being_replaced(&held.uid)? && !holds::is_disputed(self.catalogue.view(), &held.uid)?;
@@ -269,12 +268,21 @@ impl Authoriser {
                 || self.config.are_siblings(&evidence.site, requester)
                 || (*purpose == Purpose::Research && evidence.site == *requester)
                 || self.ledger.agreed(&evidence.site, requester, *purpose, now)?.is_some());
+        // A refusal that does not last, so that cases and reviews wait for the site's move instead of ending.
+        let is_outgrown =
+            evidence.site != *requester && self.keys.store.has_outgrown_cloud(&self.ledger, &evidence.site)?;
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
             question.action = *action;
             question.circumstances.contract_purposes.extend((has_contract && ground.is_some()).then_some(*purpose));
             (question.circumstances.ground, question.circumstances.break_glass) = (ground, break_glass);
-            Verdict { decision: policy.decide(&question), until, review, versions: policy.versions.clone() }
+            let decision = match policy.decide(&question) {
+                Decision::Allow { .. } if is_outgrown => {
+                    Decision::Deny { reasons: vec![Reason::of(ReasonCode::Stale)] }
+                }
+                decision => decision,
+            };
+            Verdict { decision, until, review, versions: policy.versions.clone() }
         };
         let (ground, break_glass) = match claim {
             Claim::None => (None, None),

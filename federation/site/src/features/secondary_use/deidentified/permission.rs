@@ -50,6 +50,10 @@ impl Authoriser {
         if is_denied || is_excluded || evidence.review.is_some() {
             return Ok(None);
         }
+        // A refusal would close the site's copies for good.
+        if self.keys.store.has_outgrown_cloud(&self.ledger, &evidence.site)? {
+            return Err(CopyError::Undecided.into());
+        }
         let (requester, age_ms) = (ledger_site(user.site()), self.clock.freshness_ms());
         let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
         let is_own = requester.as_str() == study.site;

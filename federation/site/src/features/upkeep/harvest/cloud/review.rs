@@ -211,6 +211,15 @@ impl Harvests {
         let Some(record) = sources::get(self.catalogue.view(), cloud, uid)? else {
             return Err(HarvestError::invalid("study", "the cloud has not listed this study"));
         };
+        let by_table = self.matcher(cloud)?.and_then(|it| it.assign(uid, &record.sources).ok());
+        if let Some(other) = by_table.and_then(|it| it.site.parse::<SiteId>().ok())
+            && self.ledger.has_other_node(&other)?
+            && self.serves(site)?
+        {
+            let why =
+                message!("the table gives this study to {other}, which has its own node; correct the table first");
+            return Err(HarvestError::invalid("site", why.carried()));
+        }
         let mut batch =
             self.audit.batch(caller, Action::DeviceChanged, message!("assigned study {uid} of {cloud} to {site}"))?;
         CLOUD_DECISIONS.put(&self.store, &mut batch, uid, &Decision { stated: stated(&record), target });
