@@ -15,16 +15,17 @@ fn restored(more: fn(&Bench)) -> Bench {
     let engine = testing::engine();
     let bench = Bench::default().restart(engine.clone());
     send(&bench, &["1.1.1", "1.2.1"]);
-    let copied = bench.archive.pixels().durable_end().offset();
+    let copied = bench.archive.pixels().durable_end();
     send(&bench, &["1.2.2", "1.3.1"]);
     testing::whole(&bench.archive, &testing::copy_id("county-b", 1, 1), &[data_set("1.4", "1.4.1", "")]);
     more(&bench);
     let Bench { archive, runtime, folder } = bench;
     drop(archive);
-    let pack = std::fs::File::options().write(true).open(folder.path().join("packs/0000000001.pack"));
-    pack.and_then(|it| it.set_len(copied)).expect("truncated");
+    let path = folder.path().join(format!("packs/{:010}.pack", copied.pack()));
+    let pack = std::fs::File::options().write(true).open(path);
+    pack.and_then(|it| it.set_len(copied.offset())).expect("truncated");
     Restoring::open(folder.path(), SiteKey::new([7; 32]), &*engine)
-        .and_then(|it| it.finish(&[1].into()))
+        .and_then(|it| it.finish(&[copied.pack()].into()))
         .expect("restored");
     let archive = testing::open(engine, folder.path());
     assert!(archive.missing_images().is_searching && archive.lacks_images("1.2").expect("read"));
