@@ -13,8 +13,9 @@ use crate::recognition::studies::{list, text};
 /// So large that the object has a pack of its own.
 const FRAMES: u32 = 20;
 
+/// A frame has 2 MiB, and its 12-bit noise does not compress below 1.5 MiB.
 fn has_large_pack(node: &Node) -> bool {
-    files_below(&node.directory).iter().any(|it| it.metadata().is_ok_and(|it| it.len() > u64::from(FRAMES) << 21))
+    files_below(&node.directory).iter().any(|it| it.metadata().is_ok_and(|it| it.len() > u64::from(FRAMES) << 20))
 }
 
 pub fn approve(node: &Node, plan: &str, user: &str, password: &str) -> tessera_tests::Outcome {
