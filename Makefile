@@ -14,7 +14,6 @@ export CARGO_TARGET_DIR ?= $(TESSERA_CACHE)/target
 rocksdb = $(shell TESSERA_CACHE="$(TESSERA_CACHE)" TESSERA_PROFILE=$(1) storage/rocksdb.sh path)
 export TESSERA_PROFILE := dev
 release test-git-install: TESSERA_PROFILE := release
-test-package: TESSERA_PROFILE = $(PROFILE)
 ifneq ($(call rocksdb,dev),)
 export ROCKSDB_LIB_DIR := $(call rocksdb,dev)
 export ROCKSDB_STATIC := 1
@@ -33,6 +32,8 @@ VIEWER ?= $(TESSERA_CACHE)/ohif/current/dist
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
 PROFILE ?= release
 PROGRAM ?= $(if $(filter dev,$(PROFILE)),$(TESSERA),$(RELEASE))
+# The processor that `make package` compiles for: x86_64 or aarch64.
+ARCH := x86_64
 # Options for the demo, the benchmarks, fuzzing and the soak test: make demo ARGS=--once, make demo DATA=/path/to/dicom
 ARGS ?=
 DATA ?=
@@ -42,9 +43,9 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
 .PHONY: help build release install install-files demo check test test-browser test-network test-release soak \
 	check-api compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-access bench-gateway \
-	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-git-install fuzz \
+	bench-wan bench-console bench-corrections bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
 	test-long cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
-	compilers rocksdb static-checks screenshots bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
+	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -71,15 +72,20 @@ install-files:
 		cp -R "$(VIEWER)/." "$(PREFIX)/share/tessera/viewer"; fi
 	@case ":$$PATH:" in *":$(PREFIX)/bin:"*) ;; *) echo "Add $(PREFIX)/bin to your PATH." ;; esac
 
-package: ## Build a .deb and a tarball in target/package (PROGRAM=FILE packages that program instead of a release build)
+package: ## Build a tarball, a .deb and an .rpm for glibc 2.17 in target/package (ARCH=aarch64, PROFILE=dev, PROGRAM=FILE)
 	@tests/bootstrap.sh package
-	@$(if $(filter file,$(origin PROGRAM)),$(MAKE) --no-print-directory $(if $(filter dev,$(PROFILE)),build,release))
-	PROGRAM="$(PROGRAM)" packaging/build.sh
+	$(if $(filter file,$(origin PROGRAM)),packaging/portable.sh "$(ARCH)" "$(PROFILE)",PROGRAM="$(PROGRAM)" packaging/build.sh)
 
 test-package: package ## Run the packages outside the checkout, offline and as an ordinary user, up to the first image
 	@tests/bootstrap.sh browser
-	packaging/check.sh package target/package/*.deb
-	packaging/check.sh package target/package/*.tar.gz
+	packaging/check.sh package target/package/*_$$(dpkg --print-architecture).deb
+	packaging/check.sh package target/package/*.$$(uname -m).rpm
+	packaging/check.sh package target/package/*-$$(uname -m).tar.gz
+
+test-portable: ## Run the demo on glibc 2.17, for x86-64 and emulated ARM64, and open each one's nodes in the other
+	@$(MAKE) --no-print-directory package ARCH=x86_64
+	@$(MAKE) --no-print-directory package ARCH=aarch64
+	packaging/check-portable.sh run target/package/*-{x86_64,aarch64}.tar.gz
 
 test-git-install: ## Install the committed program with cargo, run the demo without npm, then add the console and the viewer
 	@tests/bootstrap.sh browser
@@ -231,6 +237,10 @@ bench-algorithms: $(if $(filter dev,$(PROFILE)),build,release) ## The time from 
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_algorithms
 
+bench-cloud: $(if $(filter dev,$(PROFILE)),build,release) ## Rate and memory of listing a DICOMweb archive of 300,000 studies (ARGS=1000000)
+	$(CARGO_FRESH) build --locked --workspace --all-targets
+	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_cloud $(ARGS)
+
 bench-keys: $(if $(filter dev,$(PROFILE)),build,release) ## A first lookup with whole and with shared index keys, at 40 ms round trip
 	@tests/bootstrap.sh network
 	$(CARGO_FRESH) build --locked --workspace --all-targets
@@ -260,7 +270,7 @@ bench-film: $(if $(filter dev,$(PROFILE)),build,release) ## A patient's waits fo
 	$(CARGO_FRESH) build --locked --workspace --example bench_film
 	TESSERA_BIN="$(PROGRAM)" $(CARGO_TARGET_DIR)/debug/examples/bench_film
 
-bench: bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
+bench: bench-cloud bench-keys bench-research bench-algorithms bench-meeting bench-film bench-console bench-corrections bench-access bench-gateway bench-wan bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-oversight ## All benchmarks
 
 lint: ## Formatting, linters, house rules and documentation
 	@tests/bootstrap.sh lint

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks an installation outside the checkout: `check.sh package FILE` for a .deb or a tarball, or `check.sh git` for
+# Checks an installation outside the checkout: `check.sh package FILE` for any package, or `check.sh git` for
 # `cargo install --git` of the last commit.
 #
 # The installed program runs as an ordinary user, in a network namespace that has only loopback. Packages are unpacked
@@ -79,11 +79,16 @@ package() { # file
     began=$(date +%s)
     case $1 in
     *.deb) prefix=$scratch/root/usr && dpkg-deb --extract "$1" "$scratch/root" ;;
+    *.rpm)
+        prefix=$scratch/root/usr && rpm2archive - <"$1" | tar -xz -C "$scratch/root"
+        ln -s usr/lib "$scratch/root/lib"
+        ;;
     *) prefix=$scratch/root && tar -xzf "$1" -C "$scratch/root" --strip-components=1 ;;
     esac
     offline view
     offline demo
-    for file in bash-completion/completions/tessera tessera/{prometheus-alerts.yml,nginx.conf} tessera/console/index.html; do
+    for file in bash-completion/completions/tessera tessera/{prometheus-alerts.yml,nginx.conf} tessera/console/index.html \
+        doc/tessera/{components.csv,licenses.txt}; do
         [ -s "$prefix/share/$file" ] || fail "the package lacks share/$file"
     done
     "$prefix/bin/tessera-connector" --help >/dev/null || fail "the connector does not start"

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Creates the service's user and directories, unless they exist. The .deb runs it; after unpacking the tarball, root does.
+# Creates the service's user and directories, unless they exist. The .deb and the .rpm run it;
+# after unpacking the tarball, root does.
 set -eu
 root=${DPKG_ROOT:-}
 
@@ -17,3 +18,15 @@ directory /var/lib/tessera 0700 "$user"
 directory /var/backups/tessera 0700 "$user"
 directory /var/spool/tessera 2770 "$user"
 directory /etc/tessera 0750 0
+
+# Before version 239 systemd does not know @system-service, so the unit's filter would refuse almost every system call.
+[ -z "$root" ] || exit 0
+systemd=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \([0-9]*\).*/\1/p')
+override=/etc/systemd/system/tessera.service.d/old-systemd.conf
+if [ "${systemd:-239}" -lt 239 ]; then
+    mkdir -p "${override%/*}"
+    printf '[Service]\nSystemCallFilter=\n' >"$override"
+    echo "With systemd $systemd the service runs without its system call filter; see $override."
+else
+    rm -f "$override"
+fi

@@ -8,6 +8,7 @@
 # than on Linux nothing is printed, and the crate compiles it as it always does.
 #
 # With TESSERA_PROFILE=dev, for the demo and the tests, it is optimised less and compiles in half the time.
+# TESSERA_TOOL_PREFIX, such as aarch64-linux-gnu-, selects another compiler and its target. An interrupted build resumes.
 set -eu
 cd "$(dirname "$0")/.."
 [ "$(uname -s)" = Linux ] || exit 0
@@ -20,12 +21,13 @@ flags="-std=c++20 $level -fPIC -ffunction-sections -fdata-sections -w -include c
     -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT
     -DROCKSDB_RANGESYNC_PRESENT"
-case $(uname -m) in
-x86_64) flags="$flags -msse4.2 -mpclmul" ;;
-aarch64) flags="$flags -march=armv8-a+crc+aes+crypto" ;;
+prefix=${TESSERA_TOOL_PREFIX:-}
+case ${prefix:-$(uname -m)} in
+x86_64*) flags="$flags -msse4.2 -mpclmul" ;;
+aarch64*) flags="$flags -march=armv8-a+crc+aes+crypto" ;;
 esac
 version=$(sed -n '/^name = "librocksdb-sys"/{n;s/version = "\(.*\)"/\1/p}' Cargo.lock)
-folder=${TESSERA_CACHE:-$HOME/.cache/tessera}/rocksdb/$version-$(printf '%s' "$flags" | cksum | cut -d' ' -f1)
+folder=${TESSERA_CACHE:-$HOME/.cache/tessera}/rocksdb/$prefix$version-$(printf '%s' "$flags" | cksum | cut -d' ' -f1)
 if [ "${1:-}" = path ]; then
     printf '%s\n' "$folder"
     exit
@@ -38,18 +40,24 @@ source_of() { dirname "$(grep "/$1-[^/]*/Cargo.toml$" <<<"$packages")"; }
 rocksdb=$(source_of librocksdb-sys)
 lz4=$(source_of lz4-sys)/liblz4/lib
 
-work=$folder.$$
-trap 'rm -rf "$work"' EXIT
+# Clones share the cache.
+mkdir -p "${folder%/*}"
+exec 9>"$folder.lock"
+flock 9
+[ -f "$folder/librocksdb.a" ] && exit
+work=$folder.partial
 mkdir -p "$work"
 { grep -v build_version "$rocksdb/rocksdb_lib_sources.txt"; echo ../build_version.cc; } |
     sed 's/.*/#include "&"/' >"$work/all"
 (cd "$work" && split --number=l/12 --numeric-suffixes --additional-suffix=.cc all part)
 # xxHash forces inlining that GCC refuses at -Og.
 [ "$level" != -Og ] || sed -i '/util\/xxhash\.cc/i #define XXH_NO_INLINE_HINTS 1' "$work"/part*.cc
-# shellcheck disable=SC2086 # The flags are many.
+# shellcheck disable=SC2016,SC2086 # The inner shell expands its arguments, and the flags are many.
 printf '%s\n' "$work"/part*.cc | xargs -P "$(nproc)" -I{} \
-    g++ $flags -I "$rocksdb/rocksdb/include" -I "$rocksdb/rocksdb" -I "$rocksdb" -I "$lz4" -c {} -o {}.o
-ar crs "$work/librocksdb.a" "$work"/part*.o
+    sh -c '[ -f "$0.o" ] || { "$@" -c "$0" -o "$0.new" && mv "$0.new" "$0.o"; }' {} \
+    "${prefix}g++" $flags -I "$rocksdb/rocksdb/include" -I "$rocksdb/rocksdb" -I "$rocksdb" -I "$lz4"
+rm -f "$work/librocksdb.a"
+"${prefix}ar" crs "$work/librocksdb.a" "$work"/part*.o
 rm "$work"/part* "$work/all"
 rm -rf "$folder"
 mv "$work" "$folder"

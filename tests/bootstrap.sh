@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-research|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
+# Checks for what a command needs and installs what is missing: `bootstrap.sh compilers|rocksdb|build|install|web|package|portable|emulator|demo|bench|bench-research|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql`.
 #
 # Made for Debian 12; elsewhere it says what to install by hand. It never asks anything, may be run any number of
 # times, costs a fraction of a second when all is there, and says each thing that it does, or cannot do, in one line.
@@ -19,6 +19,7 @@ seaweedfs_version=4.18
 orthanc_version=1.13
 # It must know the rustdoc JSON format of the toolchain; this one reads that of Rust 1.95.
 semver_checks_version=0.46.0
+portable_packages=(rust{,-std-aarch64-unknown-linux-gnu}"=1.94.0" gxx_impl_linux-{64,aarch64}"=15.2.0" sysroot_linux-{64,aarch64}"=2.17")
 mkdir -p "$cache/state" "$cache/logs"
 
 say() { printf 'bootstrap: %s\n' "$*"; }
@@ -95,9 +96,29 @@ dcmtk() {
 }
 
 # For packaging/build.sh, and for the network namespace of packaging/check.sh.
-debian_tools() {
-    have dpkg-shlibdeps && have strip && have ip && return 0
-    install_packages dpkg-dev binutils iproute2 || fail "packages are built with Debian's tools. Install with: $advice"
+package_tools() {
+    have dpkg-shlibdeps && have rpmbuild && have readelf && have python3 && have ip && return 0
+    install_packages dpkg-dev rpm binutils python3 iproute2 || fail "packages are built with Debian's tools. Install with: $advice"
+}
+
+# Rust, GCC and glibc 2.17, for x86-64 and ARM64. packaging/toolchain.sh uses them.
+portable_compilers() {
+    local folder="$cache/portable/compilers"
+    [ "$(cat "$folder/.stamp" 2>/dev/null)" = "${portable_packages[*]}" ] && return 0
+    [ "$(uname -m)" = x86_64 ] || fail "portable packages are compiled on x86-64. To package this machine's own build, set PROGRAM"
+    have micromamba || fail "the packages' compilers are installed with micromamba, which is missing: put it on the PATH"
+    say "installing Rust, GCC and glibc 2.17 from conda-forge into $folder"
+    # With all that other compilers built.
+    rm -rf "$cache/portable"
+    logged portable micromamba create -y -p "$folder" --override-channels -c conda-forge "${portable_packages[@]}" ||
+        fail "micromamba could not install the compilers; see $cache/logs/portable.log"
+    # This GCC would make every program look for libraries in $folder.
+    sed -i 's/%{!static:-rpath [^}]*}//' "$folder"/lib/gcc/*/*/specs || fail "cannot edit GCC's specs in $folder"
+    printf '%s\n' "${portable_packages[*]}" >"$folder/.stamp"
+}
+
+emulator() {
+    have qemu-aarch64 || install_packages qemu-user || fail "the ARM64 program is run with qemu-user. Install with: $advice"
 }
 
 # PDF reports embed them. Hanazono has the rare characters of names.
@@ -280,7 +301,7 @@ python_clients() {
     if ! python3 -c 'import venv, ensurepip' 2>/dev/null; then
         install_packages python3-venv || fail "the tests need Python with venv. Install with: $advice"
     fi
-    say "installing pydicom, pynetdicom, dicomweb-client, hl7 and pyodbc into $venv"
+    say "installing pydicom, pynetdicom, dicomweb-client, hl7, zeep and pyodbc into $venv"
     rm -rf "$venv"
     logged venv python3 -m venv "$venv" || fail "python3 -m venv $venv failed; see $cache/logs/venv.log"
     logged pip "$venv/bin/pip" install --disable-pip-version-check -q -r "$here/requirements.txt" ||
@@ -471,7 +492,9 @@ lint | demo | test) build_tools_and "${need}_tools" ;;
 browser | network) build_tools_and group_tools ;;
 install) report_font; viewer || true ;;
 web) console && viewer ;;
-package) console && viewer && debian_tools && packaged_fonts ;;
+package) console && viewer && package_tools && packaged_fonts ;;
+portable) toolchain && portable_compilers ;;
+emulator) emulator ;;
 s3) s3 || fail "there is no S3 server: $why" ;;
 postgresql) postgresql_server ;;
 fhir) fhir_validator ;;
@@ -485,5 +508,5 @@ bench) dcmtk ;;
 bench-research) { have gdcmanon && have openssl; } || install_packages libgdcm-tools openssl || fail "gdcmanon or openssl is missing. Install with: $advice" ;;
 bench-ledger) etcd_server ;;
 bench-followers) socket_statistics ;;
-*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql" ;;
+*) fail "usage: tests/bootstrap.sh compilers|rocksdb|build|install|web|package|portable|emulator|demo|bench|bench-ledger|bench-followers|bench-gateway|fuzz|api|lint|test|test-tools|browser|network|s3|fhir|monitoring|orthanc|postgresql" ;;
 esac

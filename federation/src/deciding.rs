@@ -28,7 +28,7 @@ use tessera_storage::engine::EngineError;
 
 use crate::history::{FoundConsent, History, Problem};
 use crate::machine::contracts::contracts_of;
-use crate::wire::v1::EvidenceProof;
+use crate::wire::v1::{ContractPublic, EvidenceProof};
 use crate::{policy_site, policy_time};
 
 /// Numbers of one patient that a holder follows: more than any hospital gives, and each is linked by this site.
@@ -213,12 +213,26 @@ impl Agreed {
         purpose: Purpose,
         now: UnixMillis,
     ) -> Result<Option<Self>, EngineError> {
+        Self::if_bound(replica, holder, requester, purpose, now, |terms| !terms.is_for_group())
+    }
+
+    /// Like [`Self::if_covered`], which has no directory and so leaves out the contracts of groups. `binds` says
+    /// whether a contract binds both sites.
+    pub fn if_bound(
+        replica: &Replica,
+        holder: &SiteId,
+        requester: &SiteId,
+        purpose: Purpose,
+        now: UnixMillis,
+        binds: impl Fn(&ContractPublic) -> bool,
+    ) -> Result<Option<Self>, EngineError> {
         let (certified, mut limit_ms) = (replica.certified_size(), None);
         for contract in contracts_of(replica.view(), holder)? {
             let terms = &contract.terms;
             let holds = contract.holds_since().is_some_and(|since| certified.contains(since));
             let in_time = (terms.not_before..=terms.not_after).contains(&now);
-            if holds && in_time && holder != requester && terms.parties.contains(requester) && terms.covers(purpose) {
+            let is_between = holder != requester && terms.parties.contains(requester);
+            if holds && in_time && is_between && terms.covers(purpose) && binds(terms) {
                 limit_ms = limit_ms.max(Some(terms.freshness_limit_ms));
             }
         }

@@ -8,6 +8,8 @@ MEANINGS = {
     "must not be empty": "必填字段为空",
     "is not a time": "时间格式无法识别",
     "links nobody": "缺少有效的身份证号，无法关联外院检查",
+    "may be the mother's": "新生儿的证件号可能是母亲的，未关联",
+    "a newborn cannot share": "新生儿不能与母亲共用患者号，请为其单独建档",
     "was not linked": "证件号无效或有冲突，未关联",
     "no physician or radiologist account": "开单医生没有账号，不会收到互认提醒",
     "no encounter was opened": "接诊医生未填写或没有账号，未建立就诊关系",

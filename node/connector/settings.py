@@ -1,15 +1,17 @@
 """Reads and checks the configuration file."""
 
 import codecs
+import re
 import tomllib
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import SplitResult, urlsplit
 
 import messages
+from insurance_cloud import Preset
 from messages import Problem
 
 T = TypeVar("T")
@@ -37,6 +39,8 @@ class View:
     start: datetime | None
     columns: dict[str, str]
     values: dict[str, dict[str, str]]
+    # The preset's FROM clause. The name is then only for people.
+    preset: str = ""
 
 
 @dataclass(frozen=True)
@@ -119,6 +123,42 @@ def read_view(kind: str, table: Table) -> View:
     return View(kind, table.get("view", f"v_{kind}"), start, columns, values)
 
 
+def read_preset(table: Table) -> Preset:
+    table.only(["hospital_code", "system_id", "prefix", "skip_types"])
+
+    def word(key: str, value: object, example: str) -> str:
+        if not isinstance(value, str) or not re.fullmatch(r"[\w.]*" if key == "prefix" else r"[\w.-]+", value.strip()):
+            raise invalid(table.path + key, example)
+        return value.strip()
+
+    return Preset(
+        word("hospital_code", table.items.get("hospital_code"), "'H0001'"),
+        word("system_id", table.items.get("system_id"), "'pacs01'"),
+        word("prefix", table.items.get("prefix", ""), "'YBYX.V_'"),
+        [word("skip_types", name, "['GM']") for name in table.get("skip_types", ["GM"], ["GM"])],
+    )
+
+
+def preset_view(kind: str, table: Table, preset: Preset) -> View:
+    """The kind's own section can change the start, and add columns and values."""
+    source, columns = preset.sources()[kind]
+    name = f"{preset.prefix}{'RPT_INFO' if kind == 'reports' else 'CHK_INFO'} ({preset.hospital}, {preset.system})"
+    sent = {field: column for field, column in columns.items() if not field.startswith("_")}
+    defaults = {"view": name, "start": "2000-01-01" if kind == "patients" else None}
+    view = read_view(kind, Table(table.path, defaults | table.items | {"columns": sent | table.table("columns").items}))
+    return replace(view, columns=columns | view.columns, preset=source)
+
+
+def read_views(top: Table) -> list[View]:
+    preset, views = read_preset(top.table("insurance_cloud")) if "insurance_cloud" in top.items else None, []
+    for kind in FIELDS:
+        if preset and kind in preset.sources() and "view" not in top.table(kind).items:
+            views.append(preset_view(kind, top.table(kind), preset))
+        elif kind in top.items:
+            views.append(read_view(kind, top.table(kind)))
+    return views
+
+
 def read_url(node: Table) -> SplitResult:
     example = "https://imaging.county-b.example:8042"
     try:
@@ -140,7 +180,7 @@ def load(path: Path) -> Settings:
             f"{path} 格式有误：{error}。请使用英文标点；中文键名须加引号；含反斜杠的内容请用单引号",
         ) from None
     messages.language = top.get("language", "zh", messages.language)
-    top.only(["language", "node", "database", *NUMBERS, *FIELDS])
+    top.only(["language", "node", "database", "insurance_cloud", *NUMBERS, *FIELDS])
     node = top.table("node").only(["url", "token_file", "ca_file"])
     database = top.table("database").only(["connection", "encoding"])
     try:
@@ -148,7 +188,7 @@ def load(path: Path) -> Settings:
         encoding = encoding and {"gbk": "gb18030", "gb2312": "gb18030"}.get(codecs.lookup(encoding).name, encoding)
     except LookupError:
         raise invalid("database.encoding", "GBK") from None
-    views = [read_view(kind, top.table(kind)) for kind in FIELDS if kind in top.items]
+    views = read_views(top)
     if not views:
         raise invalid("orders.view", "'v_orders'")
     return Settings(

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 
 import views
+from insurance_cloud import RECORD, TARGET
 from settings import Settings, View
 from views import Row
 
@@ -28,6 +29,8 @@ CREATE TABLE IF NOT EXISTS records (
 CREATE INDEX IF NOT EXISTS queue ON records (kind, due, changed) WHERE unsent IS NOT NULL;
 -- Each key's row as the view last showed it: before value maps, and with its own timestamp.
 CREATE TABLE IF NOT EXISTS sources (kind TEXT, key TEXT, changed TEXT, layout TEXT, raw TEXT, PRIMARY KEY (kind, key));
+-- The keys of each of the preset's records, with the rows that would cancel or withdraw them.
+CREATE TABLE IF NOT EXISTS targets (kind TEXT, record TEXT, key TEXT, closing TEXT, PRIMARY KEY (kind, record, key));
 CREATE TEMP TABLE scan (key TEXT, digest TEXT, changed TEXT, fields TEXT, raw TEXT, PRIMARY KEY (key, digest));
 """
 
@@ -38,6 +41,12 @@ def default_start() -> datetime:
 
 def digest_of(value: object) -> str:
     return hashlib.sha256(json.dumps(value).encode()).hexdigest()
+
+
+def closing_of(view: View, row: Row) -> Row:
+    kept = ["changed", "patient_id", "order_id", "study_uid", *([] if views.INEXACT in row else [TARGET])]
+    status = "cancelled" if view.kind == "orders" else "withdrawn"
+    return {field: row[field] for field in kept if field in row} | {"status": status}
 
 
 class State:
@@ -114,10 +123,36 @@ class State:
         self.db.execute("DELETE FROM scan")
 
     def scan(self, view: View, rows: Iterable[Row]) -> None:
+        records = dict[str, dict[str, Row]]()
         for row in rows:
+            if RECORD in row:
+                records.setdefault(row[RECORD], {})[views.key_of(view, row)] = closing_of(view, row)
             mapped = {field: view.values.get(field, {}).get(value, value) for field, value in row.items()}
             values = [views.key_of(view, row), digest_of(mapped), row["changed"], json.dumps(row), digest_of(row)]
             self.db.execute("INSERT OR IGNORE INTO scan VALUES (?, ?, ?, ?, ?)", values)
+        for record, present in records.items():
+            self.close_moved(view, record, present)
+
+    def close_moved(self, view: View, record: str, present: dict[str, Row]) -> None:
+        """Cancels an order that has moved to another patient, and withdraws a report from a study that it has left."""
+        query = "SELECT key, closing FROM targets WHERE kind = ? AND record = ?"
+        known = {key: json.loads(closing) for key, closing in self.db.execute(query, [view.kind, record])}
+        for key, row in present.items():
+            if key not in known or (TARGET in row and row != known[key]):
+                self.db.execute("REPLACE INTO targets VALUES (?, ?, ?, ?)", [view.kind, record, key, json.dumps(row)])
+        targets, changed = {row.get(TARGET) for row in present.values()}, max(it["changed"] for it in present.values())
+        for key, row in known.items():
+            # Neither an unreadable row nor an older one with the same number shows that the record has moved.
+            if key in present or None in targets or changed < row["changed"]:
+                continue
+            if row.get(TARGET) and row["patient_id"] and row[TARGET] not in targets:
+                self.queue(view, key, digest_of(row), row, 1, is_rescan=True)
+                # Before the row that takes its place.
+                self.db.execute("UPDATE records SET due = -1 WHERE kind = ? AND key = ?", [view.kind, key])
+            else:
+                self.db.execute("DELETE FROM records WHERE kind = ? AND key = ?", [view.kind, key])
+            self.db.execute("UPDATE sources SET raw = '' WHERE kind = ? AND key = ?", [view.kind, key])
+            self.db.execute("DELETE FROM targets WHERE kind = ? AND record = ? AND key = ?", [view.kind, record, key])
 
     def queue(self, view: View, key: str, digest: str, row: Row, copies: int, is_rescan: bool) -> None:
         query = "SELECT digest, changed, copies FROM records WHERE kind = ? AND key = ?"

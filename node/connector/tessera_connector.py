@@ -40,7 +40,8 @@ def preview(settings: Settings, limit: int) -> bool:
         start, seen = view.start or default_start(), dict[str, views.Row]()
         print(f"# {view.kind}: {view.name}")
         for row in islice(views.read(settings, view, start, with_undated=True), max(limit, 1)):
-            key = views.key_of(view, row)
+            if seen.get(key := views.key_of(view, row)) == row:
+                continue
             try:
                 views.check_intact(row)
                 if seen.setdefault(key, row) != row:

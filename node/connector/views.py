@@ -9,6 +9,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from typing import Any
 
+from insurance_cloud import derive
 from messages import Problem, Refused
 from settings import PATIENT_FIELDS, Settings, View, required_fields
 
@@ -105,7 +106,7 @@ class Reader:
         names = self.view.columns
         # Aliases, because many drivers garble Chinese column names in a result.
         columns = ", ".join(f"{names[field]} AS c{index}" for index, field in enumerate(fields))
-        query = f"SELECT {columns} FROM {self.view.name} WHERE ({self.where})"
+        query = f"SELECT {columns} FROM {self.view.preset or self.view.name} WHERE ({self.where})"
         query += f" AND ({' OR '.join(map(self.condition, keys))})" if keys else ""
         values = [self.parameter(value) for key in keys for value in key if value is not None]
         try:
@@ -192,7 +193,8 @@ def read(
             if settings.encoding:
                 db.setencoding(encoding=settings.encoding, ctype=pyodbc.SQL_CHAR)
             bounds = [bound.replace(microsecond=0) for bound in (since, until) if bound]
-            yield from Reader(db, pyodbc.Error, view, settings.encoding, where, bounds).rows()
+            for row in Reader(db, pyodbc.Error, view, settings.encoding, where, bounds).rows():
+                yield derive(view.kind, row) if view.preset else row
     except (pyodbc.Error, ValueError) as error:
         cause = cause_of(error)
         raise Problem(f"cannot read {view.name}: {cause}", f"无法读取 {view.name}：{cause}") from None
@@ -204,7 +206,7 @@ def key_of(view: View, row: Row) -> str:
 
 
 def value_of(view: View, field: str, stored: str) -> str | bool:
-    value, column = view.values.get(field, {}).get(stored, stored), view.columns[field]
+    value, column = view.values.get(field, {}).get(stored, stored), view.columns.get(field, field)
     if "\ufffd" in value:
         raise Refused(
             f"{column} has a damaged character; correct it, or check database.encoding",
@@ -238,6 +240,12 @@ def check_intact(row: Row) -> None:
 
 def body_of(view: View, row: Row) -> dict[str, object]:
     check_intact(row)
-    values = {field: value for field in view.columns if (value := value_of(view, field, row.get(field, ""))) != ""}
+    fields = [*view.columns, "passport"] if view.preset else view.columns
+    values = {field: value for field in fields if (value := value_of(view, field, row.get(field, ""))) != ""}
+    if view.preset and values.get("status") == "final" and "study_uid" not in values:
+        raise Refused(
+            "RIS_PACS and SERIES_INFO have no study for this report; it is sent once they do",
+            "RIS_PACS 和 SERIES_INFO 中没有该报告对应的影像，补齐后自动发送",
+        )
     patient = {field.removeprefix("patient_"): values.pop(field) for field in PATIENT_FIELDS if field in values}
     return {"patient": patient, **values}

@@ -6,6 +6,7 @@
 mod access;
 mod backup;
 mod clock;
+mod cloud;
 mod compression;
 mod consent;
 mod consult;
@@ -47,6 +48,7 @@ use clap::{FromArgMatches, Parser, Subcommand};
 pub use access::{BreakGlass, Class, Drafting, Encounter, Listing, NewRule, Overriding, Policy, Proposal, Sensitive};
 pub use backup::{Backup, ExportImages, ProtectKeys, Restore};
 pub use clock::{Clock, ClockCommand};
+pub use cloud::Cloud;
 pub use compression::{Compression, CompressionDecision};
 pub use consent::{Consent, Contract};
 pub use consult::{Consult, Material, OnCase, Requesting};
@@ -194,6 +196,9 @@ pub enum Command {
     /// Index an existing PACS; its images stay there until they are needed
     #[command(subcommand)]
     Harvest(Harvest),
+    /// Assign the studies of a regional cloud to their hospitals
+    #[command(subcommand)]
+    Cloud(Cloud),
     /// Import DICOM files and directories into the archive
     Import(Import),
     /// Map hospital patient IDs to resident ID numbers and other identifiers

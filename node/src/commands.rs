@@ -7,6 +7,7 @@ mod allowance;
 mod backup;
 mod backup_setup;
 mod clock;
+mod cloud;
 mod compression;
 mod consent;
 mod consult;
@@ -132,6 +133,7 @@ pub async fn run(cli: Cli) -> anyhow::Result<()> {
         Command::Ae(command) => devices::ae(command).await,
         Command::Send(options) => devices::send(options).await,
         Command::Harvest(command) => harvest::run(command).await,
+        Command::Cloud(command) => cloud::run(command).await.map_err(crate::locale::localised_error),
         Command::Import(options) => import(options).await,
         Command::Crosswalk(options) => crosswalk::run(options).await,
         Command::Identity(options) => identity::run(options).await,

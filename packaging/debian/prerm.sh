@@ -2,5 +2,7 @@
 # Stops the service before the program is removed.
 set -eu
 if [ "$1" = remove ] && [ -z "${DPKG_ROOT:-}" ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now tessera.service
+    # Old versions lack --now.
+    systemctl disable tessera.service
+    systemctl stop tessera.service
 fi

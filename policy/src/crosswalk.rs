@@ -14,6 +14,7 @@
 //! 3. An identifier with a [`Defect`] links nothing, unless an operator has confirmed it for that patient.
 
 use crate::identifier::{CheckMode, Defect, Identifier, IdentifierError, IdentifierKind, Issuer, NumberFault};
+use crate::newborn::may_be_of_parent;
 use crate::unknown_patient::{NamePattern, is_placeholder_patient_id, may_be_real_patient_id};
 use crate::{CalendarDate, Demographics, Disagreement, StudyDate, Uid};
 use std::collections::{BTreeMap, BTreeSet};
@@ -347,6 +348,9 @@ impl Crosswalk {
         if resolution.stopped.iter().any(|reason| matches!(reason, UnlinkedReason::Disagreement { .. })) {
             resolution.linked.clear();
         }
+        if resolution.stopped.contains(&UnlinkedReason::Newborn) {
+            resolution.linked.retain(|id| !may_be_of_parent(id, examined));
+        }
         // Another form of a disputed number is disputed too.
         let is_disputed = |kind| resolution.stopped.contains(&UnlinkedReason::Disputed(kind));
         resolution.linked.retain(|id| id.unified() == *id || !is_disputed(id.unified().kind()));
@@ -370,6 +374,9 @@ fn link<'a>(
     let (Some((identifier, statements)), None) = (values.next(), values.next()) else {
         return Err(UnlinkedReason::Disputed(kind));
     };
+    if statements.iter().any(|said| said.may_borrow(identifier, examined)) {
+        return Err(UnlinkedReason::Newborn);
+    }
     let of_number =
         identifier.resident_facts().map(|facts| Demographics::new(None, Some(facts.sex()), Some(facts.birth_date())));
     if pattern == NamePattern::Newborn {

@@ -125,6 +125,22 @@ fn the_newborn_is_not_the_mother() {
     assert_eq!(resolve(&certificate, "50", ("王芳之女", "F", "20250601")).0.len(), 1);
 }
 
+#[test]
+fn a_row_that_names_a_newborn_links_no_document_of_an_adult() {
+    for (kind, number, born, is_linked) in [
+        ("resident", WOMAN, "", false),
+        ("resident", WOMAN, "19491231", false),
+        ("passport", "CHN/E10000001", "20250601", false),
+        ("resident", "000000202506010026", "20250601", true),
+        ("birth-certificate", "O510000001", "", true),
+    ] {
+        let rows = crosswalk(&[&["HOSP-A", "42", kind, number, "王芳之女", "F", born]]);
+        for name in ["", "WANG^FANG", "王芳之女"] {
+            assert_eq!(resolve(&rows, "42", (name, "F", born)).0.len(), usize::from(is_linked), "{number} {name}");
+        }
+    }
+}
+
 /// The family member's card, or a wrong number: what contradicts stops the link and names the fields.
 #[test]
 fn disagreement_stops_a_link() {

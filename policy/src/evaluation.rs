@@ -7,6 +7,7 @@ use crate::decision::{
     Action, BreakGlass, Circumstances, Confirmation, Freshness, Ground, GroundStanding, Request, Resource, StudyFacts,
 };
 use crate::facts::ConsentFacts;
+use crate::groups::Memberships;
 use crate::{EvidenceClass, SiteId, UserAssertion};
 use cedar_policy::{Context, Entities, Entity, EntityId, EntityTypeName, EntityUid, RestrictedExpression, Schema};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +35,7 @@ pub(crate) struct Question {
 /// Names of the schema's entity types, as the schema spells them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Type {
+    Group,
     Site,
     User,
     Study,
@@ -49,7 +51,8 @@ enum Type {
     Action,
 }
 
-const TYPES: [(Type, &str); 13] = [
+const TYPES: [(Type, &str); 14] = [
+    (Type::Group, "Group"),
     (Type::Site, "Site"),
     (Type::User, "User"),
     (Type::Study, "Study"),
@@ -84,7 +87,7 @@ impl Vocabulary {
     }
 
     /// Puts a request into Cedar's terms.
-    pub(crate) fn question(&self, request: &Request) -> Result<Question, EvaluationFault> {
+    pub(crate) fn question(&self, request: &Request, groups: &Memberships<'_>) -> Result<Question, EvaluationFault> {
         let facts = match &request.resource {
             Resource::Study(study) => ConsentFacts::count(&request.requester, study, &request.circumstances),
             Resource::Index => ConsentFacts::default(),
@@ -104,9 +107,15 @@ impl Vocabulary {
         if let Resource::Study(study) = &request.resource {
             sites.insert(&study.holder);
         }
-        let sites = sites.into_iter().map(|site| Ok(Entity::new_no_attrs(self.site(site)?, [].into())));
-        let mut entities = sites.collect::<Result<Vec<_>, EvaluationFault>>()?;
-        entities.extend([user, resource]);
+        let mut entities = vec![user, resource];
+        for site in sites {
+            let parents = groups.get(site).into_iter().flatten().map(|group| self.uid(Type::Group, group));
+            let parents = parents.collect::<Result<Vec<_>, _>>()?;
+            entities.push(Entity::new_no_attrs(self.site(site)?, parents.into_iter().collect()));
+        }
+        for group in BTreeSet::from_iter(groups.values().flatten()) {
+            entities.push(Entity::new_no_attrs(self.uid(Type::Group, group)?, [].into()));
+        }
         let entities = Entities::from_entities(entities, Some(&self.schema)).map_err(EvaluationFault::new)?;
         Ok(Question { request: cedar_request, entities, facts })
     }

@@ -15,7 +15,8 @@
 use crate::decision::{Basis, Decision, Request};
 use crate::evaluation::{EvaluationFault, Question, Vocabulary};
 use crate::facts::ConsentFacts;
-use crate::{BasisKind, Level, NumberedError, Reason, ReasonCode, RuleId, RuleIdError};
+use crate::groups::{self, HOLDER_ALLIANCES, Memberships};
+use crate::{BasisKind, Level, NumberedError, Reason, ReasonCode, RuleId, RuleIdError, SiteId};
 use cedar_policy::ffi::DetailedError;
 use cedar_policy::{Authorizer, Effect, Policy, PolicyId, PolicySet, Response, Schema, ValidationMode, Validator};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,6 +81,7 @@ struct LevelRules {
 pub struct Rules {
     levels: BTreeMap<Level, LevelRules>,
     vocabulary: Vocabulary,
+    groups: Option<BTreeSet<String>>,
 }
 
 impl Rules {
@@ -101,7 +103,7 @@ impl Rules {
             return Err(RulesError::NoRules);
         }
         let vocabulary = Vocabulary::new(schema).map_err(|fault| shipped(fault.to_string()))?;
-        Ok(Self { levels: parsed, vocabulary })
+        Ok(Self { groups: groups_named(&parsed), levels: parsed, vocabulary })
     }
 
     /// The shipped federation rule base alone.
@@ -125,9 +127,36 @@ impl Rules {
         self.levels.get(&level).is_some_and(|rules| rules.meanings.values().any(|it| matches!(it, Meaning::Permit(_))))
     }
 
-    /// Decides. Refusing is the default.
+    /// The directory's groups that the rules name; `None` if no rule depends on the directory.
+    pub fn groups(&self) -> Option<&BTreeSet<String>> {
+        self.groups.as_ref()
+    }
+
+    /// Decides without a directory. Refusing is the default.
     pub fn decide(&self, request: &Request) -> Decision {
-        match self.vocabulary.question(request) {
+        self.decide_among(request, &|_| None, self.groups().unwrap_or(&BTreeSet::new()))
+    }
+
+    /// Decides with a directory: `groups_of` gives a listed site's groups, and `missing` are the groups that it lacks.
+    /// Where a membership is unknown, the rules must allow the request either way.
+    pub fn decide_among(
+        &self,
+        request: &Request,
+        groups_of: &dyn Fn(&SiteId) -> Option<BTreeSet<String>>,
+        missing: &BTreeSet<String>,
+    ) -> Decision {
+        let Some(named) = &self.groups else { return self.decide_for(request, &Memberships::new()) };
+        let possibilities = groups::possibilities(request, groups_of, named, missing).unwrap_or_default();
+        let mut decisions = possibilities.iter().map(|groups| self.decide_for(request, groups));
+        match decisions.next() {
+            Some(first) if first.is_allowed() => decisions.find(|it| !it.is_allowed()).unwrap_or(first),
+            Some(refusal) => refusal,
+            None => Decision::Deny { reasons: vec![Reason::of(ReasonCode::RuleError)] },
+        }
+    }
+
+    fn decide_for(&self, request: &Request, groups: &Memberships<'_>) -> Decision {
+        match self.vocabulary.question(request, groups) {
             Ok(question) => self.combine(&question),
             Err(EvaluationFault { .. }) => Decision::Deny { reasons: vec![Reason::of(ReasonCode::RuleError)] },
         }
@@ -185,6 +214,13 @@ impl LevelRules {
         }
         Err(refusals)
     }
+}
+
+fn groups_named(levels: &BTreeMap<Level, LevelRules>) -> Option<BTreeSet<String>> {
+    let literals = levels.values().flat_map(|it| it.policies.policies()).flat_map(Policy::entity_literals);
+    let groups = literals.filter(|it| it.type_name().basename() == "Group");
+    let mut names = BTreeSet::from_iter(groups.map(|it| it.id().unescaped().to_owned()));
+    (names.remove(HOLDER_ALLIANCES) || !names.is_empty()).then_some(names)
 }
 
 /// One level's rules, or nothing for a level that is deliberately without.

@@ -72,6 +72,32 @@ const NEWBORN_WORDS: [&str; 6] = ["BABY", "BABYBOY", "BABYGIRL", "NEWBORN", "NB"
 const NEWBORN_MARK: &str = "新生儿";
 /// What stands after the mother's name.
 const NEWBORN_ENDINGS: [&str; 9] = ["之子", "之女", "之婴", "之长子", "之次子", "之长女", "之次女", "之大子", "之大女"];
+/// What else follows 之 after her full name: a rank among siblings, a word for the child, or both.
+const NEWBORN_SUFFIX_CHARS: &str = "大小长次二三四双男子女儿婴宝毛孩";
+const NEWBORN_PINYIN: [&str; 4] = ["ZHIZI", "ZHINV", "ZHINU", "ZHINYU"];
+/// Family names of two characters. Pinyin that is also a common full name, such as DONGFANG, is left out.
+const LONG_FAMILY_NAMES: &str = "欧阳 上官 皇甫 令狐 诸葛 司徒 司马 申屠 夏侯 慕容 尉迟 端木 公孙 东方 \
+    OUYANG SHANGGUAN HUANGFU LINGHU ZHUGE SITU SIMA SHENTU XIAHOU DUANMU GONGSUN";
+
+/// Whether 之 is part of a given name: after a long family name, or before a note that tells namesakes apart, as in 王敬之(大).
+fn is_own_name(spelling: &str, joined: &str) -> bool {
+    let is_given = |name: &str| name == "ZHIZI" || (name.starts_with('之') && name.chars().count() == 2);
+    let noted = spelling.strip_suffix([')', '）']).and_then(|it| it.rsplit_once(['(', '（']));
+    LONG_FAMILY_NAMES.split(' ').filter_map(|family| joined.strip_prefix(family)).any(is_given)
+        || noted.is_some_and(|(name, note)| name.trim_end().ends_with('之') && note.chars().count() == 1)
+}
+
+/// Whether a full name is followed by a suffix such as 之小女, 之子2 or ZHINV. After a family name alone, it is a given name.
+fn follows_full_name(joined: &str) -> bool {
+    let is_suffix = |text: &str| !text.is_empty() && text.chars().all(|c| NEWBORN_SUFFIX_CHARS.contains(c));
+    let chinese = joined.trim_matches(|c: char| c.is_ascii_alphanumeric());
+    let mother = chinese.rsplit_once('之').filter(|(_, suffix)| is_suffix(suffix)).map(|(name, _)| name);
+    let mother = mother.or_else(|| chinese.strip_suffix("婴儿"));
+    let latin = joined.trim_end_matches(|c: char| c.is_ascii_digit());
+    let syllables = |name: &str| name.split(|c: char| !"AEIOUV".contains(c)).filter(|it| !it.is_empty()).count();
+    mother.is_some_and(|name| name.chars().count() >= 2)
+        || NEWBORN_PINYIN.iter().filter_map(|ending| latin.strip_suffix(*ending)).any(|name| syllables(name) >= 2)
+}
 
 impl NamePattern {
     pub(crate) fn of(name: Option<&PersonName>) -> Self {
@@ -88,6 +114,7 @@ impl NamePattern {
         let unknown =
             joined.starts_with(UNKNOWN_BEGINNING) || is_unknown(&joined) || words.iter().copied().any(is_unknown);
         let newborn = joined.contains(NEWBORN_MARK)
+            || (follows_full_name(&joined) && !is_own_name(spelling, &joined))
             || words.iter().any(|word| NEWBORN_WORDS.contains(word))
             || NEWBORN_ENDINGS.iter().any(|ending| joined.len() > ending.len() && joined.ends_with(ending));
         match (unknown, newborn) {
@@ -139,6 +166,18 @@ mod tests {
             ("王芳之子", NamePattern::Newborn),
             ("WANG^FANG=王芳^之女", NamePattern::Newborn),
             ("王芳之次女", NamePattern::Newborn),
+            ("王芳之小女", NamePattern::Newborn),
+            ("王芳之子2", NamePattern::Newborn),
+            ("王芳之女（大）", NamePattern::Newborn),
+            ("WANG FANG ZHI NV", NamePattern::Newborn),
+            ("王之宝", NamePattern::Ordinary),
+            ("欧阳之宝", NamePattern::Ordinary),
+            ("OUYANG^ZHIZI", NamePattern::Ordinary),
+            ("王敬之（大）", NamePattern::Ordinary),
+            ("欧阳芳之宝", NamePattern::Newborn),
+            ("DONG FANG ZHI ZI", NamePattern::Newborn),
+            ("王羲之", NamePattern::Ordinary),
+            ("WANG^ZHIZI", NamePattern::Ordinary),
             ("新生儿王", NamePattern::Newborn),
             ("BABY BOY^WANG", NamePattern::Newborn),
             ("BABYLON^AL", NamePattern::Ordinary),

@@ -16,6 +16,7 @@ const SOURCES = [
   ...within('node/member/src', 'backup/jobs.rs backup/schedule.rs backup/report.rs off_site/status.rs member/sites.rs member/status.rs member/convictions.rs member/relays.rs member/copied.rs member/voters.rs member/seat.rs member/following.rs backup/create.rs backup/drill.rs off_site/s3.rs member/membership.rs member/adapters/network.rs'),
   ...within('node/services/src', 'checks/ devices/ dimse/scu/error.rs harvest/ hl7/ node/ operations/ results/ setup/ film.rs transfers.rs'),
   ...within('node', 'dicom/src/wrap/ services/src/captures/ services/src/media/sheets.rs'),
+  ...within('node/hl7/src/v3', 'document.rs records.rs values.rs xml.rs'),
   ...within('node/src', 'doctor commands/status.rs'),
   ...within('node/table/src', 'error.rs date.rs'),
   ...within('policy/clinical/src', 'accreditation.rs import.rs settings.rs catalogue/table.rs catalogue/columns.rs consultation/roster consultation/settings.rs consultation/hosting.rs quality/rules.rs mapping/code_table.rs'),

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Lints the shell, Python, JavaScript, TypeScript and OpenAPI files below a directory: `run.sh [DIR]`, by default the repository.
-# The connector, and JavaScript and TypeScript outside tests, are also type-checked. Files listed in exempt.txt are skipped.
+# Python, JavaScript and TypeScript outside tests are also type-checked. Files listed in exempt.txt are skipped.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 cache=${TESSERA_CACHE:-$HOME/.cache/tessera}
@@ -34,7 +34,7 @@ scripts='\.([cm]?[jt]s|[jt]sx)$'
 check shellcheck < <(files_matching '\.sh$|^\.ci/')
 check "$tools/python/bin/ruff" check --quiet --no-cache --config "$here/ruff.toml" < <(files_matching '\.py$')
 check "$tools/python/bin/mypy" --strict --no-error-summary --python-version 3.11 --cache-dir "$cache/mypy" \
-    < <(files_matching '^node/.*\.py$')
+    < <(files_matching '^(node|packaging)/.*\.py$')
 check "$tools/python/bin/openapi-spec-validator" < <(files_matching '(^|/)openapi\.json$')
 # Copied next to the packages that it imports.
 cmp -s "$here/eslint.config.mjs" "$tools/eslint.config.mjs" || cp "$here/eslint.config.mjs" "$tools/"

@@ -187,6 +187,46 @@ class Cases(unittest.TestCase):
             self.db.execute("UPDATE p SET name = 'corrected' WHERE id = 'P7'")
             self.sends(["corrected"])
 
+    def cloud(self, sql, code=0, says=""):
+        """The orders and reports that the preset sends after these statements."""
+        url = f"http://127.0.0.1:{HTTP_PORT}"
+        self.file.write_text(his_database.configuration(PORT, self.name, url, "insurance-cloud.toml"))
+        self.db.execute(sql)
+        self.call("run --once", code, says)
+        return [row for _ in range(Node.accepted.qsize()) if "status" in (row := Node.accepted.get())]
+
+    def test_insurance_cloud_orders(self):
+        rows = self.cloud("""INSERT INTO CHK_INFO VALUES ('a', 'P1', '测试'), ('b', 'P1', '测试');
+            INSERT INTO CHK_INFO VALUES ('baby', 'P2', '测试', DEFAULT, '3天'), ('c', 'P3', '甲', repeat('0', 18), '');
+            INSERT INTO CHK_INFO (risStudyId, patId, systemId) VALUES ('a', 'P9', 'pacs02');
+            INSERT INTO APPLY_INFO VALUES ('S1', '测试', 'D001'), ('S1', '测试', 'D001'), ('S1', '乙', 'D002')""")
+        found = {row["order_id"]: ("resident_id" in row["patient"], row.get("clinician")) for row in rows}
+        self.assertEqual(found, {"a": (True, "D001"), "b": (True, "D001"), "baby": (False, "D001"), "c": (False, None)})
+        self.assertEqual((rows[0]["procedure_code"], "1700-" in str(rows)), ("BW23ZYZZZ", False))
+        for change, expected in [
+            ("patId = 'P0'", ["P1 cancelled", "P0 scheduled"]),
+            ("patId = 'P1'", ["P0 cancelled", "P1 scheduled"]),
+            ("disableFlag = 1", ["P1 cancelled"]),
+        ]:
+            rows = self.cloud(f"UPDATE CHK_INFO SET {change} WHERE risStudyId = 'a'")
+            self.assertEqual([f"{row['patient']['id']} {row['status']}" for row in rows], expected)
+        self.cloud("UPDATE CHK_INFO SET checkStatus = 77 WHERE risStudyId = 'b'", 1, "checkStatus is '77'; map it")
+
+    def test_insurance_cloud_reports(self):
+        rows = """INSERT INTO CHK_INFO VALUES ('a', 'P1', '测试');
+            INSERT INTO RPT_INFO VALUES ('a', 'B', '结节', '复查');
+            INSERT INTO SERIES_INFO VALUES ('x', '2.1'), ('x', '2.1'), ('y', '2.2')"""
+        self.cloud(rows, 1, "no study for this report")
+        for sql, expected in [
+            ("INSERT INTO RIS_PACS VALUES ('a', 'x'), ('a', 'y')", ["2.1 final", "2.2 final"]),
+            ("DELETE FROM RIS_PACS WHERE studyUid = 'y'", ["2.2 withdrawn"]),
+            ("UPDATE RPT_INFO SET confirmDate = '1700-01-01'", ["2.1 preliminary"]),
+            ("UPDATE CHK_INFO SET disableFlag = 1, lastChangeTime = now()", ["2.1 withdrawn"]),
+        ]:
+            rows = [row for row in self.cloud(sql) if "study_uid" in row]
+            self.assertCountEqual([f"{row['study_uid']} {row['status']}" for row in rows], expected)
+        self.assertEqual(rows[0]["impression"], "结节\n建议：复查")
+
     def test_preview_and_configuration(self):
         self.db.execute("INSERT INTO 患者 VALUES ('007', '测试', 2, '1980-01-01')")
         for encoding in ("utf-8-sig", "utf-16", "gbk"):

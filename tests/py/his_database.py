@@ -1,6 +1,6 @@
 """A hospital's PostgreSQL on loopback, with the views of the connector's example configuration.
 
-`serve PORT URL FILE` writes that configuration for the node at URL, and runs until it is ended.
+`serve PORT URL FILE` writes it for the node at URL, with the insurance cloud's beside it, and runs until it is ended.
 `sql PORT TEXT` executes statements.
 """
 
@@ -22,6 +22,23 @@ TABLES = {
     "检查申请": "申请单号 text, 状态 text, 项目名称 text, 医生工号 text, 姓名 text, 身份证号 text",
     "检查报告": "检查号 text, 状态 text, 审核时间 timestamp, 诊断意见 text",
 }
+OWN = "hospitalCode text DEFAULT 'H0001', systemId text DEFAULT 'pacs01', lastChangeTime timestamp DEFAULT now()"
+# What the insurance cloud's preset reads.
+CLOUD_TABLES = {
+    "CHK_INFO": f"""risStudyId text, patId text, patName text, cardNo text DEFAULT '000000198001010021',
+        patAge text DEFAULT '-1', cardType text DEFAULT '01', patSex int DEFAULT 2, patNationality text,
+        patBirthday date DEFAULT '1700-01-01', registerDate timestamp, checkDate timestamp DEFAULT '1700-01-01',
+        applyNum text DEFAULT 'S1', itemName text DEFAULT '胸部CT平扫', projNum text DEFAULT 'BW23ZYZZZ',
+        dep text DEFAULT 'CT', checkStatus int DEFAULT 2, {OWN}""",
+    "APPLY_INFO": f"""applyNum text, patName text, applyDocHosId text, applyDoctorName text, visitNumber text,
+        deptName text, subjComplaint text, clinicalHistory text, {OWN}""",
+    "RPT_INFO": f"""risStudyId text, recordNum text, inspectExamResult text, remark text, findings text,
+        criticalValues text DEFAULT '无', reportStatus char(2) DEFAULT '10', reportDoctorName text,
+        confirmDoctorName text DEFAULT '测试医生', confirmDate timestamp DEFAULT now(), confirm2Date timestamp,
+        {OWN}""",
+    "RIS_PACS": "risStudyId text, studyUid text",
+    "SERIES_INFO": "studyUid text, studyInstanceUid text",
+}
 
 
 def address(port, database, user):
@@ -39,11 +56,14 @@ def create(port, name, encoding="EUC_CN"):
     for table, columns in TABLES.items():
         db.execute(f"CREATE TABLE {table} (患者编号 char(12), {columns}, 修改时间 timestamp DEFAULT now())")
         db.execute(f"CREATE VIEW v_{table} AS SELECT * FROM {table}; GRANT SELECT ON v_{table} TO reader")
+    for table, columns in CLOUD_TABLES.items():
+        flag = "" if table == "RIS_PACS" else ", disableFlag int DEFAULT 0"
+        db.execute(f"CREATE TABLE {table} ({columns}{flag}); GRANT SELECT ON {table} TO reader")
     return db
 
 
-def configuration(port, database, url):
-    text = (CONNECTOR / "connector.toml").read_text().replace("https://imaging.county-b.example:8042", url)
+def configuration(port, database, url, example="connector.toml"):
+    text = (CONNECTOR / example).read_text().replace("https://imaging.county-b.example:8042", url)
     text = text.replace('# language = "zh"', 'language = "en"')
     return text.replace("DSN=his;UID=tessera;PWD=secret", address(port, database, "reader"))
 
@@ -82,5 +102,7 @@ if __name__ == "__main__":
         with server(port):
             create(port, "his")
             Path(rest[1]).write_text(configuration(port, "his", rest[0]))
+            cloud = Path(rest[1]).with_name("insurance-cloud.toml")
+            cloud.write_text(configuration(port, "his", rest[0], cloud.name))
             print("serving", flush=True)
             signal.pause()

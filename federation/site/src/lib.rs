@@ -41,6 +41,8 @@ pub use site::{
     UserServices,
 };
 
+/// In what a feed reports about a patient, a visit or an order, it removes the earlier value, which an empty one keeps.
+const REMOVED: &str = "\0";
 const DAY_MS: u64 = 86_400_000;
 
 /// Locks a mutex even if a task panicked while holding it; the supervisor reports the panic.

@@ -58,6 +58,7 @@ states! {
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = NewContract)]
 pub struct ProposeCall {
+    /// Site IDs, or one group of the directory, such as `alliance:NAME`.
     pub with: Vec<String>,
     /// With `consultation`, `pinned-evidence` lets readers leave the images of their evidence with the requester.
     pub purposes: Vec<String>,

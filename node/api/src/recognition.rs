@@ -141,7 +141,7 @@ states! {
     Obstacle from tessera_clinical::recognition::Obstacle {
         OwnSite, SameNode, NotAssessed, NotMapped, OtherSide, OtherContrast, NotCovered, NoHrMark, DateUnknown, Expired,
         NotAccredited, AccreditationLapsed, QualityNotChecked, QualityFailed, GradeMissing, GradeTooLow,
-        IdentityInDoubt, Incomplete, OrderUnclear, HolderLeft
+        IdentityInDoubt, Incomplete, OrderUnclear, HolderLeft, NotShared, OutsideScope
     }
     /// `revised` (objects changed), `reassessed` (now another item, or below the required quality), `withdrawn` (also
     /// after a correction of the patient's data), `unlinked` or `in-doubt` (it may be another person's) or
@@ -182,6 +182,9 @@ pub struct CatalogueItem {
     pub price_fen: u64,
     /// The codes of the items that a study of this item also stands for.
     pub covers: Vec<String>,
+    /// Its codes of WS/T 364.8. A `+` joins codes that make up the item together.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub national_codes: Vec<String>,
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -33,6 +33,9 @@ use crate::{Archive, ArchiveError, describe, flags, missing};
 
 /// Version of the receipts in the packs.
 const RECEIPT_VERSION: u8 = 1;
+/// The address in the receipt of a cloud's object. Its called AE title is then the issuer that the study was assigned,
+/// which a rebuilt catalogue could not find anywhere else.
+const CLOUD_ADDRESS: &str = "DICOMweb";
 
 /// Objects that are parsed, compressed and sealed at once. More would only add threads and their buffers.
 pub(crate) fn sealing_max() -> usize {
@@ -55,6 +58,8 @@ pub enum Origin {
     Upload { site: SiteId },
     /// An algorithm's token, over STOW-RS.
     Algorithm { site: SiteId, user: String },
+    /// A cloud that answers this node's WADO-RS request, with the site and issuer that the study was assigned.
+    Cloud { name: String, site: String, issuer: String },
 }
 
 /// Why an object was not taken. Nothing was kept.
@@ -201,7 +206,7 @@ impl Archive {
         check_announced(announced, &facts)?;
         receipt.sop_class = facts.sop_class.as_str().to_owned();
         receipt.sop_instance = facts.sop_instance.as_str().to_owned();
-        let description = self.describe_at(&receipt.site, &facts).map_err(ArchiveError::from)?;
+        let description = self.describe_received(receipt, &facts).map_err(ArchiveError::from)?;
         if self.is_returned(&description)? {
             return Ok(None);
         }
@@ -263,6 +268,10 @@ impl Archive {
         let (mut receipt, is_listed) = (self.receipt_here(transfer_syntax), self.is_listed(&origin));
         match origin {
             Origin::Import => {}
+            Origin::Cloud { name, site, issuer } => {
+                (receipt.calling_ae, receipt.site, receipt.called_ae) = (name, site, issuer);
+                receipt.address = CLOUD_ADDRESS.to_owned();
+            }
             Origin::Algorithm { site, user } => (receipt.site, receipt.calling_ae) = (site.as_str().to_owned(), user),
             Origin::Upload { site } => receipt.site = site.as_str().to_owned(),
             Origin::Association { calling_ae, called_ae, address }
@@ -292,8 +301,23 @@ impl Archive {
     /// Whether what comes from there is indexed.
     pub(super) fn is_listed(&self, origin: &Origin) -> bool {
         match origin {
-            Origin::Import | Origin::Upload { .. } | Origin::Algorithm { .. } | Origin::Retrieval { .. } => true,
+            Origin::Import
+            | Origin::Upload { .. }
+            | Origin::Algorithm { .. }
+            | Origin::Retrieval { .. }
+            | Origin::Cloud { .. } => true,
             Origin::Association { calling_ae, address, .. } => self.admits(calling_ae, *address),
+        }
+    }
+
+    pub(super) fn describe_received(
+        &self,
+        receipt: &Receipt,
+        facts: &ObjectFacts,
+    ) -> Result<Description, catalogue::CatalogueError> {
+        match receipt.address == CLOUD_ADDRESS {
+            true => Ok(Description { issuer: receipt.called_ae.clone(), ..describe::from_facts(facts, "") }),
+            false => self.describe_at(&receipt.site, facts),
         }
     }
 

@@ -40,6 +40,7 @@ pub mod correction;
 pub mod deidentified;
 pub mod describe;
 pub mod devices;
+pub mod download;
 pub mod export;
 mod files;
 pub mod flags;

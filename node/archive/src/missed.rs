@@ -231,7 +231,7 @@ impl Archive {
         let size = reader.object_bytes();
         let facts = self.read_facts(in_file(reader, size, &syntax), &syntax, &mut receipt)?;
         check(&facts)?;
-        let description = self.describe_at(&receipt.site, &facts)?;
+        let description = self.describe_received(&receipt, &facts)?;
         let is_damaged = describe::is_damaged(&facts);
         Ok(ObjectRecord { description, receipt, hash: *hash.digest(), size, is_damaged })
     }

@@ -79,7 +79,7 @@ impl Archive {
     ) -> anyhow::Result<ObjectRecord> {
         let syntax = TransferSyntax::of(&Uid::parse(&receipt.transfer_syntax)?);
         let facts = self.read_facts(in_file(bytes, size, &syntax), &syntax, &mut receipt)?;
-        let description = self.describe_at(&receipt.site, &facts)?;
+        let description = self.describe_received(&receipt, &facts)?;
         Ok(ObjectRecord { description, receipt, hash, size, is_damaged: describe::is_damaged(&facts) })
     }
 

@@ -10,6 +10,7 @@
 pub mod address;
 mod backup;
 mod cds;
+mod cloud;
 mod compression;
 mod connections;
 mod consultation;
@@ -20,6 +21,7 @@ pub mod keys;
 mod monitoring;
 mod off_site;
 mod oidc;
+mod platform;
 mod portal;
 mod results;
 mod role_map;
@@ -45,6 +47,7 @@ use tessera_site::message;
 
 pub use self::backup::BackupConfig;
 pub use self::cds::{CdsClientConfig, CdsConfig};
+pub use self::cloud::CloudConfig;
 pub use self::compression::{CompressionConfig, StorageCompression};
 pub use self::connections::ConnectionsConfig;
 pub use self::consultation::{ConsultationConfig, mobile_number};
@@ -54,6 +57,7 @@ pub use self::jpeg_ls::JpegLsConfig;
 pub use self::monitoring::{AlertsConfig, AuditExportConfig, MonitoringConfig};
 pub use self::off_site::OffSiteConfig;
 pub use self::oidc::{CALLBACK_PATH, MappingConfig, OidcConfig, is_protected};
+pub use self::platform::PlatformConfig;
 pub use self::portal::PortalConfig;
 pub use self::results::ResultsConfig;
 pub use self::role_map::RoleMap;
@@ -142,6 +146,9 @@ pub struct Config {
     /// The systems that are sent reports, critical findings and recognition decisions. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub results: Vec<ResultsConfig>,
+    /// Hospital platforms that are sent signed reports as WS/T 500 documents over SOAP. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub platform: Vec<PlatformConfig>,
     /// Limits on HTTP connections. Without this section, these defaults apply, which suit 1,500 consoles.
     pub connections: Option<ConnectionsConfig>,
     /// Reverse proxies, revocation lists and checks at the identity provider. Without this section, these defaults apply.
@@ -164,6 +171,9 @@ pub struct Config {
     /// Folders into which devices without DICOM write pictures, videos and PDF files. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub watched_folder: Vec<WatchedFolderConfig>,
+    /// Regional imaging clouds, and other archives that are harvested over DICOMweb. The sections are optional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cloud: Vec<CloudConfig>,
     /// The issuers that sites had before a new HIS renumbered their patients. The sections are optional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former_issuer: Vec<FormerIssuerConfig>,
@@ -607,6 +617,8 @@ impl Config {
         self.sms.iter().try_for_each(|it| it.validate(self.consultation.as_ref()))?;
         self.signature.as_ref().map(SignatureConfig::urls).transpose()?;
         self.results.iter().try_for_each(|it| it.validate(self))?;
+        self.platform.iter().try_for_each(|it| it.validate(self))?;
+        self.cloud.iter().try_for_each(|it| it.validate(self))?;
         self.alerts.as_ref().map(AlertsConfig::url).transpose()?;
         self.connections.as_ref().map(ConnectionsConfig::validate).transpose()?;
         self.trust.as_ref().map(TrustConfig::validate).transpose()?;

@@ -1,4 +1,4 @@
-//! The HTTP/1.1 client: one connection per request, and neither redirects nor proxies. Callers bound time and size.
+//! The HTTP/1.1 client, with neither redirects nor proxies. Callers bound time and size.
 
 use std::error::Error;
 use std::io;
@@ -22,6 +22,11 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::tls;
 
+const IDLE_CONNECTIONS_MAX: usize = 8;
+/// Shorter than servers keep a connection, so that none closes while a request is sent.
+const IDLE_MAX: Duration = Duration::from_millis(500);
+
+/// It opens a connection for each request, unless it is [persistent](Self::persistent).
 #[derive(Clone)]
 pub struct HttpClient {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
@@ -31,20 +36,37 @@ pub struct HttpClient {
 impl HttpClient {
     /// Trusts the certificates in `ca_file`, or else the system's. Errors name `ca_key`, the file's configuration key.
     pub fn new(directory: &Path, ca_file: Option<&Path>, ca_key: &'static str) -> anyhow::Result<Self> {
-        Ok(Self::trusting(tls::client_config(directory, ca_file, ca_key, None)?, ca_key))
+        Ok(Self::trusting(tls::client_config(directory, ca_file, ca_key, None)?, ca_key, 0))
     }
 
     /// For `http` URLs only: it trusts no certificate.
     pub fn plain() -> anyhow::Result<Self> {
-        Ok(Self::trusting(tls::client(RootCertStore::empty())?.with_no_client_auth(), "ca_file"))
+        Ok(Self::trusting(tls::client(RootCertStore::empty())?.with_no_client_auth(), "ca_file", 0))
     }
 
-    fn trusting(config: ClientConfig, ca_key: &'static str) -> Self {
+    /// For many requests to one server, whose connections it reuses. `identity` is a client certificate and its key.
+    pub fn persistent(
+        is_https: bool,
+        directory: &Path,
+        ca_file: Option<&Path>,
+        ca_key: &'static str,
+        identity: Option<(&Path, &Path)>,
+    ) -> anyhow::Result<Self> {
+        let config = match is_https {
+            true => tls::client_config(directory, ca_file, ca_key, identity)?,
+            false => tls::client(RootCertStore::empty())?.with_no_client_auth(),
+        };
+        Ok(Self::trusting(config, ca_key, IDLE_CONNECTIONS_MAX))
+    }
+
+    fn trusting(config: ClientConfig, ca_key: &'static str, idle_connections: usize) -> Self {
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
         let connector = HttpsConnector::from((tcp, config));
-        Self { client: Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build(connector), ca_key }
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder.pool_max_idle_per_host(idle_connections).pool_idle_timeout(IDLE_MAX);
+        Self { client: builder.build(connector), ca_key }
     }
 
     /// The request has an absolute URL, which errors do not repeat. Dropping the response closes the connection.

@@ -90,6 +90,7 @@ impl Inventory {
         config.oidc.iter().for_each(|it| all.add("[oidc] ca_file", &it.ca_file, &None));
         config.signature.iter().for_each(|it| all.add("[signature] ca_file", &it.ca_file, &None));
         config.off_site.iter().for_each(|it| all.add("[[off_site]] ca_file", &it.ca_file, &None));
+        config.platform.iter().for_each(|it| all.add("[[platform]] ca_file", &it.ca_file, &None));
         for it in &config.results {
             all.add("[[results]] ca_file", &it.ca_file, &None);
             all.add("[[results]] tls_certificate", &it.tls_certificate, &it.tls_key);

@@ -12,5 +12,6 @@ pub mod monitoring;
 mod oidc;
 mod paths;
 pub mod portal;
+mod soap;
 pub mod web;
 pub mod web_files;

@@ -35,6 +35,7 @@ pub async fn start(node: &Arc<Node>, monitoring: &Endpoints) -> anyhow::Result<(
     let metrics = monitoring.metrics_route(Some(authenticator.clone()));
     let api = api::router(api::Backend { node: node.clone(), authenticator, oidc }, &gate)?;
     let api = api.merge(cds::router(node, &gate)?).merge(crate::fhir::router(node, &gate)).merge(metrics);
+    let api = api.merge(crate::soap::router(node, &gate));
     let counting = from_fn_with_state(monitoring.traffic.clone(), count_request);
     let viewer = config.viewer.clone().or_else(crate::web_files::viewer);
     let routes = router(&gate, api, viewer).layer(counting).merge(monitoring.health_routes());

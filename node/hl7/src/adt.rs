@@ -3,7 +3,7 @@
 use crate::message::Group;
 use crate::patient::{self, checked_key, identifiers};
 use crate::values::timestamp;
-use crate::{Condition, Event, Fault, Patient, Profile};
+use crate::{Condition, Event, Fault, Patient, Profile, REMOVED};
 
 const MERGES_MAX: usize = 100;
 
@@ -51,11 +51,12 @@ fn visit(body: &Group<'_>, change: VisitChange, profile: &Profile) -> Result<Vis
     // A resent admission has a new MSH-7. A rough EVN-2 must not make a discharge seem outdated.
     let opens = !matches!(change, VisitChange::Updated | VisitChange::Ended);
     let time = sent.into_iter().chain(recorded.filter(|_| opens)).min().unwrap_or_default();
+    let clinician = checked_key(body.first(&[("PV1", 7, 1), ("PV1", 17, 1)]), "PV1-7")?;
     Ok(Visit {
         time,
         change,
         number: visit_number(body, profile)?,
-        clinician: checked_key(body.first(&[("PV1", 7, 1), ("PV1", 17, 1)]), "PV1-7")?,
+        clinician: body.or_removed(clinician, &[("PV1", 7, 1)]),
         is_inpatient: matches!(body.field("PV1", 2).code().as_str(), "I" | "住院"),
         is_notice_given: matches!(flag.as_deref(), Some("Y" | "YES" | "1" | "TRUE" | "是")),
     })
@@ -126,7 +127,10 @@ pub(crate) fn read(
             return Err(Fault::new(Condition::UnsupportedEvent, "MSH-9", text));
         }
     };
-    let patient = patient::read(body, profile, warnings)?;
+    let mut patient = patient::read(body, profile, warnings)?;
+    if body.marks_nulls && matches!(event, "A08" | "A31") && patient::removes_resident_id(body, &patient, profile) {
+        patient.documents.push(REMOVED.to_owned());
+    }
     let change = change.filter(|it| body.has("PV1") || *it == VisitChange::Ended);
     Ok(Event::Patient(patient, change.map(|change| visit(body, change, profile)).transpose()?))
 }

@@ -1,7 +1,7 @@
 //! The entry point for fuzzing and property tests: takes any bytes through every step, and asserts the invariants.
 
 use crate::mllp::{Frame, Framer, frame};
-use crate::{Answer, Header, Message, Profile, TestKind, Zone, acknowledge, read};
+use crate::{Answer, Header, Message, Profile, TestKind, Zone, acknowledge_message, read, read_update};
 
 const FRAME_BYTES_MAX: usize = 2048;
 
@@ -19,13 +19,13 @@ fn frames(stream: &[u8], piece_bytes: usize) -> Vec<Vec<u8>> {
 fn answer(bytes: &[u8]) {
     let header = Header::peek(bytes, None);
     let profile = Profile { local_zone: Some(Zone::from_hours(8)), ..Profile::default() };
-    let reading = Message::parse(bytes, None).and_then(|message| read(&message, &profile));
+    let reading = Message::parse(bytes, None).and_then(|message| read_update(&message, &profile));
     let laboratory = Profile { tests: vec![(String::new(), TestKind::Pathology)], ..profile };
     drop(Message::parse(bytes, None).and_then(|message| read(&message, &laboratory)));
     let faults = reading.map_or_else(|fault| vec![fault], |it| it.warnings);
     assert!(!Message::display(bytes, None).contains(['\r', '\x1b']), "the display has control characters");
     let answer = Answer { faults: &faults, control_id: "1", time: "20260101000000", is_original_forced: false };
-    for ack in acknowledge(&header, &answer) {
+    for ack in acknowledge_message(bytes, &header, &answer) {
         let framed = frame(&ack);
         let mut rest = framed.as_slice();
         let found = Framer::new(usize::MAX).next_frame(&mut rest);

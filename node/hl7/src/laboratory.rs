@@ -1,6 +1,7 @@
 //! Reads the listed laboratory and pathology results of ORU messages. Values stay as they were sent.
 
 use crate::message::{Group, Segment};
+use crate::observation::{self, unit};
 use crate::patient::checked_key;
 use crate::values::{LONG, plain};
 use crate::{Condition, Event, Fault, Profile, ReportStatus, order, patient};
@@ -73,29 +74,11 @@ fn status(own: &str, whole: &str) -> Result<ReportStatus, Fault> {
 }
 
 fn value(segment: Segment<'_>) -> String {
-    let field = segment.field(5);
     let text = match segment.field(2).code().as_str() {
         "ED" | "RP" => String::new(),
-        "SN" => [1, 2, 3, 4].map(|at| field.component(at)).concat(),
-        "CE" | "CWE" | "CNE" => {
-            let texts = field.repetitions().map(|it| if it.phrase(2).is_empty() { it.phrase(1) } else { it.phrase(2) });
-            Vec::from_iter(texts).join("\n")
-        }
-        _ => field.text(),
+        _ => observation::value(segment),
     };
     text.replace(|it: char| it.is_control() && !matches!(it, '\n' | '\t'), " ").trim().to_owned()
-}
-
-/// The caret of `10^9/L` and `mL/min/1.73m^2` is rarely escaped.
-fn unit(segment: Segment<'_>) -> String {
-    let [first, second] = [1, 2].map(|at| segment.field(6).component(at));
-    let is_power = second.starts_with(|it: char| it.is_ascii_digit() || it == '-')
-        && (first.ends_with("10") || first.ends_with('m'));
-    match () {
-        () if is_power => format!("{first}^{second}"),
-        () if first.is_empty() => second,
-        () => first,
-    }
 }
 
 /// The panel's specimens, unless all are blood.
@@ -168,6 +151,11 @@ fn panel(group: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Res
         let listed = |name: &String| profile.tests.iter().find(|(code, _)| code.eq_ignore_ascii_case(name));
         let Some((code, kind)) = names.iter().find_map(listed) else { continue };
         let (status, value) = (status(&segment.field(11).code(), &whole)?, value(segment));
+        let is_removed = value.is_empty() && segment.field(5).is_null(1) && segment.field(11).code() == "C";
+        let status = if is_removed { ReportStatus::Withdrawn } else { status };
+        if *kind == TestKind::Pathology {
+            observation::require_aligned(segment)?;
+        }
         if value.is_empty() && status != ReportStatus::Withdrawn {
             let warning = Fault::warning("OBX-5", "a result without a number or text was left out");
             if !warnings.contains(&warning) {
@@ -263,6 +251,8 @@ mod tests {
             ("", "F", "OBX||NM|CR||1|mg^milligram^UCUM\rOBX||NM|CR||2", "Final,1,mg,,;Final,2,,,"),
             ("", "C", "OBX||NM|CR||1||||||W\rOBX||NM|CR||2||||||C", "Corrected,2,,,"),
             ("SP", "F", "OBX||TX|^病理诊断|1|腺癌\rOBX||TX|^病理诊断|2|切缘阴性", "Final,腺癌\n切缘阴性,,,"),
+            ("", "C", "OBX||NM|CR||\"\"||||||C", "Withdrawn,,,,"),
+            ("SP", "F", "OBX||TX|^病理诊断||腺癌|切缘阳性||||||F", "OBX-6"),
             ("", "X", "", "Withdrawn,,,,"),
             ("", "F", "OBX||ST|HIV||阴性", "ignored"),
             ("", "", "OBX||NM|CR||88", "OBX-11"),

@@ -1,97 +1,24 @@
-//! Splits a message into segments, fields and components, and resolves escape sequences.
+//! Splits a message into segments, fields and components.
 
-use data_encoding::HEXUPPER_PERMISSIVE;
-
+use crate::syntax::Syntax;
 use crate::{Charset, Condition, Fault, Profile, charset};
 
+/// What [`crate::read_update`] gives for a value that the sender removes with a null. No value that is read equals it.
+pub const REMOVED: &str = "\0";
+const NULL: &str = "\"\"";
 const SEGMENTS_MAX: usize = 20_000;
 /// Repetitions of a field that are read, except in a report's text.
 const REPETITIONS_MAX: usize = 32;
 /// Header fields are cut to this length, since they are stored and sent back.
 const HEADER_CHARS_MAX: usize = 200;
-const SKIPPED_SPACES_MAX: usize = 80;
 /// How much of a table is read to tell a new row from a range.
 const TABLE_BYTES_MAX: usize = 512;
 const LINE_BREAKS: [char; 2] = ['\r', '\n'];
 /// Segments of the supported messages, which tell mixed line endings from a line break before a word such as `MRI`.
 const SEGMENTS: &str = "MSH SFT UAC EVN PID PD1 ARV ROL PRT NK1 PV1 PV2 MRG DB1 AL1 IAM DG1 DRG PR1 GT1 IN1 IN2 IN3 \
-    ACC UB1 UB2 PDA ORC TQ1 TQ2 OBR OBX NTE IPC CTD CTI FT1 BLG SPM SAC RXO RXE RXR RXC ODS ODT RQD RQ1 DSC";
-
-#[derive(Clone, Copy)]
-struct Syntax {
-    field: char,
-    component: char,
-    repetition: char,
-    escape: char,
-    subcomponent: char,
-    charset: Charset,
-}
-
-impl Syntax {
-    fn of(line: &str, charset: Charset) -> Result<Self, Fault> {
-        let Some(rest) = line.strip_prefix("MSH") else {
-            let text = "the message must start with MSH; send one message in each frame, in UTF-8 or GBK";
-            return Err(Fault::new(Condition::SegmentSequence, "MSH", text));
-        };
-        let mut characters = rest.chars();
-        let field = characters.next().unwrap_or(' ');
-        let mut marks: Vec<char> = characters.take_while(|it| *it != field).take(4).collect();
-        // A sender that forgets to escape the backslash in its source code loses it.
-        if marks == ['^', '~', '&'] {
-            marks.insert(2, '\\');
-        }
-        let is_usable = |(at, mark): (usize, &char)| mark.is_ascii_punctuation() && !marks[..at].contains(mark);
-        match marks[..] {
-            [component, repetition, escape, subcomponent]
-                if field.is_ascii_punctuation() && marks.iter().enumerate().all(is_usable) =>
-            {
-                Ok(Self { field, component, repetition, escape, subcomponent, charset })
-            }
-            _ => Err(Fault::new(Condition::DataType, "MSH-2", "invalid delimiters; use the standard ones")),
-        }
-    }
-
-    fn sequence(&self, code: &str) -> Option<String> {
-        Some(match code {
-            "F" => self.field.into(),
-            "S" => self.component.into(),
-            "R" => self.repetition.into(),
-            "E" => self.escape.into(),
-            "T" => self.subcomponent.into(),
-            "H" | "N" => String::new(),
-            _ => match code.get(..3) {
-                Some(".br" | ".BR" | ".sp" | ".ce") => "\n".into(),
-                Some(".sk") => " ".repeat(code[3..].trim().parse().unwrap_or(1).clamp(1, SKIPPED_SPACES_MAX)),
-                Some(".in" | ".ti" | ".fi" | ".nf") => String::new(),
-                _ => {
-                    let bytes = HEXUPPER_PERMISSIVE.decode(code.strip_prefix('X')?.as_bytes()).ok()?;
-                    // Some senders write line breaks in 16 bits.
-                    self.charset.decode(&bytes).filter(|it| !it.is_empty())?.replace('\0', "")
-                }
-            },
-        })
-    }
-
-    /// An escape character that starts no known sequence stands for itself, as in a file path.
-    fn unescape(&self, mut rest: &str) -> String {
-        let mut text = String::with_capacity(rest.len());
-        while let Some((before, after)) = rest.split_once(self.escape) {
-            text += before;
-            let sequence = after.split_once(self.escape).filter(|(code, _)| code.is_ascii());
-            rest = match sequence.and_then(|(code, tail)| Some((self.sequence(code)?, tail))) {
-                Some((meaning, tail)) => {
-                    text += &meaning;
-                    tail
-                }
-                None => {
-                    text.push(self.escape);
-                    after
-                }
-            };
-        }
-        text + rest
-    }
-}
+    ACC UB1 UB2 PDA ORC TQ1 TQ2 OBR OBX NTE IPC CTD CTI FT1 BLG SPM SAC RXO RXE RXR RXC ODS ODT RQD RQ1 DSC ADD";
+/// Segments that may follow a text without any field, and that no report uses as a word.
+const BARE_SEGMENTS: [&str; 6] = ["NTE", "OBX", "PRT", "CTI", "FT1", "ZDS"];
 
 /// Whether `next` starts a table's row: it is numbered like the last row, which has no room for its cells.
 fn starts_row(text: &str, next: &str) -> bool {
@@ -118,7 +45,56 @@ pub(crate) struct Field<'a> {
 
 impl Field<'_> {
     pub fn repetitions(self) -> impl Iterator<Item = Self> {
-        self.raw.split(self.syntax.repetition).take(REPETITIONS_MAX).map(move |raw| Self { raw, ..self })
+        self.all_repetitions().take(REPETITIONS_MAX)
+    }
+
+    pub fn all_repetitions(self) -> impl Iterator<Item = Self> {
+        self.raw.split(self.syntax.repetition).map(move |raw| Self { raw, ..self })
+    }
+
+    /// Whether the sender removes this component or the whole field.
+    pub fn is_null(self, component: usize) -> bool {
+        self.raw.trim() == NULL || self.raw_component(component).trim() == NULL
+    }
+
+    pub fn is_truncated(self) -> bool {
+        let Syntax { repetition, component, truncation, .. } = *self.syntax;
+        self.raw.split([repetition, component]).any(|it| it.ends_with(truncation))
+    }
+
+    /// The field as it was sent, in the standard delimiters.
+    pub fn encoded(self, chars_max: usize) -> String {
+        let Syntax { component, repetition, escape, subcomponent, .. } = *self.syntax;
+        let marks = [(component, '^'), (repetition, '~'), (escape, '\\'), (subcomponent, '&')];
+        let standard = |it: char| match marks.iter().find(|mark| mark.0 == it) {
+            Some(mark) => mark.1.to_string(),
+            None => crate::syntax::escape(&it.to_string()),
+        };
+        self.raw.chars().take(chars_max).map(standard).collect()
+    }
+
+    /// A line for each coded repetition: its text, original text, alternate text or code. `3~5 mm` stays whole.
+    pub fn coded(self) -> String {
+        let Syntax { repetition, component, subcomponent, .. } = *self.syntax;
+        let is_digit = |it: char| it.is_ascii_digit();
+        let (mut text, mut start, mut end, mut position) = (String::new(), 0, 0, 1);
+        for piece in self.raw.split(repetition) {
+            position += piece.matches(component).count();
+            end += piece.len() + 1;
+            let next = self.raw.get(end..).unwrap_or_default().trim_start_matches(['C', 'T', 'L', 'S']);
+            let last = piece.trim_end_matches(|it: char| it.is_ascii_alphabetic() || it == '%');
+            if matches!(position, 1 | 2 | 5 | 9) && last.ends_with(is_digit) && next.starts_with(is_digit) {
+                continue;
+            }
+            let entry = &self.raw[start..end - 1];
+            let parts = [2_usize, 9, 5, 1, 4].into_iter().filter_map(|at| entry.split(component).nth(at - 1));
+            let mut parts = parts.map(|it| it.trim_end_matches(subcomponent).trim());
+            if let Some(found) = parts.find(|it| !["", NULL].contains(it)) {
+                text.extend([self.syntax.unescape(found).as_str(), "\n"]);
+            }
+            (start, position) = (end, 1);
+        }
+        text.trim().to_owned()
     }
 
     fn raw_component(&self, position: usize) -> &str {
@@ -128,7 +104,7 @@ impl Field<'_> {
 
     pub fn subcomponent(self, component: usize, position: usize) -> String {
         let raw = self.raw_component(component).split(self.syntax.subcomponent).nth(position - 1);
-        self.syntax.unescape(raw.filter(|it| it.trim() != "\"\"").unwrap_or_default()).trim().to_owned()
+        self.syntax.unescape(raw.filter(|it| it.trim() != NULL).unwrap_or_default()).trim().to_owned()
     }
 
     pub fn component(self, position: usize) -> String {
@@ -140,7 +116,7 @@ impl Field<'_> {
         let Syntax { repetition, component, subcomponent, .. } = *self.syntax;
         let mut ends = self.raw.match_indices(repetition).map(|(at, _)| &self.raw[..at]);
         let first = ends.find(|it| !it.ends_with(|last: char| last.is_ascii_digit())).unwrap_or(self.raw);
-        let raw = first.split(component).nth(position - 1).filter(|it| it.trim() != "\"\"").unwrap_or_default();
+        let raw = first.split(component).nth(position - 1).filter(|it| it.trim() != NULL).unwrap_or_default();
         self.syntax.unescape(raw.trim_end_matches([subcomponent, repetition])).trim().to_owned()
     }
 
@@ -159,7 +135,7 @@ impl Field<'_> {
         for (index, line) in self.raw.trim_end_matches([repetition, component]).split(repetition).enumerate() {
             let is_digit = |it: char| it.is_ascii_digit();
             let last_word = text.trim_end_matches(|it: char| it.is_ascii_alphabetic() || it == '%');
-            let piece = self.syntax.unescape(if line == "\"\"" { "" } else { line });
+            let piece = self.syntax.unescape(if line == NULL { "" } else { line });
             if index > 0 {
                 let starts_item = line.trim_start_matches(is_digit).strip_prefix(['.', '、']);
                 let starts_item = starts_item.is_some_and(|rest| !rest.starts_with(is_digit));
@@ -186,6 +162,11 @@ impl<'a> Segment<'a> {
         self.raw.get(..3).unwrap_or_default()
     }
 
+    /// The fields from this position on, in any segment but MSH.
+    pub fn fields_from(self, position: usize) -> impl Iterator<Item = Field<'a>> {
+        self.raw.split(self.syntax.field).skip(position).map(move |raw| Field { raw, syntax: self.syntax })
+    }
+
     pub fn field(self, position: usize) -> Field<'a> {
         // MSH-1 is the separator itself.
         let index = position.saturating_sub(usize::from(self.name() == "MSH"));
@@ -197,6 +178,8 @@ impl<'a> Segment<'a> {
 #[derive(Clone)]
 pub(crate) struct Group<'a> {
     pub segments: Vec<Segment<'a>>,
+    /// Whether a null is read as [`REMOVED`] rather than as empty.
+    pub marks_nulls: bool,
     syntax: &'a Syntax,
 }
 
@@ -219,12 +202,18 @@ impl<'a> Group<'a> {
         values.find(|it| !it.is_empty()).unwrap_or_default()
     }
 
+    /// The value that was read from these components, or [`REMOVED`] if there is none and one of them is null.
+    pub fn or_removed(&self, value: String, places: &[(&str, usize, usize)]) -> String {
+        let has_null = || places.iter().any(|(name, field, component)| self.field(name, *field).is_null(*component));
+        if self.marks_nulls && value.is_empty() && has_null() { REMOVED.to_owned() } else { value }
+    }
+
     /// Starts a new group at each segment for which `starts` holds, given the group so far. Earlier ones are dropped.
     pub fn split(&self, starts: impl Fn(&str, Option<&Self>) -> bool) -> Vec<Self> {
         let mut groups: Vec<Self> = Vec::new();
         for segment in &self.segments {
             if starts(segment.name(), groups.last()) {
-                groups.push(Self { segments: Vec::new(), syntax: self.syntax });
+                groups.push(Self { segments: Vec::new(), ..*self });
             }
             groups.last_mut().into_iter().for_each(|group| group.segments.push(*segment));
         }
@@ -259,16 +248,18 @@ impl Header {
         let (value, code) = (|at| short(msh.field(at).value()), |at| short(msh.field(at).code()));
         let (written, event) = (code(9), short(msh.field(9).component(2)).to_uppercase());
         let (kind, joined_event) = written.split_once('_').unwrap_or((&written, ""));
+        // An application or a facility may be named by its OID alone.
+        let name =
+            |at| Some(value(at)).filter(|it| !it.is_empty()).unwrap_or_else(|| short(msh.field(at).component(2)));
         Self {
-            // An application may be named by its OID alone.
-            application: Some(value(3)).filter(|it| !it.is_empty()).unwrap_or_else(|| short(msh.field(3).component(2))),
-            facility: value(4),
+            application: name(3),
+            facility: name(4),
             receiving_application: value(5),
             receiving_facility: value(6),
             time: crate::values::timestamp(&value(7)).unwrap_or_default(),
             kind: kind.to_owned(),
             event: if event.is_empty() { joined_event.to_owned() } else { event },
-            control_id: value(10),
+            control_id: short(msh.field(10).text().trim().to_owned()),
             processing: code(11),
             version: value(12),
             accept_ack: code(15),
@@ -331,6 +322,8 @@ impl Message {
                 Some(_) if name == "MSH" && has_fields => {
                     return invalid("starts a second message; send one in each frame");
                 }
+                Some(last) if name == "ADD" && has_fields && count > 1 => last.push_str(&rest[1..]),
+                Some(_) if is_segment && !has_fields && BARE_SEGMENTS.contains(&name) => {}
                 // Senders copy a text's line breaks into the field.
                 Some(last) if is_in_field || (!has_fields && (last.starts_with("OBX") || last.starts_with("NTE"))) => {
                     last.extend(["\n", line]);
@@ -361,9 +354,21 @@ impl Message {
         profile.local_time(&self.body().field("MSH", 7).value()).unwrap_or_default()
     }
 
+    /// Whether the text switches to an alternate character set of MSH-18.
+    pub(crate) fn switches_charset(&self) -> bool {
+        let escape = self.syntax.escape;
+        let starts = ["\x1b".to_owned(), format!("{escape}C2"), format!("{escape}M2")];
+        let has_alternate = self.body().field("MSH", 18).repetitions().skip(1).any(|it| !it.value().is_empty());
+        has_alternate && self.segments.iter().any(|it| starts.iter().any(|start| it.contains(start.as_str())))
+    }
+
     pub(crate) fn body(&self) -> Group<'_> {
         let syntax = &self.syntax;
-        Group { segments: self.segments.iter().map(|raw| Segment { raw, syntax }).collect(), syntax }
+        Group {
+            segments: self.segments.iter().map(|raw| Segment { raw, syntax }).collect(),
+            marks_nulls: false,
+            syntax,
+        }
     }
 }
 

@@ -13,6 +13,8 @@ const PROCEDURE_CHARS_MAX: usize = 1_000;
 /// Ends a text that was cut, so that its last line is not taken for a whole name.
 const CUT_MARK: &str = "(未完)";
 const STATIONS_MAX: usize = 32;
+const START: [(&str, usize, usize); 5] = [("TQ1", 7, 1), ("OBR", 36, 1), ("OBR", 27, 4), ("ORC", 7, 4), ("OBR", 6, 1)];
+const PRIORITY: [(&str, usize, usize); 4] = [("TQ1", 9, 1), ("OBR", 27, 6), ("ORC", 7, 6), ("OBR", 5, 1)];
 /// The sections of HL7 table 0074 that make no images.
 const OTHER_SECTIONS: [&str; 16] =
     ["LAB", "BG", "BLB", "CH", "CP", "HM", "IMM", "MB", "MCB", "MYC", "OSL", "PHR", "SP", "SR", "TX", "VR"];
@@ -142,8 +144,7 @@ fn modality(group: &Group<'_>) -> String {
 }
 
 fn scheduled(group: &Group<'_>, profile: &Profile) -> Result<String, Fault> {
-    let places = [("TQ1", 7, 1), ("OBR", 36, 1), ("OBR", 27, 4), ("ORC", 7, 4), ("OBR", 6, 1)];
-    let Some(place) = places.into_iter().find(|it| !group.first(&[*it]).is_empty()) else { return Ok(String::new()) };
+    let Some(place) = START.into_iter().find(|it| !group.first(&[*it]).is_empty()) else { return Ok(String::new()) };
     let text = "the scheduled time is unreadable; write it as YYYYMMDDHHMMSS";
     profile
         .local_time(&group.first(&[place]))
@@ -158,9 +159,13 @@ fn phrase(group: &Group<'_>, places: &[(usize, usize)]) -> Option<String> {
 /// The side in Chinese and in English, if a field of its own has it.
 fn side(group: &Group<'_>) -> Option<[&'static str; 2]> {
     [(46, 1), (46, 2), (15, 5), (15, 4)].into_iter().find_map(|(field, component)| {
-        match group.field("OBR", field).component(component).to_uppercase().as_str() {
-            "L" | "LT" | "LEFT" | "左" | "左侧" => Some(["左", "LEFT"]),
-            "R" | "RT" | "RIGHT" | "右" | "右侧" => Some(["右", "RIGHT"]),
+        let all =
+            Vec::from_iter(group.field("OBR", field).repetitions().map(|it| it.component(component).to_uppercase()));
+        let has = |words: [&str; 5]| all.iter().any(|it| words.contains(&it.as_str()));
+        match (has(["L", "LT", "LEFT", "左", "左侧"]), has(["R", "RT", "RIGHT", "右", "右侧"])) {
+            (true, true) => Some(["双", "BILATERAL"]),
+            (true, false) => Some(["左", "LEFT"]),
+            (false, true) => Some(["右", "RIGHT"]),
             _ => None,
         }
     })
@@ -210,7 +215,7 @@ fn order(group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Result<Order
         return Err(Fault::new(Condition::FieldMissing, "ORC-2", "send an order number or an accession number"));
     }
     let text = |places: &[(&str, usize, usize)], chars_max| plain(&group.first(places), chars_max);
-    let priority = match group.first(&[("TQ1", 9, 1), ("OBR", 27, 6), ("ORC", 7, 6), ("OBR", 5, 1)]).as_str() {
+    let priority = match group.first(&PRIORITY).as_str() {
         "S" => "STAT",
         "A" | "T" => "HIGH",
         "R" => "ROUTINE",
@@ -218,6 +223,7 @@ fn order(group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Result<Order
     };
     let providers = [group.field("ORC", 12), group.field("OBR", 16)];
     let provider = providers.into_iter().find(|it| !it.value().is_empty() || !staff_name(*it).is_empty());
+    let reason = Some(group.field("OBR", 31).coded()).filter(|it| !it.is_empty());
     Ok(Order {
         action: action(group)?,
         placer_number,
@@ -233,13 +239,33 @@ fn order(group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Result<Order
         station_ae: stations(group),
         scheduled: scheduled(group, profile)?,
         priority: priority.to_owned(),
-        reason: plain(&phrase(group, &[(31, 2), (31, 1)]).unwrap_or_else(|| group.field("OBR", 13).text()), usize::MAX),
+        reason: plain(&reason.unwrap_or_else(|| group.field("OBR", 13).text()), usize::MAX),
         clinician: checked_key(provider.map(|it| it.value()).unwrap_or_default(), "ORC-12")?,
         requesting_physician: provider.map(staff_name).unwrap_or_default(),
         referring_physician: staff_name(body.field("PV1", 8)),
         visit: adt::visit_number(body, profile)?,
         location: plain(&body.field("PV1", 3).value(), LONG),
     })
+}
+
+/// The numbers and the procedure identify an order, so a null removes none of them.
+fn with_removals(it: Order, group: &Group<'_>, body: &Group<'_>, profile: &Profile) -> Order {
+    let provider = [("ORC", 12, 1), ("OBR", 16, 1)];
+    let visit =
+        profile.visit.as_ref().map_or(("PV1", 19, 1), |path| (path.segment.as_str(), path.field, path.component));
+    Order {
+        modality: group.or_removed(it.modality, &[("IPC", 5, 1), ("OBR", 24, 1)]),
+        station_ae: group.or_removed(it.station_ae, &[("IPC", 9, 1), ("OBR", 21, 1)]),
+        scheduled: group.or_removed(it.scheduled, &START),
+        priority: group.or_removed(it.priority, &PRIORITY),
+        reason: group.or_removed(it.reason, &[("OBR", 31, 1), ("OBR", 13, 1)]),
+        clinician: group.or_removed(it.clinician, &provider),
+        requesting_physician: group.or_removed(it.requesting_physician, &provider),
+        referring_physician: body.or_removed(it.referring_physician, &[("PV1", 8, 1)]),
+        visit: body.or_removed(it.visit, &[visit]),
+        location: body.or_removed(it.location, &[("PV1", 3, 1)]),
+        ..it
+    }
 }
 
 pub(crate) fn read(body: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault>) -> Result<Event, Fault> {
@@ -256,7 +282,7 @@ pub(crate) fn read(body: &Group<'_>, profile: &Profile, warnings: &mut Vec<Fault
         if order.action == OrderAction::New && !group.has("OBR") {
             return Err(Fault::missing_segment("OBR"));
         }
-        orders.push(order);
+        orders.push(with_removals(order, &group, body, profile));
     }
     if orders.is_empty() {
         return Ok(Event::Ignored("it orders no imaging"));

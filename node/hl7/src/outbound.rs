@@ -1,6 +1,6 @@
 //! Writes a result as ORU^R01 of version 2.5.1, and reads the receiver's acknowledgement.
 
-use crate::ack::escape;
+use crate::syntax::escape;
 use crate::{Charset, Message};
 
 const CODING_SYSTEM: &str = "99TESSERA";

@@ -45,14 +45,17 @@ struct Number {
     kind: String,
 }
 
-fn numbers(field: Field<'_>, component: usize) -> Vec<Number> {
-    let read = |it: Field<'_>| Number {
+fn number(it: Field<'_>, component: usize) -> Number {
+    Number {
         value: it.component(component),
         authority: it.component(4).to_uppercase(),
         oid: it.subcomponent(4, 2),
         kind: it.component(5).to_uppercase(),
-    };
-    field.repetitions().map(read).filter(|it| !it.value.is_empty()).collect()
+    }
+}
+
+fn numbers(field: Field<'_>, component: usize) -> Vec<Number> {
+    field.repetitions().map(|it| number(it, component)).filter(|it| !it.value.is_empty()).collect()
 }
 
 fn is_resident_shaped(value: &str) -> bool {
@@ -183,5 +186,18 @@ pub(crate) fn read(group: &Group<'_>, profile: &Profile, warnings: &mut Vec<Faul
         _ => "",
     };
     let (name, born) = (person_name(group.field("PID", 5), 1), group.field("PID", 7).value());
-    Ok(Patient { id, documents, name, sex: sex.to_owned(), birth_date: birth_date(&born, warnings) })
+    let stated = [(5, name), (7, birth_date(&born, warnings)), (8, sex.to_owned())];
+    let [name, birth_date, sex] = stated.map(|(at, value)| group.or_removed(value, &[("PID", at, 1)]));
+    Ok(Patient { id, documents, name, sex, birth_date })
+}
+
+/// Whether a null stands in the place of the resident ID number.
+pub(crate) fn removes_resident_id(group: &Group<'_>, patient: &Patient, profile: &Profile) -> bool {
+    let (field, component) = match &profile.resident_id {
+        Some(path) => (path.field_in(group), path.component),
+        None => (group.field("PID", 19), 1),
+    };
+    let is_resident = |it: &Number| it.document(&[], profile).is_some_and(|it| it.starts_with("resident:"));
+    let is_listed = group.field("PID", 3).repetitions().any(|it| it.is_null(1) && is_resident(&number(it, 1)));
+    (is_listed || field.is_null(component)) && !patient.documents.iter().any(|it| it.starts_with("resident:"))
 }

@@ -6,7 +6,7 @@ use data_encoding::{BASE64_NOPAD, HEXUPPER_PERMISSIVE};
 
 use crate::message::{Field, Group, Segment};
 use crate::values::{LONG, plain, staff_name};
-use crate::{Condition, Event, Fault, Profile, order, patient};
+use crate::{Condition, Event, Fault, Profile, observation, order, patient};
 
 const FILES_MAX: usize = 16;
 /// How JPEG, PNG and BMP files begin.
@@ -113,18 +113,17 @@ fn encapsulated(value: Field<'_>) -> Result<Vec<u8>, Fault> {
     if is_hex { HEXUPPER_PERMISSIVE.decode(&data) } else { BASE64_NOPAD.decode(&data) }.map_err(|_| invalid())
 }
 
-fn observed_text(observation: Segment<'_>) -> Result<String, Fault> {
-    let (value, units) = (observation.field(5), observation.field(6).value());
-    Ok(match observation.field(2).code().as_str() {
-        "CE" | "CWE" | "CNE" => Some(value.phrase(2)).filter(|it| !it.is_empty()).unwrap_or_else(|| value.phrase(1)),
-        "SN" => [1, 2, 3, 4].map(|at| value.component(at)).concat() + " " + &units,
-        "NM" => value.value() + " " + &units,
-        "TX" | "FT" if !units.is_empty() => {
-            let text = "a text has no units, so OBX-5 seems to contain a field separator; escape it";
-            return Err(Fault::new(Condition::DataType, "OBX-6", text));
-        }
-        _ => value.text() + " " + &units,
-    })
+fn observed_text(segment: Segment<'_>) -> Result<String, Fault> {
+    observation::require_aligned(segment)?;
+    let (value, unit) = (observation::value(segment), observation::unit(segment));
+    Ok(if value.trim().is_empty() { value } else { format!("{value} {unit}") })
+}
+
+/// Each repetition's file, up to one more than a report may have. An empty one is none, unless it is marked as unchanged.
+fn encapsulated_files(segment: Segment<'_>) -> Result<Vec<Vec<u8>>, Fault> {
+    let is_unchanged = segment.field(11).code() == "U";
+    let stated = segment.field(5).all_repetitions().filter(|it| is_unchanged || !it.text().trim().is_empty());
+    stated.take(FILES_MAX + 1).map(encapsulated).collect()
 }
 
 fn contents(group: &Group<'_>, status: ReportStatus, warnings: &mut Vec<Fault>) -> Result<Vec<ReportContent>, Fault> {
@@ -136,13 +135,18 @@ fn contents(group: &Group<'_>, status: ReportStatus, warnings: &mut Vec<Fault>) 
         match segment.name() {
             "NTE" => text += &(segment.field(3).text() + "\n"),
             "OBX" if !is_content(*segment) || !is_current(segment) => {}
-            "OBX" if segment.field(2).code() == "ED" => match encapsulated(segment.field(5))? {
-                file if file.trim_ascii_start().starts_with(b"%PDF-") => files.push(file),
-                file if PICTURE_MARKS.iter().any(|it| file.starts_with(it)) => {
-                    pictures.push(ReportContent::Picture(file))
+            "OBX" if segment.field(2).code() == "ED" => {
+                for file in encapsulated_files(*segment)? {
+                    match file {
+                        file if file.trim_ascii_start().starts_with(b"%PDF-") => files.push(file),
+                        file if PICTURE_MARKS.iter().any(|it| file.starts_with(it)) => {
+                            pictures.push(ReportContent::Picture(file))
+                        }
+                        _ => warnings
+                            .push(Fault::warning("OBX-5", "a file that is not PDF, JPEG, PNG or BMP was left out")),
+                    }
                 }
-                _ => warnings.push(Fault::warning("OBX-5", "a file that is not PDF, JPEG, PNG or BMP was left out")),
-            },
+            }
             "OBX" => {
                 let (label, line) = (segment.field(3).phrase(2), observed_text(*segment)?);
                 let is_omitted = segment.field(11).code() == "U" && omitted.remove(&part_code(*segment));

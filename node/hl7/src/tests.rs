@@ -1,5 +1,7 @@
 //! Tables of messages and their readings, and seeded property tests.
 
+mod control;
+
 use encoding_rs::GB18030;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};

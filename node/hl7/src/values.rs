@@ -40,6 +40,8 @@ pub(crate) fn timestamp(text: &str) -> Option<String> {
     let mut numbers = text.split(|it: char| !it.is_ascii_digit()).filter(|it| !it.is_empty());
     let first = numbers.next()?;
     let digits = match first.len() {
+        // A year and its zone.
+        4 if numbers.clone().next().is_some_and(|it| it.len() == 4) => return None,
         4 => numbers.take(5).fold(first.to_owned(), |digits, part| format!("{digits}{part:0>2}")),
         8 if text.contains([' ', 'T']) => {
             numbers.take(3).fold(first.to_owned(), |digits, part| format!("{digits}{part:0>2}"))
@@ -67,7 +69,10 @@ fn name_group(parts: [String; 3]) -> String {
 
 /// A DICOM person name from the components that start at `family`, with a Latin and a Chinese spelling if both are sent.
 pub(crate) fn person_name(field: Field<'_>, family: usize) -> String {
-    let groups = field.repetitions().map(|it| name_group([0, 1, 2].map(|offset| it.component(family + offset))));
+    let mut names = Vec::from_iter(field.repetitions());
+    // The legal name comes before an alias or a former name.
+    names.sort_by_key(|it| it.component(family + 6) != "L");
+    let groups = names.into_iter().map(|it| name_group([0, 1, 2].map(|offset| it.component(family + offset))));
     let (latin, other): (Vec<_>, Vec<_>) = groups.filter(|it| !it.is_empty()).partition(|it| it.is_ascii());
     latin.into_iter().take(1).chain(other.into_iter().take(1)).collect::<Vec<_>>().join("=")
 }

@@ -77,6 +77,9 @@ pub enum Policy {
         /// Whether an encounter with a patient notice opens ordinary studies without a code
         #[arg(long, group = "setting", value_parser = parse_switch, value_name = "true|false")]
         encounter_access: Option<bool>,
+        /// The same only within each of these groups, such as alliance:NAME; without a value, in none (protocol 4)
+        #[arg(long, group = "setting", num_args = 0.., value_name = "GROUP")]
+        encounter_groups: Option<Vec<String>>,
         /// Whether a reader's assignment opens the case's priors at a third hospital, as an encounter does (protocol 4)
         #[arg(long, group = "setting", value_parser = parse_switch, value_name = "true|false")]
         assignment_priors: Option<bool>,

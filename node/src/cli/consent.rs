@@ -16,7 +16,7 @@ pub enum Contract {
     Propose {
         #[command(flatten)]
         dir: Dir,
-        /// Site ID of another party (shown in parentheses by `tessera status`)
+        /// Site ID of another party (shown in parentheses by `tessera status`), or one group, such as alliance:NAME
         #[arg(long, required = true, value_name = "SITE")]
         with: Vec<String>,
         #[arg(long = "purpose", default_value = "treatment", value_name = "PURPOSE", help = PURPOSE)]

@@ -8,7 +8,7 @@ use super::{Dir, Status};
 pub struct OfDevice {
     #[command(flatten)]
     pub dir: Dir,
-    /// AE title of the PACS, as registered with `tessera ae add`
+    /// AE title of the PACS, as registered with `tessera ae add`, or a cloud's name
     #[arg(value_name = "TITLE")]
     pub device: String,
 }

@@ -39,7 +39,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 11] = [
             "protect-keys",
         ],
     ),
-    ("Devices", &["ae", "send", "harvest"]),
+    ("Devices", &["ae", "send", "harvest", "cloud"]),
     ("Users", &["user", "token"]),
     (
         "Patients and images",

@@ -28,6 +28,8 @@ const OPTIONAL_SECTIONS: &str = "[oidc]\nissuer = ''\nclient_id = ''\nredirect_u
     [cds]\nclient = [{ issuer = '', jwks_file = '' }]\n[consultation]\n[sms]\n[signature]\nurl = ''\n\
     [connections]\n[trust]\n[jpeg_ls]\n[transfers]\n[backup]\n[[off_site]]\n[[watched_folder]]\npath = ''\nsite = ''\n\
     [[former_issuer]]\nsite = ''\nissuer = ''\nlast_day = ''\n\
+    [[platform]]\nname = ''\nurl = ''\n\
+    [[cloud]]\nname = ''\nurl = ''\n\
     [[results]]\nname = ''\n[monitoring]\n[alerts]\nwebhook = ''\n[audit_export]\naddress = ''\n";
 const REGENERATE: &str = "TESSERA_GOLDEN=write cargo nextest run --workspace -E 'test(cli::reference)'";
 

@@ -44,7 +44,14 @@ pub async fn run(options: Policy) -> anyhow::Result<()> {
             let text = read(&file).with_context(|| file.display().to_string())?;
             propose(draft, (document, site), text, None).await
         }
-        Policy::Set { draft, encounter_access, assignment_priors, encounter_hours_max, break_glass_budget } => {
+        Policy::Set {
+            draft,
+            encounter_access,
+            encounter_groups,
+            assignment_priors,
+            encounter_hours_max,
+            break_glass_budget,
+        } => {
             let present = text(&draft.dir, PolicyQuery { name: SETTINGS.into(), site: None, version: None }).await?;
             let old = AccessSettings::parse(&present.text).unwrap_or_default();
             let new = AccessSettings {
@@ -53,7 +60,9 @@ pub async fn run(options: Policy) -> anyhow::Result<()> {
                 break_glass_budget: break_glass_budget.unwrap_or(old.break_glass_budget),
             };
             let priors = assignment_priors.or(AccessSettings::assignment_priors(&present.text)) == Some(true);
-            propose(draft, (SETTINGS.into(), None), new.to_text_with(priors), Some(present.version)).await
+            let groups = encounter_groups.or(AccessSettings::encounter_groups(&present.text)).unwrap_or_default();
+            let edited = [new.to_text_with(priors), AccessSettings::encounter_groups_line(&groups)].concat();
+            propose(draft, (SETTINGS.into(), None), edited, Some(present.version)).await
         }
         Policy::Approve(it) => print_outcome(&call(&it.dir, api::policy::approve_policy(it.proposal)).await?),
         Policy::Withdraw(it) => print_outcome(&call(&it.dir, api::policy::withdraw_policy(it.proposal)).await?),

@@ -1,6 +1,6 @@
 //! The tables of the site directory and of the regulators' scopes. The caller supplies the types of their IDs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
@@ -54,6 +54,32 @@ pub struct DirectoryEntry {
     pub city: String,
     pub county: String,
     pub alliances: Vec<String>,
+}
+
+impl DirectoryEntry {
+    /// The names by which rules and settings refer to its alliances, county and city.
+    pub fn groups(&self) -> BTreeSet<String> {
+        let city = (!self.city.is_empty()).then(|| format!("city:{}", self.city));
+        let county = (!self.county.is_empty()).then(|| format!("county:{}/{}", self.city, self.county));
+        self.alliances.iter().map(|it| format!("alliance:{it}")).chain(county).chain(city).collect()
+    }
+}
+
+/// A group's name from a typed one, whose kind may have capitals or a full-width colon. `None` if it has no kind.
+pub fn group_name(typed: &str) -> Option<String> {
+    let (kind, name) = typed.split_once([':', '：'])?;
+    let kind = ["alliance", "county", "city"].into_iter().find(|it| it.eq_ignore_ascii_case(kind.trim()))?;
+    Some(format!("{kind}:{}", name.trim()))
+}
+
+/// A group's name without its kind, for people.
+pub fn group_label(group: &str) -> &str {
+    group.split_once(':').map_or(group, |(_, name)| name.trim_start_matches('/'))
+}
+
+/// The TOML line that lists groups under a key; empty if there are none.
+pub fn groups_line(key: &str, groups: &[String]) -> String {
+    if groups.is_empty() { String::new() } else { format!("{key} = {}\n", toml::Value::from(groups.to_vec())) }
 }
 
 /// Two cities can have counties of one name.

@@ -3,4 +3,5 @@
 mod cases;
 mod decision_matrix;
 mod decision_properties;
+mod groups;
 mod wire;

@@ -317,6 +317,8 @@ pub struct Truth {
     /// Days since the first.
     pub day: usize,
     pub departed: Option<Site>,
+    /// The site outside the county's alliance, while that keeps its images among its members.
+    pub outsider: Option<Site>,
     /// The county has its copy in S3, and so the certificate of that store.
     pub has_copy: bool,
     /// The day on which each ends.
@@ -369,6 +371,10 @@ impl Truth {
         self.linked(person).flat_map(|chart| &chart.studies)
     }
 
+    pub fn is_kept_from(&self, study: &Exam, site: Site) -> bool {
+        self.outsider == Some(site) && matches!(study.site, Site::County | Site::Township(_))
+    }
+
     /// Why a study cannot stand for an order of its item (docs/recognition.md).
     pub fn obstacles(&self, study: &Exam, order: &Exam) -> Vec<&'static str> {
         let rules = [
@@ -376,6 +382,7 @@ impl Truth {
             ("own-site", study.site == order.site),
             ("quality-failed", study.quality() == "fail"),
             ("holder-left", self.departed == Some(study.site)),
+            ("not-shared", self.is_kept_from(study, order.site)),
         ];
         rules.into_iter().filter_map(|(reason, applies)| applies.then_some(reason)).collect()
     }

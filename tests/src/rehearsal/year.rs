@@ -1,4 +1,5 @@
-//! The year after the day, on the same nodes: a join, a township's move, a departure, the expiries and an export.
+//! The year after the day, on the same nodes: a join, a township's move, a departure, the expiries, a closed
+//! alliance and an export.
 
 use std::collections::BTreeSet;
 
@@ -51,6 +52,7 @@ pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doct
     year.lose_city()?;
     year.warn()?;
     year.expire()?;
+    year.close_alliance()?;
     year.plant_faults()?;
     year.restrict_studies()?;
     year.export()
@@ -166,6 +168,26 @@ impl Year<'_> {
         self.read_township()?;
         self.visit(lapsed.person, Site::Newcomer)?;
         self.settle([questions::history(&self.truth, lapsed.person, Doctor::first(Site::County))]);
+        Ok(())
+    }
+
+    /// The newcomer finds the county's studies throughout, and can use them only while it is a member.
+    fn close_alliance(&mut self) -> Attempt {
+        self.driver.journal.note("the county's alliance keeps its images; the newcomer joins it, and leaves");
+        let (site, studies) = (Site::Newcomer, self.scan([Site::County; 2], 14)?);
+        self.alliance.confine_images()?;
+        for (study, is_member) in studies.into_iter().zip([true, false]) {
+            self.alliance.list_newcomer(self.driver, is_member)?;
+            self.truth.outsider = (!is_member).then_some(site);
+            let (order, doctor) = (Exam { site, age_days: 0, ..study }, Doctor::first(site));
+            self.settle([
+                questions::history(&self.truth, study.person, doctor),
+                questions::offer(&self.truth, order, doctor),
+            ]);
+            self.alliance.federation.settle();
+            self.settle([questions::fetch(&self.truth, study)]);
+        }
+        self.settle([questions::fetch(&self.truth, studies[0])]);
         Ok(())
     }
 

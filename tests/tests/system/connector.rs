@@ -20,6 +20,11 @@ const ROWS: &str = "SET TIME ZONE 'Asia/Shanghai';
 const CHANGES: &str = "UPDATE 就诊 SET 状态 = '结束';
     UPDATE 检查申请 SET 状态 = '已作废' WHERE 申请单号 = 'R1';
     UPDATE 检查报告 SET 诊断意见 = '左肺结节'";
+const CLOUD_ROWS: &str = "SET TIME ZONE 'Asia/Shanghai';
+    INSERT INTO CHK_INFO VALUES ('C1', 'P1', 'CESHI^HUANZHE'), ('C2', 'P7', '测试之女');
+    INSERT INTO RPT_INFO VALUES ('C1', 'B1', '肝囊肿');
+    INSERT INTO RIS_PACS VALUES ('C1', 'x');
+    INSERT INTO SERIES_INFO VALUES ('x', '2.25.2')";
 
 #[test]
 fn the_connector_loses_no_row() {
@@ -48,15 +53,15 @@ fn an_order_in_a_database_view_raises_a_prompt() {
     let tokens = ["his", "pacs"].map(|name| node.run(&["token", "add", name]).success().stdout);
     federation.scratch.file("his.token", &tokens[0]);
     database.wait_for_log("serving", WORK_DEADLINE);
-    let deliver = |sql: &str| {
+    let deliver = |sql: &str, config: &str| {
         python("his_database.py", &["sql", port.as_str(), sql]).success();
         let mut connector = Command::new(python_program());
         connector.arg(tests_folder().join("../node/connector/tessera_connector.py"));
-        connector.args(["run", "--once", "--config", config.as_str()]);
-        run(connector).exits_with(1).says("UNKNOWN/R0: HTTP 422");
+        connector.args(["run", "--once", "--config", config]);
+        run(connector)
     };
 
-    deliver(ROWS);
+    deliver(ROWS, &config).exits_with(1).says("UNKNOWN/R0: HTTP 422");
     let pending = || doctor.get("/api/v1/recognition/pending").json();
     await_value("the prompt", pending, |it| it[0]["candidates"][0]["study_uid"] == "2.25.1");
     assert_eq!(worklist(node, "R1"), json!(["胸部CT平扫"]));
@@ -65,13 +70,45 @@ fn an_order_in_a_database_view_raises_a_prompt() {
     node.send(&[objects(&federation.scratch.folder("own"), &slices[..1]).swap_remove(0).file]);
     await_value("the report to be attached", || node.ask(&["hl7", "list"]), |it| *it == json!([]));
 
-    deliver(CHANGES);
+    deliver(CHANGES, &config).exits_with(1).says("UNKNOWN/R0: HTTP 422");
     assert_eq!((worklist(node, "R1"), node.ask(&["encounter", "list"])), (json!([]), json!([])));
     let reports = node.ask(&["report", "show", "--study", "2.25.2"]);
     assert_eq!([&reports[0]["text"], &reports[1]["standing"]], ["诊断意见:\n左肺结节", "replaced"]);
+
+    deliver(CLOUD_ROWS, &config.replace("connector.toml", "insurance-cloud.toml"))
+        .success()
+        .says("may be the mother's");
+    assert_eq!(worklist(node, "C2"), json!(["胸部CT平扫"]));
+    assert!(node.ask(&["report", "show", "--study", "2.25.2"]).to_string().contains("肝囊肿"));
+    let history = |id: &str| doctor.post("/api/v1/patients/history", &json!({"patient": id})).json().to_string();
+    assert_eq!(["P1", "P7"].map(|id| history(id).contains("2.25.1")), [true, false]);
     database.end();
     let clients = tokens.map(|it| Client::anonymous(node).with_header(&format!("Authorization: Bearer {}", it.trim())));
+    image_rows_are_of_the_patients_own_study(&clients);
     the_latest_row_counts(&mut federation.nodes[B], &clients);
+}
+
+fn image_rows_are_of_the_patients_own_study([his, unlisted]: &[Client; 2]) {
+    let ask = |client: &Client, patient: &str, field: &str, number: &str| {
+        client
+            .post("/api/v1/insurance/image-rows", &json!({"rpotc_no": "B1", "patient": {"id": patient}, field: number}))
+    };
+    let mut rows = ask(his, "P1", "accession", "2.25.2").json();
+    assert!(rows["imageinfo"][0]["study_time"].take().is_string());
+    let expected = json!([{
+        "rpotc_no": "B1", "study_uid": "2.25.2", "patient_id": "P1", "patient_name": "CESHI HUANZHE",
+        "acession_no": "2.25.2", "study_time": null, "modality": "CT", "store_path": "/dicom-web/studies/2.25.2",
+        "series_count": 1, "image_count": 1,
+    }]);
+    assert_eq!(rows["imageinfo"], expected);
+    for (client, patient, study, code) in [
+        (unlisted, "P1", "2.25.2", "intake.not_a_sender"),
+        (his, "P7", "2.25.2", "order.study_of_other_patient"),
+        (his, "P1", "2.25.1", "intake.study_not_found"),
+        (his, "P1", "", "request.invalid_field"),
+    ] {
+        assert_eq!(ask(client, patient, "study_uid", study).code(), code);
+    }
 }
 
 fn the_latest_row_counts(node: &mut Node, [his, unlisted]: &[Client; 2]) {

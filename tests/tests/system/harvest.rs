@@ -49,6 +49,12 @@ fn fetch(node: &Node, study: &str) -> Outcome {
     run(node, &format!("fetch {study} --id {PATIENT} --purpose treatment"))
 }
 
+/// A C-FIND from the device PACS.
+fn find(node: &Node, options: &str) -> Outcome {
+    let line = format!("-d -aet PACS -aec TESSERA {options} 127.0.0.1 {}", node.dicom);
+    tessera_tests::dcmtk("findscu", &line.split(' ').collect::<Vec<_>>())
+}
+
 fn harvest(node: &Node) -> Value {
     node.ask(&["harvest", "status"])[0].clone()
 }
@@ -299,7 +305,7 @@ fn corrections_in_the_pacs_reach_other_hospitals() {
     let more = (2..=4).map(|number| json!({"InstanceNumber": number})).chain([json!({"SeriesNumber": 2})]);
     let images = (1..=8).map(|study| image(study, json!({}))).chain(more.map(|changes| image(1, changes)));
     pacs.load(&files(scratch, &images.collect::<Vec<_>>()));
-    run(holder, &format!("ae add PACS --address {} --allow store", pacs.address())).success();
+    run(holder, &format!("ae add PACS --address {} --allow store,find", pacs.address())).success();
     run(holder, "harvest start PACS --rate 1000 --confirm-hours 0 --wait").success();
     federation.allow(HOLDER, REQUESTER, PATIENT);
     federation.settle();
@@ -320,6 +326,8 @@ fn corrections_in_the_pacs_reach_other_hospitals() {
     fetch(requester, "2.25.2").exits_with(1).says("refused by");
     assert_eq!(holder.instances("2.25.2").len(), 1, "its image stays");
     assert!(!Client::anonymous(holder).get("/dicom-web/studies?PatientID=A-100").text.contains("2.25.2"));
+    // The deleted study is the patient's first in these years.
+    find(holder, "-P -k 0008,0052=PATIENT -k PatientID=A-100 -k StudyDate=20020101- -k 0020,1200").says("IS [7 ]");
 
     pacs.load(&files(scratch, &[image(3, json!({"PatientID": "A-300", "SeriesNumber": 2}))]));
     (4..=8).for_each(|study| pacs.delete(&format!("2.25.{study}")));
@@ -341,6 +349,7 @@ fn corrections_in_the_pacs_reach_other_hospitals() {
     fetch(requester, "2.25.2").success();
 
     pacs.stop();
+    find(holder, "-S -k 0008,0052=IMAGE -k StudyInstanceUID=2.25.9\\2.25.99").says("0xc000");
     fetch(requester, "2.25.2").exits_with(1).says("has not confirmed");
     let case = fetch_in_emergency(requester, "2.25.2");
     assert_eq!(case["studies"][0]["unconfirmed"], true, "{case}");

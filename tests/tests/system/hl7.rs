@@ -82,7 +82,17 @@ fn a_feed_keeps_visits_orders_reports_and_identities_across_a_crash() {
     reports_avoid_other_examinations(node, scratch, &feed);
     merges_join_histories(node, scratch, &feed);
     a_merge_leaves_a_harvested_study_to_its_pacs(node, scratch, &feed);
+    nulls_remove_values(node, &feed);
     connections_are_bounded(node, &feed);
+}
+
+fn nulls_remove_values(node: &Node, feed: &Feed) {
+    let pid = |name, number| segment("PID", &[(3, "P77"), (5, name), (19, number)]);
+    let placed = feed.message("ORM^O01", &[&pid("测试", "11010519491231002X"), &order("NW", "R77", CHEST_CT)]);
+    let removed = feed.message("ADT^A08", &[&pid("\"\"", "\"\"")]).replace("|M", "|HIS^M");
+    feed.send(&[(&placed, "AA", ""), (&removed, "AA", "is still linked")]);
+    assert_eq!(order_of(node, "R77")["patient_name"], "");
+    node.run(&["hl7", "discard", &kept(node, "is still linked")]).success();
 }
 
 /// Returns the admission.
@@ -94,6 +104,8 @@ fn visits_open_and_close_encounters(node: &Node, feed: &Feed) -> String {
     for (event, doctor, warning, expected) in [
         ("A02", "D003", "", json!([["D003", "V1"]])),
         ("A02", "D999", "D999 is not an enabled physician", json!([])),
+        ("A12", "D001", "", json!([["li", "V1"]])),
+        ("A08", "\"\"", "no encounter was opened", json!([])),
         ("A12", "D001", "", json!([["li", "V1"]])),
         ("A03", "", "", json!([])),
         ("A02", "D001", "the visit has ended", json!([])),
@@ -148,9 +160,9 @@ fn bad_messages_are_refused_and_kept(node: &Node, feed: &Feed) {
     let (nameless, unlisted) =
         (update("PID|||||CESHI\n"), feed.message("ORM^O01", &["PID||P5|K9\n", &order("NW", "R5", CHEST_CT)]));
     feed.send(&[
-        (&nameless, "AE", "PID^^3|101^Required field missing^HL70357|E"),
+        (&nameless, "AE", "PID^1^3|101^Required field missing^HL70357|E"),
         (&nameless, "AE", "no patient ID"),
-        (&update("PID|||UNKNOWN\n").replace("2.5.1", "2.3.1|||AL"), "CE", "ERR|PID^^^102&"),
+        (&update("PID|||UNKNOWN\n").replace("2.5.1", "2.3.1|||AL"), "CE", "ERR|PID^1^^102&"),
         (&feed.message("SIU^S12", &[PID]), "AR", "unsupported message type"),
         (&unlisted.replace("|HIS|", "|RIS|"), "AR", "not listed"),
         ("hello", "AE", "must start with MSH"),

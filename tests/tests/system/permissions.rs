@@ -41,6 +41,7 @@ const API: &[(&str, &str)] = &[
         "GET /algorithms, GET /policies, POST /policies/text, POST /policies/form",
     ),
     ("token", "POST /intake/patients, POST /intake/visits, POST /intake/orders, POST /intake/reports"),
+    ("token", "POST /insurance/image-rows"),
     ("regulator administrator quality-reviewer", "GET /examinations/statistics"),
     ("radiologist quality-reviewer", "POST /examinations/search"),
     ("token", "POST /launches, POST /launches/checks"),
@@ -85,6 +86,8 @@ const API: &[(&str, &str)] = &[
         "administrator",
         "GET /devices, POST /devices, DELETE /devices/{title}, POST /devices/{title}/echo, POST /algorithms, DELETE /algorithms/{id}, \
          GET /harvests, POST /harvests, POST /harvests/changes, GET /storage, POST /storage/jobs, \
+         GET /clouds, POST /clouds/{cloud}/preview, PUT /clouds/{cloud}/table, GET /clouds/{cloud}/waiting, \
+         POST /clouds/{cloud}/assignments, \
          GET /storage/compression, PUT /storage/compression, \
          GET /setup, POST /setup/settings, POST /setup/https, POST /setup/checks, POST /setup/ticket, GET /setup/ticket, \
          GET /standbys, POST /standbys/{name}/drill, DELETE /standbys/{name}, \

@@ -64,6 +64,7 @@ fn only_care_goes_on_until_the_ledger_is_read() {
     assert_eq!(leaver.get(&format!("{study}/metadata")).status, 200);
     assert_eq!([leaver.get(&study).code(), program.get("/dicom-web/studies").code()], [REFUSED; 2]);
     assert_eq!(program.get("/fhir/ImagingStudy").status, 503);
+    assert_eq!(program.post("/soap", &json!({})).status, 403, "open, but only to listed senders");
     let chief = Client::new_user(node, "chief", &["--role", "radiologist", "--role", "administrator"]);
     assert_eq!(open_routes(&chief), OPEN.split(", ").map(str::to_owned).collect());
 

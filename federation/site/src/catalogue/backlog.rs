@@ -24,6 +24,8 @@ const LISTED: u8 = 20;
 const UNLISTED: u8 = 32;
 /// Patients for whom one PACS has yet to be asked. The studies of further ones are listed in their turn.
 const WANTED_MAX: usize = 16_384;
+/// The site in a cloud's reports, which concern all of the node's.
+pub(crate) const ALL_SITES: &str = "";
 
 type Result<T> = std::result::Result<T, CatalogueError>;
 
@@ -131,7 +133,7 @@ pub(crate) fn all_unlisted(view: &dyn View) -> Result<Vec<Unlisted>> {
 /// What is neither in the backlog nor still to be listed.
 pub(crate) fn coverage(view: &dyn View, site: &str) -> Result<Coverage> {
     // In this order, because a harvest adds its studies before it reports them as listed.
-    let listed = listings(view)?.into_iter().filter(|it| it.site == site).map(|it| it.coverage);
+    let listed = listings(view)?.into_iter().filter(|it| it.site == site || it.site == ALL_SITES).map(|it| it.coverage);
     let newest = view.scan_back(CATALOGUE, &key(BY_SITE, &[site, ""]), Some(&key(BY_SITE, &[site, "~"])), 1)?.pop();
     let newest = newest.map(|(_, value)| load::<Place>(&value)).transpose()?;
     let registered = newest.map(|it| it.day.map_or(Coverage::Dated, |day| Coverage::From(day.plus(1))));

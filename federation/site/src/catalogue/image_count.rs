@@ -8,11 +8,14 @@ use super::{CatalogueError, SeriesRecord, series_of};
 /// Objects of these modalities are not read as images.
 pub(crate) const NOT_IMAGES: [&str; 4] = ["SR", "DOC", "KO", "PR"];
 
+impl SeriesRecord {
+    pub fn has_images(&self) -> bool {
+        !is_report(&self.description.sop_class) && !NOT_IMAGES.contains(&self.description.modality.as_str())
+    }
+}
+
 fn sum(series: &[SeriesRecord]) -> u32 {
-    let has_images = |it: &&SeriesRecord| {
-        !is_report(&it.description.sop_class) && !NOT_IMAGES.contains(&it.description.modality.as_str())
-    };
-    series.iter().filter(has_images).fold(0, |sum, it| sum.saturating_add(it.objects))
+    series.iter().filter(|it| it.has_images()).fold(0, |sum, it| sum.saturating_add(it.objects))
 }
 
 /// The images of one of this node's studies. `None` if a PACS holds it and has not counted every series.

@@ -1,7 +1,7 @@
 //! Who is in the federation, and whose records this node may change.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_consensus::kernel::succession::Move;
@@ -38,6 +38,8 @@ pub(crate) struct Members {
     pub former_names: BTreeMap<SiteId, String>,
     /// With the node that the site left.
     pub moves: Vec<(NodeId, Move)>,
+    /// The sites of the other nodes, also of suspended ones.
+    elsewhere: BTreeSet<SiteId>,
 }
 
 impl Members {
@@ -61,6 +63,12 @@ impl Ledger {
         let mut members = Members { changed_at, ..Members::default() };
         let nodes = kernel::nodes(self.state())?;
         nodes.iter().for_each(|node| members.note_standings(node));
+        for node in nodes
+            .iter()
+            .filter(|it| !matches!(it.standing, kernel::Standing::Removed) && it.join.node_id() != self.node)
+        {
+            members.elsewhere.extend(node.sites().map(|it| it.id.clone()));
+        }
         for node in nodes.into_iter().filter(NodeRecord::is_active) {
             for site in node.sites() {
                 members.names.entry(site.id.clone()).or_insert_with(|| site.legal_name.clone());
@@ -112,6 +120,10 @@ impl Ledger {
             }
         }
         Ok(sites)
+    }
+
+    pub(crate) fn has_other_node(&self, site: &SiteId) -> Result<bool> {
+        Ok(self.members()?.elsewhere.contains(site))
     }
 
     pub fn knows_site(&self, site: &SiteId) -> Result<bool> {

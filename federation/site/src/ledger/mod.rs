@@ -3,6 +3,7 @@
 mod approvers;
 mod changes;
 mod directory;
+mod groups;
 mod pruned;
 pub(crate) mod quota;
 mod regulators;

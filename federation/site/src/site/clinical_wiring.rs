@@ -94,6 +94,7 @@ impl RecognitionServices {
             updating: Default::default(),
         });
         let checks = Arc::new(OrderChecks {
+            policy: base.policy.clone(),
             completeness: base.completeness.clone(),
             config: base.config.clone(),
             standards: quality.standards.clone(),

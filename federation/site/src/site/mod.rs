@@ -8,6 +8,7 @@ mod expiries;
 mod false_time_wiring;
 mod feed_wiring;
 mod film_wiring;
+mod groups;
 mod handover_wiring;
 pub(crate) mod inbox;
 mod media_wiring;

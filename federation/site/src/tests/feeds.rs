@@ -81,6 +81,31 @@ fn order_messages_give_the_same_worklist_however_they_arrive() {
 }
 
 #[test]
+fn no_late_message_brings_back_a_removed_value() {
+    let world = World::new();
+    let (node, caller) = (&world[A], world[A].caller());
+    for (number, arrival) in ARRIVALS.into_iter().enumerate() {
+        let (id, documents) = (format!("P5{number}"), [format!("passport:CHN/E4027193{number}")]);
+        for at in arrival {
+            let mut it = request(&id, at, if at == 0 { "NW,Q,,CT" } else { "XO,Q" });
+            let value = |text: &str| if at == 2 { crate::REMOVED } else { text }.to_owned();
+            (it.details.station_ae, it.details.scheduled_date) = (value("CT1"), value("20260601"));
+            let (patient_id, name, birth_date) = (id.clone(), "Li".to_owned(), value("19800101"));
+            let patient = PatientRecord { patient_id, name, birth_date, ..it.details.patient.clone() };
+            let named = (&patient, if at == 0 { &documents[..] } else { &documents[..0] });
+            ok(node.feeds.identity.report_orders(&caller, named, vec![it]));
+        }
+        let orders = node.orders.scheduled(&node.site_id());
+        let order = orders.iter().find(|it| it.details.placer_number == id).unwrap();
+        let (it, today) = (&order.details, node.orders.standards.today().unwrap().compact());
+        assert_eq!([&it.station_ae, &it.patient.birth_date, &it.modality], ["", "", "CT"], "{arrival:?}");
+        assert_eq!(it.scheduled_date, today, "{arrival:?}");
+        let rows = node.identity.identities.rows.of(&order.patient).unwrap();
+        assert!(rows.len() == 1 && rows[0].parsed.demographics().birth_date().is_none(), "{arrival:?}");
+    }
+}
+
+#[test]
 fn a_change_follows_an_order_of_the_same_second() {
     let world = World::new();
     let node = &world[A];

@@ -1,12 +1,14 @@
 //! Orders that are only partly understood, and offers whose region has a newer study.
 
+use tessera_clinical::catalogue::{COUNTY_STARTER, STARTER};
 use tessera_clinical::recognition::Obstacle;
 use tessera_policy::VisibilityClass;
 
-use super::harness::{A, B, EXAMINED, World, examined, identifier, ok, patient, ready};
+use super::harness::{A, B, EXAMINED, World, error_code, examined, identifier, ok, patient, ready};
 use crate::Caller;
 use crate::features::identity::PatientRecord;
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
+use crate::features::policy::PolicyDocument;
 use crate::features::recognition::{CheckState, CheckedPart};
 
 const LATER: &str = "1.2.88";
@@ -54,6 +56,37 @@ fn an_offer_names_a_newer_study_of_its_region_unless_that_is_concealed() {
             assert_eq!((newer, newest.is_known()), (is_named.then_some(LATER), true), "{at} {study:?} {concealed:?}");
         }
     }
+}
+
+#[test]
+fn national_codes_and_the_wider_starter_set_come_with_protocol_4() {
+    let world = World::with_assessed_study();
+    let state = || check(&world, "BW23ZYZZZ").check.state();
+    assert_eq!(state(), CheckState::UnknownItem);
+    assert_eq!(error_code(world.propose(B, PolicyDocument::Catalogue, COUNTY_STARTER)), Some("document.invalid_text"));
+    [3, 4].into_iter().for_each(|version| world.activate_protocol(version));
+    assert_eq!(state(), CheckState::Recognisable);
+
+    let (node, doctor) = (&world[B], world[B].caller());
+    for (change, name, expected) in
+        [(OrderChange::New, "套餐三", ""), (OrderChange::Change, "头颅CT平扫", "头颅CT平扫 [BW23ZYZZZ]")]
+    {
+        let details = OrderDetails {
+            patient: PatientRecord { issuer: "HOSPITAL-B".into(), patient_id: "B7".into(), ..Default::default() },
+            placer_number: "P1".into(),
+            clinician: doctor.user.clone(),
+            procedure_code: "BW23ZYZZZ".into(),
+            procedure_text: name.into(),
+            ..Default::default()
+        };
+        let (study_uid, sent) = Default::default();
+        ok(node.orders.apply(&doctor, &[OrderRequest { change, details, study_uid, sent, prefetch_max: 0 }]));
+        let unchecked = node.feeds.follow_up.unchecked_parts(&doctor, &identifier("hospital:HOSPITAL-B/B7"));
+        assert_eq!(unchecked.unwrap().concat(), expected);
+    }
+
+    world.enact(PolicyDocument::Catalogue, STARTER);
+    assert_eq!(state(), CheckState::UnknownItem, "a published catalogue has only its own codes");
 }
 
 #[test]

@@ -62,6 +62,30 @@ impl ContractPublic {
     /// Among the purposes from protocol 4 on: a requester pins the images of a case, and its reader may drop them.
     pub const PINNED_EVIDENCE: u16 = 0x8001;
 
+    /// Among the purposes from protocol 4 on: the contract binds a party only while it is in a group of the directory.
+    /// The format has no field for the group, so the second half of the contract's ID is a hash of its name.
+    pub const FOR_GROUP: u16 = 0x8002;
+
+    /// The ID of a contract for a group.
+    pub fn id_for_group(mut random: [u8; 16], group: &str) -> ContractId {
+        let hash = Hash::blake3(&[b"tessera contract group\0".as_slice(), group.as_bytes()]);
+        random[8..].copy_from_slice(&hash.as_bytes()[..8]);
+        ContractId::from_bytes(random)
+    }
+
+    pub fn is_for_group(&self) -> bool {
+        self.purposes.contains(&Self::FOR_GROUP)
+    }
+
+    pub fn names_group(&self, group: &str) -> bool {
+        self.is_for_group() && Self::id_for_group(*self.contract.as_bytes(), group) == self.contract
+    }
+
+    /// The numbers of its purposes, without the options.
+    pub fn purpose_numbers(&self) -> impl Iterator<Item = &u16> {
+        self.purposes.iter().filter(|it| !matches!(**it, Self::PINNED_EVIDENCE | Self::FOR_GROUP))
+    }
+
     pub fn pins_evidence(&self) -> bool {
         self.purposes.contains(&Self::PINNED_EVIDENCE)
     }

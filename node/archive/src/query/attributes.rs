@@ -115,10 +115,16 @@ impl Attribute {
     /// Returns the value as text, for matching. It is empty if absent.
     pub(super) fn text(&self, description: &Description) -> String {
         match self.value(description) {
+            AttributeValue::Text(text) if self.vr == VR::IS => integer(text),
             AttributeValue::Text(text) => text.to_owned(),
             AttributeValue::Count(count) => count.map(|count| count.to_string()).unwrap_or_default(),
         }
     }
+}
+
+/// One spelling for `1`, `01` and `+1`.
+fn integer(text: &str) -> String {
+    text.trim().parse::<i64>().map_or_else(|_| text.to_owned(), |number| number.to_string())
 }
 
 /// Like [`Rule::parse`], with what depends on the attribute. With `fuzzy`, a person name matches on any part.
@@ -129,6 +135,7 @@ pub(super) fn rule(tag: TagNumber, vr: VR, value: &str, fuzzy: bool) -> Result<O
         Rule::Text(pattern) if matches!(tag, STUDY_DESCRIPTION | SERIES_DESCRIPTION) => {
             Rule::Text(Pattern::new(pattern.text(), true))
         }
+        Rule::Text(pattern) if vr == VR::IS => Rule::Text(Pattern::new(&integer(pattern.text()), false)),
         rule => rule,
     }))
 }

@@ -40,8 +40,8 @@ pub use conditions::{Query, audit_term};
 pub use error::QueryError;
 pub use index::{StudyIndex, build_index};
 pub use matches::Matches;
-pub use patients::PatientMatch;
-pub use results::{Coverage, Found, InstanceMatch, LocalStudy, RemoteStudy, StudyMatch, Warning};
+pub use patients::{PatientMatch, patient_counts};
+pub use results::{Coverage, Found, InStudy, InstanceMatch, LocalStudy, RemoteStudy, StudyMatch, Warning};
 
 /// Finds studies. A query for priors lists those; one with an exact patient ID and issuer covers all sites; any other
 /// covers this site's studies and its open working copies.
@@ -138,6 +138,24 @@ pub async fn all_instances(
     within: Option<StudyAccess>,
 ) -> Result<Matches<InstanceMatch>, QueryError> {
     Ok(below_study(access, query, Level::Instance, within).await?.stream(search::instances))
+}
+
+/// Like [`all_series`], each with its study.
+pub async fn series_in_studies(
+    access: &Arc<Access>,
+    query: Query,
+    within: Option<StudyAccess>,
+) -> Result<Matches<InStudy<SeriesRecord>>, QueryError> {
+    Ok(below_study(access, query, Level::Series, within).await?.stream(search::series_in_study))
+}
+
+/// Like [`all_instances`], each with its study.
+pub async fn instances_in_studies(
+    access: &Arc<Access>,
+    query: Query,
+    within: Option<StudyAccess>,
+) -> Result<Matches<InStudy<InstanceMatch>>, QueryError> {
+    Ok(below_study(access, query, Level::Instance, within).await?.stream(search::instances_in_study))
 }
 
 /// The patient that a query names by an exact ID and issuer, as commands and a [`RequestContext`] take it.

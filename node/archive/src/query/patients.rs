@@ -1,6 +1,6 @@
 //! Derives the PATIENT level from this site's own studies.
 
-use tessera_site::catalogue::{self, Description, StudyRecord};
+use tessera_site::catalogue::{self, Description, LocalPatient, StudyRecord};
 
 use super::cancellation::Cancellation;
 use super::{Query, QueryError, candidates};
@@ -13,6 +13,23 @@ pub struct PatientMatch {
     pub studies: u64,
     pub series: u64,
     pub objects: u64,
+}
+
+/// An own study, unless it was deleted in its PACS. No search by patient finds such a one.
+fn listed(access: &Access, uid: &str) -> Result<Option<StudyRecord>, QueryError> {
+    Ok(if catalogue::declared::is_deleted(access.view(), uid)? { None } else { access.own_study(uid)? })
+}
+
+/// Counts a patient's own studies, series and instances. `None` for what a PACS does not count. Blocks for the disk.
+pub fn patient_counts(access: &Access, patient: &LocalPatient) -> Result<[Option<u64>; 3], QueryError> {
+    let mut counts = [Some(0_u64); 3];
+    for uid in candidates::studies_of(access.view(), patient) {
+        let Some(study) = listed(access, &uid?)? else { continue };
+        for (count, more) in counts.iter_mut().zip([1, study.series, study.objects]) {
+            *count = count.filter(|_| more > 0).map(|it| it + u64::from(more));
+        }
+    }
+    Ok(counts)
 }
 
 /// Returns a matching study's patient if the study is the patient's first match by UID. Each patient is thus listed
@@ -35,7 +52,7 @@ pub(super) fn patient_of(
         if other == uid {
             continue;
         }
-        let Some(study) = catalogue::study(access.view(), &other)?.filter(|it| access.may_see(it)) else { continue };
+        let Some(study) = listed(access, &other)? else { continue };
         let is_match = query.matches_study(&study);
         if is_match && other < uid {
             return Ok(None);

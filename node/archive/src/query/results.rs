@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 
 use tessera_site::catalogue::{Description, StudyRecord};
 
@@ -71,6 +72,15 @@ pub struct RemoteStudy {
 pub struct InstanceMatch {
     pub description: Description,
     pub transfer_syntax: String,
+}
+
+/// A series or an instance, with what the levels above it say.
+#[non_exhaustive]
+pub struct InStudy<T> {
+    pub found: T,
+    pub study: Arc<LocalStudy>,
+    /// The instances of its series.
+    pub series_objects: u32,
 }
 
 /// Something that the user should know about a search's results.

@@ -1,6 +1,6 @@
 //! Searches this site's own studies and its working copies.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tessera_clinical::facts::is_report;
@@ -17,11 +17,12 @@ use super::candidates::{Candidate, Candidates};
 use super::listing::Listing;
 use super::paging::Page;
 use super::{
-    Found, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
+    Found, InStudy, InstanceMatch, LocalStudy, Matches, PatientMatch, Query, QueryError, StudyMatch, Warning, patients,
 };
 use crate::access::{Access, StudyAccess, Unsynced};
 
 /// A study, with its copy's ID if it is a working copy.
+#[derive(Clone)]
 pub(super) struct Hit {
     pub study: StudyRecord,
     pub copy: Option<CopyId>,
@@ -247,11 +248,15 @@ fn number_key(text: &str) -> i64 {
     text.parse().unwrap_or(i64::MAX)
 }
 
+fn listed_series(search: &Search, hit: &Hit) -> Result<Vec<SeriesRecord>, QueryError> {
+    match &search.incomplete {
+        Some((series, _)) => Ok(series.clone()),
+        None => all_series(&search.access, &hit.study, hit.copy.as_ref()),
+    }
+}
+
 pub(super) fn series(search: &Search, hit: Hit, _: &Cancellation) -> Result<Vec<SeriesRecord>, QueryError> {
-    let mut all = match &search.incomplete {
-        Some((series, _)) => series.clone(),
-        None => all_series(&search.access, &hit.study, hit.copy.as_ref())?,
-    };
+    let mut all = listed_series(search, &hit)?;
     all.retain(|series| search.query.matches(&series.description, Level::Series));
     all.sort_by_key(|series| number_key(&series.description.series_number));
     Ok(all)
@@ -281,4 +286,43 @@ pub(super) fn instances(search: &Search, hit: Hit, _: &Cancellation) -> Result<V
         transfer_syntax: object.receipt.transfer_syntax,
     });
     Ok(matches.collect())
+}
+
+/// The record of an incomplete copy covers only what has arrived, so its outline is counted.
+fn whole_study(search: &Search, hit: Hit) -> Arc<LocalStudy> {
+    let mut study = LocalStudy::new(&search.access, hit.study);
+    if let Some((series, _)) = &search.incomplete {
+        study.series = series.len() as u32;
+        study.objects = series.iter().map(|it| it.objects).fold(0, u32::saturating_add);
+        study.modalities.extend(series.iter().map(|it| it.description.modality.clone()).filter(|it| !it.is_empty()));
+    }
+    Arc::new(study)
+}
+
+pub(super) fn series_in_study(
+    search: &Search,
+    hit: Hit,
+    waiting: &Cancellation,
+) -> Result<Vec<InStudy<SeriesRecord>>, QueryError> {
+    let (all, study) = (series(search, hit.clone(), waiting)?, whole_study(search, hit));
+    Ok(all.into_iter().map(|found| InStudy { series_objects: found.objects, found, study: study.clone() }).collect())
+}
+
+pub(super) fn instances_in_study(
+    search: &Search,
+    hit: Hit,
+    waiting: &Cancellation,
+) -> Result<Vec<InStudy<InstanceMatch>>, QueryError> {
+    let all = instances(search, hit.clone(), waiting)?;
+    if all.is_empty() {
+        return Ok(Vec::new());
+    }
+    let counts =
+        BTreeMap::from_iter(listed_series(search, &hit)?.into_iter().map(|it| (it.description.series, it.objects)));
+    let study = whole_study(search, hit);
+    let placed = |found: InstanceMatch| {
+        let series_objects = counts.get(&found.description.series).copied().unwrap_or_default();
+        InStudy { found, study: study.clone(), series_objects }
+    };
+    Ok(all.into_iter().map(placed).collect())
 }

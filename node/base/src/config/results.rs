@@ -71,7 +71,7 @@ impl ResultsConfig {
 
     pub(super) fn validate(&self, node: &Config) -> Result<(), ConfigError> {
         let (is_mllp, is_https) = (self.mllp.is_some(), self.webhook_url()?.is_some_and(|it| it.scheme() == "https"));
-        let is_unique = node.results.iter().filter(|it| it.name == self.name).count() == 1;
+        let is_unique = node.result_destinations().iter().filter(|it| it.name == self.name).count() == 1;
         let has_other_ids = node.hl7.iter().flat_map(|it| &it.sender).any(|it| it.issuer.is_some());
         let why = match &self.site {
             _ if self.name.trim().is_empty() || !is_unique => "give each destination a name of its own",

@@ -17,9 +17,9 @@ export function useNames() {
   return { nameOf, namesOf: (items: Item[]) => items.map(nameOf).join(language === 'zh' ? '、' : '; ') };
 }
 
-/** Whether every typed word occurs in the item's code or in one of its names. */
-export function matchesItem({ code, name, name_en }: Item, typed: string): boolean {
-  const text = `${code} ${name} ${name_en}`.normalize('NFKC').toLowerCase();
+/** Whether every typed word occurs in the item's codes or names. */
+export function matchesItem({ code, name, name_en, national_codes = [] }: Item & { national_codes?: string[] }, typed: string): boolean {
+  const text = `${code} ${name} ${name_en} ${national_codes.join(' ')}`.normalize('NFKC').toLowerCase();
   const words = typed.normalize('NFKC').toLowerCase().match(/\p{Script=Han}+|[a-z0-9]+/gu) ?? [];
   return words.every(word => text.includes(word));
 }

@@ -13,6 +13,8 @@ export const RECOGNITION_TERMS = {
     'other-side': ['It shows another side than the order names.', '检查侧别与本次申请不符。'],
     'other-contrast': ['It differs from the order in the use of contrast.', '平扫或增强方式与本次申请不符。'],
     'holder-left': ['Its hospital has left the federation.', '检查医院已退出联盟，影像无法调阅。'],
+    'not-shared': ["Its hospital's images are not shared with this hospital.", '检查医院的影像不向本院开放。'],
+    'outside-scope': ['The item is not recognised between the two hospitals.', '两家医院不在该项目的同一互认范围内。'],
     'order-unclear': ['Choose the ordered item to see whether it can be accepted.', '选定医嘱项目后，才能判断可否互认。'],
     'not-covered': ['It does not cover the ordered item.', '该检查不能涵盖本次申请的项目。'],
     'no-hr-mark': ['The item has no HR mark, so it is not mutually recognised.', '该项目没有 HR 标识，不在互认范围内。'],
@@ -48,7 +50,7 @@ export const RECOGNITION_TERMS = {
     'no-match': ['No item matches', '没有匹配的项目'],
     ambiguous: ['Several items match', '匹配到多个项目'],
     'side-missing': ['The side is not stated', '未注明左右侧'],
-    conflict: ['The description and the images disagree', '检查描述与图像信息矛盾'],
+    conflict: ['The description disagrees with the code or the images', '检查描述与编码或图像信息矛盾'],
   },
   mappingScope: {
     text: ['Everything with this text', '应用于所有相同描述'],

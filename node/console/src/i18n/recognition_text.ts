@@ -139,6 +139,7 @@ export const RECOGNITION_TEXT = {
   hrMark: ['HR mark', '互认标识'],
   notRecognised: ['Not recognised', '不互认'],
   price: ['Price', '价格'],
+  nationalCodes: ['National codes', '国家检查编码'],
   covers: ['Also stands for', '可涵盖项目'],
   accreditation: ['Accreditation', '互认资质'],
   noAccreditationList: ['No list is published, so every member counts as accredited.', '联盟尚未发布资质名单，所有成员均视为具备互认资质。'],

@@ -138,7 +138,7 @@ export const SETUP_TERMS = {
     'hl7.listen': ['HL7 listen address', 'HL7 监听地址'],
     'hl7.sender.application': ['Application (MSH-3)', '系统名称（MSH-3）'],
     'hl7.sender.address': ['IP address, for HL7', 'IP 地址（HL7 方式）'],
-    'hl7.sender.token': ['Token name, for JSON', '令牌名称（JSON 方式）'],
+    'hl7.sender.token': ['Token name, for JSON or SOAP', '令牌名称（JSON 或 SOAP 方式）'],
     'hl7.sender.character_set': ['Character set', '字符集'],
     'hl7.sender.notice_given': ['Patients are informed', '已告知患者'],
     'hl7.sender.patient_id_field': ['Field of the patient ID', '患者号所在字段'],

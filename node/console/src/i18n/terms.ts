@@ -14,6 +14,7 @@ import { RECEPTION_TERMS } from './reception';
 import { REFERRAL_TERMS } from './referrals';
 import { TEACHING_TERMS } from './teaching';
 import { FILM_TERMS } from './films';
+import { CLOUD_TERMS } from './cloud';
 import { HARVEST_REASONS, HARVEST_TERMS } from './harvest';
 import { RESTORE_REASONS, STORAGE_TERMS } from './storage';
 import { SETUP_TERMS } from './setup_terms';
@@ -47,6 +48,7 @@ export const TERMS = {
   ...TEACHING_TERMS,
   ...FILM_TERMS,
   ...HARVEST_TERMS,
+  ...CLOUD_TERMS,
   ...TRANSFER_TERMS,
   rosterColumn: {
     user: ['User', '账号'],

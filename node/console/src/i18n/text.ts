@@ -12,6 +12,7 @@ import { STAFF_TEXT } from './staff';
 import { CROSSWALK_TEXT } from './crosswalk';
 import { FILM_TEXT } from './films';
 import { GUIDANCE_TEXT } from './guidance';
+import { CLOUD_TEXT } from './cloud';
 import { HARVEST_TEXT } from './harvest';
 import { TRANSFER_TEXT } from './transfers';
 import { HOME_TEXT } from './home';
@@ -394,6 +395,7 @@ export const TEXT = {
   ...EDITOR_TEXT,
   ...READING_SCREEN_TEXT,
   ...HARVEST_TEXT,
+  ...CLOUD_TEXT,
   ...TRANSFER_TEXT,
   ...FILM_TEXT,
   ...OVERSIGHT_TEXT,

@@ -3,7 +3,9 @@
 use axum::http::{HeaderMap, header};
 use tessera_base::config::CdsConfig;
 
-const OBSTACLES: [(&str, &str, &str); 20] = [
+const OBSTACLES: [(&str, &str, &str); 22] = [
+    ("not-shared", "检查医院的影像不向本院开放", "its hospital's images are not shared with this one"),
+    ("outside-scope", "两家医院不在该项目的同一互认范围内", "the item is not recognised between the two hospitals"),
     ("holder-left", "检查医院已退出联盟，影像无法调阅", "its hospital has left the federation"),
     ("order-unclear", "医嘱项目明确后才能判断可否互认", "the order must name one item first"),
     ("incomplete", "图像不完整", "images are missing"),

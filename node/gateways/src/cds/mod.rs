@@ -132,7 +132,8 @@ async fn call(
                 .take(orders::NAMES_MAX)
                 .any(|it| client.operations.order_exceeds_code(it, code))
         };
-        orders::read(order, |text| client.operations.resolves_order(text) && !is_part(text))
+        let national = |name: &str, code: &str| client.operations.order_with_national_code(name, code);
+        orders::read(order, |text| client.operations.resolves_order(text) && !is_part(text), national)
     };
     let orders: Vec<_> = request.orders(hook)?.into_iter().filter_map(read).collect();
     if orders.is_empty() {

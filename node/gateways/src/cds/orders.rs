@@ -84,7 +84,12 @@ fn has_category(order: &Value, words: &[&str]) -> bool {
 }
 
 /// `None` if it orders no imaging. `resolves` tells whether a text stands for items of the catalogue.
-pub fn read(order: &Value, resolves: impl Fn(&str) -> bool) -> Option<Order> {
+/// `national` joins a name with a code, if that is a national one.
+pub fn read(
+    order: &Value,
+    resolves: impl Fn(&str) -> bool,
+    national: impl Fn(&str, &str) -> Option<String>,
+) -> Option<Order> {
     let is_void =
         order["doNotPerform"] == true || matches!(text(&order["status"]), Some("revoked" | "entered-in-error"));
     let is_imaging = has_category(order, IMAGING_CATEGORIES);
@@ -97,8 +102,12 @@ pub fn read(order: &Value, resolves: impl Fn(&str) -> bool) -> Option<Order> {
     let side = Side::of_body_sites(&order["bodySite"]);
     let with_side = |name: &str| side.filter(|_| Side::of_text(name).is_none()).map(|side| side.added_to(name));
     // An item without sides, such as a chest CT, may resolve only without one.
-    let spellings = names.iter().flat_map(|name| with_side(name).into_iter().chain([(*name).to_owned()]));
-    let resolved = codes.iter().map(|code| (*code).to_owned()).chain(spellings).find(|text| resolves(text));
+    let mut spellings = names.iter().flat_map(|name| with_side(name).into_iter().chain([(*name).to_owned()]));
+    let written = names.last().copied().unwrap_or_default();
+    let name = with_side(written).filter(|text| resolves(text)).unwrap_or_else(|| written.to_owned());
+    let coded =
+        codes.iter().find_map(|code| national(&name, code).or_else(|| resolves(code).then(|| (*code).to_owned())));
+    let resolved = coded.or_else(|| spellings.find(|text| resolves(text)));
     if resolved.is_none() && !is_imaging && !names.iter().any(|name| mentions(name, IMAGING_WORDS)) {
         return None;
     }
@@ -126,7 +135,12 @@ mod tests {
     fn an_imaging_order_is_checked_under_its_best_text() {
         let checked = |text: &str| Some(Query::Text(text.into()));
         let (left, imaging) = (json!([{"text": "左"}]), json!([{"coding": [{"code": "363679005"}]}]));
+        let national = |name: &str, code: &str| (code == "BQ37ZYZZZ").then(|| format!("{name} [{code}]"));
         for (order, expected) in [
+            (
+                json!({"code": {"coding": [{"code": "BQ37ZYZZZ"}], "text": "膝关节MR"}, "bodySite": left}),
+                checked("左侧膝关节MR [BQ37ZYZZZ]"),
+            ),
             (json!({"code": {"coding": [{"code": "9"}, {"code": "A17"}], "text": "胸部CT平扫"}}), checked("A17")),
             (json!({"code": {"coding": [{"code": "9", "display": "CT CHEST"}], "text": "CT"}}), checked("CT CHEST")),
             (json!({"code": {"coding": null, "text": " 胸部CT平扫 "}}), checked("胸部CT平扫")),
@@ -149,7 +163,11 @@ mod tests {
             (json!({"code": {"text": "胸部CT平扫"}, "status": "revoked"}), None),
             (json!({"code": {"text": "胸部CT平扫"}, "doNotPerform": true}), None),
         ] {
-            assert_eq!(read(&order, |text| KNOWN.contains(&text)).map(|order| order.query), expected, "{order}");
+            assert_eq!(
+                read(&order, |text| KNOWN.contains(&text), national).map(|order| order.query),
+                expected,
+                "{order}"
+            );
         }
     }
 }

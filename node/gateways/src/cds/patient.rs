@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use axum::http::StatusCode;
 use serde_json::Value;
 use tessera_base::config::CdsConfig;
-use tessera_policy::{Identifier, IdentifierKind, Issuer};
+use tessera_policy::{Demographics, Identifier, IdentifierKind, Issuer};
 
 use super::fhir::{codes, descriptions, list, text};
 use crate::http::problem::Problem;
@@ -68,12 +68,20 @@ fn is_record_number(identifier: &Value, config: &CdsConfig) -> bool {
     }
 }
 
-/// Newborns are often registered under a parent's number, which the year of birth reveals.
+fn has_newborn_name(patient: &Value) -> bool {
+    list(&patient["name"]).iter().filter(|name| name["use"] != "old").any(|name| {
+        let parts = Vec::from_iter([&name["family"]].into_iter().chain(list(&name["given"])).filter_map(text));
+        let spellings = format!("{}={}", text(&name["text"]).unwrap_or_default(), parts.join("^"));
+        Demographics::read(&spellings, "", "").is_newborn()
+    })
+}
+
+/// Newborns are often registered under a parent's number, which the name or the year of birth reveals.
 fn resident_id(value: &str, patient: &Value) -> Option<Identifier> {
     let number = Identifier::new(IdentifierKind::Resident, Issuer::state(), value).ok()?;
     let born = text(&patient["birthDate"]).and_then(|date| date.get(..4));
     let agrees = born.is_none_or(|year| number.reveal().get(6..10) == Some(year));
-    (agrees && number.check().is_ok() && number.defect().is_none()).then_some(number)
+    (agrees && !has_newborn_name(patient) && number.check().is_ok() && number.defect().is_none()).then_some(number)
 }
 
 fn values(patient: &Value, is_wanted: impl Fn(&Value) -> bool) -> impl Iterator<Item = &str> {
@@ -147,6 +155,14 @@ mod tests {
             let patient = json!({"id": "p1", "birthDate": born, "identifier": identifiers});
             let found = identify(Some(&patient), "p1", &CdsConfig::default(), "CA");
             assert_eq!(found, expected.map(str::to_owned), "{patient}");
+        }
+    }
+
+    #[test]
+    fn a_newborn_is_not_looked_up_under_a_resident_id() {
+        for name in [json!({"text": "测试之女"}), json!({"family": "测", "given": ["试之女"]})] {
+            let patient = json!({"name": [name], "identifier": [{"system": RESIDENT_OID, "value": NUMBER}]});
+            assert_eq!(identify(Some(&patient), "p1", &CdsConfig::default(), "CA"), Err(NoIdentifier));
         }
     }
 

@@ -16,11 +16,12 @@ use tessera_dicom::sink::{Incoming, LargeObject, StoreOutcome, StoreSink};
 
 const OUTCOMES: [&str; 5] = ["stored", "quarantined", "rejected", "out_of_resources", "failed"];
 /// Each service's name and path prefix. The last one takes all other paths.
-const SERVICES: [(&str, &str); 5] = [
+const SERVICES: [(&str, &str); 6] = [
     ("dicomweb", "/dicom-web"),
     ("api", "/api/"),
     ("cds", crate::paths::CDS_ROOT),
     ("fhir", crate::paths::FHIR_ROOT),
+    ("soap", crate::paths::SOAP_PATH),
     ("pages", ""),
 ];
 const STATUS_CLASSES: [&str; 4] = ["2xx", "3xx", "4xx", "5xx"];

@@ -1,6 +1,8 @@
-//! Connects the site's harvests to the registered devices, and words their answers.
+//! Connects the site's harvests to the registered devices and the clouds, and words their answers.
 
 mod pacs;
+mod port;
+mod web;
 
 use std::sync::Arc;
 
@@ -31,7 +33,7 @@ fn remedy(error: &HarvestError) -> &'static str {
     }
 }
 
-fn failed(error: HarvestError) -> Error {
+pub(crate) fn failed(error: HarvestError) -> Error {
     match error {
         HarvestError::Invalid { field, why } => Error::invalid(field, why),
         HarvestError::NotHarvested(_) => Error::invalid("device", message!("{error}{}", remedy(&error))),
@@ -85,7 +87,7 @@ fn shown(status: Status) -> Harvest {
 
 impl Harvests {
     pub fn new(archive: Arc<Archive>, site: &Site) -> Arc<Self> {
-        Arc::new(Self { service: harvest::Harvests::new(site, Arc::new(pacs::DimsePacs(archive))) })
+        Arc::new(Self { service: harvest::Harvests::new(site, Arc::new(port::Archives::new(archive))) })
     }
 
     pub async fn start(&self, caller: &Caller, request: StartHarvest) -> Result<Harvest> {
@@ -149,6 +151,7 @@ impl Harvests {
                 ));
             }
             warnings.extend(self.service.skipped_warning(&device)?);
+            warnings.extend(self.service.cloud_warnings(&device)?);
             if gap_count + unusable + unreadable > 0 {
                 warnings
                     .push(message!("some studies in {device} may not be indexed; `tessera harvest status` says which"));

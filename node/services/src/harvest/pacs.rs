@@ -1,4 +1,4 @@
-//! The site's PACS port: C-FIND, C-MOVE and C-GET in the study root of a registered device.
+//! The PACS port over DIMSE: C-FIND, C-MOVE and C-GET in the study root of a registered device.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +16,7 @@ use tessera_dicom::dataset::MatchFacts;
 use tessera_dicom::dimse::identifier::{self, TextEncoding, text_element};
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::syntax::{IMPLICIT_LITTLE, TransferSyntax};
+use tessera_site::catalogue::Description;
 use tessera_site::features::harvest::{
     ACCESSION, Answer, End, HarvestError, Match, Method, PATIENT_ID, Pacs, PacsClient, PacsError, Query,
 };
@@ -24,11 +25,11 @@ use crate::devices::{DeviceError, peer};
 use crate::dimse::scu::{self, Finder, Found, Peer, Retrieved, ScuError};
 
 /// A PACS may have to read a study from tape, and need not report its progress.
-const RETRIEVAL_SILENCE_MAX: Duration = Duration::from_secs(600);
+pub(super) const RETRIEVAL_SILENCE_MAX: Duration = Duration::from_secs(600);
 /// A UID that no study has.
-const NO_STUDY: &str = "2.25.0";
+pub(super) const NO_STUDY: &str = "2.25.0";
 
-const STUDY_KEYS: [Tag; 15] = [
+pub(super) const STUDY_KEYS: [Tag; 15] = [
     tags::STUDY_INSTANCE_UID,
     tags::STUDY_DATE,
     tags::STUDY_TIME,
@@ -45,7 +46,7 @@ const STUDY_KEYS: [Tag; 15] = [
     tags::NUMBER_OF_STUDY_RELATED_SERIES,
     tags::NUMBER_OF_STUDY_RELATED_INSTANCES,
 ];
-const SERIES_KEYS: [Tag; 6] = [
+pub(super) const SERIES_KEYS: [Tag; 6] = [
     tags::SERIES_INSTANCE_UID,
     tags::MODALITY,
     tags::SERIES_NUMBER,
@@ -55,9 +56,9 @@ const SERIES_KEYS: [Tag; 6] = [
 ];
 /// Some archives describe a series by one of its images, which saves a query for the sharing mark. The Instance Number
 /// shows that they do, and Orthanc does so only if it is asked for the SOP class too.
-const IMAGE_KEYS: [Tag; 3] = [tags::SOP_CLASS_UID, tags::INSTANCE_NUMBER, tags::IMAGE_COMMENTS];
+pub(super) const IMAGE_KEYS: [Tag; 3] = [tags::SOP_CLASS_UID, tags::INSTANCE_NUMBER, tags::IMAGE_COMMENTS];
 /// They are left out after this many queries that succeeded only without them.
-const IMAGE_KEY_FAILURES_MAX: u32 = 3;
+pub(super) const IMAGE_KEY_FAILURES_MAX: u32 = 3;
 /// The tag of Image Comments in little endian.
 const IMAGE_COMMENTS_BYTES: [u8; 4] = [0x20, 0x00, 0x00, 0x40];
 const DESTINATION_UNKNOWN: u16 = 0xA801;
@@ -78,7 +79,7 @@ impl From<ScuError> for PacsError {
 }
 
 /// Encodes an identifier that asks for `returned` and matches `values`.
-fn identifier(level: &str, returned: &[Tag], values: &[(Tag, &str)]) -> Result<Vec<u8>, PacsError> {
+pub(super) fn identifier(level: &str, returned: &[Tag], values: &[(Tag, &str)]) -> Result<Vec<u8>, PacsError> {
     let mut data = InMemDicomObject::from_element_iter(returned.iter().map(|tag| text_element(*tag, "")));
     for (tag, value) in values.iter().chain(&[(tags::QUERY_RETRIEVE_LEVEL, level)]) {
         data.put(text_element(*tag, value));
@@ -116,6 +117,17 @@ fn encode(query: Query<'_>) -> Result<Vec<u8>, PacsError> {
             ];
             identifier("IMAGE", &[tags::SOP_INSTANCE_UID], &values)
         }
+    }
+}
+
+pub(super) fn matched(description: Description, found: MatchFacts) -> Match {
+    Match {
+        description,
+        modalities: found.modalities_in_study,
+        study_series: found.study_series,
+        study_objects: found.study_instances,
+        series_objects: found.series_instances,
+        image_comments: found.image_comments,
     }
 }
 
@@ -207,14 +219,7 @@ impl Client {
             Some(site) => self.archive.describe_at(site.id.as_str(), &found.object).ok()?,
             None => describe::from_facts(&found.object, &self.issuer),
         };
-        Some(Match {
-            description,
-            modalities: found.modalities_in_study,
-            study_series: found.study_series,
-            study_objects: found.study_instances,
-            series_objects: found.series_instances,
-            image_comments: found.image_comments,
-        })
+        Some(matched(description, found))
     }
 
     async fn ask(&mut self, query: Query<'_>, limit: usize) -> Result<Answer, PacsError> {

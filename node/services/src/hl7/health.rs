@@ -15,6 +15,8 @@ use super::kept::State;
 
 /// How long the status names an unlisted address, and how often the log does.
 const UNLISTED_SHOWN: Duration = Duration::from_secs(600);
+/// How long the status names a platform whose call was refused.
+const REFUSAL_SHOWN: Duration = Duration::from_secs(86_400);
 
 #[derive(Default)]
 pub struct Traffic {
@@ -23,9 +25,14 @@ pub struct Traffic {
     pub connections: AtomicU64,
     pub refused: AtomicU64,
     unlisted: Mutex<Option<(IpAddr, Instant)>>,
+    refused_call: Mutex<Option<(String, Instant)>>,
 }
 
 impl Traffic {
+    pub fn refuse_call(&self, application: &str) {
+        *locked(&self.refused_call) = Some((application.to_owned(), Instant::now()));
+    }
+
     pub fn refuse_unlisted(&self, address: IpAddr) {
         self.refused.fetch_add(1, Ordering::Relaxed);
         let earlier = locked(&self.unlisted).replace((address, Instant::now()));
@@ -43,9 +50,18 @@ impl Gateway {
         let unlisted = unlisted.map(|(address, _)| {
             message!("an HL7 connection from {address} was refused: if it is a sender, add it under [[hl7.sender]]")
         });
+        let refused = locked(&self.traffic.refused_call).clone().filter(|(_, at)| at.elapsed() < REFUSAL_SHOWN);
+        let refused = refused.map(|(name, _)| {
+            message!("SOAP calls from {name} were refused in the last day; the platform's log has the causes")
+        });
         let evicted = self.kept.evicted.load(Ordering::Relaxed);
         let lost = message!("{evicted} older HL7 messages were deleted unreviewed to make room; have them sent again");
-        (count > 0).then_some(review).into_iter().chain((count > 0 && evicted > 0).then_some(lost)).chain(unlisted)
+        (count > 0)
+            .then_some(review)
+            .into_iter()
+            .chain((count > 0 && evicted > 0).then_some(lost))
+            .chain(unlisted)
+            .chain(refused)
     }
 
     pub(crate) fn receipt_warning(&self) -> Option<Message> {

@@ -62,7 +62,7 @@ pub fn parse(bytes: &[u8], charset: Option<Charset>, profile: &Profile) -> Parse
     match Message::parse(bytes, charset) {
         Ok(message) => Parsed {
             content: digest(message.identity().map(str::as_bytes)),
-            reading: tessera_hl7::read(&message, profile).and_then(super::reports::prepared),
+            reading: tessera_hl7::read_update(&message, profile).and_then(super::reports::prepared),
             header: Header { time: message.sent(profile), ..message.header },
         },
         Err(fault) => Parsed { header: Header::peek(bytes, charset), content: digest([bytes]), reading: Err(fault) },

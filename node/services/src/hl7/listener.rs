@@ -13,7 +13,7 @@ use tessera_base::connections::{ACCEPT_PAUSE, Places, TurnedAway};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::tls::acceptor_of;
 use tessera_hl7::mllp::{Frame, Framer, frame};
-use tessera_hl7::{Answer, acknowledge};
+use tessera_hl7::{Answer, acknowledge_message};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
@@ -126,5 +126,5 @@ async fn answer(found: Frame, address: IpAddr, gateway: &Gateway) -> Vec<u8> {
         time: &time,
         is_original_forced: received.has_original_acks,
     };
-    acknowledge(&received.header, &answer).iter().flat_map(|ack| frame(ack)).collect()
+    acknowledge_message(&arrival.message, &received.header, &answer).iter().flat_map(|ack| frame(ack)).collect()
 }

@@ -4,7 +4,8 @@ use tessera_api::hl7::{Hl7Action, Hl7Effect, Hl7Preview, Hl7Remark, Hl7Sample, H
 use tessera_api::{Error, Result};
 use tessera_base::time::now_ms;
 use tessera_hl7::{
-    Charset, Condition, Event, Fault, Merge, Order, Patient, Reading, Report, ReportContent, ReportStatus, Visit, Zone,
+    Charset, Condition, Event, Fault, Merge, Order, Patient, REMOVED, Reading, Report, ReportContent, ReportStatus,
+    Visit, Zone,
 };
 use tessera_policy::Identifier;
 use tessera_site::features::audit::{Action, Concerning};
@@ -30,7 +31,9 @@ struct Trial<'a> {
 
 impl Trial<'_> {
     fn add(&mut self, action: Hl7Action, values: &[(&str, &String)]) {
-        let values = values.iter().map(|&(name, value)| Hl7Value { name: name.to_owned(), value: value.clone() });
+        let values = values
+            .iter()
+            .map(|&(name, value)| Hl7Value { name: name.to_owned(), value: value.replace(REMOVED, "\"\"") });
         self.effects.push(Hl7Effect { action, values: values.collect() });
     }
 
@@ -55,7 +58,7 @@ impl Trial<'_> {
         if let Some(id) = prior.0 {
             self.audit(id)?;
         }
-        for document in &patient.documents {
+        for document in patient.documents.iter().filter(|it| *it != REMOVED) {
             if !Identifier::parse(document).is_ok_and(|it| it.unified().defect().is_none()) {
                 self.add(Hl7Action::InvalidDocument, &[("documents", document)]);
             }

@@ -2,8 +2,8 @@
 
 use tessera_dicom::report::{Content, Document};
 use tessera_hl7::{
-    Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, Reading, Report, ReportContent, ReportStatus,
-    VisitChange,
+    Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, REMOVED, Reading, Report, ReportContent,
+    ReportStatus, VisitChange,
 };
 use tessera_site::SiteError;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
@@ -179,8 +179,14 @@ impl<'a> Translation<'a> {
 
     async fn patient(&mut self, patient: &Patient, visit: Option<tessera_hl7::Visit>) -> tessera_site::Result<()> {
         let (site, sender, record) = (&self.gateway.site, self.sender, self.record(patient));
-        let named = (&record, patient.documents.as_slice());
+        let documents = Vec::from_iter(patient.documents.iter().filter(|it| *it != REMOVED).cloned());
+        let named = (&record, documents.as_slice());
         let outcome = site.feeds.identity.report_patient(&sender.caller, named, &self.header.time).await?;
+        if documents != patient.documents && site.feeds.identity.has_given_resident_id(&sender.caller, &record)? {
+            let text = "the removed resident ID number is still linked: send A47, or use `tessera crosswalk --remove`";
+            self.warn("PID", text);
+            self.applied.dispute = Some(text.to_owned());
+        }
         self.note_link(&record, outcome)?;
         let Some(stated) = visit else { return Ok(()) };
         let (visit, event) = self.visit(&record, &stated)?;
@@ -211,7 +217,10 @@ impl<'a> Translation<'a> {
     }
 
     pub fn request(&self, patient: &PatientRecord, order: Order) -> OrderRequest {
-        let (date, time) = order.scheduled.split_at_checked(8).unwrap_or_default();
+        let (date, time) = match order.scheduled.as_str() {
+            REMOVED => (REMOVED, REMOVED),
+            stated => stated.split_at_checked(8).unwrap_or_default(),
+        };
         OrderRequest {
             change: match order.action {
                 OrderAction::New => OrderChange::New,

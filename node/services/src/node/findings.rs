@@ -84,6 +84,7 @@ impl Node {
         all.warn("identity", || operations.coded_identity_warning());
         all.check("identity", || Ok(self.site.renumbering_findings()?));
         all.warn("access", || operations.coded_access_warnings());
+        all.check("groups", || Ok(self.site.group_findings()?));
         all.warn("recognition", || operations.coded_recognition_warnings());
         all.warn("consultation", || Ok(operations.coded_consultation_warnings(caller)));
         all.warn("delivery", || operations.coded_delivery_warnings());

@@ -13,7 +13,10 @@ impl Node {
             (Feature::Algorithms, usage.algorithms),
             (Feature::Consultations, usage.consultations),
             (Feature::Films, usage.films || config.portal.is_some()),
-            (Feature::Hl7, config.hl7.is_some() || !config.results.is_empty() || self.hl7.has_kept_messages()),
+            (
+                Feature::Hl7,
+                config.hl7.is_some() || !config.result_destinations().is_empty() || self.hl7.has_kept_messages(),
+            ),
             (Feature::PeerReview, usage.peer_review),
             (Feature::Recognition, usage.recognition),
             (Feature::Referrals, usage.referrals),

@@ -80,6 +80,7 @@ fn item_shown(item: &Item) -> CatalogueItem {
         hr_mark: item.hr_mark.clone(),
         price_fen: item.price_fen,
         covers: item.covers.clone(),
+        national_codes: item.national_codes.iter().map(|it| it.join("+")).collect(),
     }
 }
 

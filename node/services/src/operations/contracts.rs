@@ -3,9 +3,9 @@
 use tessera_api::contracts::{ContractApi, ContractCall, ContractShown, ContractStage, PINNED_EVIDENCE, ProposeCall};
 use tessera_api::{Error, Result};
 use tessera_base::time::rfc3339;
+use tessera_clinical::directory::group_name;
 use tessera_consensus::SiteId;
 use tessera_federation::ContractId;
-use tessera_federation::wire::v1::ContractPublic;
 use tessera_policy::Purpose;
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 use tessera_site::message;
@@ -36,8 +36,12 @@ fn purpose_text(number: u16) -> Message {
 
 impl ContractApi for Operations {
     async fn propose_contract(&self, call: ProposeCall) -> Result<ContractShown> {
-        let with =
-            call.with.iter().map(|site| site.parse().map_err(|why| Error::refused(format!("--with {site}: {why}"))));
+        let group = call.with.iter().find_map(|it| group_name(it));
+        if group.is_some() && (call.with.len() > 1 || call.purposes.is_empty()) {
+            return Err(Error::invalid("with", message!("choose either hospitals or one group, and a purpose")));
+        }
+        let sites = call.with.iter().filter(|_| group.is_none());
+        let with = sites.map(|site| site.parse().map_err(|why| Error::refused(format!("--with {site}: {why}"))));
         let purposes = call
             .purposes
             .iter()
@@ -50,9 +54,11 @@ impl ContractApi for Operations {
             days: call.days,
         };
         let (contracts, caller) = (&self.site.contracts, self.caller());
-        self.contract_answer(match call.purposes.iter().any(|name| name == PINNED_EVIDENCE) {
-            true => contracts.propose_with_pinned_evidence(&caller, request).await,
-            false => contracts.propose(&caller, request).await,
+        let pins_evidence = call.purposes.iter().any(|name| name == PINNED_EVIDENCE);
+        self.contract_answer(match &group {
+            Some(group) => contracts.propose_for_group(&caller, group, request, pins_evidence).await,
+            None if pins_evidence => contracts.propose_with_pinned_evidence(&caller, request).await,
+            None => contracts.propose(&caller, request).await,
         })
     }
 
@@ -93,7 +99,7 @@ impl Operations {
     }
 
     fn contract_shown(&self, Contract { terms, state }: Contract) -> ContractShown {
-        let numbers = || terms.purposes.iter().filter(|it| **it != ContractPublic::PINNED_EVIDENCE);
+        let numbers = || terms.purpose_numbers();
         let purposes = numbers().map(|number| {
             Purpose::try_from(*number).map_or_else(|_| format!("purpose {number}"), |purpose| purpose.to_string())
         });
@@ -120,6 +126,9 @@ impl Operations {
                  of its PACS, and returns them for a dispute after the contract has ended too; the reading hospital \
                  keeps only their manifest, the report and the key images"
             ));
+        }
+        if state != ContractState::Ended && terms.not_after >= self.site.base.clock.now() {
+            briefing.extend(self.site.contracts.group_briefing(&terms).unwrap_or_else(|it| vec![Message::of(&it)]));
         }
         ContractShown {
             briefing,

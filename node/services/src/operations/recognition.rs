@@ -230,6 +230,10 @@ impl Operations {
         self.site.recognition.checks.exceeds_code(&self.caller(), text, code)
     }
 
+    pub fn order_with_national_code(&self, name: &str, code: &str) -> Option<String> {
+        self.site.recognition.checks.with_national_code(&self.caller(), name, code)
+    }
+
     pub fn resolves_order(&self, text: &str) -> bool {
         self.site.recognition.checks.resolves(&self.caller(), text)
     }

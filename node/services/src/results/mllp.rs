@@ -23,8 +23,8 @@ use tokio_util::either::Either;
 
 use crate::devices::tls;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 const REPLY_BYTES_MAX: usize = 64 << 10;
 
@@ -43,6 +43,46 @@ fn timestamp(ms: u64, offset_hours: i8) -> String {
     format!("{}{offset_hours:+03}00", local.replace(|it: char| !it.is_ascii_digit(), ""))
 }
 
+/// Hands `write` a result in the terms of HL7.
+pub fn with_oru<T>(it: &Outgoing, receiver: [&str; 2], write: impl FnOnce(&Oru<'_>) -> T) -> T {
+    let (result, to) = (&it.result, &it.to);
+    let ordered = [to.procedure_code.as_str(), to.procedure_text.as_str()];
+    let (status, procedure) = match result.kind {
+        ResultKind::Report => (OruStatus::Final, ordered),
+        ResultKind::Correction => (OruStatus::Corrected, ordered),
+        ResultKind::Withdrawal => (OruStatus::Withdrawn, ordered),
+        ResultKind::CriticalFinding => (OruStatus::Critical, ["CRITICAL", "危急值"]),
+        ResultKind::Recognition => (OruStatus::Final, ["RECOGNITION", "检查结果互认"]),
+        ResultKind::RecognitionWithdrawal => (OruStatus::Withdrawn, ["RECOGNITION", "检查结果互认"]),
+    };
+    let (time, about) = (timestamp(result.at.0, it.utc_offset_hours), result.about());
+    let version = it.version.map(|it| it.to_string()).unwrap_or_default();
+    let texts = Vec::from_iter(it.sections.iter().map(|it| with_bars(&it.text)));
+    let oru = Oru {
+        control_id: &result.id,
+        time: &time,
+        facility: result.site.as_str(),
+        receiver,
+        patient_id: &to.patient.patient_id,
+        issuer: &to.patient.issuer,
+        name: &to.patient.name,
+        birth_date: &to.patient.birth_date,
+        sex: &to.patient.sex,
+        visit: &to.visit,
+        placer_number: &to.placer_number,
+        filler_number: &to.filler_number,
+        accession: &to.accession,
+        procedure,
+        study_uid: &result.study,
+        study_date: &it.study_date,
+        document: [about.as_str(), version.as_str()],
+        status,
+        by: &it.by,
+        sections: it.sections.iter().zip(&texts).map(|(it, text)| [it.code, it.title, text.as_str()]).collect(),
+    };
+    write(&oru)
+}
+
 impl Client {
     pub fn new(config: &ResultsConfig, directory: &Path) -> anyhow::Result<Self> {
         let (host, port) = config.server().context("mllp must be host:port")?;
@@ -52,43 +92,10 @@ impl Client {
     }
 
     fn message(&self, it: &Outgoing) -> Vec<u8> {
-        let (result, to, config) = (&it.result, &it.to, &self.config);
-        let ordered = [to.procedure_code.as_str(), to.procedure_text.as_str()];
-        let (status, procedure) = match result.kind {
-            ResultKind::Report => (OruStatus::Final, ordered),
-            ResultKind::Correction => (OruStatus::Corrected, ordered),
-            ResultKind::Withdrawal => (OruStatus::Withdrawn, ordered),
-            ResultKind::CriticalFinding => (OruStatus::Critical, ["CRITICAL", "危急值"]),
-            ResultKind::Recognition => (OruStatus::Final, ["RECOGNITION", "检查结果互认"]),
-            ResultKind::RecognitionWithdrawal => (OruStatus::Withdrawn, ["RECOGNITION", "检查结果互认"]),
-        };
-        let (time, about) = (timestamp(result.at.0, it.utc_offset_hours), result.about());
-        let version = it.version.map(|it| it.to_string()).unwrap_or_default();
+        let config = &self.config;
         let application = config.application.as_deref().unwrap_or(&config.name);
-        let texts = Vec::from_iter(it.sections.iter().map(|it| with_bars(&it.text)));
-        let oru = Oru {
-            control_id: &result.id,
-            time: &time,
-            facility: result.site.as_str(),
-            receiver: [application, config.facility.as_deref().unwrap_or_default()],
-            patient_id: &to.patient.patient_id,
-            issuer: &to.patient.issuer,
-            name: &to.patient.name,
-            birth_date: &to.patient.birth_date,
-            sex: &to.patient.sex,
-            visit: &to.visit,
-            placer_number: &to.placer_number,
-            filler_number: &to.filler_number,
-            accession: &to.accession,
-            procedure,
-            study_uid: &result.study,
-            study_date: &it.study_date,
-            document: [about.as_str(), version.as_str()],
-            status,
-            by: &it.by,
-            sections: it.sections.iter().zip(&texts).map(|(it, text)| [it.code, it.title, text.as_str()]).collect(),
-        };
-        frame(&oru.write(config.charset().unwrap_or_default()))
+        let receiver = [application, config.facility.as_deref().unwrap_or_default()];
+        with_oru(it, receiver, |oru| frame(&oru.write(config.charset().unwrap_or_default())))
     }
 
     async fn connect(&self) -> anyhow::Result<Stream> {
@@ -118,7 +125,11 @@ async fn exchange(stream: &mut Stream, message: &[u8], id: &str) -> anyhow::Resu
     }
 }
 
-async fn within<T>(limit: Duration, cause: Cause, work: impl Future<Output = anyhow::Result<T>>) -> Result<T, Failure> {
+pub async fn within<T>(
+    limit: Duration,
+    cause: Cause,
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> Result<T, Failure> {
     match timeout(limit, work).await {
         Ok(outcome) => outcome.map_err(|error| Failure { cause, detail: say::whole(&error) }),
         Err(_) => Err(Failure { cause, detail: format!("no answer within {limit:?}") }),

@@ -2,6 +2,7 @@
 
 mod json;
 mod mllp;
+mod soap;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,20 +15,24 @@ use crate::webhook::Webhook;
 
 /// Reads their certificates and secrets, and connects to none. Relative paths start at the node's directory.
 pub fn destinations(node: &Config, directory: &Path) -> anyhow::Result<Vec<Destination>> {
-    let open =
-        |it: &ResultsConfig| destination(node, it, directory).with_context(|| format!("[[results]] {}", it.name));
-    node.results.iter().map(open).collect()
+    let open = |it: &ResultsConfig| {
+        let section = if node.results.iter().any(|own| own.name == it.name) { "[[results]]" } else { "[[platform]]" };
+        destination(node, it, directory).with_context(|| format!("{section} {}", it.name))
+    };
+    node.result_destinations().iter().map(open).collect()
 }
 
 fn destination(node: &Config, config: &ResultsConfig, directory: &Path) -> anyhow::Result<Destination> {
     let site = node.site.iter().find(|it| config.site.as_ref().is_none_or(|id| *id == it.id));
     let site = site.context("site is not a site of this node")?;
-    let transport: Arc<dyn Transport> = match config.webhook_url()? {
-        Some(url) => {
+    let platform = node.platform.iter().find(|it| it.name == config.name);
+    let transport: Arc<dyn Transport> = match (config.webhook_url()?, platform) {
+        (Some(url), Some(platform)) => Arc::new(soap::Client::new(platform, url, &site.legal_name, directory)?),
+        (Some(url), None) => {
             let secret = ("webhook_secret_file", config.webhook_secret_file.as_deref());
             Arc::new(Webhook::at(url, directory, secret, ("ca_file", config.ca_file.as_deref()))?)
         }
-        None => Arc::new(mllp::Client::new(config, directory)?),
+        (None, _) => Arc::new(mllp::Client::new(config, directory)?),
     };
     let kinds = config.events.iter().flat_map(|event| match event.as_str() {
         "reports" => vec![ResultKind::Report, ResultKind::Correction, ResultKind::Withdrawal],

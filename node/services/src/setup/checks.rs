@@ -136,7 +136,7 @@ fn studies(context: &Context) -> Checks {
 
 async fn his(context: &Context) -> Checks {
     let mut checks = blocking(context, senders).await?;
-    for destination in &context.node.config.results {
+    for destination in &context.node.config.result_destinations() {
         let outcome = reach_destination(destination).await;
         checks.push(tested(Condition::DestinationReachable, &destination.name, outcome));
     }
@@ -190,7 +190,7 @@ fn recognition(context: &Context) -> Checks {
         check(Condition::ProtocolActive, base.ledger.has_protocol_2()?),
         check(Condition::CatalogueConfirmed, catalogue.version > 0),
         check(Condition::Accredited, catalogue.accreditation_version == 0 || is_listed),
-        check(Condition::EncounterAccess, base.policy.in_force(site)?.settings.encounter_access),
+        check(Condition::EncounterAccess, base.policy.in_force(site)?.has_encounter_access([site; 2])),
         check(Condition::CrosswalkLoaded, context.site().identity.identities.has_rows()?),
     ])
 }

@@ -47,6 +47,7 @@ impl Facts {
         };
         let senders =
             self.config.hl7.iter().flat_map(|it| &it.sender).map(|it| format!("[[hl7.sender]] {}", it.application));
+        let senders = senders.chain(self.config.platform.iter().map(|it| format!("[[platform]] {}", it.name)));
         let sections =
             Vec::from_iter(senders.chain(self.config.results.iter().map(|it| format!("[[results]] {}", it.name))));
         let connecting = match sections.is_empty() {

@@ -3,6 +3,7 @@
 use super::table::{Column, Record, is_blank, is_identifier, write_line};
 use super::{Contrast, Item, Side};
 use crate::cause::cause;
+use crate::directory::{group_label, group_name};
 use crate::mapping::{Anatomy, Phrase, normalise};
 use crate::{Grade, LineError};
 
@@ -10,13 +11,15 @@ pub(crate) const CODE_BYTES_MAX: usize = 32;
 pub(super) const NAME_BYTES_MAX: usize = 200;
 const MODALITY_BYTES_MAX: usize = 16;
 const SCOPE_BYTES_MAX: usize = 48;
+const GROUPS_MAX: usize = 128;
 pub(super) const ALIASES_MAX: usize = 32;
 const COVERS_MAX: usize = 64;
 const VALIDITY_DAYS_MAX: u16 = 3_650;
 const PRICE_FEN_MAX: u64 = 100_000_000;
 const FEN_PER_YUAN: u64 = 100;
 
-pub(crate) const COLUMNS: [Column; 14] = [
+/// The last one is new in protocol 4.
+pub(crate) const COLUMNS: [Column; 15] = [
     Column::required(
         "code",
         "项目编码|互认项目编码|互认编码|项目代码|检查项目编码|检查编码|编码|代码|项目编号|item code|编号|id",
@@ -47,6 +50,7 @@ pub(crate) const COLUMNS: [Column; 14] = [
         "covers",
         "覆盖项目|覆盖|可覆盖项目|可覆盖|涵盖项目|涵盖|包含项目|包含|可替代项目|可替代|covered items",
     ),
+    Column::optional(super::national::COLUMN, "国家检查编码|国家检查代码|WS/T 364.8编码|WS/T 364.8|national code"),
 ];
 
 /// The DICOM code for a modality as people name it; `None` if the name is not a known one.
@@ -94,7 +98,8 @@ pub(super) fn read_item(record: &Record, price_unit: u64) -> Result<Item, LineEr
         return Err(record.invalid("name", "the item's name"));
     }
     let (named, part) = (Phrase::parse(&name), Phrase::parse(&body_part));
-    let hr_mark = hr_mark(record)?;
+    let groups = groups(record)?;
+    let hr_mark = hr_mark(record, &groups)?;
     let mut covers = list(record, "covers", COVERS_MAX)?;
     covers.retain(|entry| entry != "无");
     Ok(Item {
@@ -110,12 +115,14 @@ pub(super) fn read_item(record: &Record, price_unit: u64) -> Result<Item, LineEr
         anatomy: Anatomy::of(&part, &named),
         name,
         body_part,
+        groups,
         hr_mark,
         covers,
+        national_codes: Vec::new(),
     })
 }
 
-pub(super) fn write_item(out: &mut String, item: &Item) {
+pub(super) fn write_item(out: &mut String, item: &Item, columns: usize) {
     let cells: [&str; COLUMNS.len()] = [
         &item.code,
         &item.name,
@@ -128,11 +135,12 @@ pub(super) fn write_item(out: &mut String, item: &Item) {
         &item.validity_days.to_string(),
         item.required_grade.chinese(),
         if item.hr_mark.is_some() { "yes" } else { "no" },
-        item.hr_mark.as_deref().and_then(|mark| mark.strip_suffix("HR")).unwrap_or_default(),
+        &scope(item),
         &format!("{}.{:02}", item.price_fen / FEN_PER_YUAN, item.price_fen % FEN_PER_YUAN),
         &item.covers.join("|"),
+        &Vec::from_iter(item.national_codes.iter().map(|it| it.join("+"))).join("|"),
     ];
-    write_line(out, &cells);
+    write_line(out, &cells[..columns]);
 }
 
 fn short_text(record: &Record, column: &str) -> Result<String, LineError> {
@@ -219,9 +227,23 @@ fn grade(record: &Record) -> Result<Grade, LineError> {
     grade.filter(|grade| *grade != Grade::D).ok_or_else(|| record.invalid("required_grade", "甲, 乙 or 丙 (A, B or C)"))
 }
 
+/// A scope is a label, or a list of the directory's groups.
+fn groups(record: &Record) -> Result<Vec<String>, LineError> {
+    if record.list("scope").iter().all(|it| group_name(it).is_none()) {
+        return Ok(Vec::new());
+    }
+    let invalid = || record.invalid("scope", "either a label or groups, not both");
+    list(record, "scope", GROUPS_MAX)?.iter().map(|it| group_name(it).ok_or_else(invalid)).collect()
+}
+
+fn scope(item: &Item) -> String {
+    let label = item.hr_mark.as_deref().and_then(|mark| mark.strip_suffix("HR")).unwrap_or_default();
+    if item.groups.is_empty() { label.to_owned() } else { item.groups.join("|") }
+}
+
 /// A table without the column `hr` lists recognised items only. In a table with it, a blank means no, unless the row
 /// has a scope.
-fn hr_mark(record: &Record) -> Result<Option<String>, LineError> {
+fn hr_mark(record: &Record, groups: &[String]) -> Result<Option<String>, LineError> {
     let (mark, scope) = (record.narrow("hr"), record.narrow("scope"));
     let scope = match mark.to_lowercase().as_str() {
         "no" | "n" | "false" | "0" | "否" | "不互认" | "无" | "×" => return Ok(None),
@@ -232,6 +254,9 @@ fn hr_mark(record: &Record) -> Result<Option<String>, LineError> {
         text if text.ends_with("hr") => &scope,
         _ => return Err(record.invalid("hr", "是 or 否 (yes or no)")),
     };
+    if let [first, others @ ..] = groups {
+        return Ok(Some(format!("{}{}HR", group_label(first), if others.is_empty() { "" } else { "等" })));
+    }
     let mut scope = scope.as_str();
     while let Some(rest) = ["HR", "hr", " ", "-"].iter().find_map(|ending| scope.strip_suffix(ending)) {
         scope = rest;

@@ -2,6 +2,7 @@
 
 mod aliases;
 mod columns;
+pub(crate) mod national;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;
@@ -10,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use strum::IntoStaticStr;
 
-use self::table::{Record, Table, quoted};
+use self::table::{Column, Record, Table, quoted};
 use crate::cause::cause;
 use crate::facts::is_radiograph;
 use crate::mapping::{Anatomy, Index, narrow, normalise};
@@ -18,8 +19,10 @@ use crate::{Grade, LineError, Row};
 
 pub(crate) use self::columns::{CODE_BYTES_MAX, COLUMNS, modality_code};
 
-/// The catalogue in force until the alliance publishes its own.
+/// The catalogue in force before protocol 4, until the alliance publishes its own. Every release has the same.
 pub const STARTER: &str = include_str!("../../data/starter-catalogue.csv");
+/// Takes the place of [`STARTER`] from protocol 4, with more items and with national codes.
+pub const COUNTY_STARTER: &str = include_str!("../../data/county-catalogue.csv");
 
 pub const ITEMS_MAX: usize = 5_000;
 
@@ -84,9 +87,13 @@ pub struct Item {
     pub required_grade: Grade,
     /// The mark with its scope, such as 全国HR; `None` if the item is not recognised.
     pub hr_mark: Option<String>,
+    /// If its scope names groups of the directory, it is recognised only between two members of one of them.
+    pub groups: Vec<String>,
     pub price_fen: u64,
     /// Codes of the items that this one can stand for.
     pub covers: Vec<String>,
+    /// Codes of WS/T 364.8. Each entry is one code, or several that make up the item together. Items may share them.
+    pub national_codes: Vec<Vec<String>>,
     pub(crate) anatomy: Anatomy,
 }
 
@@ -119,8 +126,18 @@ impl Catalogue {
         Self::from_rows(&table::csv_rows(text)?)
     }
 
+    /// Like [`Self::parse`], but without national codes if they are invalid: earlier releases ignored their column.
+    pub fn parse_published(text: &str) -> Result<Self, LineError> {
+        let rows = table::csv_rows(text)?;
+        Self::from_rows(&rows).or_else(|_| Self::read(&rows, &COLUMNS[..COLUMNS.len() - 1]))
+    }
+
     pub fn from_rows(rows: &[Row]) -> Result<Self, LineError> {
-        let table = Table::find(rows, &columns::COLUMNS)?;
+        Self::read(rows, &COLUMNS)
+    }
+
+    fn read(rows: &[Row], known: &[Column]) -> Result<Self, LineError> {
+        let table = Table::find(rows, known)?;
         let price_unit = columns::price_unit(&table.header())?;
         columns::check_validity_unit(&table.header())?;
         let mut records = table.records(ITEMS_MAX)?;
@@ -130,7 +147,8 @@ impl Catalogue {
         }
         let (mut items, mut positions) = (Vec::new(), BTreeMap::new());
         for record in &records {
-            let item = columns::read_item(record, price_unit)?;
+            let mut item = columns::read_item(record, price_unit)?;
+            item.national_codes = national::read(record, &item)?;
             if let Some(first) = positions.insert(item.code.to_ascii_uppercase(), items.len()) {
                 let (code, line) = (&item.code, records[first].line());
                 return Err(
@@ -180,9 +198,14 @@ impl Catalogue {
     /// Canonical CSV, one item per line.
     pub fn to_text(&self) -> String {
         let mut text = String::new();
-        table::write_line(&mut text, &columns::COLUMNS.map(|column| column.name));
-        self.items.iter().for_each(|item| columns::write_item(&mut text, item));
+        let count = COLUMNS.len() - usize::from(!self.has_national_codes());
+        table::write_line(&mut text, &COLUMNS.map(|column| column.name)[..count]);
+        self.items.iter().for_each(|item| columns::write_item(&mut text, item, count));
         text
+    }
+
+    pub fn has_national_codes(&self) -> bool {
+        self.items.iter().any(|item| !item.national_codes.is_empty())
     }
 
     pub fn items(&self) -> &[Item] {

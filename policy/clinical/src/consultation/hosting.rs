@@ -50,6 +50,7 @@ pub struct Hosting {
 struct Written {
     #[serde(default)]
     hosting: Vec<Spanned<Entry>>,
+    prefer_groups: Option<Vec<String>>,
 }
 
 /// The DICOM code of an imaging modality, from the code or a common name.
@@ -104,7 +105,10 @@ impl Entry {
 
 impl Hosting {
     pub fn parse(text: &str) -> Result<Self, LineError> {
-        let Written { hosting } = parse_toml(text)?;
+        let Written { hosting, prefer_groups } = parse_toml(text)?;
+        if prefer_groups.is_some_and(|it| it.len() > ENTRIES_MAX) {
+            return Err(LineError::new(1, "prefer_groups can list at most 32 groups"));
+        }
         if let Some(extra) = hosting.get(ENTRIES_MAX) {
             return Err(LineError::at(text, extra.span().start, "there are more than 32 entries; combine some"));
         }
@@ -113,6 +117,11 @@ impl Hosting {
             entry.into_inner().checked().map_err(|cause| LineError::at(text, at, cause))
         };
         Ok(Self { entries: hosting.into_iter().map(checked).collect::<Result<_, _>>()? })
+    }
+
+    /// The groups whose experts a document has routing try first, in order, if it says. The key needs protocol 4.
+    pub fn preferred_groups(text: &str) -> Option<Vec<String>> {
+        parse_toml::<Written>(text).ok()?.prefer_groups
     }
 
     /// Canonical TOML; [`DEFAULT`] if there is no entry.

@@ -250,7 +250,7 @@ impl Anatomy {
         !self.terms.is_empty() && self.terms == other.terms
     }
 
-    pub(super) fn is_paired(&self) -> bool {
+    pub(crate) fn is_paired(&self) -> bool {
         self.terms.iter().any(|term| term.shape() == Some(Paired))
     }
 

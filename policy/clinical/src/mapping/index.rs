@@ -1,4 +1,4 @@
-//! Finds items by name and by the terms of their names. It is built once, when a catalogue is parsed.
+//! Finds items by name, by national code and by the terms of their names. It is built once, when a catalogue is parsed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,6 +10,7 @@ use crate::catalogue::Item;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
     by_name: BTreeMap<String, Vec<usize>>,
+    by_national_code: BTreeMap<String, Vec<usize>>,
     by_terms: BTreeMap<BTreeSet<Term>, Vec<usize>>,
     by_term: BTreeMap<Term, Vec<usize>>,
     /// For each item, the number of terms in its name.
@@ -44,6 +45,7 @@ impl Index {
                     index.add_terms(terms, at);
                 }
             }
+            item.national_codes.iter().flatten().for_each(|code| add(&mut index.by_national_code, code.clone(), at));
             index.sizes.push(size.unwrap_or_default());
         }
         index
@@ -59,6 +61,11 @@ impl Index {
     /// The items with this normalised name or alias.
     pub(crate) fn named(&self, key: &str) -> &[usize] {
         self.by_name.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// The items with this upper-case national code.
+    pub(super) fn coded(&self, code: &str) -> &[usize] {
+        self.by_national_code.get(code).map_or(&[], Vec::as_slice)
     }
 
     /// The items that have a name with exactly these terms.

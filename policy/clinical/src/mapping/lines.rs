@@ -3,12 +3,13 @@
 use super::billing::{is_fee, mentions, without, without_remarks};
 use super::folding::narrow;
 use super::phrase::{Clause, Kind, Phrase};
+use crate::catalogue::national::resembles_code;
 use crate::catalogue::{Contrast, Side};
 
 /// Words outside the vocabulary that change the examination beside them, unless they are part of another name.
-const VARIANTS: &str = "双能量 能量 能谱 双能 靶 延迟 俯卧 呼气相 胎儿 费";
+pub(super) const VARIANTS: &str = "双能量 能量 能谱 双能 靶 延迟 俯卧 呼气相 胎儿 费";
 /// Words that revoke the examination beside them, or leave it open.
-const RESERVATIONS: &str = "取消 作废 退费 已退 停止 不做 暂缓 改为 改做 未完 必要 酌情 视情";
+pub(super) const RESERVATIONS: &str = "取消 作废 退费 已退 停止 不做 暂缓 改为 改做 未完 必要 酌情 视情";
 /// Sequences that extend an examination after a plus sign, and are billed by themselves in a line of their own.
 const SEQUENCES: &str = "磁敏感 swi dti";
 /// Techniques that are scans of their own.
@@ -94,7 +95,7 @@ impl Line {
 
     pub fn is_code(&self) -> bool {
         let is_word = self.text.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
-        is_word && self.text.matches(char::is_numeric).count() > 2
+        (is_word && self.text.matches(char::is_numeric).count() > 2) || resembles_code(&self.text)
     }
 
     pub fn is_enhanced(&self) -> bool {

@@ -3,10 +3,12 @@
 pub(crate) mod anatomy;
 mod billing;
 mod code_table;
+mod coded_order;
 mod folding;
 mod index;
 mod lexicon;
 mod lines;
+mod national;
 mod notes;
 mod order;
 mod parts;
@@ -29,6 +31,7 @@ use crate::catalogue::{Catalogue, Item, modality_code};
 pub(crate) use self::anatomy::Anatomy;
 pub(crate) use self::code_table::COLUMNS as CODE_COLUMNS;
 pub use self::code_table::code_table;
+pub use self::coded_order::with_national_code;
 pub(crate) use self::folding::narrow;
 pub use self::folding::normalise;
 pub(crate) use self::index::Index;
@@ -37,7 +40,7 @@ pub(crate) use self::phrase::Phrase;
 pub use self::study::map_study;
 
 /// Changes whenever the rules may map a stored study differently, so that nodes map their studies again.
-pub const RULES_VERSION: &[u8] = b"3";
+pub const RULES_VERSION: &[u8] = b"4";
 
 /// Items or suggestions in one [`Mapping`].
 pub const ITEMS_MAX: usize = 8;
@@ -126,10 +129,11 @@ pub fn combine(catalogue: &Catalogue, text: &str, parts: &[(String, Mapping)]) -
 
 /// Those of an uncertain order's suggestions that examine its body part and side. Their studies are related to it.
 pub fn related_items<'a>(catalogue: &'a Catalogue, text: &str, suggestions: &[String]) -> Vec<&'a Item> {
-    let phrase = Phrase::parse(text);
+    let (phrase, coded) = (Phrase::parse(text), national::items_with(catalogue, text));
     let is_related = |item: &&Item| {
         let is_other_side = item.laterality.excludes(phrase.whole.side) && phrase.whole.side.excludes(item.laterality);
-        !is_other_side && phrase.terms().any(|term| item.anatomy.may_be_called(term))
+        coded.iter().any(|it| it.code == item.code)
+            || (!is_other_side && phrase.terms().any(|term| item.anatomy.may_be_called(term)))
     };
     suggestions.iter().filter_map(|code| catalogue.item(code)).filter(is_related).collect()
 }

@@ -9,7 +9,7 @@ use super::phrase::Kind;
 use crate::catalogue::Side;
 
 /// A longer order is not split.
-const TEXT_BYTES_MAX: usize = 4_096;
+pub(super) const TEXT_BYTES_MAX: usize = 4_096;
 /// Nor is one with more lines, fees apart: joining them takes quadratic time.
 const LINES_MAX: usize = 64;
 

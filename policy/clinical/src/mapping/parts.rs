@@ -1,6 +1,7 @@
 //! Splits an order for several examinations into one complete name for each.
 
 use super::billing::without_remarks;
+use super::coded_order::by_code;
 use super::lexicon::chinese;
 use super::order::Order;
 use super::phrase::{Clause, Kind, Phrase};
@@ -9,6 +10,11 @@ use crate::catalogue::{Catalogue, Contrast, Item, Side};
 
 /// Parts of one order. The last one holds all that are beyond it.
 const PARTS_MAX: usize = 24;
+
+/// One examination's name and mapping.
+pub(super) type Part = (String, Mapping);
+/// Gives the items that a site has chosen for a text.
+pub(super) type Local<'a, E> = &'a dyn Fn(&str) -> Result<Option<Vec<String>>, E>;
 
 /// An order's text as one complete name per examination: 头颅+胸部CT平扫 gives 头颅CT平扫 and 胸部CT平扫.
 ///
@@ -32,30 +38,12 @@ pub fn map_parts<E>(
     text: &str,
     local: impl Fn(&str) -> Result<Option<Vec<String>>, E>,
 ) -> Result<Vec<(String, Mapping)>, E> {
-    let map = |name: String| {
-        let mapping = local(&name)?.map_or_else(|| map_name(catalogue, &name), Mapping::Items);
-        Ok((name, mapping))
+    let found = match by_code(catalogue, text, &local)? {
+        Some(parts) if local(text)?.is_none() && named(catalogue, text).is_empty() => parts,
+        _ => by_name(catalogue, text, &local)?,
     };
-    let (order, whole) = (Order::read(text), map(text.to_owned())?);
-    let (entries, mut must_split) = (order.entries(), order.must_split);
-    for entry in &entries {
-        must_split |= local(entry)?.is_some();
-    }
-    let is_certain = |it: &(String, Mapping)| matches!(it.1, Mapping::Items(_));
-    let is_named = local(text)?.is_some() || !named(catalogue, text).is_empty();
-    let entries = match is_named || entries.is_empty() || (is_certain(&whole) && !must_split) {
-        true => vec![whole],
-        false => entries.into_iter().map(map).collect::<Result<_, E>>()?,
-    };
-    let mut found = Vec::new();
-    for entry in entries {
-        match is_certain(&entry) {
-            true => found.push(entry),
-            false => found.extend(split(&entry.0).into_iter().map(map).collect::<Result<Vec<_>, E>>()?),
-        }
-    }
     let mut parts = Vec::new();
-    for part in found.into_iter().flat_map(|it| by_item(catalogue, it)) {
+    for part in found {
         if !parts.contains(&part) {
             parts.push(part);
         }
@@ -71,7 +59,36 @@ pub fn map_parts<E>(
     Ok(parts)
 }
 
-fn by_item(catalogue: &Catalogue, part: (String, Mapping)) -> Vec<(String, Mapping)> {
+fn is_certain(part: &Part) -> bool {
+    matches!(part.1, Mapping::Items(_))
+}
+
+pub(super) fn by_name<E>(catalogue: &Catalogue, text: &str, local: Local<'_, E>) -> Result<Vec<Part>, E> {
+    let map = |name: String| -> Result<Part, E> {
+        let mapping = local(&name)?.map_or_else(|| map_name(catalogue, &name), Mapping::Items);
+        Ok((name, mapping))
+    };
+    let (order, whole) = (Order::read(text), map(text.to_owned())?);
+    let (entries, mut must_split) = (order.entries(), order.must_split);
+    for entry in &entries {
+        must_split |= local(entry)?.is_some();
+    }
+    let is_named = local(text)?.is_some() || !named(catalogue, text).is_empty();
+    let entries = match is_named || entries.is_empty() || (is_certain(&whole) && !must_split) {
+        true => vec![whole],
+        false => entries.into_iter().map(map).collect::<Result<_, E>>()?,
+    };
+    let mut found = Vec::new();
+    for entry in entries {
+        match is_certain(&entry) {
+            true => found.push(entry),
+            false => found.extend(split(&entry.0).into_iter().map(map).collect::<Result<Vec<_>, E>>()?),
+        }
+    }
+    Ok(found.into_iter().flat_map(|it| by_item(catalogue, it)).collect())
+}
+
+pub(super) fn by_item(catalogue: &Catalogue, part: Part) -> Vec<Part> {
     let Mapping::Items(codes) = &part.1 else { return vec![part] };
     let of_item = |it: &Item| (it.name.clone(), Mapping::certain(&[it]));
     let items = Vec::from_iter(codes.iter().filter_map(|code| catalogue.item(code)).map(of_item));

@@ -90,6 +90,12 @@ fn candidates<'a>(catalogue: &'a Catalogue, clause: &Clause, evidence: Option<&E
     if !unprocessed.is_empty() {
         return unprocessed;
     }
+    // A CT of an artery that was done with contrast is its angiography.
+    let is_artery = terms.len() == 1 && (clause.names("pulmonaryartery") || clause.names("carotid"));
+    if is_artery && evidence.is_some_and(|it| it.contrast != Contrast::Plain && it.modalities.contains(&"CT")) {
+        terms.insert(Term { kind: Kind::Technique, name: "angiography".into() });
+        return find(&terms);
+    }
     for (name, modality, parts) in INCLUDED.iter().filter(|it| clause.names(it.0)) {
         let mut usual = find(&terms.iter().filter(|term| term.name != *name).cloned().collect());
         // 负重位 alone may be a single projection.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::anatomy::{Shape, heading};
+use super::national::{certain_items, may_describe, refines};
 use super::phrase::{Kind, Phrase, Term};
 use super::selection::{Evidence, Selection, select, suggest};
 use super::series::{Series, has_views};
@@ -66,6 +67,32 @@ impl<'a> Scan<'a> {
 
     fn map(&self, study: &Examination) -> Mapping {
         let coded: Vec<&Item> = study.procedure_codes.iter().filter_map(|code| self.only_named(code)).collect();
+        let national = certain_items(self.catalogue, &study.procedure_codes);
+        if !coded.is_empty() || national.is_empty() {
+            return self.map_coded(study, coded);
+        }
+        // A description may say more than a national code, which therefore decides only what it leaves open.
+        let allows = |text: &String| {
+            study.procedure_codes.contains(text) || national.iter().all(|it| may_describe(self.catalogue, text, it))
+        };
+        match self.map_coded(study, Vec::new()) {
+            Mapping::Items(codes) => {
+                let items = Vec::from_iter(codes.iter().filter_map(|code| self.catalogue.item(code)));
+                match national.iter().all(|coded| items.iter().any(|it| refines(self.catalogue, it, coded))) {
+                    true => Mapping::Items(codes),
+                    false => Mapping::uncertain(Doubt::Conflict, &[items.as_slice(), national.as_slice()].concat()),
+                }
+            }
+            _ if study.procedure_descriptions.iter().chain([&study.description]).all(allows)
+                && self.is_routine(&national) =>
+            {
+                self.map_coded(study, national.clone())
+            }
+            uncertain => uncertain,
+        }
+    }
+
+    fn map_coded(&self, study: &Examination, coded: Vec<&'a Item>) -> Mapping {
         let procedures = study.procedure_descriptions.iter().filter_map(|text| self.read(text, false));
         let mut readings =
             Vec::from_iter(self.read(&study.description, coded.is_empty()).into_iter().chain(procedures));
@@ -119,7 +146,9 @@ impl<'a> Scan<'a> {
         if normalise(text).is_empty() {
             return None;
         }
-        if let Some(item) = self.catalogue.item(text.trim()) {
+        // The worklist describes an order without a name by its code.
+        let national = || certain_items(self.catalogue, &[text.to_owned()]).pop();
+        if let Some(item) = self.catalogue.item(text.trim()).or_else(national) {
             let (phrase, selection) = (Phrase::parse(&item.name), Ok(vec![item]));
             return Some(Reading { phrase, selection, is_strict, is_inferred: false });
         }

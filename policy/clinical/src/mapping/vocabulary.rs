@@ -131,6 +131,8 @@ pub(super) const COMPOUNDS: &[(&str, &str)] = &[
     ("腰间盘", "lspine disc"),
     ("颈间盘", "cspine disc"),
     ("c+t+lspine", "cspine tspine lspine"),
+    ("颞骨薄层平扫", "temporalbone ct thin plain"),
+    ("垂体动态增强 pituitarydynamic", "pituitary mr enhanced"),
     ("ctu", "ct urography"),
     ("平扫后增强", "plain enhanced"),
     ("头颈动脉 头颈部动脉", "head neck angiography"),

@@ -58,6 +58,8 @@ pub enum Obstacle {
     Incomplete,
     OrderUnclear,
     HolderLeft,
+    NotShared,
+    OutsideScope,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +105,8 @@ impl Obstacle {
             Self::Incomplete => "it is incomplete: its holder's PACS did not send every image",
             Self::OrderUnclear => "the order does not say exactly which item is meant",
             Self::HolderLeft => "its hospital has left the federation, so its images are unavailable",
+            Self::NotShared => "the access rules keep its hospital's images from this hospital",
+            Self::OutsideScope => "the item is recognised only within a group that does not have both hospitals",
             Self::GradeTooLow => "its grade is below the one required",
         }
     }

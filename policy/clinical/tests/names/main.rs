@@ -1,6 +1,7 @@
 //! Maps a table of examination names that a language model wrote and labelled. No clinician has reviewed it.
 
 mod billing;
+mod national;
 mod score;
 
 use tessera_clinical::catalogue::{Catalogue, STARTER};

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use tessera_clinical::catalogue::{Catalogue, Contrast, STARTER};
+use tessera_clinical::catalogue::{COUNTY_STARTER, Catalogue, Contrast};
 use tessera_clinical::facts::{Examination, ImageFacts};
 use tessera_clinical::mapping::{Mapping, map_order, map_study};
 
@@ -24,7 +24,7 @@ pub struct Score {
 
 impl Score {
     pub fn of(table: &str) -> Result<Self, String> {
-        let (catalogue, mut score) = (Catalogue::parse(STARTER).map_err(|it| it.to_string())?, Self::default());
+        let (catalogue, mut score) = (Catalogue::parse(COUNTY_STARTER).map_err(|it| it.to_string())?, Self::default());
         let lines = table.trim_start_matches('\u{feff}').lines().zip(1..);
         let mut rows = lines.filter(|(row, _)| !row.trim().is_empty() && !row.starts_with('#'));
         if rows.next().is_none_or(|(row, _)| row != HEADER) {

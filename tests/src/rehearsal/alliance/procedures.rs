@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{Alliance, configure};
 use crate::rehearsal::driver::{Account, Driver, Host, office};
+use crate::rehearsal::oversight::directory;
 use crate::rehearsal::truth::{Doctor, Exam, Site};
 use crate::rehearsal::{Attempt, calendar, list, text};
 use crate::{Node, Role, Seat};
@@ -66,6 +67,23 @@ impl Alliance {
         approvers.iter().try_for_each(|approver| self.attempt(*approver, &["approve", &ticket]).map(drop))?;
         self.start(driver, &[host]);
         Ok(())
+    }
+
+    /// docs/groups.md, "Keep images within an alliance".
+    pub fn confine_images(&self) -> Attempt {
+        let rules = r#"@id("allow-the-rest") permit (principal, action, resource);
+            @id("within-alliance") forbid (principal, action in Action::"disclose", resource)
+            when { resource in Group::"alliance:甲县医共体" }
+            unless { principal in Group::"holder-alliances" || context has break_glass };"#;
+        let file = self.federation.scratch.file("alliance.cedar", rules).display().to_string();
+        self.attempt(Host::Core, &["policy", "propose", "provincial-rules", &file]).map(drop)
+    }
+
+    pub fn list_newcomer(&self, driver: &Driver, is_member: bool) -> Attempt {
+        let (listed, alliance) = (directory::sheet(&driver.options), if is_member { "甲县医共体" } else { "" });
+        let sheet = format!("{listed}{},测试新医院,,,,测试市,乙县,{alliance}\n", Site::Newcomer);
+        let file = self.federation.scratch.file("sites.csv", sheet).display().to_string();
+        self.attempt(Host::Core, &["directory", "import", &file]).map(drop)
     }
 
     /// Steps 1 and 2 of docs/moving-a-site.md.

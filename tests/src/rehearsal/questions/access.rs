@@ -46,7 +46,7 @@ pub fn granted_fetch(truth: &Truth, study: Exam) -> Question {
 }
 
 fn question(truth: &Truth, study: Exam, site: Site, purpose: &'static str, has_basis: bool) -> Question {
-    let is_allowed = has_basis && !truth.has_opted_out(study.person);
+    let is_allowed = has_basis && !truth.has_opted_out(study.person) && !truth.is_kept_from(&study, site);
     let expected = match is_allowed {
         _ if truth.departed == Some(study.site) => LEFT,
         true => OPENED,

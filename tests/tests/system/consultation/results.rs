@@ -41,7 +41,8 @@ fn listen_with_tls(node: &Node) -> String {
                      -out hl7.pem -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE";
     openssl.current_dir(&node.directory).args(arguments.split_whitespace());
     run(openssl).success();
-    let keys = "tls_certificate = 'hl7.pem'\ntls_key = 'hl7.key'\nsender = [{ application = 'TESSERA', address = '127.0.0.1' }]";
+    let keys = "tls_certificate = 'hl7.pem'\ntls_key = 'hl7.key'\nsender = [{ application = 'TESSERA', address = '127.0.0.1' }, \
+                { application = 'HIP', token = 'hip' }]";
     node.replace_section("hl7", &format!("listen = '127.0.0.1:{port}'\n{keys}"));
     format!("mllp = '127.0.0.1:{port}'\ntls = true\nca_file = '{}'", node.directory.join("hl7.pem").display())
 }
@@ -54,12 +55,20 @@ fn a_hosted_report_and_its_correction_reach_a_his_that_was_down() {
     let config = std::fs::read_to_string(&path).expect("the configuration");
     let config = format!(
         "{config}\n[[results]]\nname = 'HIS'\nmllp = '127.0.0.1:{port}'\ncharacter_set = 'GBK'\n\
-         [[results]]\nname = 'EMR'\nwebhook = '{url}'\n[[results]]\nname = 'RIS'\n{secured}\n"
+         [[results]]\nname = 'EMR'\nwebhook = '{url}'\n[[results]]\nname = 'RIS'\n{secured}\n\
+         [[platform]]\nname = 'HIP'\nurl = '{}'\nauthorization_file = 'hip.token'\n",
+        nodes[PROVINCE].url("/soap")
     );
+    let credentials = nodes[TOWNSHIP].directory.join("hip.token");
+    std::fs::write(&credentials, "Bearer wrong").expect("written");
     std::fs::write(path, config).expect("written");
     let mut federation = Federation::of(scratch, nodes, &[]);
     store(&federation, TOWNSHIP, &[STUDY]);
     let [resident, senior] = enrol(&federation);
+    // The other node stands in for a platform. The right token counts from the restart.
+    federation.nodes[PROVINCE].run(&["user", "add", "root", "--role", "administrator"]).success();
+    let token = federation.nodes[PROVINCE].run(&["token", "add", "hip"]).success().stdout;
+    std::fs::write(credentials, format!("Bearer {token}")).expect("written");
     let township = &mut federation.nodes[TOWNSHIP];
     let case = township.ask(&request(&[]));
     let id = text(&case["summary"]["id"]);
@@ -78,6 +87,11 @@ fn a_hosted_report_and_its_correction_reach_a_his_that_was_down() {
     let [first, second] = [0, 1].map(|at: usize| text(&queued[at]["id"]));
     township.run(&["status"]).says("results have not reached the HIS");
     let refused = posts.recv_timeout(WORK_DEADLINE).expect("a post");
+    await_value(
+        "the platform's refusal",
+        || township.ask(&["results", "list"]),
+        |it| it.to_string().contains("HTTP 401"),
+    );
 
     township.kill();
     let messages = listening_his(port);

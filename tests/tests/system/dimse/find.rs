@@ -15,7 +15,7 @@ fn store_studies(node: &Node, scratch: &Scratch) {
     let all = [
         first.clone(),
         with(first.clone(), json!({"InstanceNumber": 2})),
-        with(first, json!({"SeriesNumber": 2, "Modality": "MR"})),
+        with(first, json!({"SeriesNumber": 2, "Modality": "MR", "AccessionNumber": "", "PatientName": ""})),
         with(wang, json!({"StudyInstanceUID": "2.25.2", "StudyDate": "20260706", "StudyTime": "090000"})),
         json!({"StudyInstanceUID": "2.25.3", "PatientID": "P2", "PatientName": "李喆"}),
         json!({"StudyInstanceUID": "2.25.4", "PatientID": "P1", "PatientName": "Clinic^Patient"}),
@@ -37,6 +37,7 @@ fn a_registered_device_finds_its_own_sites_studies() {
     node.run(&words("ae add CT --address 127.0.0.1 --allow store,get")).success();
     check_matching(&device);
     check_responses(&device);
+    check_keys_from_above(&device);
     let found =
         client("findscu", node.dicom, "-P -k QueryRetrieveLevel=PATIENT -k PatientID=P? -k 0020,1200").success();
     found.says("(0020,1200) IS [2 ]").says("Find Response: 2 (Pending)").says("Final Find Response (Success)");
@@ -78,6 +79,9 @@ fn check_matching(device: &Workstation) {
         (request("find", "PATIENT", json!({"PatientName": "*"})), "0000", "P1 P2"),
         (with(request("find", "PATIENT", json!({})), json!({"model": "study"})), "A900", ""),
         (request("find", "FRAME", json!({})), "A900", ""),
+        (study(json!({"StudyInstanceUID": "2.25.*"})), "A900", ""),
+        (within("SERIES", json!({"SeriesNumber": "02"})), "0000", "2.25.1.2"),
+        (request("find", "IMAGE", json!({"StudyInstanceUID": "2.25.2\\2.25.4"})), "0000", "2.25.2.1.1"),
         (within("SERIES", json!({})), "0000", "2.25.1.1 2.25.1.2"),
         (with(within("SERIES", json!({"PatientID": "P2"})), json!({"model": "patient"})), "0000", ""),
         (with(within("SERIES", json!({})), json!({"ae": "THEIRS"})), "0000", ""),
@@ -97,6 +101,33 @@ fn check_matching(device: &Workstation) {
             (Some(*status), expected.to_string()),
             "{step}"
         );
+    }
+}
+
+/// The MR image itself has neither a name nor an accession number.
+fn check_keys_from_above(device: &Workstation) {
+    let table = [
+        ("PatientName", "Wang^XiaoDong=王^小东"),
+        ("NumberOfPatientRelatedStudies", "2"),
+        ("NumberOfPatientRelatedSeries", "3"),
+        ("NumberOfPatientRelatedInstances", "4"),
+        ("AccessionNumber", "A1"),
+        ("ModalitiesInStudy", "CT\\MR"),
+        ("NumberOfStudyRelatedSeries", "2"),
+        ("NumberOfStudyRelatedInstances", "3"),
+        ("NumberOfSeriesRelatedInstances", "1"),
+    ];
+    let levels =
+        [("PATIENT", "", 4), ("STUDY", "", 8), ("SERIES", "", 9), ("SERIES", "2.25.1", 9), ("IMAGE", "2.25.1", 9)];
+    let steps = levels.map(|(level, study, _)| {
+        let keys = json!({"StudyInstanceUID": study, "Modality": "MR", "InstanceAvailability": "OFFLINE"});
+        request("find", level, with(table.iter().map(|it| (it.0, "")).collect(), keys))
+    });
+    for ((level, _, count), answer) in levels.into_iter().zip(device.perform(steps)) {
+        assert_eq!(answer["pending"][0]["status"], "FF01", "{answer}");
+        for (at, (key, value)) in table.into_iter().enumerate() {
+            assert_eq!(values(&answer, key), [if at < count { value } else { "" }], "{level} {key}");
+        }
     }
 }
 

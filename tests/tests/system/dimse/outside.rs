@@ -118,6 +118,7 @@ fn check_sender_issuer(federation: &Federation, device: &Workstation) {
     federation.settle();
     let [ours, theirs] = device.perform([studies_of("R-1"), with(studies_of("R-1"), json!({"ae": "THEIRS"}))]);
     assert_eq!(values(&ours, "StudyInstanceUID"), [OUTSIDE], "{ours}");
+    assert_eq!(values(&ours, "PatientName"), ["张^试一"], "without a local study, the order names the patient");
     assert_eq!(json!([theirs["status"], theirs["pending"]]), json!(["0000", []]));
 }
 
@@ -165,6 +166,8 @@ fn check_encounter_copy(federation: &Federation, clinician: &Client, device: &Wo
     let listed = fetch_for_one_user(federation, clinician, device);
     assert_eq!(values(&listed, "InstanceAvailability"), ["OFFLINE", "ONLINE"]);
     assert_eq!(values(&listed, "StudyDescription"), ["", "胸部"]);
+    let [probed] = device.perform([request("find", "STUDY", json!({"PatientID": "B-7", "StudyDescription": "??"}))]);
+    assert_eq!(values(&probed, "StudyInstanceUID"), ["2.25.2"], "the copy's description is not matched either");
     node.run(&["encounter", "close", opened["id"].as_str().expect("an ID")]).success();
 }
 
@@ -203,8 +206,12 @@ fn check_worklist(node: &Node, device: &Workstation) {
     let code = json!([{"CodeValue": "X1", "CodingSchemeDesignator": "L", "CodeMeaning": "胸部平扫"}]);
     assert_eq!([&first["RequestedProcedureCodeSequence"], &first["SpecificCharacterSet"]], [&code, &json!("GB18030")]);
     assert_eq!(first["ScheduledProcedureStepSequence"][0]["ScheduledStationAETitle"], "CT01");
-    let found = client("findscu", node.dicom, "-W -k AccessionNumber -k ScheduledProcedureStepSequence[0].Modality=MR");
-    found.success().says("[ACCB-8]").says("Final Find Response (Success)");
+    let found = client(
+        "findscu",
+        node.dicom,
+        "-W -k 0009,0010=X -k AccessionNumber -k ScheduledProcedureStepSequence[0].Modality=MR",
+    );
+    found.success().says("[ACCB-8]").says("1 (Pending)").says("Final Find Response (Success)");
 }
 
 /// An order with a long number, two stations and a start in UTC.

@@ -30,6 +30,8 @@ fn imported_standards_decide_order_checks_and_invalid_ones_change_nothing() {
     let federation = Federation::found(&SEATS[..2], &[]);
     store(&federation, A, &[CHEST]);
     assert_eq!(check(&federation.nodes[B], "CT-CHEST")["starter_catalogue"], true);
+    let coded = || check(&federation.nodes[B], "套餐三 [BW23ZYZZZ]");
+    await_value("a prompt by national code", coded, |it| it["prompt"]["item"]["code"] == "CT-CHEST");
     catalogues_are_imported(&federation);
     invalid_catalogues_are_refused(&federation);
     accreditation_lapses(&federation);

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use strum::{IntoStaticStr, VariantNames};
+use tessera_clinical::directory::group_label;
 use tessera_consensus::wire::DecodeError;
 use tessera_consensus::wire::v1::Kind;
 use tessera_consensus::{Lane, SiteId};
@@ -22,12 +23,15 @@ use crate::features::audit::{Action, Audit};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::submission::{CommandContext, Commands};
+use crate::text::Message;
 use crate::{Caller, DAY_MS, Result, SiteConfig, message};
 
 /// How long an operation waits for certification.
 const CERTIFICATION_WAIT: Duration = Duration::from_secs(10);
 /// How far ahead the clock of a party that proposed a renewal may be.
 const RENEWAL_SKEW_MS: u64 = 600_000;
+/// The limit of the contract's format.
+const PARTIES_MAX: usize = 64;
 
 #[derive(Clone, Debug, thiserror::Error, IntoStaticStr, VariantNames)]
 #[strum(prefix = "contract.", serialize_all = "snake_case")]
@@ -51,6 +55,11 @@ pub enum ContractError {
     Pending,
     #[error("pinned evidence needs protocol 4, and a contract for consultation")]
     CannotPin,
+    #[error(
+        "a contract for a group needs protocol 4, and a group of the directory with 2 to 64 hospitals, this one \
+         among them"
+    )]
+    InvalidGroup,
 }
 
 #[derive(Clone, Debug)]
@@ -90,15 +99,63 @@ pub struct Contracts {
 
 impl Contracts {
     pub async fn propose(&self, caller: &Caller, request: ProposeContract) -> Result<Contract> {
-        self.propose_with(caller, request, None).await
+        self.propose_with(caller, request, None, None).await
     }
 
     /// Proposes a contract under which a requester pins the images of its cases, and their readers drop them.
     pub async fn propose_with_pinned_evidence(&self, caller: &Caller, request: ProposeContract) -> Result<Contract> {
-        self.propose_with(caller, request, Some(ContractPublic::PINNED_EVIDENCE)).await
+        self.propose_with(caller, request, Some(ContractPublic::PINNED_EVIDENCE), None).await
     }
 
-    async fn propose_with(&self, caller: &Caller, request: ProposeContract, option: Option<u16>) -> Result<Contract> {
+    /// Proposes a contract to a group's present hospitals, in place of `request.with`. It binds each of them only
+    /// while the directory has it in the group.
+    pub async fn propose_for_group(
+        &self,
+        caller: &Caller,
+        group: &str,
+        request: ProposeContract,
+        pins_evidence: bool,
+    ) -> Result<Contract> {
+        let request = ProposeContract { with: self.parties_in(group, self.config.site_of(caller)?)?, ..request };
+        self.propose_with(caller, request, pins_evidence.then_some(ContractPublic::PINNED_EVIDENCE), Some(group)).await
+    }
+
+    fn parties_in(&self, group: &str, own: &SiteId) -> Result<Vec<SiteId>> {
+        let parties = self.ledger.hospitals_in(group)?;
+        let is_valid =
+            parties.contains(own) && (2..=PARTIES_MAX).contains(&parties.len()) && self.ledger.has_protocol_4()?;
+        if is_valid { Ok(parties) } else { Err(ContractError::InvalidGroup.into()) }
+    }
+
+    /// Names a contract's group, and the hospitals that have left or joined it. Empty for a contract without one.
+    pub fn group_briefing(&self, terms: &ContractPublic) -> Result<Vec<Message>> {
+        if !terms.is_for_group() {
+            return Ok(Vec::new());
+        }
+        let Some(group) = self.ledger.directory()?.group_of(terms) else {
+            return Ok(vec![message!("the directory no longer has this contract's group, so it binds nobody")]);
+        };
+        let members = self.ledger.hospitals_in(&group)?;
+        let lacking = |all: &[SiteId], other: &[SiteId]| {
+            let names = Vec::from_iter(all.iter().filter(|it| !other.contains(it)).map(|it| self.ledger.site_name(it)));
+            (!names.is_empty()).then(|| names.join(", "))
+        };
+        let mut lines = vec![message!("it binds a party only while that belongs to {}", group_label(&group))];
+        lines.extend(lacking(&terms.parties, &members).map(|names| message!("these have left the group: {names}")));
+        lines.extend(
+            lacking(&members, &terms.parties)
+                .map(|names| message!("these joined the group later, and need a new contract: {names}")),
+        );
+        Ok(lines)
+    }
+
+    async fn propose_with(
+        &self,
+        caller: &Caller,
+        request: ProposeContract,
+        option: Option<u16>,
+        group: Option<&str>,
+    ) -> Result<Contract> {
         for site in &request.with {
             if !self.ledger.knows_site(site)? {
                 return Err(ContractError::UnknownParty(site.clone()).into());
@@ -109,11 +166,12 @@ impl Contracts {
         }
         let parties: BTreeSet<SiteId> =
             request.with.into_iter().chain([self.config.site_of(caller)?.clone()]).collect();
-        let purposes: BTreeSet<_> = request.purposes.into_iter().map(Into::into).chain(option).collect();
+        let options = option.into_iter().chain(group.map(|_| ContractPublic::FOR_GROUP));
+        let purposes: BTreeSet<u16> = request.purposes.into_iter().map(u16::from).chain(options).collect();
         let now = self.clock.now();
         let terms = ContractPublic {
             version: v1::VERSION,
-            contract: ContractId::from_bytes(self.runtime.random()),
+            contract: self.new_id(group),
             parties: parties.into_iter().collect(),
             not_before: now,
             not_after: now.plus_ms(u64::from(request.days) * DAY_MS),
@@ -123,6 +181,11 @@ impl Contracts {
         terms.validate().map_err(ContractError::InvalidTerms)?;
         self.require_signable(caller, &terms)?;
         self.submit(caller, "propose", terms.contract, v1::CONTRACT, terms.to_bytes()).await
+    }
+
+    fn new_id(&self, group: Option<&str>) -> ContractId {
+        let random: [u8; 16] = self.runtime.random();
+        group.map_or(ContractId::from_bytes(random), |group| ContractPublic::id_for_group(random, group))
     }
 
     pub async fn agree(&self, caller: &Caller, id: ContractId) -> Result<Contract> {
@@ -138,13 +201,14 @@ impl Contracts {
     }
 
     /// Signs the same terms for `days` from now, as a new contract that overlaps the old one. If a party has already
-    /// proposed that, for no longer, it agrees instead.
+    /// proposed that, for no longer, it agrees instead. A group's contract goes to the group's present hospitals.
     pub async fn renew(&self, caller: &Caller, id: ContractId, days: u32) -> Result<Contract> {
         let (old, own) = self.as_party(caller, id)?;
         if old.ended.is_some() {
             return Err(ContractError::Ended.into());
         }
-        let (now, contract) = (self.clock.now(), ContractId::from_bytes(self.runtime.random()));
+        let group = self.ledger.directory()?.group_of(&old.terms);
+        let (now, contract) = (self.clock.now(), self.new_id(group.as_deref()));
         let not_after = now.plus_ms(u64::from(days) * DAY_MS);
         if not_after <= old.terms.not_after {
             return Ok(self.describe(old));
@@ -152,9 +216,13 @@ impl Contracts {
         let mut terms = ContractPublic { contract, not_before: now, not_after, ..old.terms.clone() };
         let closed = self.closed_parties(&terms)?;
         terms.parties.retain(|it| *it == own || !closed.contains(it));
+        if terms.is_for_group() {
+            terms.parties = self.parties_in(group.as_deref().ok_or(ContractError::InvalidGroup)?, &own)?;
+        }
         let is_renewal = |it: &ContractPublic| {
             (&it.parties, &it.purposes, it.freshness_limit_ms)
                 == (&terms.parties, &terms.purposes, terms.freshness_limit_ms)
+                && group.as_ref().is_none_or(|group| it.names_group(group))
                 && it.not_before <= now.plus_ms(RENEWAL_SKEW_MS)
                 && now.max(old.terms.not_after) < it.not_after
                 && it.not_after <= not_after.plus_ms(RENEWAL_SKEW_MS)
@@ -172,7 +240,8 @@ impl Contracts {
     /// A site's agreed contracts, expired ones too, that nobody has ended and that later ones do not fully replace.
     pub fn unrenewed(&self, site: &SiteId) -> Result<Vec<ContractPublic>> {
         let (now, mut agreed) = (self.clock.now(), contracts_naming(self.ledger.state(), std::slice::from_ref(site))?);
-        agreed.retain(|it| it.agreed.len() == it.terms.parties.len());
+        let directory = self.ledger.directory()?;
+        agreed.retain(|it| it.agreed.len() == it.terms.parties.len() && directory.binds(&it.terms, site));
         let mut all = Vec::new();
         for ContractRecord { terms, .. } in agreed.iter().filter(|it| it.ended.is_none()) {
             // Ending a contract does not bring back the expired one that it replaced.
@@ -180,13 +249,13 @@ impl Contracts {
             let later = Vec::from_iter(later.filter(|it| terms.not_after < it.not_after));
             let continues = |party: &SiteId| {
                 let covers =
-                    |purpose: &u16| later.iter().any(|it| it.parties.contains(party) && it.purposes.contains(purpose));
-                terms.purposes.iter().filter(|it| **it != ContractPublic::PINNED_EVIDENCE).all(covers)
+                    |purpose: &u16| later.iter().any(|it| directory.binds(it, party) && it.purposes.contains(purpose));
+                terms.purpose_numbers().all(covers)
             };
             let closed = self.closed_parties(terms)?;
             let is_settled =
                 |it: &SiteId| it == site || self.config.are_siblings(site, it) || closed.contains(it) || continues(it);
-            if !terms.parties.iter().all(is_settled) {
+            if !terms.parties.iter().filter(|it| directory.binds(terms, it)).all(is_settled) {
                 all.push(terms.clone());
             }
         }

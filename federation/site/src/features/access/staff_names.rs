@@ -82,10 +82,12 @@ impl StaffNames {
 
     /// A site without a contract learns only of those who have asked it for images, so it cannot list the staff.
     pub(crate) fn answer(&self, question: &Message) -> Result<Names> {
+        let directory = self.ledger.directory()?;
         let is_partner = contracts_of(self.ledger.state(), &question.to)?.iter().any(|it| {
             it.holds_since().is_some_and(|since| self.ledger.is_certified(since))
                 && (it.terms.not_before..=it.terms.not_after).contains(&self.clock.now())
-                && it.terms.parties.contains(&question.from)
+                && directory.binds(&it.terms, &question.from)
+                && directory.binds(&it.terms, &question.to)
         });
         let mut asked = Names::from_bytes(&question.body)?;
         let is_introduced =

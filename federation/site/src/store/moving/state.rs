@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::SiteId;
 
+use crate::catalogue::sources;
 use crate::ledger::Ledger;
 use crate::store::{Store, tables};
 use crate::{InputError, Result};
@@ -65,6 +66,16 @@ impl Store {
         let Some((_, fence)) = ledger.moved_here(site)? else { return Ok(false) };
         let arrival = ARRIVALS.get(self, site)?;
         Ok(arrival.is_none_or(|it| it.fence != fence.0 || matches!(it.stage, ArrivalStage::Staged(..))))
+    }
+
+    /// Whether a site with studies from a cloud has another node too, whose restrictions this one does not know.
+    pub(crate) fn has_outgrown_cloud(&self, ledger: &Ledger, site: &SiteId) -> Result<bool> {
+        Ok(ledger.has_other_node(site)? && sources::has_site(&**self.engine(), site.as_str())?)
+    }
+
+    /// Whether this node must not disclose the site's studies.
+    pub(crate) fn is_withheld(&self, ledger: &Ledger, site: &SiteId) -> Result<bool> {
+        Ok(self.is_moving(ledger, site)? || self.has_outgrown_cloud(ledger, site)?)
     }
 
     /// Whether this node must decide nothing for the site, which is arriving or has left.

@@ -11,6 +11,7 @@ mod editor;
 mod emergencies;
 mod golden;
 mod grounds;
+mod groups;
 mod growth;
 mod lateness;
 mod linkability;

@@ -43,6 +43,16 @@ fn drop_grounds(scene: &mut Scene, at: usize) {
 }
 
 #[test]
+fn a_copy_closes_when_its_hospital_leaves_the_holders_alliance() {
+    let scene = fetched();
+    scene.begin_groups(["甲", "甲", "", ""]);
+    scene.enact(PolicyDocument::ProvincialRules, crate::tests::groups::WITHIN);
+    assert_eq!(closed(&scene), None);
+    scene.regroup(["甲", "乙", "", ""]);
+    assert_eq!(closed(&scene), Some(Closed::Rules));
+}
+
+#[test]
 fn the_ledger_alone_or_a_recall_alone_closes_a_copy_for_good() {
     type Step = fn(&Scene);
     let table: [(Step, [Closed; 2]); 4] = [

@@ -18,11 +18,13 @@ use tessera_policy::{Purpose, Role};
 use super::consultations::{HEADER, new_case, report};
 use super::harness::{A, B, CLINIC, EXAMINED, HOUR_MS, Node, STUDY, World, examined, image, ok, patient, site_id};
 use super::shared_node::{county, doctor_at};
+use crate::catalogue::sources::{Sourced, Standing, Target};
 use crate::catalogue::{self, ObjectRecord};
 use crate::features::audit::{Disclosed, INHERITED_ACCESSES, INHERITED_DISCLOSURES};
 use crate::features::consultation::pins::Lane;
 use crate::features::consultation::{CaseRecord, Group, INHERITED_FINDINGS, MOVING_CASES, Submission};
 use crate::features::contracts::ProposeContract;
+use crate::features::deidentified::Usage;
 use crate::features::handover::{Contents, DEPARTURES, Folder, Imported, Pixels, SET_ASIDE, STAGED_PAGES};
 use crate::features::patients::CROSSWALK;
 use crate::features::pinned_evidence::Place;
@@ -347,4 +349,24 @@ pub(super) fn leave_records(node: &Node) {
     let group = Group { month: 202_601, requester: site, provider: None, service: Service::Hosted, expert: None };
     let key = ((group, 0), node.id());
     INHERITED_FINDINGS.write(store, &key, &(key.clone(), Default::default())).unwrap();
+}
+
+#[test]
+fn a_cloud_sites_copies_wait_for_its_move_and_its_studies_keep_their_assignment() {
+    let mut world = county();
+    let (day, sources, fingerprints) = Default::default();
+    let (filed, standing) = (Some(Target { site: SITE.into(), issuer: "RIS".into() }), Standing::Settled);
+    let listed = Sourced { study: EXAMINED.into(), cloud: "CLOUD".into(), day, sources, fingerprints, filed, standing };
+    world[A].base.catalogue.set_sourced(&listed, true).unwrap();
+    world.register(A);
+    fence(&mut world, SITE);
+    let study = catalogue::study(world[A].base.catalogue.view(), EXAMINED).unwrap().unwrap();
+    let user = world[B].physician().assertion().unwrap();
+    let decided = world.while_committing(world[A].disclosure.authoriser.secondary_use(&study, &user, Usage::Teaching));
+    assert!(decided.is_err_and(|it| it.code().ends_with("undecided")));
+
+    hand_over(&mut world, SITE);
+    let new = &world[CLINIC].base;
+    assert!(catalogue::sources::get(new.catalogue.view(), "CLOUD", EXAMINED).unwrap() == Some(listed));
+    assert!(!new.store.is_withheld(&new.ledger, &site_id(SITE)).unwrap());
 }

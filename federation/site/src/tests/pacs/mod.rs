@@ -2,6 +2,7 @@
 
 mod backlog;
 mod cached;
+pub(super) mod cloud;
 mod fake;
 mod replacement;
 mod retrievals;

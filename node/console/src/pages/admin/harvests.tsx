@@ -11,6 +11,7 @@ import { DataTable } from '../../components/table';
 import { Technical } from '../../components/technical';
 import { halfWidth } from '../../format';
 import { useText } from '../../i18n';
+import { Cloud, useClouds } from './clouds';
 
 type Harvest = Schema['Harvest'];
 
@@ -21,6 +22,17 @@ const POLL_SECONDS = 20;
 const DEFAULT_CONFIRM_HOURS = 72;
 
 export function Harvests({ devices }: { devices: string[] }) {
+  const { data: clouds = [], error, refetch } = useClouds();
+  return (
+    <>
+      <Progress devices={[...devices, ...clouds.map(it => it.name)]} />
+      <Failure error={error} />
+      {clouds.map(cloud => <Cloud key={cloud.name} cloud={cloud} onChange={refetch} />)}
+    </>
+  );
+}
+
+function Progress({ devices }: { devices: string[] }) {
   const { t, term } = useText();
   const { data: harvests = [], error, refetch } = useQuery({
     queryKey: ['harvests'],

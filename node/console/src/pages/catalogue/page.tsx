@@ -77,6 +77,7 @@ function Items({ version, items }: Content) {
         columns={[
           ['item', row => <div className="narrow">{nameOf(row)} <CopyId value={row.code} /></div>],
           ['modality', row => kind(row).filter(Boolean).join(' · ')],
+          ['nationalCodes', row => row.national_codes?.map(it => <p key={it} className="narrow small">{it.split('+').join(' + ')}</p>)],
           ['validityDays', row => row.validity_days],
           ['requiredGrade', row => term('grade', row.required_grade)],
           ['hrMark', row => (row.hr_mark ? <span className="tag own">{row.hr_mark}</span> : t('notRecognised'))],

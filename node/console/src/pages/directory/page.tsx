@@ -9,6 +9,7 @@ import { Failure, Loaded, Notice } from '../../components/feedback';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { UploadDialog } from '../catalogue/upload';
+import { Groups } from './groups';
 import { saveDirectory, Sites } from './sites';
 
 export function Directory() {
@@ -38,6 +39,7 @@ export function Directory() {
       {outcome && <Alert type="success" showIcon title={<>{summary(outcome)} <a href="#/policies">{t('showProposals')}</a></>} />}
       {query.data?.version === 0 && <Notice type="info" title={t('directoryNone')} />}
       <Loaded query={query}>{it => <Sites sites={it.sites} warnings={it.version && may('policies') ? it.warnings : []} />}</Loaded>
+      {!!query.data?.version && may('policies') && <Groups sites={query.data.sites} />}
       {isUploading && <UploadDialog name="directory" onProposed={proposed} onClose={() => setUploading(false)} />}
     </>
   );

@@ -22,6 +22,7 @@ export interface Edit {
 }
 
 const LABELS: Record<string, TextKey> = {
+  encounter_groups: 'groupEncounters',
   template: 'formTemplates', fees: 'formFees', critical: 'formCritical', critical_minutes: 'formCriticalMinutes',
   report_minutes: 'formReportMinutes', report_minutes_by_urgency: 'formUrgencyMinutes', answer_minutes: 'formAnswerMinutes',
   name: 'name', name_en: 'formEnglishName', modality: 'modality', modalities: 'modality', specialty: 'formSpecialty',

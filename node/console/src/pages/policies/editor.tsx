@@ -12,6 +12,7 @@ import { ConsultationForm } from './consultation_form';
 import { Diff } from './diff';
 import { type Document, usePolicyText } from './document';
 import { formatOf } from './formats';
+import { GroupTools } from './groups';
 import { QualityForm } from './quality_form';
 import { parseSettings, SETTINGS, type Settings, SettingsFields, withSettings } from './settings';
 
@@ -123,6 +124,7 @@ function Draft(props: DraftProps) {
           <Input.TextArea className="source" rows={14} wrap="off" spellCheck={false} autoCapitalize="none" />
         </Field>
       )}
+      {!isSettings && !changes && <GroupTools name={name} onEdited={() => setChecked(undefined)} />}
       {isInvalid && <Alert className="form-note" type="error" showIcon title={t('correctNumbers')} />}
       {version > replaces && <Outdated {...props} />}
       {checked && (

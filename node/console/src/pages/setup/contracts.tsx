@@ -1,8 +1,9 @@
 // Standing contracts with other hospitals.
 import { useMutation, useQuery } from '@tanstack/react-query';
-import { Button, Checkbox, Popconfirm, Select } from 'antd';
+import { Button, Checkbox, Popconfirm, Select, type SelectProps } from 'antd';
 import { useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../../api/client';
+import { useGroupOptions } from '../../api/groups';
 import { Briefing } from '../../components/briefing';
 import { CARE_PURPOSES, DaysField } from '../../components/consent_fields';
 import { Failure, Loaded } from '../../components/feedback';
@@ -64,12 +65,14 @@ function Proposal({ onClose }: { onClose: () => void }) {
   const hospitals = status.data?.peers.filter(it => it.role !== 'observer') ?? [];
   const names = new Map(hospitals.flatMap(it => it.site_ids?.map((id, index) => [id, it.sites[index]] as const) ?? []));
   const others = [...names].filter(([id]) => id !== own).map(([value, label]) => ({ value, label }));
+  const groups = useGroupOptions(own);
+  const choices: SelectProps['options'] = groups.length ? [...others, { label: t('groupList'), options: groups }] : others;
   const propose = ({ pins, ...terms }: Schema['NewContract'] & { pins?: boolean }) =>
     call(api.POST('/contracts', { body: { ...terms, purposes: pins ? [...terms.purposes, PINNED] : terms.purposes } })).then(onClose);
   return (
     <FormDialog title={t('setupPropose')} submit="save" action={propose} initial={{ purposes: CARE_PURPOSES, hours: 24, days: 365 }} onCancel={onClose}>
       <Failure error={status.error} retry={status.refetch} />
-      <Field name="with" label="site" required><Select mode="multiple" showSearch={false} options={others} /></Field>
+      <Field name="with" label="site" required><Select mode="multiple" showSearch={false} options={choices} /></Field>
       <Field name="purposes" label="purpose" required><Select mode="multiple" showSearch={false} options={options('purpose', [...CARE_PURPOSES, 'quality-review', 'research'])} /></Field>
       <Field name="hours" label="setupOfflineHours" extra={t('setupOfflineHelp')} required><NumberInput min={1} max={336} precision={0} /></Field>
       <DaysField />

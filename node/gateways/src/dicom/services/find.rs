@@ -6,23 +6,25 @@ use std::sync::Arc;
 use dicom_core::header::Tag;
 use dicom_dictionary_std::tags;
 use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
-use tessera_archive::query::attributes::{ISSUER_OF_PATIENT_ID, STUDY_INSTANCE_UID};
-use tessera_archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning};
+use tessera_archive::query::attributes::{self, ISSUER_OF_PATIENT_ID, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID};
+use tessera_archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning, matching};
 use tessera_dicom::dimse::identifier::{self, Identifier};
 use tessera_dicom::dimse::status;
+use tessera_policy::Sex;
 use tessera_site::catalogue::{Description, LocalPatient, copies};
 use tessera_site::features::disclosure::Holding;
 use tessera_site::features::orders::Treating;
 use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
-use super::keys::{self, Level, Model, PatientKeys, single_value};
+use super::keys::{self, Level, Model, PATIENT_KEYS, PatientKeys, single_value};
 use super::requester::Requester;
-use super::rows::Row;
+use super::rows::{PATIENT_COUNTS, PatientCounts, Row};
 
 /// Matches that are encoded and written at once. A C-CANCEL takes effect between two batches.
 pub(super) const BATCH_MAX: usize = 128;
-const PATIENT_KEYS: [Tag; 2] = [tags::PATIENT_ID, tags::ISSUER_OF_PATIENT_ID];
+/// The longest list of studies that an IMAGE query retrieves from a PACS.
+const OPENED_STUDIES_MAX: usize = 64;
 
 struct Find<'a, 'b> {
     exchange: &'a mut Exchange<'b>,
@@ -32,6 +34,9 @@ struct Find<'a, 'b> {
     patient: PatientKeys,
     /// A match for each of the site's issuers. It names the patient of other sites' studies, as the ledger does not.
     local_matches: BTreeMap<String, Description>,
+    counts: PatientCounts,
+    /// Whether the site is moving between nodes, so that its own studies may be missing.
+    is_incomplete: bool,
 }
 
 /// Which of a search's matches are sent.
@@ -50,18 +55,36 @@ pub(super) async fn answer(
     request: Identifier,
 ) -> Result<Outcome, End> {
     let (level, patient) = (Level::of(&request.data, model)?, PatientKeys::of(&request.data)?);
-    let study = single_value(&request.data, tags::STUDY_INSTANCE_UID);
-    let mut find =
-        Find { exchange, requester, request: Arc::new(request), level, patient, local_matches: BTreeMap::new() };
-    match (level, study) {
-        (Level::Patient, _) => find.search(find.query(&[])?, None, Keep::All).await?,
-        (Level::Series | Level::Image, Some(study)) => find.within_study(study).await?,
-        _ => return find.across_studies().await,
+    let (request, local_matches, counts) = (Arc::new(request), BTreeMap::new(), PatientCounts::default());
+    let mut find = Find { exchange, requester, request, level, patient, local_matches, counts, is_incomplete: false };
+    match find.run().await {
+        // Only C-MOVE and C-GET have this status.
+        Err(End::Final(it)) if it.status == status::CANNOT_PERFORM_SUB_OPERATIONS => {
+            Ok(Outcome { status: status::UNABLE_TO_PROCESS, ..it })
+        }
+        Ok(_) if find.is_incomplete => {
+            Ok(Outcome::new(status::PARTLY_DONE, "the site is moving between nodes; studies may be missing"))
+        }
+        ended => ended,
     }
-    Ok(Outcome::success())
 }
 
 impl Find<'_, '_> {
+    async fn run(&mut self) -> Result<Outcome, End> {
+        let mut studies = matching::list(&self.request.text(tags::STUDY_INSTANCE_UID));
+        studies.retain(|it| !it.contains(['*', '?']));
+        match (self.level, studies.len()) {
+            (Level::Patient, _) => self.search(self.query(&[])?, None, Keep::All).await?,
+            (Level::Series, 1) | (Level::Image, 1..=OPENED_STUDIES_MAX) => {
+                for study in studies {
+                    self.within_study(study).await?;
+                }
+            }
+            _ => return self.across_studies().await,
+        }
+        Ok(Outcome::success())
+    }
+
     fn query(&self, omitted: &[Tag]) -> Result<Query, End> {
         keys::query(&self.request.data, omitted, self.exchange.combines_date_and_time)
     }
@@ -127,13 +150,20 @@ impl Find<'_, '_> {
         let mut query = self.query(&[tags::ISSUER_OF_PATIENT_ID])?;
         query.add_tag(ISSUER_OF_PATIENT_ID, &issuer)?;
         // On a node with several sites, the issuer as the device writes it could name another site's patient.
-        query.history_of = Some(patient);
+        query.history_of = Some(patient.clone());
         query.omits_concealed = true;
+        let is_matchable = asks_only_ledger(&query);
         let access = requester.node.access.for_caller(&clinician);
         let search = query::all_studies(&access, query, Some(&clinician.user));
         let mut matches = self.exchange.unless_cancelled(search).await??;
-        let (ignores_keys, outcome) = (ignores_keys(&matches), outcome_of(matches.warnings()));
-        let patient = self.local_matches.remove(&issuer).unwrap_or_default();
+        let (ignores_keys, outcome) = (ignores_keys(&matches), outcome_of(matches.warnings(), is_matchable));
+        let patient = match self.local_matches.remove(&issuer) {
+            Some(matched) => matched,
+            None => {
+                let requester = requester.clone();
+                spawn_blocking(move || described(&requester, &patient)).await??
+            }
+        };
         let patient = Description { patient_id: patient_id.to_owned(), issuer, ..patient };
         loop {
             let batch = self.exchange.unless_cancelled(next_batch(&mut matches)).await??;
@@ -143,7 +173,8 @@ impl Find<'_, '_> {
             let (requester, patient) = (requester.clone(), patient.clone());
             let outside = move || -> Result<Vec<Row>, End> {
                 let mut rows = Vec::new();
-                for study in batch.into_iter().map(|study| as_remote(study, &patient)).filter(|it| !it.collides) {
+                let batch = batch.into_iter().filter(|it| is_matchable || matches!(it, StudyMatch::Remote(_)));
+                for study in batch.map(|study| as_remote(study, &patient)).filter(|it| !it.collides) {
                     if !matches!(requester.holding(&study.description.study)?, Holding::Own(_)) {
                         rows.push(StudyMatch::Remote(study).into());
                     }
@@ -161,13 +192,14 @@ impl Find<'_, '_> {
         match self.level {
             Level::Patient => self.stream(query::all_patients(access, query).await?, keep).await,
             Level::Study => self.stream(query::all_studies(access, query, None).await?, keep).await,
-            Level::Series => self.stream(query::all_series(access, query, within).await?, keep).await,
-            Level::Image => self.stream(query::all_instances(access, query, within).await?, keep).await,
+            Level::Series => self.stream(query::series_in_studies(access, query, within).await?, keep).await,
+            Level::Image => self.stream(query::instances_in_studies(access, query, within).await?, keep).await,
         }
     }
 
     async fn stream<T: Into<Row> + Send + 'static>(&mut self, mut matches: Matches<T>, keep: Keep) -> Result<(), End> {
         let ignores_keys = ignores_keys(&matches);
+        self.is_incomplete |= matches.warnings().iter().any(|it| matches!(it, Warning::HistoryIncomplete(_)));
         loop {
             let batch = self.exchange.unless_cancelled(next_batch(&mut matches)).await??;
             let rows: Vec<Row> = batch.into_iter().map(Into::into).collect();
@@ -187,13 +219,19 @@ impl Find<'_, '_> {
         self.requester.recheck()?;
         let (requester, request, level) = (self.requester.clone(), self.request.clone(), self.level);
         let syntax = self.exchange.context.transfer_syntax.clone();
-        let encode = move || -> Result<Vec<Vec<u8>>, End> {
-            let rows = if keep == Keep::All { rows } else { shown(&requester, rows, keep)? };
+        let mut counts = std::mem::take(&mut self.counts);
+        let encode = move || -> Result<(Vec<Vec<u8>>, PatientCounts), End> {
+            let mut rows = if keep == Keep::All { rows } else { shown(&requester, rows, keep)? };
+            if PATIENT_COUNTS.iter().any(|tag| request.data.get(*tag).is_some()) {
+                counts.add_to(&mut rows, &requester.access)?;
+            }
             let responses =
                 rows.iter().map(|row| row.response(&request.data, level, requester.sender.called_ae.as_str()));
-            responses.map(|response| Ok(identifier::encode(&response, &syntax, request.charset)?)).collect()
+            let encoded = responses.map(|response| identifier::encode(&response, &syntax, request.charset));
+            Ok((encoded.collect::<Result<Vec<_>, _>>()?, counts))
         };
-        let responses = spawn_blocking(encode).await??;
+        let (responses, counts) = spawn_blocking(encode).await??;
+        self.counts = counts;
         Ok(self.exchange.send_matches(responses, ignores_keys).await?)
     }
 }
@@ -241,6 +279,32 @@ fn ignores_keys<T: Send + 'static>(matches: &Matches<T>) -> bool {
     matches.warnings().iter().any(|warning| matches!(warning, Warning::Unmatched(_)))
 }
 
+/// Whether a query matches only on what the ledger says. Any other match would reveal a copy's attributes.
+fn asks_only_ledger(query: &Query) -> bool {
+    query.conditions().iter().filter_map(|it| attributes::attribute(it.tag)).all(|it| {
+        it.level != attributes::Level::Study
+            || [STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID].contains(&it.tag)
+    })
+}
+
+/// A patient as the site's orders, crosswalk and studies describe them. Blocks.
+fn described(requester: &Requester, patient: &str) -> Result<Description, End> {
+    let site = &requester.node.site;
+    let Ok(patient) = site.identity.input.parse(patient) else { return Ok(Description::default()) };
+    let it = site.orders.patient_details(&requester.caller, &patient)?;
+    let sex = it.sex().map_or("", |sex| match sex {
+        Sex::Male => "M",
+        Sex::Female => "F",
+        Sex::Other => "O",
+    });
+    Ok(Description {
+        patient_name: it.name().map(|name| name.reveal().to_owned()).unwrap_or_default(),
+        birth_date: it.birth_date().map(|date| date.reveal().to_string()).unwrap_or_default(),
+        sex: sex.to_owned(),
+        ..Description::default()
+    })
+}
+
 /// Reduces a study to what the ledger says of it. A copy that only the clinician may open shows a device no more.
 fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
     let mut study = match study {
@@ -273,11 +337,11 @@ fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
 }
 
 /// The final response, which says what the list of other sites' studies lacks.
-fn outcome_of(warnings: &[Warning]) -> Outcome {
+fn outcome_of(warnings: &[Warning], is_matchable: bool) -> Outcome {
     let has = |test: fn(&Warning) -> bool| warnings.iter().any(test);
     if has(|it| matches!(it, Warning::HistoryFailed(_) | Warning::HistoryIncomplete(_) | Warning::Collision { .. })) {
         Outcome::new(status::PARTLY_DONE, "studies at other sites may be missing; see the console")
-    } else if has(|it| matches!(it, Warning::RemoteUnmatched(_))) {
+    } else if !is_matchable || has(|it| matches!(it, Warning::RemoteUnmatched(_))) {
         Outcome::new(status::SUCCESS, "other sites match only on study UID, date and modality")
     } else {
         Outcome::success()

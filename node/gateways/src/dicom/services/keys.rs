@@ -4,20 +4,16 @@ use dicom_core::header::{Header, Tag, VR};
 use dicom_dictionary_std::tags;
 use dicom_object::InMemDicomObject;
 use tessera_archive::query::Query;
-use tessera_archive::query::attributes::TagNumber;
+use tessera_archive::query::attributes::{self, TagNumber};
 use tessera_archive::query::matching::Rule;
 use tessera_dicom::dimse::{identifier, status};
 
 use super::exchange::{End, Outcome};
 
+pub(super) const PATIENT_KEYS: [Tag; 2] = [tags::PATIENT_ID, tags::ISSUER_OF_PATIENT_ID];
 /// Attributes of an identifier that select nothing.
-const NOT_MATCHED: [Tag; 5] = [
-    tags::QUERY_RETRIEVE_LEVEL,
-    tags::QUERY_RETRIEVE_VIEW,
-    tags::RETRIEVE_AE_TITLE,
-    tags::INSTANCE_AVAILABILITY,
-    tags::TIMEZONE_OFFSET_FROM_UTC,
-];
+const NOT_MATCHED: [Tag; 4] =
+    [tags::QUERY_RETRIEVE_LEVEL, tags::QUERY_RETRIEVE_VIEW, tags::RETRIEVE_AE_TITLE, tags::TIMEZONE_OFFSET_FROM_UTC];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Model {
@@ -58,6 +54,10 @@ impl Level {
 
 pub(super) fn tag_number(tag: Tag) -> TagNumber {
     (u32::from(tag.0) << 16) | u32::from(tag.1)
+}
+
+pub(super) fn is_private_creator(tag: Tag) -> bool {
+    tag.0 % 2 == 1 && tag.1 < 0x100
 }
 
 /// The value of a key, if it selects exactly one.
@@ -103,12 +103,17 @@ pub(super) fn query(request: &InMemDicomObject, omitted: &[Tag], combines_date_a
     query.separate_date_and_time = !combines_date_and_time;
     for element in request.iter() {
         let tag = element.tag();
-        let is_private_creator = tag.0 % 2 == 1 && tag.1 < 0x100;
         match element.items() {
-            _ if NOT_MATCHED.contains(&tag) || omitted.contains(&tag) || is_private_creator => {}
+            _ if NOT_MATCHED.contains(&tag) || omitted.contains(&tag) || is_private_creator(tag) => {}
             Some(items) if items.iter().any(has_value) => query.unmatched.push(tag.to_string()),
             Some(_) => {}
             None => query.add_tag(tag_number(tag), &identifier::text(request, tag))?,
+        }
+    }
+    for condition in query.conditions() {
+        if matches!(&condition.rule, Rule::OneOf(values) if values.iter().any(|it| it.contains(['*', '?']))) {
+            let why = format!("{}: no wildcards in a UID or a list", attributes::keyword(condition.tag));
+            return Err(Outcome::new(status::INVALID_IDENTIFIER, why).into());
         }
     }
     Ok(query)

@@ -133,7 +133,7 @@ impl Search {
             if let Some([item, ..]) = key.items() {
                 self.add_rules(item, &path)?;
             } else if ATTRIBUTES.iter().all(|(known, _)| *known != path) {
-                self.ignores_keys |= !matches!(value.as_str(), "" | "*");
+                self.ignores_keys |= !keys::is_private_creator(tag) && !matches!(value.as_str(), "" | "*");
             } else if let Some(rule) = keys::rule(tag, vr_of(tag), &value)? {
                 self.terms.push(audit_term(&tag.to_string(), &value));
                 if path == STEP_MODALITY

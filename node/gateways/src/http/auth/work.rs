@@ -68,6 +68,7 @@ pub(super) fn of(request: &Request) -> Work {
         (Some("/api/v1"), path) => of_api(method, path),
         (Some("/dicom-web"), path) => of_dicomweb(method, path, algorithms::is_for_display(request)),
         (None, [""] | ["console", "status" | "history"]) => Work::Viewing,
+        (None, ["soap"]) => Work::Ingest,
         _ => Work::Other,
     }
 }

@@ -16,6 +16,7 @@ use crate::hl7::receipts::Digest;
 /// Few systems ever end an outpatient's visit, so it is over this long after its start.
 const OUTPATIENT_VISIT_MS: u64 = 24 * 3_600_000;
 const TIME_BYTES_MAX: usize = 64;
+const ESCAPED_QUOTES: &str = r"\X2222\";
 
 /// What the next row of a record must know. The order of variants is part of the disk format.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +28,8 @@ pub enum Stage {
     /// The same, and the time of the correction.
     Corrected(Digest, String),
     Withdrawn,
+    /// The step IDs of a request's open items.
+    Listed(Vec<String>),
 }
 
 pub trait Row: Serialize + Send + Sync + 'static {
@@ -37,7 +40,12 @@ pub trait Row: Serialize + Send + Sync + 'static {
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)>;
 }
 
-fn escape(text: &str) -> String {
+/// For a number or a code. Two quotes name nothing, and must not become HL7's null.
+pub fn escape(text: &str) -> String {
+    Some(escape_text(text)).filter(|it| it != ESCAPED_QUOTES).unwrap_or_default()
+}
+
+pub fn escape_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for letter in text.trim().replace("\r\n", "\n").chars() {
         match letter {
@@ -51,10 +59,10 @@ fn escape(text: &str) -> String {
             _ => out.push(letter),
         }
     }
-    out
+    if out.trim() == "\"\"" { ESCAPED_QUOTES.to_owned() } else { out }
 }
 
-fn stated(value: &Option<String>) -> Option<&str> {
+pub(super) fn stated(value: &Option<String>) -> Option<&str> {
     value.as_deref().map(str::trim).filter(|it| !it.is_empty())
 }
 
@@ -62,15 +70,19 @@ fn optional(value: &Option<String>) -> String {
     stated(value).map(escape).unwrap_or_default()
 }
 
-fn missing(field: &'static str) -> Error {
+fn optional_text(value: &Option<String>) -> String {
+    stated(value).map(escape_text).unwrap_or_default()
+}
+
+pub(super) fn missing(field: &'static str) -> Error {
     Error::invalid(field, message!("{field} must not be empty"))
 }
 
 fn required(field: &'static str, value: &str) -> Result<String> {
-    Some(escape(value)).filter(|it| !["", "\"\""].contains(&it.trim())).ok_or_else(|| missing(field))
+    Some(escape(value)).filter(|it| !it.trim().is_empty()).ok_or_else(|| missing(field))
 }
 
-fn flag(value: Option<bool>, yes: &str, no: &str) -> String {
+pub fn flag(value: Option<bool>, yes: &str, no: &str) -> String {
     value.map_or("", |it| if it { yes } else { no }).to_owned()
 }
 
@@ -85,7 +97,7 @@ impl<'a> Writer<'a> {
         Self { profile, now_ms, segments: String::new() }
     }
 
-    fn local_time(&self, field: &'static str, text: &str) -> Result<String> {
+    pub(super) fn local_time(&self, field: &'static str, text: &str) -> Result<String> {
         let time = Some(text.trim()).filter(|it| it.len() <= TIME_BYTES_MAX).and_then(|it| self.profile.local_time(it));
         time.ok_or_else(|| Error::invalid(field, message!("{field} is not a time; write it like 2026-01-05 09:30:00")))
     }
@@ -97,12 +109,12 @@ impl<'a> Writer<'a> {
         Ok(format!("{}{:0<9}", self.local_time("changed", text)?, String::from_iter(digits)))
     }
 
-    fn time(&self, field: &'static str, value: &Option<String>) -> Result<String> {
+    pub(super) fn time(&self, field: &'static str, value: &Option<String>) -> Result<String> {
         stated(value).map(|it| self.local_time(field, it)).transpose().map(|_| optional(value))
     }
 
     /// The values are escaped, and in the order of their positions.
-    fn segment<const N: usize>(&mut self, name: &str, values: [(usize, String); N]) {
+    pub(super) fn segment<const N: usize>(&mut self, name: &str, values: [(usize, String); N]) {
         self.segments.push_str(name);
         let mut written = 0;
         for (position, value) in values {
@@ -112,14 +124,14 @@ impl<'a> Writer<'a> {
         self.segments.push('\r');
     }
 
-    fn patient(&mut self, patient: &IntakePatient) -> Result<()> {
+    pub(super) fn patient(&mut self, patient: &IntakePatient) -> Result<()> {
         let mut numbers = vec![required("patient.id", &patient.id)? + "^^^^MR"];
         numbers.extend(stated(&patient.resident_id).map(|it| escape(it) + "^^^^NNCHN"));
         if let Some(passport) = stated(&patient.passport) {
             let (country, number) = passport.split_once('/').unwrap_or(("", passport));
             numbers.push(format!("{}^^^{}^PPN", escape(number), escape(country)));
         }
-        let name = Vec::from_iter(stated(&patient.name).unwrap_or_default().splitn(3, '^').map(escape)).join("^");
+        let name = Vec::from_iter(stated(&patient.name).unwrap_or_default().splitn(3, '^').map(escape_text)).join("^");
         let (born, sex) = (optional(&patient.birth_date), optional(&patient.sex));
         self.segment("PID", [(3, numbers.join("~")), (5, name), (7, born), (8, sex)]);
         Ok(())
@@ -183,17 +195,17 @@ impl Row for OrderRow {
             OrderRowStatus::Completed => ("SC", "CM", Stage::Other),
         };
         let number = required("order_id", &self.order_id)?;
-        let doctor = format!("{}^{}", optional(&self.clinician), optional(&self.clinician_name));
+        let doctor = format!("{}^{}", optional(&self.clinician), optional_text(&self.clinician_name));
         out.patient(&self.patient)?;
-        out.segment("PV1", [(3, optional(&self.location)), (19, optional(&self.visit_id))]);
+        out.segment("PV1", [(3, optional_text(&self.location)), (19, optional(&self.visit_id))]);
         out.segment("ORC", [(1, control.to_owned()), (2, number), (5, status.to_owned()), (12, doctor)]);
         // Without a procedure, the order is closed whatever it was for.
         if stage == Stage::Scheduled {
             stated(&self.procedure).or(stated(&self.procedure_code)).ok_or_else(|| missing("procedure"))?;
             let request = [
-                (4, format!("{}^{}", optional(&self.procedure_code), optional(&self.procedure))),
+                (4, format!("{}^{}", optional(&self.procedure_code), optional_text(&self.procedure))),
                 (5, flag(self.urgent, "S", "R")),
-                (13, optional(&self.reason)),
+                (13, optional_text(&self.reason)),
                 (18, optional(&self.accession)),
                 (21, optional(&self.station)),
                 (24, optional(&self.modality)),
@@ -239,37 +251,51 @@ impl Row for ReportRow {
     }
 
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)> {
-        let (status, stage) = result_status(self, out, last)?;
-        let issued = match &stage {
-            Stage::Final(_) => optional(&self.issued),
-            Stage::Corrected(_, time) => time.clone(),
-            _ => String::new(),
-        };
-        let is_signed = self.status == ReportRowStatus::Final;
-        let request = [
-            (2, optional(&self.order_id)),
-            (7, out.time("examined", &self.examined)?),
-            (18, optional(&self.accession)),
-            (22, issued),
-            (24, "RAD".to_owned()),
-            (25, status.to_owned()),
-            (32, format!("&{}", optional(&self.author))),
-        ];
-        out.patient(&self.patient)?;
-        out.segment("OBR", request);
-        out.segment("ZDS", [(1, optional(&self.study_uid))]);
-        for (kind, label, prefix, value) in [
-            ("TX", "^影像所见", "", &self.findings),
-            ("TX", "^诊断意见", "", &self.impression),
-            ("ED", "", "^application^pdf^Base64^", &self.pdf),
-        ] {
-            if is_signed && let Some(value) = value.as_deref().filter(|it| !it.trim().is_empty()) {
-                // Escaping removes the tabs and leading blanks of a table.
-                let has_table = prefix.is_empty() && parts(value).iter().any(|it| !it.table.is_empty());
-                let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape(value)) };
-                out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
-            }
-        }
-        Ok(("ORU^R01", stage))
+        write_report(self, [""; 3], out, last)
     }
+}
+
+/// `marks` tell an order's reports apart: the filler's number, the procedure's code and the step's ID.
+pub fn write_report(
+    row: &ReportRow,
+    marks: [&str; 3],
+    out: &mut Writer<'_>,
+    last: Stage,
+) -> Result<(&'static str, Stage)> {
+    let [filler, code, step] = marks.map(escape);
+    let (status, stage) = result_status(row, out, last)?;
+    let issued = match &stage {
+        Stage::Final(_) => optional(&row.issued),
+        Stage::Corrected(_, time) => time.clone(),
+        _ => String::new(),
+    };
+    let is_signed = row.status == ReportRowStatus::Final;
+    let request = [
+        (2, optional(&row.order_id)),
+        (3, filler),
+        (4, code),
+        (7, out.time("examined", &row.examined)?),
+        (18, optional(&row.accession)),
+        (20, step),
+        (22, issued),
+        (24, "RAD".to_owned()),
+        (25, status.to_owned()),
+        (32, format!("&{}", optional_text(&row.author))),
+    ];
+    out.patient(&row.patient)?;
+    out.segment("OBR", request);
+    out.segment("ZDS", [(1, optional(&row.study_uid))]);
+    for (kind, label, prefix, value) in [
+        ("TX", "^影像所见", "", &row.findings),
+        ("TX", "^诊断意见", "", &row.impression),
+        ("ED", "", "^application^pdf^Base64^", &row.pdf),
+    ] {
+        if is_signed && let Some(value) = value.as_deref().filter(|it| !it.trim().is_empty()) {
+            // Escaping removes the tabs and leading blanks of a table.
+            let has_table = prefix.is_empty() && parts(value).iter().any(|it| !it.table.is_empty());
+            let value = if has_table { escape(&with_bars(value)) } else { format!("{prefix}{}", escape_text(value)) };
+            out.segment("OBX", [(2, kind.to_owned()), (3, label.to_owned()), (5, value), (11, status.to_owned())]);
+        }
+    }
+    Ok(("ORU^R01", stage))
 }

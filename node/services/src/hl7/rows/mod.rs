@@ -2,6 +2,8 @@
 //! the same checks and effects, and a report waits for its study in the same way.
 
 mod messages;
+mod platform;
+pub mod soap;
 #[cfg(test)]
 mod tests;
 
@@ -9,14 +11,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
+use tessera_api::insurance::InsuranceImageSearch;
 use tessera_api::intake::{IntakeOutcome, IntakeResult};
 use tessera_api::{Error, Kind, Result};
 use tessera_base::time::now_ms;
 use tessera_hl7::{Condition, Fault, Zone};
+use tessera_site::catalogue::StudyRecord;
+use tessera_site::features::identity::PatientRecord;
+use tessera_site::features::orders::{AccessionCache, ReportSubject};
 use tessera_site::{Caller, message};
 
 pub use self::messages::Row;
-use self::messages::{Stage, Writer};
+use self::messages::{Stage, Writer, missing, stated};
 use super::intake::{self, Arrival, MESSAGE_BYTES_MAX, Outcome, digest};
 use super::{Gateway, Sender};
 
@@ -87,15 +93,49 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     Ok(IntakeResult { outcome: IntakeOutcome::Applied, warnings })
 }
 
+fn sender_of<'a>(gateway: &'a Gateway, caller: &Caller) -> Result<&'a Sender> {
+    let listed = gateway.senders.iter().find(|it| it.caller.site == caller.site && it.config.is_token(&caller.user));
+    let text = "this token is not a sender; name it as token under [[hl7.sender]], and restart the node";
+    listed.ok_or_else(|| Error::new(Kind::Forbidden, "intake.not_a_sender", text))
+}
+
+/// The study to which a sender's report with these numbers would be attached. It reads the disk.
+pub(crate) fn find_study(
+    gateway: &Gateway,
+    caller: &Caller,
+    search: &InsuranceImageSearch,
+) -> Result<Option<StudyRecord>> {
+    let (sender, patient) = (sender_of(gateway, caller)?, &search.patient);
+    [&search.order_id, &search.accession, &search.study_uid]
+        .into_iter()
+        .find_map(stated)
+        .ok_or_else(|| missing("accession"))?;
+    let mut profile = sender.profile.clone();
+    profile.local_zone = Some(Zone::from_hours(gateway.site.orders.utc_offset_hours()?));
+    let observed = stated(&search.examined).map(|it| Writer::new(&profile, now_ms()).local_time("examined", it));
+    let text = |value: &Option<String>| stated(value).unwrap_or_default().to_owned();
+    let subject = ReportSubject {
+        site: sender.caller.site.clone(),
+        patient: PatientRecord {
+            issuer: sender.issuer.clone(),
+            patient_id: patient.id.trim().to_owned(),
+            name: text(&patient.name),
+            sex: text(&patient.sex),
+            birth_date: text(&patient.birth_date),
+        },
+        study_uid: text(&search.study_uid),
+        accession: text(&search.accession),
+        order_numbers: [String::new(), text(&search.order_id)],
+        procedure: String::new(),
+        observed: observed.transpose()?.unwrap_or_default(),
+    };
+    Ok(gateway.study_for(&subject, &mut AccessionCache::default())?)
+}
+
 /// Applies a row from a sender's token. It runs to its end even if the client disconnects.
 pub async fn submit(gateway: Arc<Gateway>, caller: Caller, row: impl Row) -> Result<IntakeResult> {
     let applying = tokio::spawn(tessera_site::store::in_this_request(async move {
-        let listed =
-            gateway.senders.iter().find(|it| it.caller.site == caller.site && it.config.is_token(&caller.user));
-        let Some(sender) = listed else {
-            let text = "this token is not a sender; name it as token under [[hl7.sender]], and restart the node";
-            return Err(Error::new(Kind::Forbidden, "intake.not_a_sender", text));
-        };
+        let sender = sender_of(&gateway, &caller)?;
         let result = apply(&gateway, sender, &row).await?;
         gateway.site.base.store.sync().await?;
         Ok::<_, Error>(result)

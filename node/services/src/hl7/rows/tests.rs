@@ -16,13 +16,15 @@ fn profile() -> Profile {
 
 fn read<R: Row + DeserializeOwned>(mut row: Value, stage: &mut Stage) -> Event {
     row["changed"] = json!("2026-01-05 08:00:00");
-    row["patient"] = json!({"id": "P|1", "name": "测试", "sex": null, "resident_id": "000000198001010021"});
+    if row["patient"].is_null() {
+        row["patient"] = json!({"id": "P|1", "name": "测试", "sex": null, "resident_id": "000000198001010021"});
+    }
     let (row, profile) = (serde_json::from_value::<R>(row).expect("a row"), profile());
     let mut writer = Writer::new(&profile, NOW_MS);
     let (kind, next) = row.write(&mut writer, stage.clone()).expect("a valid row");
     *stage = next;
     let message = Message::parse(writer.finish("HIS", row.changed(), kind, "1").as_bytes(), None).expect("a message");
-    tessera_hl7::read(&message, &profile).expect("an event").event
+    tessera_hl7::read_update(&message, &profile).expect("an event").event
 }
 
 #[test]
@@ -86,4 +88,19 @@ fn an_edited_report_is_a_correction_and_an_unsigned_one_is_withdrawn() {
         assert_eq!(reports[0].issued == "20260105080000", expected == ReportStatus::Corrected);
         assert_eq!(reports[0].contents == [ReportContent::Text(format!("诊断意见:\n{text}"))], status == "final");
     }
+}
+
+#[test]
+fn two_quotes_remove_nothing() {
+    let quotes = "\"\"";
+    let mut row = json!({"order_id": "R1", "status": "scheduled", "procedure": "CT HEAD"});
+    row["patient"] = json!({"id": "P1", "name": quotes, "sex": quotes, "birth_date": quotes, "resident_id": quotes});
+    for field in ["reason", "location", "clinician", "accession", "station", "visit_id", "study_uid"] {
+        row[field] = json!(quotes);
+    }
+    let Event::Orders(patient, mut orders) = read::<OrderRow>(row, &mut Stage::Other) else { panic!("not an order") };
+    let it = orders.remove(0);
+    assert_eq!([patient.name, it.reason, it.location], [quotes; 3]);
+    assert_eq!([patient.sex, patient.birth_date, patient.documents.concat()], [""; 3]);
+    assert_eq!([it.clinician, it.accession, it.station_ae, it.visit, it.study_uid], [""; 5]);
 }

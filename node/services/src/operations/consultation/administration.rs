@@ -12,6 +12,7 @@ use tessera_clinical::Day;
 use tessera_clinical::consultation::hosting::{Entry, Hosting};
 use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
 use tessera_clinical::consultation::specialty;
+use tessera_clinical::directory::groups_line;
 use tessera_clinical::import::TableKind;
 use tessera_consensus::SiteId;
 use tessera_federation::wire::v2::Scope;
@@ -160,7 +161,9 @@ impl RosterApi for Operations {
                 responsible: responsible.trim().into(),
             });
         }
-        let (name, text) = (PolicyDocument::Hosting.name().into(), hosting.to_text());
+        let groups = self.answer(self.site.quality.standards.preferred_groups(&id))?;
+        let text = [groups_line("prefer_groups", &groups), hosting.to_text()].concat();
+        let name = PolicyDocument::Hosting.name().into();
         let draft = PolicyDraft { name, site: site.clone(), text, note: String::new(), replaces: None, dry_run: false };
         match self.propose_policy(draft).await {
             Err(error) if error.code != SiteError::from(DocumentError::Unchanged).code() => Err(error),

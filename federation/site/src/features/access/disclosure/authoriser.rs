@@ -14,8 +14,8 @@ use tessera_federation::wire::v1::ConsentDetails;
 use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{
     Action, BreakGlass, ConsentDecision, ConsentId, ConsentTerms, Decision, Defect, Duty, EvidenceClass, Grantee,
-    Ground, GroundStanding, Identifier, KnownConsent, Modality, Purpose, PurposeScope, ReleaseState, Standing,
-    StudyFacts, StudyScope, Uid, UserAssertion,
+    Ground, GroundStanding, Identifier, KnownConsent, Modality, Purpose, PurposeScope, Reason, ReasonCode,
+    ReleaseState, Standing, StudyFacts, StudyScope, Uid, UserAssertion,
 };
 
 use crate::catalogue::{self, Catalogue, StudyRecord, holds};
@@ -184,7 +184,7 @@ impl Authoriser {
 
     /// What standing contracts allow between two sites; nothing if they cannot be read.
     pub(super) fn agreed(&self, holder: &SiteId, requester: &SiteId, purpose: Purpose, now: UnixMillis) -> Agreed {
-        Agreed::between(self.ledger.replica(), holder, requester, purpose, now).unwrap_or_default()
+        self.ledger.agreed(holder, requester, purpose, now).ok().flatten().unwrap_or_default()
     }
 
     /// A study of the catalogue, registered or not.
@@ -267,18 +267,28 @@ impl Authoriser {
             && (is_approved
                 || self.config.are_siblings(&evidence.site, requester)
                 || (*purpose == Purpose::Research && evidence.site == *requester)
-                || Agreed::if_covered(self.ledger.replica(), &evidence.site, requester, *purpose, now)?.is_some());
+                || self.ledger.agreed(&evidence.site, requester, *purpose, now)?.is_some());
+        // A refusal that does not last, so that cases and reviews wait for the site's move instead of ending.
+        let is_outgrown =
+            evidence.site != *requester && self.keys.store.has_outgrown_cloud(&self.ledger, &evidence.site)?;
         let decide = |consents, ground: Option<Ground>, break_glass, review| {
             let (mut question, until) = question(wanted.clone(), consents, present);
             question.action = *action;
             question.circumstances.contract_purposes.extend((has_contract && ground.is_some()).then_some(*purpose));
             (question.circumstances.ground, question.circumstances.break_glass) = (ground, break_glass);
-            Verdict { decision: policy.decide(&question), until, review, versions: policy.versions.clone() }
+            let decision = match policy.decide(&question) {
+                Decision::Allow { .. } if is_outgrown => {
+                    Decision::Deny { reasons: vec![Reason::of(ReasonCode::Stale)] }
+                }
+                decision => decision,
+            };
+            Verdict { decision, until, review, versions: policy.versions.clone() }
         };
         let (ground, break_glass) = match claim {
             Claim::None => (None, None),
             Claim::Encounter => {
-                (self.encounter_ground(request, evidence, is_approved || policy.settings.encounter_access)?, None)
+                let is_approved = is_approved || policy.has_encounter_access([&evidence.site, requester]);
+                (self.encounter_ground(request, evidence, is_approved)?, None)
             }
             Claim::Assignment => (Some(Ground { duty: Duty::Order, standing: GroundStanding::Accepted }), None),
             Claim::Consultation(_) => {

@@ -103,7 +103,7 @@ impl Holder {
 
     async fn ruling_on(&self, request: &RetrievalRequest) -> Result<Ruling> {
         let wanted = &request.study;
-        if self.store.is_moving(&self.ledger, &wanted.site)? {
+        if self.store.is_withheld(&self.ledger, &wanted.site)? {
             let contact = self.ledger.with_telephone(&wanted.site, self.ledger.site_name(&wanted.site));
             let why =
                 message!("holder-moving: the hospital is moving to another node; retry later, or telephone {contact}");

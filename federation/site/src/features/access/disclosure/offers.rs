@@ -102,7 +102,7 @@ impl Offers {
         let Some(node) = kernel::node(self.ledger.state(), &from)?.filter(is_hospital) else {
             return Ok(refused(RefusalCode::NOT_A_MEMBER));
         };
-        if self.store.is_moving(&self.ledger, &lookup.holder)? {
+        if self.store.is_withheld(&self.ledger, &lookup.holder)? {
             return Ok(refused(RefusalCode::BEHIND));
         }
         let is_theirs = node.represents(&requester);

@@ -257,9 +257,9 @@ impl Retrieval {
         }
         let encounter = self.encounters.find(caller, &self.input.aliases(typed)?);
         let encounter = encounter.filter(|it| it.notice.is_some() && prior.is_none_or(|it| !it.is_automatic));
-        encounter
-            .map(|it| Ok(Limit::Encounter { id: it.id, is_approved: policy()?.settings.encounter_access }))
-            .transpose()
+        let Some(encounter) = encounter else { return Ok(None) };
+        let is_approved = policy()?.has_encounter_access([&study.site, &caller.site]);
+        Ok(Some(Limit::Encounter { id: encounter.id, is_approved }))
     }
 
     /// Whether a fetch may rest on an encounter or a reading. The holder reads consents only under the identifiers that

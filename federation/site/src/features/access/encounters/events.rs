@@ -7,7 +7,7 @@ use super::{Encounters, Visit};
 use crate::features::encounter_book::EncounterError;
 use crate::store::moving::moves;
 use crate::store::tables;
-use crate::{Caller, Result};
+use crate::{Caller, REMOVED, Result};
 
 /// Events that are remembered for one program and patient.
 const EVENTS_MAX: usize = 64;
@@ -62,6 +62,7 @@ struct Reported {
     event: VisitEvent,
     sent: String,
     reference: String,
+    /// Empty if the event removes the clinician.
     clinician: Option<String>,
     is_inpatient: bool,
     is_notice_given: bool,
@@ -93,9 +94,10 @@ impl Encounters {
         all.sort_by_key(|it| (it.sent.clone(), it.event.rank()));
         let position = all.partition_point(|it| (it.sent.as_str(), it.event.rank()) <= (sent, event.rank()));
         let later = all.split_off(position);
+        let has_clinician = |it: &Reported| it.clinician.as_ref().is_some_and(|name| !name.is_empty());
         let is_void = match event {
             // Without a clinician, later events have opened nothing that the discharge must spare.
-            VisitEvent::Ended => later.iter().skip_while(|it| !it.event.begins()).any(|it| it.clinician.is_some()),
+            VisitEvent::Ended => later.iter().skip_while(|it| !it.event.begins()).any(has_clinician),
             VisitEvent::Moved if all.iter().rev().take_while(|it| !it.event.begins()).any(ends) => true,
             _ => later.iter().any(ends),
         };
@@ -104,6 +106,7 @@ impl Encounters {
 
     fn record_event(&self, program: &Caller, visit: &Visit, event: VisitEvent, sent: &str) -> Result<()> {
         let Visit { patient, reference, clinician, is_inpatient, is_notice_given } = visit.clone();
+        let clinician = clinician.map(|it| it.replace(REMOVED, ""));
         let mut all = self.reported(program, &patient)?;
         all.retain(|it| {
             it.sent.as_str() > sent || it.event != event || it.reference != reference || it.clinician != clinician
@@ -143,7 +146,8 @@ impl Encounters {
         }
         let Some(later) = later else { return Ok(false) };
         for newer in later.into_iter().filter(|it| it.clinician.is_some()) {
-            (visit.clinician, visit.is_inpatient) = (newer.clinician, newer.is_inpatient);
+            let clinician = newer.clinician.map(|it| if it.is_empty() { REMOVED.to_owned() } else { it });
+            (visit.clinician, visit.is_inpatient) = (clinician, newer.is_inpatient);
             visit.is_notice_given |= newer.is_notice_given;
         }
         match event {

@@ -4,7 +4,7 @@ use tessera_policy::Identifier;
 
 use super::{Encounters, OpenEncounter};
 use crate::features::encounter_book::{Encounter, EncounterError};
-use crate::{Caller, Result};
+use crate::{Caller, REMOVED, Result};
 
 /// A patient's visit, as a program reports it.
 #[derive(Clone, Debug)]
@@ -31,7 +31,7 @@ impl Encounters {
     }
 
     /// Opens or renews the encounter of the clinician in charge, and closes those that the program opened for others.
-    /// It does the latter even if it fails because the new clinician has no account.
+    /// It does the latter even if it fails because the clinician was removed or has no account.
     pub async fn continue_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
         self.book.note_visit(&visit.patient, visit.is_inpatient)?;
         self.input.bring_forward(&visit.patient);
@@ -42,6 +42,9 @@ impl Encounters {
             if open.clinician.to_lowercase() != clinician.to_lowercase() {
                 self.remove(program, open, open.id.to_string(), false).await?;
             }
+        }
+        if clinician == REMOVED {
+            return Err(EncounterError::ClinicianRequired.into());
         }
         let hours_max = self.policy.in_force(&program.site)?.settings.encounter_hours_max;
         let request = OpenEncounter {

@@ -45,7 +45,7 @@ pub struct PatientHistory {
     pub names_disagree: bool,
     /// What may have been meant, if no study was found.
     pub hints: Vec<Hint>,
-    /// The federation lets an encounter open ordinary studies.
+    /// The federation lets an encounter open ordinary studies, at least within one of the caller's groups.
     pub has_encounter_access: bool,
     /// The caller's own.
     pub encounter: Option<Encounter>,
@@ -166,7 +166,10 @@ impl History {
             } else {
                 Vec::new()
             },
-            has_encounter_access: self.policy.in_force(&caller.site).is_ok_and(|it| it.settings.encounter_access),
+            has_encounter_access: self
+                .policy
+                .in_force(&caller.site)
+                .is_ok_and(|it| it.has_encounter_access([&caller.site; 2])),
             encounter: self.encounters.find(caller, &self.input.aliases(&patient)?),
             decisions: self.decisions(caller, person)?,
             patient,

@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tessera_policy::{Identifier, is_placeholder_patient_id};
+use tessera_policy::{Identifier, IdentifierKind, is_placeholder_patient_id};
 
 use super::feed::{replaced, valid};
 use super::{FeedOutcome, IdentityFeed, PatientRecord};
 use crate::store::moving::moves;
 use crate::store::tables;
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, REMOVED, Result, SiteError};
 
 /// Documents that are remembered for one program and patient ID.
 const DOCUMENTS_MAX: usize = 32;
@@ -37,6 +37,7 @@ moves! {
 /// What a program last said about a patient ID. The order of fields is part of the disk format.
 #[derive(Default, Serialize, Deserialize)]
 struct Said {
+    /// On disk, a removed value is empty and has a time, so that no late message brings it back.
     patient: PatientRecord,
     /// Of the name, the sex and the birth date.
     times: [String; 3],
@@ -76,7 +77,13 @@ fn name(program: &Caller, local: &Identifier) -> (String, String, Identifier) {
 
 impl IdentityFeed {
     fn said(&self, program: &Caller, local: &Identifier) -> Result<Said> {
-        Ok(PATIENT_EVENTS.get(&self.merges.store, &name(program, local))?.unwrap_or_default())
+        let mut said: Said = PATIENT_EVENTS.get(&self.merges.store, &name(program, local))?.unwrap_or_default();
+        for (value, time) in values(&mut said.patient).into_iter().zip(&said.times) {
+            if value.is_empty() && !time.is_empty() {
+                value.push_str(REMOVED);
+            }
+        }
+        Ok(said)
     }
 
     fn later(&self, program: &Caller, patient: &PatientRecord, sent: &str) -> Result<Later> {
@@ -131,6 +138,7 @@ impl IdentityFeed {
             said.merged.clone_from(sent);
         }
         self.merges.store.note_program(program)?;
+        let patient = patient.without_removed();
         PATIENT_EVENTS.write(&self.merges.store, &name(program, &later.local), &Said { patient, ..said }).map(drop)
     }
 
@@ -151,6 +159,14 @@ impl IdentityFeed {
             Err(error) => return Err(error),
         }
         self.merges.orders.on_patient_changed(program, id, &survivor).await
+    }
+
+    /// Whether the patient is still linked to a resident ID number that this program gave.
+    pub fn has_given_resident_id(&self, program: &Caller, patient: &PatientRecord) -> Result<bool> {
+        let local = self.local(program, &patient.issuer, &patient.patient_id)?;
+        let (said, rows) = (self.said(program, &local)?, self.input.identities.rows.of(&local)?);
+        let is_linked = |number: &Identifier| rows.iter().any(|row| row.parsed.identifier().unified() == *number);
+        Ok(said.documents.iter().any(|it| it.2 && it.1.kind() == IdentifierKind::Resident && is_linked(&it.1)))
     }
 
     /// Like [`Self::update`], in the order of `sent`. Open orders get the patient's data.
@@ -174,8 +190,10 @@ impl IdentityFeed {
         rest: impl FnOnce(PatientRecord) -> F,
     ) -> Result<(FeedOutcome, T)> {
         let later = self.later(program, patient, sent)?;
+        self.ensure_own_id(&later.local, &patient.demographics(), &valid(documents))?;
         self.note(program, &later, &valid(documents), None)?;
         let mut outcome = self.update(program, patient, &later.without(documents, &[true, false])).await?;
+        self.apply_removals(program, &later.patient).await?;
         let applied = rest(later.patient.clone()).await;
         self.repeat_merge(program, &later, &mut outcome).await?;
         Ok((outcome, applied?))
@@ -202,6 +220,7 @@ impl IdentityFeed {
         }
         let prior_id = prior_id.filter(|_| !is_settled);
         let mut outcome = self.merge(program, (&later.patient, &given), (prior_id, &taken)).await?;
+        self.apply_removals(program, &later.patient).await?;
         if retires_id {
             self.note(program, &prior, &[], Some(&dropped))?;
         }
@@ -224,6 +243,7 @@ impl IdentityFeed {
     ) -> Result<Vec<Identifier>> {
         let later = self.later(program, patient, sent)?;
         let prior = self.local(program, &patient.issuer, prior_id.unwrap_or(&patient.patient_id))?;
+        self.ensure_own_id(&later.local, &patient.demographics(), &valid(documents))?;
         let (own, others) = (self.merges.group(&prior)?, self.merges.group(&later.local)?);
         if !own.contains(&later.local) {
             self.merges.admit(&prior, &own, &others)?;

@@ -15,7 +15,7 @@ use super::{Attributes, Contradiction, CrosswalkLoader, IdentityAction, Identity
 use crate::catalogue::{StudyRecord, summary};
 use crate::features::audit::{Action, Audit, Concerning};
 use crate::features::patients::{IdentityError, PatientInput, compete};
-use crate::{Caller, Result, SiteError};
+use crate::{Caller, REMOVED, Result, SiteError};
 
 /// A patient of this hospital, with values as DICOM has them. It is part of a stored order.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +30,15 @@ pub struct PatientRecord {
 impl PatientRecord {
     pub(crate) fn demographics(&self) -> Demographics {
         Demographics::read(&self.name, &self.sex, &self.birth_date)
+    }
+
+    pub(super) fn without_removed(&self) -> Self {
+        let mut it = self.clone();
+        [&mut it.name, &mut it.sex, &mut it.birth_date]
+            .into_iter()
+            .filter(|it| **it == REMOVED)
+            .for_each(String::clear);
+        it
     }
 
     /// The decision that moves a study to this patient.
@@ -105,10 +114,26 @@ impl IdentityFeed {
         }
         let _changing = self.merges.changing.lock().await;
         for local in [vec![local.clone()], self.retired(&local)?].concat() {
-            let amendment = Amendment { added: patient.rows(&local, documents), local, dropped: Vec::new() };
+            let amendment =
+                Amendment { added: patient.without_removed().rows(&local, documents), local, dropped: Vec::new() };
             self.amend(caller, amendment, &mut outcome).await?;
         }
         Ok(outcome)
+    }
+
+    /// Takes a removed sex or birth date out of the patient's rows. The name stays, as it keeps strangers' studies unlinked.
+    pub(super) async fn apply_removals(&self, caller: &Caller, patient: &PatientRecord) -> Result<()> {
+        let in_row = [(5, &patient.sex), (6, &patient.birth_date)];
+        let fields: Vec<usize> = in_row.into_iter().filter(|it| it.1 == REMOVED).map(|it| it.0).collect();
+        if fields.is_empty() {
+            return Ok(());
+        }
+        let local = self.local(caller, &patient.issuer, &patient.patient_id)?;
+        let _changing = self.merges.changing.lock().await;
+        for local in [vec![local.clone()], self.retired(&local)?].concat() {
+            self.crosswalk.blank(caller, local, fields.clone()).await?;
+        }
+        Ok(())
     }
 
     /// Whether the crosswalk has a document for the patient, by which other hospitals' studies can be found.
@@ -151,8 +176,10 @@ impl IdentityFeed {
         dropped: &[Identifier],
     ) -> Result<BTreeSet<Identifier>> {
         let mut all = BTreeSet::from_iter(stated.iter().cloned());
+        let today = self.today()?;
         for patient in patients {
-            let rows = self.input.identities.rows.of(patient)?;
+            let mut rows = self.input.identities.rows.of(patient)?;
+            rows.retain(|row| !row.parsed.demographics().may_borrow(row.parsed.identifier(), today));
             let held =
                 rows.iter().filter(|row| row.parsed.defect().is_none()).map(|row| row.parsed.identifier().unified());
             all.extend(held.filter(|it| it.kind().is_person_wide() && !dropped.contains(it)));
@@ -171,6 +198,7 @@ impl IdentityFeed {
         (survivor, documents): (&PatientRecord, &[String]),
         (prior_id, prior_documents): (Option<&str>, &[String]),
     ) -> Result<FeedOutcome> {
+        let survivor = &survivor.without_removed();
         let local = self.local(caller, &survivor.issuer, &survivor.patient_id)?;
         let prior = prior_id.map(|id| self.local(caller, &survivor.issuer, id)).transpose()?.filter(|it| *it != local);
         let _changing = self.merges.changing.lock().await;
@@ -182,6 +210,9 @@ impl IdentityFeed {
         let mut dropped = replaced(&stated, prior_documents, prior.is_some());
         let all = self.joined_documents(retired.iter().chain([&local]), &stated, &dropped)?;
         if let Some(prior) = &prior {
+            self.ensure_own_id(&local, &survivor.demographics(), &stated)?;
+            self.ensure_own_id(prior, &survivor.demographics(), &stated)?;
+            self.ensure_not_parent(prior, &survivor.demographics(), &all)?;
             let mut batch = Batch::new();
             // Before the rows change, so that each record names only its own patient.
             if !self.retired(&local)?.contains(prior) {

@@ -11,6 +11,7 @@ mod events;
 mod feed;
 mod lookalikes;
 mod merges;
+mod newborns;
 mod reconcile;
 mod review;
 

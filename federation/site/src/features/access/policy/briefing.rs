@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tessera_clinical::directory::{group_label, group_name};
 use tessera_consensus::kernel;
 use toml::{Table, Value};
 
@@ -49,6 +50,7 @@ const fn subject(document: D) -> &'static str {
 fn label(key: &str) -> Message {
     Message::from(match key {
         "encounter_access" => "opening images during an encounter without a consent code",
+        "encounter_groups" => "groups within which an encounter opens images",
         "assignment_priors" => "opening a third hospital's priors for an assigned reader",
         "encounter_hours_max" => "longest encounter in hours",
         "break_glass_budget" => "unreviewed emergency accesses for each hospital",
@@ -80,9 +82,14 @@ fn shown(value: Option<&Value>) -> Message {
         None => "no value".into(),
         Some(Value::Boolean(true)) => "switched on".into(),
         Some(Value::Boolean(false)) => "switched off".into(),
+        Some(Value::String(text)) if group_name(text).is_some() => Message::verbatim(group_label(text)),
         Some(Value::String(text)) => Message::verbatim(text),
         Some(value) => Message::verbatim(value),
     }
+}
+
+fn entry_name(entry: &Value) -> Option<&Value> {
+    if entry.is_str() { Some(entry) } else { entry.get("name") }
 }
 
 /// Compares two versions of a setting. One that a version leaves out has its default.
@@ -99,8 +106,8 @@ fn compare(path: &[Message], [default, old, new]: [Option<&Value>; 3], lines: &m
             for it in after.iter().filter(|it| !before.contains(it)) {
                 lines.push(message!("{name}: {} is new or altered", shown(it.get("name").or(Some(it)))));
             }
-            for it in before.iter().filter(|it| after.iter().all(|other| other.get("name") != it.get("name"))) {
-                lines.push(message!("{name}: {} is taken off the list", shown(it.get("name"))));
+            for it in before.iter().filter(|it| after.iter().all(|other| entry_name(other) != entry_name(it))) {
+                lines.push(message!("{name}: {} is taken off the list", shown(entry_name(it))));
             }
         }
         _ => lines.push(message!("{name}: was {}, becomes {}", shown(old), shown(new))),
@@ -112,12 +119,14 @@ impl Change {
     pub fn briefing(&self, ledger: &Ledger) -> Result<Vec<Message>> {
         let mut lines = vec![subject(self.document).into()];
         lines.extend(match self.document {
-            D::AccessSettings => {
-                self.settings(&format!("{}assignment_priors = false", AccessSettings::default().to_text_with(false)))
-            }
+            D::AccessSettings => self.settings(&format!(
+                "{}assignment_priors = false\nencounter_groups = []",
+                AccessSettings::default().to_text_with(false)
+            )),
             D::ConsultationSettings => self.settings(tessera_clinical::consultation::settings::DEFAULT),
             D::RecognitionSettings => self.settings(""),
             D::LookupAllowances => self.allowances(ledger)?,
+            D::Directory if ledger.has_protocol_4()? => [self.rows(), self.group_changes()].concat(),
             _ => self.rows(),
         });
         if lines.len() > CHANGES_MAX {

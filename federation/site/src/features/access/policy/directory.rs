@@ -18,7 +18,7 @@ fn folded(name: &str) -> String {
     name.chars().map(tessera_policy::half_width).filter(|c| !c.is_whitespace()).collect::<String>().to_lowercase()
 }
 
-fn some_of(names: &[&str]) -> Option<String> {
+pub(super) fn some_of(names: &[&str]) -> Option<String> {
     let more = if names.len() > NAMED_MAX { ", …" } else { "" };
     (!names.is_empty()).then(|| names[..names.len().min(NAMED_MAX)].join(", ") + more)
 }
@@ -72,6 +72,7 @@ impl PolicyEditor {
     pub(super) fn check_directory(&self, text: &str) -> Result<()> {
         let (admitted, present) = (self.ever_admitted()?, self.documents.ledger.directory()?);
         let edited = Directory::parse(text).map_err(DocumentError::InvalidText)?;
+        self.check_dropped_groups(&present, &edited)?;
         let dropped = present.sites().filter(|(site, _)| admitted.contains(*site) && edited.get(site).is_none());
         let Some(names) = some_of(&Vec::from_iter(dropped.map(|it| it.1.name.as_str()))) else { return Ok(()) };
         let why =
@@ -105,6 +106,7 @@ impl PolicyEditor {
         Ok(self
             .scope_warnings(directory)?
             .into_iter()
+            .chain(self.dropped_groups_warning(directory)?)
             .chain(omitted)
             .chain(unknown)
             .chain(namesakes(directory))

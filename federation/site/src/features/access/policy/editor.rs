@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tessera_clinical::accreditation::Accreditation;
-use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::catalogue::{COUNTY_STARTER, Catalogue};
 use tessera_clinical::settings::Settings;
 use tessera_clinical::{LineError, consultation, directory, quality};
 use tessera_consensus::{Hash, SiteId};
@@ -129,6 +129,7 @@ impl PolicyEditor {
             return Ok(text);
         }
         match version {
+            0 if document.has_wider_default(&self.documents.ledger)? => Ok(COUNTY_STARTER.to_owned()),
             0 => Ok(document.default_text()),
             _ => self.documents.text(&self.documents.version(subject, version)?),
         }
@@ -140,8 +141,16 @@ impl PolicyEditor {
         if document == PolicyDocument::Directory {
             self.check_directory(text)?;
         }
+        self.check_groups(document, text)?;
         if document == PolicyDocument::RegulatorScopes {
             self.check_scopes(text)?;
+        }
+        if document == PolicyDocument::Catalogue
+            && !self.documents.ledger.has_protocol_4()?
+            && Catalogue::parse(text).is_ok_and(|it| it.has_national_codes())
+        {
+            let why = "national codes need protocol 4; upgrade the nodes and activate it first";
+            return Err(DocumentError::InvalidText(why.into()).into());
         }
         let has_new_key =
             document == PolicyDocument::AccessSettings && AccessSettings::assignment_priors(text).is_some();

@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use tessera_consensus::wire::encode;
 use tessera_consensus::{Hash, SiteId};
+use tessera_federation::ledger_site;
 use tessera_federation::machine::documents::Document;
 use tessera_federation::wire::v2::DocumentVersion;
 use tessera_policy::{Decision, FEDERATION_DEFAULT, Level, Reason, ReasonCode, Request, Role, Rules};
@@ -14,11 +16,18 @@ use tessera_policy::{Decision, FEDERATION_DEFAULT, Level, Reason, ReasonCode, Re
 use super::{AccessSettings, PolicyDocument, PolicyError, complexity};
 use crate::features::former::carried_rules;
 use crate::features::governance::Documents;
+use crate::ledger::{Directory, DirectoryEntry};
 use crate::{Result, SiteError, lock};
 
 /// The policy that applies to one site.
 pub struct InForce {
     rules: Arc<Rules>,
+    /// Of the rules' texts.
+    rules_hash: Hash,
+    directory: Arc<Directory>,
+    encounter_groups: Vec<String>,
+    /// The groups that the rules or the settings name, and the directory lacks.
+    pub(crate) missing_groups: BTreeSet<String>,
     has_default_rules: bool,
     local_rules: Option<Arc<Rules>>,
     pub settings: AccessSettings,
@@ -29,6 +38,7 @@ pub struct InForce {
 pub(crate) struct Loaded {
     /// The documents that it was loaded from.
     ids: Vec<Option<Hash>>,
+    directory_version: u32,
     policy: Result<Arc<InForce>>,
 }
 
@@ -56,14 +66,17 @@ impl Policy {
             .map(|name| Ok((name, self.documents.in_force(&name.subject(site))?)));
         let current = current.collect::<Result<Vec<_>>>()?;
         let ids: Vec<_> = current.iter().map(|(_, document)| document.as_ref().map(|it| it.id)).collect();
+        let directory = self.documents.ledger.directory()?;
+        let directory_version = directory.version();
         let mut loaded = lock(&self.loaded);
-        if let Some(cached) = loaded.get(site).filter(|cached| cached.ids == ids) {
+        if let Some(cached) = loaded.get(site).filter(|it| it.ids == ids && it.directory_version == directory_version) {
             return cached.policy.clone();
         }
-        let policy = self.load(site, &current).map(Arc::new);
+        let policy = self.load(site, &current, directory, &loaded).map(Arc::new);
+        loaded.retain(|_, it| it.directory_version == directory_version);
         // A failed read may succeed next time, and an invalid text will not.
         if !matches!(policy, Err(SiteError::Storage(_))) {
-            loaded.insert(site.clone(), Loaded { ids, policy: policy.clone() });
+            loaded.insert(site.clone(), Loaded { ids, directory_version, policy: policy.clone() });
         }
         policy
     }
@@ -72,9 +85,15 @@ impl Policy {
         self.local_rules.is_some()
     }
 
-    fn load(&self, site: &SiteId, current: &[(PolicyDocument, Option<Document>)]) -> Result<InForce> {
+    fn load(
+        &self,
+        site: &SiteId,
+        current: &[(PolicyDocument, Option<Document>)],
+        directory: Arc<Directory>,
+        loaded: &BTreeMap<SiteId, Loaded>,
+    ) -> Result<InForce> {
         let (mut texts, mut settings, mut versions) = (Vec::new(), AccessSettings::default(), Vec::new());
-        let mut assignment_priors = false;
+        let (mut assignment_priors, mut encounter_groups) = (false, Vec::new());
         for (name, document) in current {
             let version = document.as_ref().map_or(0, Document::number);
             versions.push(DocumentVersion { document_type: *name as u8, version });
@@ -88,6 +107,7 @@ impl Policy {
                 None => {
                     settings = AccessSettings::parse(&text).map_err(PolicyError::Unloadable)?;
                     assignment_priors = AccessSettings::assignment_priors(&text) == Some(true);
+                    encounter_groups = AccessSettings::encounter_groups(&text).unwrap_or_default();
                 }
             }
         }
@@ -95,15 +115,32 @@ impl Policy {
             texts.extend(carried_rules(&self.documents.commands.store, site)?.map(|text| (Level::Site, text)));
         }
         let has_default_rules = texts.is_empty();
-        let rules = match has_default_rules {
-            true => self.default_rules.clone(),
-            false => {
+        // Order checks load the policy of every holder, and most holders have the same rules.
+        let rules_hash = Hash::blake3(&[encode(&texts).as_slice()]);
+        let same = loaded.values().filter_map(|it| it.policy.as_ref().ok()).find(|it| it.rules_hash == rules_hash);
+        let rules = match same {
+            Some(same) => same.rules.clone(),
+            None if has_default_rules => self.default_rules.clone(),
+            None => {
                 let levels = texts.iter().map(|(level, text)| (*level, text.as_str())).collect();
                 Arc::new(parse_rules(levels).map_err(PolicyError::Unloadable)?)
             }
         };
+        let in_rules = Vec::from_iter(std::iter::once(&rules).chain(&self.local_rules).filter_map(|it| it.groups()));
+        let mut missing_groups = BTreeSet::new();
+        if !in_rules.is_empty() || !encounter_groups.is_empty() {
+            let (listed, named) = (directory.groups(), in_rules.into_iter().flatten().chain(&encounter_groups));
+            missing_groups.extend(named.filter(|it| !listed.contains(*it)).cloned());
+            // So a disclosure records it, and a new directory has earlier disclosures decided again.
+            let document_type = PolicyDocument::Directory as u8;
+            versions.push(DocumentVersion { document_type, version: directory.version() });
+        }
         Ok(InForce {
             rules,
+            rules_hash,
+            directory,
+            encounter_groups,
+            missing_groups,
             has_default_rules,
             local_rules: self.local_rules.clone(),
             settings,
@@ -118,15 +155,34 @@ impl InForce {
         self.has_default_rules
     }
 
+    /// Whether an encounter at one of two sites opens the other's ordinary studies.
+    pub fn has_encounter_access(&self, sites: [&SiteId; 2]) -> bool {
+        self.settings.encounter_access || self.directory.are_together(&self.encounter_groups, sites)
+    }
+
+    pub(crate) fn has_group_rules(&self) -> bool {
+        self.rules.groups().is_some()
+    }
+
+    fn decide_with(&self, rules: &Rules, directory: &Directory, request: &Request) -> Decision {
+        let groups_of = |site: &tessera_policy::SiteId| directory.get(&ledger_site(site)).map(DirectoryEntry::groups);
+        rules.decide_among(request, &groups_of, &self.missing_groups)
+    }
+
+    /// Like [`Self::ledger_rules_allow`], under any version of the directory.
+    pub(super) fn allows_under(&self, directory: &Directory, request: &Request) -> bool {
+        self.decide_with(&self.rules, directory, request).is_allowed()
+    }
+
     /// Leaves out the operator's own rules, which concern only this node's studies.
     pub(crate) fn ledger_rules_allow(&self, request: &Request) -> bool {
-        self.rules.decide(request).is_allowed()
+        self.allows_under(&self.directory, request)
     }
 
     pub fn decide(&self, request: &Request) -> Decision {
         let (mut basis, mut reasons) = (Vec::new(), BTreeSet::new());
         for rules in std::iter::once(&self.rules).chain(&self.local_rules) {
-            match rules.decide(request) {
+            match self.decide_with(rules, &self.directory, request) {
                 Decision::Allow { basis: permits } => basis.extend(permits),
                 Decision::Deny { reasons: refusals } => reasons.extend(refusals),
             }

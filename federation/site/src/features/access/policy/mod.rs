@@ -7,8 +7,10 @@
 mod backlog_allowance;
 mod briefing;
 mod complexity;
+mod confinement;
 mod directory;
 mod editor;
+mod groups;
 mod in_force;
 mod lookup_gate;
 mod regulator_scopes;
@@ -27,7 +29,7 @@ pub use lookup_gate::LookupGate;
 pub use settings::AccessSettings;
 
 use self::trust::Trust;
-use crate::ledger::{Directory, Governed, Scopes};
+use crate::ledger::{Directory, Governed, Ledger, Scopes};
 use crate::message;
 use crate::patient_keys::LookupAllowances;
 
@@ -118,7 +120,12 @@ impl PolicyDocument {
         }
     }
 
-    /// Version 0.
+    /// Whether version 0 is the wider starter catalogue. Before protocol 4, older nodes must have the same items.
+    pub(crate) fn has_wider_default(self, ledger: &Ledger) -> crate::Result<bool> {
+        Ok(self == Self::Catalogue && ledger.has_protocol_4()?)
+    }
+
+    /// Version 0 before protocol 4, and of most documents also afterwards.
     pub fn default_text(self) -> String {
         match self {
             Self::FederationRules => FEDERATION_DEFAULT.to_owned(),

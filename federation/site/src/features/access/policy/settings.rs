@@ -1,6 +1,7 @@
 //! The federation's access settings, a TOML document.
 
 use serde::Deserialize;
+use tessera_clinical::directory::{group_name, groups_line};
 
 use crate::message;
 
@@ -28,6 +29,7 @@ impl Default for AccessSettings {
 #[serde(deny_unknown_fields)]
 struct Keys {
     encounter_access: Option<bool>,
+    encounter_groups: Option<Vec<String>>,
     encounter_hours_max: Option<u32>,
     break_glass_budget: Option<u32>,
     assignment_priors: Option<bool>,
@@ -44,12 +46,28 @@ impl AccessSettings {
         self.to_text() + if assignment_priors { "assignment_priors = true\n" } else { "" }
     }
 
+    /// The groups that have encounter access among their members, if a document says. The key needs protocol 4.
+    pub fn encounter_groups(text: &str) -> Option<Vec<String>> {
+        toml::from_str::<Keys>(text).ok()?.encounter_groups
+    }
+
+    /// The line with that key, for groups as they were typed; empty without any.
+    pub fn encounter_groups_line(typed: &[String]) -> String {
+        let groups = Vec::from_iter(typed.iter().map(|it| group_name(it).unwrap_or_else(|| it.clone())));
+        groups_line("encounter_groups", &groups)
+    }
+
     /// An error is a text for the author.
     pub fn parse(text: &str) -> Result<Self, String> {
         let keys: Keys = toml::from_str(text).map_err(|error| {
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
             message!("line {}: {}", before.matches('\n').count() + 1, error.message()).carried()
         })?;
+        // Whoever lists groups means to exclude the other hospitals.
+        if keys.encounter_access == Some(true) && keys.encounter_groups.as_ref().is_some_and(|it| !it.is_empty()) {
+            let why = message!("encounter_access applies to every hospital; switch it off, or empty encounter_groups");
+            return Err(why.carried());
+        }
         let default = Self::default();
         let settings = Self {
             encounter_access: keys.encounter_access.unwrap_or(default.encounter_access),

@@ -83,7 +83,7 @@ impl Registrar {
             if self.store.is_arriving(&self.ledger, &site.id)? || crate::features::former::is_carrying(&self.store)? {
                 (backlog, is_left) = (Coverage::From(today.plus(2)), true);
             }
-            let own = || unlisted.iter().filter(|it| it.site == site.id.as_str());
+            let own = || unlisted.iter().filter(|it| it.site == site.id.as_str() || it.site == backlog::ALL_SITES);
             let gaps = own().map(|it| it.gaps.max(it.skipped)).fold(Coverage::All, Coverage::max);
             let stale_since = own().filter_map(|it| it.stale_since).min();
             let missing = Missing { backlog, gaps, stale_since, is_over_quota, silent_since: None };

@@ -201,6 +201,7 @@ impl Registrar {
         let (Ok(site), uid) = (study.site.parse::<SiteId>(), &study.description.study) else { return Ok(false) };
         // A retired site still corrects the studies that it has registered.
         Ok(self.ledger.omits_own_site(&site)?
+            || self.store.has_outgrown_cloud(&self.ledger, &site)?
             || (self.ledger.is_retired(&site)?
                 && self.registrations.get(uid)?.is_none()
                 && self.registrations.withdrawals(uid)?.earlier.is_empty()))

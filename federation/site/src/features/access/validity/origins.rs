@@ -246,7 +246,8 @@ impl CopyOrigins {
         Ok(match limit {
             Limit::Encounter { id, is_approved } => {
                 self.encounters.get(id).is_some()
-                    && (!is_approved || self.policy.in_force(&caller.site)?.settings.encounter_access)
+                    && (!is_approved
+                        || self.policy.in_force(&caller.site)?.has_encounter_access([&copy.holder, &caller.site]))
             }
             Limit::Prior { case, study } => {
                 self.policy.in_force(&caller.site)?.assignment_priors

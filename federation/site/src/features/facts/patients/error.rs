@@ -90,4 +90,11 @@ pub enum IdentityError {
     NotConfirmable(Defect),
     #[error("{}", message!("the number is confirmed, but not linked: {_0}"))]
     ConfirmedNotLinked(Box<SiteError>),
+    #[error("the patient is a newborn, and the number may be the mother's; give the child's own name and number")]
+    RowOfNewborn,
+    #[error(
+        "a newborn cannot share a patient ID with an adult; give the child its own, or remove the adult's number from \
+         the crosswalk"
+    )]
+    NewbornUnderParent,
 }

@@ -73,11 +73,11 @@ impl Identities {
     pub fn resolve(&self, study: &StudyRecord) -> Result<Resolution> {
         let d = &study.description;
         let issuer = self.issuers.of_study(&study.site, &catalogue::patient_of(d).issuer);
+        let examined = StudyDate::parse(&d.study_date).ok();
         let crosswalk = match Identifier::hospital(issuer.clone(), &d.patient_id) {
-            Ok(local) => self.crosswalk_for(&local, summary::demographics(d))?,
+            Ok(local) => self.crosswalk_for(&local, summary::demographics(d), examined)?,
             Err(_) => Crosswalk::default(),
         };
-        let examined = StudyDate::parse(&d.study_date).ok();
         Ok(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &summary::demographics(d), examined))
     }
 
@@ -89,11 +89,14 @@ impl Identities {
 
     /// A patient's rows as they apply to one study: without the demographics that an operator accepted as the same
     /// person's.
-    fn crosswalk_for(&self, local: &Identifier, said: Demographics) -> Result<Crosswalk> {
+    fn crosswalk_for(&self, local: &Identifier, said: Demographics, examined: Option<StudyDate>) -> Result<Crosswalk> {
         let (mut rows, study) = (self.rows.of(local)?, Statement { local: local.clone(), said });
         for row in &mut rows {
             let of_row = Statement { local: local.clone(), said: row.parsed.demographics().clone() };
-            if !study.said.disagreements(&of_row.said).is_empty() && self.is_accepted(&study, &of_row)? {
+            if !study.said.disagreements(&of_row.said).is_empty()
+                && !of_row.said.may_borrow(row.parsed.identifier(), examined)
+                && self.is_accepted(&study, &of_row)?
+            {
                 *row = self.rows.parse(row.fields[..4].to_vec())?;
             }
         }
@@ -119,7 +122,10 @@ impl Identities {
     /// Whether a row links `local` to `other` and the images bear it out: some study agrees, or no identified patient
     /// has been examined yet.
     pub(super) fn is_supported(&self, crosswalk: &Crosswalk, local: &Identifier, other: &Identifier) -> Result<bool> {
-        if !crosswalk.links(local.clone(), &Demographics::default(), None).linked.contains(other) {
+        let by_rows = crosswalk.links(local.clone(), &Demographics::default(), None);
+        let is_stated = by_rows.linked.contains(other);
+        // Only a study's date can show that a newborn's number is its own.
+        if !is_stated && !by_rows.stopped.contains(&UnlinkedReason::Newborn) {
             return Ok(false);
         }
         let mut studies = self.studies_of(local)?;
@@ -129,7 +135,7 @@ impl Identities {
                 return Ok(true);
             }
         }
-        Ok(studies.is_empty())
+        Ok(is_stated && studies.is_empty())
     }
 
     /// The identifiers that rows pair with `identifier`, and whether each pairing is supported.

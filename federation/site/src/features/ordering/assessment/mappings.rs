@@ -134,6 +134,18 @@ impl Mappings {
         Ok(self.items_of(site, "", text)?.filter(|it| it.iter().all(|code| catalogue.item(code).is_some())))
     }
 
+    /// An order's name with its national code. `None` for any other code, and for one that the site has mapped.
+    pub(crate) fn with_national_code(
+        &self,
+        catalogue: &Catalogue,
+        site: &SiteId,
+        name: &str,
+        code: &str,
+    ) -> Option<String> {
+        mapping::with_national_code(catalogue, name, code)
+            .filter(|_| !matches!(self.of_order(catalogue, site, code), Ok(Some(_))))
+    }
+
     /// The site's own mapping comes first, as long as the catalogue has its items.
     pub fn map_order(&self, catalogue: &Catalogue, site: &SiteId, text: &str) -> Result<Mapping> {
         Ok(mapping::combine(catalogue, text, &self.map_parts(catalogue, site, text)?))

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use tessera_clinical::accreditation::Accreditation;
-use tessera_clinical::catalogue::Catalogue;
+use tessera_clinical::catalogue::{COUNTY_STARTER, Catalogue};
 use tessera_clinical::consultation::hosting::Hosting;
 use tessera_clinical::consultation::roster::Roster;
 use tessera_clinical::consultation::settings::Settings as ConsultationSettings;
@@ -31,8 +31,8 @@ pub struct Versioned<T> {
     pub value: T,
 }
 
-/// A document's ID in the ledger, and its [`Versioned`] value.
-type Loaded = (Option<Hash>, Arc<dyn Any + Send + Sync>);
+/// A document's ID in the ledger, whether it is the wider starter catalogue, and its [`Versioned`] value.
+type Loaded = ((Option<Hash>, bool), Arc<dyn Any + Send + Sync>);
 
 pub struct Standards {
     pub(crate) config: Arc<SiteConfig>,
@@ -44,7 +44,7 @@ pub struct Standards {
 
 impl Standards {
     pub fn catalogue(&self) -> Result<Arc<Versioned<Catalogue>>> {
-        self.load(PolicyDocument::Catalogue, &self.config.default_site().id, Catalogue::parse)
+        self.load(PolicyDocument::Catalogue, &self.config.default_site().id, Catalogue::parse_published)
     }
 
     pub fn accreditation(&self) -> Result<Arc<Versioned<Accreditation>>> {
@@ -71,6 +71,17 @@ impl Standards {
 
     pub fn hosting(&self, site: &SiteId) -> Result<Arc<Versioned<Hosting>>> {
         self.load(PolicyDocument::Hosting, site, Hosting::parse)
+    }
+
+    /// The groups whose experts get a site's cases first, in order. A document that cannot be loaded names none.
+    pub fn preferred_groups(&self, site: &SiteId) -> Result<Vec<String>> {
+        let Some(document) = self.documents.in_force(&PolicyDocument::Hosting.subject(site))? else {
+            return Ok(Vec::new());
+        };
+        match self.documents.text(&document) {
+            Err(SiteError::Document(_)) => Ok(Vec::new()),
+            text => Ok(Hosting::preferred_groups(&text?).unwrap_or_default()),
+        }
     }
 
     pub fn consultation_settings(&self) -> Result<Arc<Versioned<ConsultationSettings>>> {
@@ -115,12 +126,17 @@ impl Standards {
     ) -> Result<Arc<Versioned<T>>> {
         let subject = name.subject(site);
         let document = self.documents.in_force(&subject)?;
-        let (id, mut loaded) = (document.as_ref().map(|it| it.id), lock(&self.loaded));
+        let is_wider = document.is_none() && name.has_wider_default(&self.documents.ledger)?;
+        let (id, mut loaded) = ((document.as_ref().map(|it| it.id), is_wider), lock(&self.loaded));
         let cached = loaded.get(&subject).filter(|(known, _)| *known == id);
         if let Some(Ok(cached)) = cached.map(|(_, value)| value.clone().downcast()) {
             return Ok(cached);
         }
-        let text = document.as_ref().map_or_else(|| Ok(name.default_text()), |it| self.documents.text(it))?;
+        let text = match &document {
+            Some(it) => self.documents.text(it)?,
+            None if is_wider => COUNTY_STARTER.to_owned(),
+            None => name.default_text(),
+        };
         let unloadable = |why: LineError| AssessmentError::Unloadable { document: name.name(), why: why.to_string() };
         let (version, hash) = (document.map_or(0, |it| it.number()), Hash::blake3(&[text.as_bytes()]));
         let value = Arc::new(Versioned { version, hash, value: parse(&text).map_err(unloadable)? });

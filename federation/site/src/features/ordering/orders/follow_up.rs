@@ -115,7 +115,7 @@ impl OrderFollowUp {
     async fn check(&self, order: &Order, clinician: &Caller) -> Result<bool> {
         let Some(item) = self.text_to_check(clinician, order) else { return Ok(true) };
         let (patient, earlier) = (order.patient.reveal_command_form(), self.orders.book.prompts(order)?);
-        let parts = self.checks.recheck_parts(clinician, &patient, item, &earlier).await?;
+        let parts = self.checks.recheck_parts(clinician, &patient, &item, &earlier).await?;
         let prompts = Vec::from_iter(parts.iter().map(|it| it.check.prompt.as_ref().map(|prompt| prompt.id)));
         prompts.iter().flatten().try_for_each(|id| self.checks.book.note_department(id, &order.details.location))?;
         // Every part's best study comes before any part's second best.

@@ -20,6 +20,7 @@ mod patients;
 mod plan;
 mod reception;
 mod rechecks;
+mod removals;
 mod repeats;
 mod scan_time;
 mod service;

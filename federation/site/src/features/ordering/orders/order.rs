@@ -43,7 +43,8 @@ pub struct OrderDetails {
 }
 
 impl OrderDetails {
-    fn texts(&mut self) -> [&mut String; 22] {
+    /// Their positions are part of the disk format.
+    pub(super) fn texts(&mut self) -> [&mut String; 22] {
         [
             &mut self.patient.name,
             &mut self.patient.sex,

@@ -39,7 +39,7 @@ tables! {
 
 impl Original {
     fn new(details: OrderDetails, study_uid: &str, sent: &str) -> Self {
-        let details = OrderDetails { patient: PatientRecord::default(), ..details };
+        let details = OrderDetails { patient: PatientRecord::default(), ..details.without_removed() };
         Self { details, study_uid: study_uid.to_owned(), sent: sent.to_owned() }
     }
 }
@@ -55,11 +55,13 @@ fn is_same_procedure(step: &Order, details: &OrderDetails) -> bool {
 
 impl Orders {
     /// Keeps a change that names no procedure until its order arrives.
-    pub(super) fn keep_early(&self, request: &OrderRequest, tombstone: Order, plan: &mut Plan) {
+    pub(super) fn keep_early(&self, request: &OrderRequest, tombstone: Order, plan: &mut Plan) -> Result<()> {
+        self.note_removals(request, &tombstone, &mut plan.batch)?;
         let original = Some(Original::new(request.details.clone(), &request.study_uid, &request.sent));
         let changed = Changed { sent: request.sent.clone(), original };
         ORDER_CHANGES.put(&self.book.store, &mut plan.batch, &tombstone.id, &changed);
         plan.changed.push(Order { state: OrderState::Performed, ..tombstone });
+        Ok(())
     }
 
     /// The step that a request has just made, after the changes that have overtaken it.
@@ -78,6 +80,7 @@ impl Orders {
         for tombstone in early {
             let kept = ORDER_CHANGES.get(&self.book.store, &tombstone.id)?;
             let Some(Original { details, study_uid, sent }) = kept.and_then(|it| it.original) else { continue };
+            let details = self.with_removals(details, tombstone)?;
             let details = OrderDetails { patient: step.details.patient.clone(), ..details };
             let change = OrderRequest { change: OrderChange::Change, details, study_uid, sent, ..*request };
             if let Some(revised) = self.applied(program, &change, step.clone(), &step.patient, batch)? {

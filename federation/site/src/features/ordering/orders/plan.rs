@@ -17,7 +17,7 @@ use super::studies::narrow;
 use super::{Order, OrderChange, OrderDetails, OrderError, OrderRequest, OrderState, Orders, Step, Unapplied};
 use crate::features::work_items::OrderId;
 use crate::store::tables;
-use crate::{Caller, DAY_MS, Result};
+use crate::{Caller, DAY_MS, REMOVED, Result};
 
 /// An order lasts this long after its scheduled day, or after its last change if that is later.
 pub(super) const LIFETIME_DAYS: u64 = 7;
@@ -67,7 +67,7 @@ pub(super) fn stated(order: &Order) -> OrderDetails {
 }
 
 pub(super) fn differ(one: &str, other: &str) -> bool {
-    !one.is_empty() && !other.is_empty() && one != other
+    one != other && [one, other].iter().all(|it| !["", REMOVED].contains(it))
 }
 
 pub(super) fn is_other_step(order: &Order, details: &OrderDetails) -> bool {
@@ -172,7 +172,7 @@ impl Orders {
                 plan.changed.push(self.tombstone(program, request, patient.clone())?);
             }
             OrderChange::Change if is_whole_order && is_unknown => {
-                self.keep_early(request, self.tombstone(program, request, patient.clone())?, plan);
+                self.keep_early(request, self.tombstone(program, request, patient.clone())?, plan)?;
             }
             _ if is_unknown => meant.push(self.new_order(program, request, patient.clone())?),
             _ => {}
@@ -221,6 +221,7 @@ impl Orders {
         if is_new && program.user == order.placed_by && request.sent > placed {
             ORDER_PLACINGS.put(store, batch, &order.id, &request.sent);
         }
+        self.note_removals(request, &order, batch)?;
         let is_renewed = is_new && order.state == OrderState::Cancelled && request.sent >= order.changed;
         Ok(match request.change {
             OrderChange::Cancel if is_late && request.sent < placed => None,
@@ -234,7 +235,7 @@ impl Orders {
 
     /// Takes from a late request the values that no later one has stated. `None` if there are none.
     fn supplemented(&self, order: &Order, late: &OrderRequest) -> Result<Option<Order>> {
-        let mut earlier = late.details.clone();
+        let mut earlier = self.still_stated(late, order)?;
         if differ(order.details.procedure(), earlier.procedure()) {
             (earlier.procedure_code, earlier.procedure_scheme, earlier.procedure_text) = Default::default();
             earlier.modality.clear();
@@ -255,7 +256,7 @@ impl Orders {
 
     fn tombstone(&self, program: &Caller, request: &OrderRequest, patient: Identifier) -> Result<Order> {
         Ok(Order {
-            details: request.details.clone(),
+            details: request.details.clone().without_removed(),
             study_uid: String::new(),
             state: if request.change == OrderChange::Cancel { OrderState::Cancelled } else { OrderState::Completed },
             expires: self.book.now().plus_ms(LIFETIME_DAYS * DAY_MS),
@@ -329,13 +330,24 @@ impl Orders {
             (before.procedure_code, before.procedure_scheme, before.procedure_text) = Default::default();
             before.modality.clear();
         }
-        let mut details = request.details.clone().completed_from(before);
+        let mut details = request.details.clone().completed_from(before).without_removed();
+        if request.details.scheduled_date == REMOVED {
+            let (day, time) = self.local_time(order.placed)?;
+            (details.scheduled_date, details.scheduled_time) = (day.compact(), time);
+        }
         if details.modality.is_empty() {
             let names = [&details.procedure_text, &details.procedure_code];
             let inferred = names.into_iter().find_map(|it| self.modality_of(&order.site, it));
             details.modality = inferred.unwrap_or_default();
         }
-        if is_other_procedure || details.clinician != order.details.clinician || !is_open(&order) {
+        // Beside a national code, the name takes part in the check.
+        let (name, code) = (&details.procedure_text, &details.procedure_code);
+        let is_renamed = *name != order.details.procedure_text
+            && self
+                .standards
+                .catalogue()
+                .is_ok_and(|it| self.mappings.with_national_code(&it.value, &order.site, name, code).is_some());
+        if is_other_procedure || is_renamed || details.clinician != order.details.clinician || !is_open(&order) {
             (order.step, order.attempts, order.due, order.prompt) = (Step::Check, 0, now, None);
         }
         if !request.study_uid.is_empty() {

@@ -178,7 +178,8 @@ impl Orders {
         for order in orders.iter().filter(|it| is_open(it) && it.site == program.site) {
             self.book.update(order.id, |order| {
                 let stated = OrderDetails { patient: patient.clone(), ..OrderDetails::default() };
-                (order.patient, order.details) = (present.clone(), stated.completed_from(order.details.clone()));
+                order.details = stated.completed_from(order.details.clone()).without_removed();
+                order.patient = present.clone();
             })?;
         }
         if orders.is_empty() { Ok(()) } else { self.book.store.sync().await }

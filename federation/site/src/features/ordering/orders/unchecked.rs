@@ -7,14 +7,17 @@ use super::{Order, OrderFollowUp};
 use crate::{Caller, Result};
 
 impl OrderFollowUp {
-    /// The code if it stands for the whole order, or else the text.
-    pub(super) fn text_to_check<'a>(&self, clinician: &Caller, order: &'a Order) -> Option<&'a str> {
+    /// The text with its national code, or the code if it stands for the whole order, or else the text.
+    pub(super) fn text_to_check(&self, clinician: &Caller, order: &Order) -> Option<String> {
         let (text, code) = (order.details.procedure_text.as_str(), order.details.procedure_code.as_str());
         // A long text in the place of the code was cut there.
         let is_cut = text != code && order.details.description() == code;
+        if !is_cut && let Some(both) = self.checks.with_national_code(clinician, text, code) {
+            return Some(both);
+        }
         let is_coded =
             !is_cut && self.checks.resolves(clinician, code) && !self.checks.exceeds_code(clinician, text, code);
-        Some(if is_coded || text.is_empty() { code } else { text }).filter(|it| !it.is_empty())
+        Some(if is_coded || text.is_empty() { code } else { text }).filter(|it| !it.is_empty()).map(str::to_owned)
     }
 
     /// The parts of the caller's open orders for a patient that match no single item, and so raised no prompt.
@@ -23,6 +26,6 @@ impl OrderFollowUp {
             (caller.user.to_lowercase(), self.orders.book.of_patient(&self.orders.input.aliases(patient)?));
         orders.retain(|it| is_open(it) && it.site == caller.site && it.details.clinician.to_lowercase() == user);
         let texts = orders.iter().filter_map(|it| self.text_to_check(caller, it));
-        Ok(texts.flat_map(|it| self.checks.unchecked_parts(caller, it)).collect())
+        Ok(texts.flat_map(|it| self.checks.unchecked_parts(caller, &it)).collect())
     }
 }

@@ -17,6 +17,7 @@ use tessera_federation::{RecognitionId, RecordId};
 use tessera_policy::{Identifier, VisibilityClass};
 use tessera_storage::engine::{Batch, Ticket};
 
+use super::groups::OrderingSite;
 use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
@@ -24,6 +25,7 @@ use crate::features::completeness::{Completeness, IncompleteSite};
 use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::features::persons::Awaited;
+use crate::features::policy::Policy;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError};
@@ -148,6 +150,7 @@ pub struct OrderChecks {
     pub(crate) book: Arc<PromptBook>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) persons: Arc<Persons>,
+    pub(crate) policy: Arc<Policy>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) runtime: Arc<dyn Runtime>,
@@ -167,6 +170,13 @@ impl OrderChecks {
 
     fn parts(&self, site: &SiteId, order: &str) -> Result<Vec<(String, Mapping)>> {
         self.mappings.map_parts(&self.standards.catalogue()?.value, site, checked_text(order)?)
+    }
+
+    /// The text under which an order with a name and a national code is checked. `None` for any other order.
+    pub fn with_national_code(&self, caller: &Caller, name: &str, code: &str) -> Option<String> {
+        let text =
+            self.mappings.with_national_code(&self.standards.catalogue().ok()?.value, &caller.site, name, code)?;
+        Some(if checked_text(&text).is_ok() { text } else { name.to_owned() })
     }
 
     /// Whether a text lists more than its code stands for. Some systems send only the first line's code.
@@ -312,6 +322,7 @@ impl OrderChecks {
             let judge = move || {
                 let newest = this.newest(&person, &Vec::from_iter(items.iter().map(|it| it.code.clone())))?;
                 let describe = |found: &FoundStudy, shown: &StudyShown| this.prior_study(found, shown);
+                let site = OrderingSite::now(&this.policy, &site)?;
                 let judged = this.judge((&site, this.standards.today()?), &items, &person, &mapped_to, describe);
                 judged.map(|candidates| (person, candidates, newest))
             };
@@ -377,7 +388,7 @@ impl OrderChecks {
     /// Judges each study for the item that it comes closest to.
     pub(super) fn judge(
         &self,
-        (ordering, today): (&SiteId, Day),
+        (ordering, today): (&OrderingSite<'_>, Day),
         ordered: &[Item],
         person: &Person,
         mapped_to: &[Identifier],
@@ -390,7 +401,7 @@ impl OrderChecks {
             let Some(shown) = &details.shown else { continue };
             let study = describe(found, shown)?;
             let (site, region) = (details.site.as_str(), shown.body_region.as_str());
-            let is_own = details.site == *ordering;
+            let is_own = details.site == *ordering.id;
             let prior = Prior {
                 site,
                 is_own,
@@ -400,8 +411,13 @@ impl OrderChecks {
                 region,
                 assessed: study.assessed.as_ref(),
             };
-            let judgements = ordered.iter().filter_map(|item| scheme.judge(item, &prior));
-            let Some(mut judged) = judgements.min_by_key(|it| it.obstacles.len()) else { continue };
+            let mut judgements = Vec::new();
+            for item in ordered {
+                let Some(mut judged) = scheme.judge(item, &prior) else { continue };
+                judged.obstacles.extend(ordering.obstacle(item, &study)?);
+                judgements.push(judged);
+            }
+            let Some(mut judged) = judgements.into_iter().min_by_key(|it| it.obstacles.len()) else { continue };
             if details.is_in_doubt() {
                 judged.obstacles = vec![Obstacle::IdentityInDoubt];
             } else if shown.state == tessera_policy::ReleaseState::Receiving {

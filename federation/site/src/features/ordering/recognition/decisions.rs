@@ -10,6 +10,7 @@ use tessera_storage::engine::{Batch, Ticket};
 
 use super::check::SAME_PROMPT_MS;
 use super::citation::accepted_study;
+use super::groups::OrderingSite;
 use super::outcome::CORRECTIONS_MAX;
 use super::{Alerts, Decision, PriorStudy, Prompt, PromptBook, RecognitionError};
 use crate::catalogue::copies::{self, CopyRecord};
@@ -256,10 +257,11 @@ impl Decisions {
         let (site, assessed) = (study.site.as_str(), study.assessed.as_ref());
         let prior =
             Prior { site, is_own: false, is_on_node: false, date: study.date, modalities: &[], region: "", assessed };
-        let judged = catalogue.value.item(&prompt.item.code).and_then(|ordered| scheme.judge(ordered, &prior));
+        let ordered = catalogue.value.item(&prompt.item.code).ok_or(RecognitionError::Outdated)?;
         let is_current = self.clock.now().since(prompt.at) < ACCEPT_WITHIN_MS
             && prompt.alerts.is_empty()
-            && judged.is_some_and(|it| it.obstacles.is_empty())
+            && scheme.judge(ordered, &prior).is_some_and(|it| it.obstacles.is_empty())
+            && OrderingSite::now(&self.copies.validity.policy, &prompt.site)?.obstacle(ordered, study)?.is_none()
             && self.offered(prompt)?.contains(study);
         if is_current { Ok(()) } else { Err(RecognitionError::Outdated.into()) }
     }

@@ -14,6 +14,7 @@ use tessera_federation::wire::v1::{StudyDetails, StudyShown};
 use tessera_federation::{policy_site, policy_time};
 use tessera_policy::{ConsentDecision, ConsentTerms, Purpose, StudyScope, Uid};
 
+use super::groups::OrderingSite;
 use super::{Candidate, CheckGap, OrderChecks, PriorStudy};
 use crate::features::persons::{Awaited, Gap, Person};
 use crate::{Caller, Result};
@@ -155,7 +156,8 @@ impl OrderChecks {
             Ok(PriorStudy { assessed, ..self.prior_study(found, shown)? })
         };
         let item = Vec::from_iter(self.standards.catalogue()?.value.item(code).cloned());
-        let mut candidates = self.judge((&order.site, order.day), &item, person, &[], describe)?;
+        let site = OrderingSite::at(&self.policy, &order.site, order.before)?;
+        let mut candidates = self.judge((&site, order.day), &item, person, &[], describe)?;
         candidates.retain(|it| it.obstacles.iter().all(|it| it.is_uncertainty()));
         Ok(candidates)
     }

@@ -15,6 +15,7 @@ mod changes;
 mod check;
 mod citation;
 mod decisions;
+mod groups;
 mod hindsight;
 mod newer;
 mod outcome;

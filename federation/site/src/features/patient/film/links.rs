@@ -283,7 +283,7 @@ impl Links {
         let link = self.get(id)?;
         match self.state(&link)? {
             LinkState::Active | LinkState::Locked
-                if self.awaits_restrictions()? || self.store.is_moving(&self.registrations.ledger, &link.site)? =>
+                if self.awaits_restrictions()? || self.store.is_withheld(&self.registrations.ledger, &link.site)? =>
             {
                 Err(FilmError::Suspended.into())
             }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::v2::{AssignmentTerms, ReviewMessage};
 use tessera_policy::Purpose;
 use tessera_storage::engine::Batch;
@@ -29,8 +28,7 @@ impl PeerReview {
         others.sort_by_cached_key(|it| rank(study, &format!("{}@{}", it.terms.reviewer, it.terms.reviewer_site)));
         for other in others {
             let AssignmentTerms { id: other, reviewer, reviewer_site, .. } = other.terms;
-            let contract =
-                Agreed::if_covered(self.ledger.replica(), site, &reviewer_site, Purpose::QualityReview, now)?;
+            let contract = self.ledger.agreed(site, &reviewer_site, Purpose::QualityReview, now)?;
             if self.ledger.site_standing(&reviewer_site)? != SiteStanding::Active
                 || (contract.is_none() && !self.config.are_siblings(site, &reviewer_site))
                 || self.assignments.is_unconfirmed(&other)?

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use tessera_clinical::Day;
 use tessera_consensus::SiteId;
 use tessera_federation::AssignmentId;
-use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::v2::{AssignmentTerms, ReviewMessage};
 use tessera_policy::{Purpose, UserId, VisibilityClass};
 use tessera_storage::engine::{Batch, Ticket};
@@ -93,8 +92,7 @@ impl PeerReview {
     }
 
     pub(super) fn require_partner(&self, site: &SiteId, other: &SiteId) -> Result<()> {
-        let contract =
-            Agreed::if_covered(self.ledger.replica(), site, other, Purpose::QualityReview, self.clock.now())?;
+        let contract = self.ledger.agreed(site, other, Purpose::QualityReview, self.clock.now())?;
         if contract.is_none() && !self.config.are_siblings(site, other) {
             return Err(PeerReviewError::NoContract(other.clone()).into());
         }

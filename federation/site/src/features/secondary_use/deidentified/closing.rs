@@ -118,7 +118,11 @@ impl Copies {
         for origin in DEIDENTIFIED_ORIGINS.ordered(&self.store, &super::BY_SOURCE, vec![uid.into()], None)? {
             // A copy and its origin have the same name.
             for copy in super::DEIDENTIFIED_COPIES.by_name_hash(&self.store, origin?.0.tiebreak())? {
-                self.check(&copy.key).await?;
+                let checked = self.check(&copy.key).await;
+                // Such a site's copies stay undecided until it moves, which must not hold up the other sites'.
+                if !self.store.has_outgrown_cloud(&self.holder.ledger, &copy.holder)? {
+                    checked?;
+                }
             }
         }
         Ok(())

@@ -50,10 +50,25 @@ impl Authoriser {
         if is_denied || is_excluded || evidence.review.is_some() {
             return Ok(None);
         }
+        // A refusal would close the site's copies for good.
+        if self.keys.store.has_outgrown_cloud(&self.ledger, &evidence.site)? {
+            return Err(CopyError::Undecided.into());
+        }
         let (requester, age_ms) = (ledger_site(user.site()), self.clock.freshness_ms());
         let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
         let is_own = requester.as_str() == study.site;
         if usage == Usage::Teaching {
+            let (directory, sites, facts) = (self.ledger.directory()?, [&evidence.site, &requester], &evidence.facts);
+            if !is_own
+                && self.policy.in_force(&evidence.site)?.confines(
+                    &directory,
+                    sites,
+                    &facts.study,
+                    facts.modalities.clone(),
+                )?
+            {
+                return Ok(None);
+            }
             let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
             return if is_fresh || is_own { Ok(Some(grounds)) } else { Err(CopyError::Undecided.into()) };
         }

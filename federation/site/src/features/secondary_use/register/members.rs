@@ -50,7 +50,7 @@ impl Governed for HighestPrice {
     const DOCUMENT_TYPE: u8 = PolicyDocument::Catalogue as u8;
 
     fn read(_: u32, text: Option<&str>) -> Self {
-        let catalogue = text.and_then(|it| Catalogue::parse(it).ok());
+        let catalogue = text.and_then(|it| Catalogue::parse_published(it).ok());
         Self(catalogue.iter().flat_map(Catalogue::items).map(|it| it.price_fen).max().unwrap_or(0))
     }
 }

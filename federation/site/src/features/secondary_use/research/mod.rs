@@ -17,7 +17,6 @@ use event_listener::Event;
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Message;
 use tessera_policy::{Purpose, UserAssertion};
@@ -280,8 +279,7 @@ impl Research {
     }
 
     fn has_contract(&self, holder: &SiteId, other: &SiteId) -> Result<bool> {
-        let agreed =
-            Agreed::if_covered(self.holder.ledger.replica(), holder, other, Purpose::Research, self.holder.now())?;
+        let agreed = self.holder.ledger.agreed(holder, other, Purpose::Research, self.holder.now())?;
         Ok(agreed.is_some() || holder == other || self.holder.authoriser.config.are_siblings(holder, other))
     }
 

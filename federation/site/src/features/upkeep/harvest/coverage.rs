@@ -41,6 +41,7 @@ impl Harvests {
     /// A PACS that was removed does not make its site incomplete.
     pub(super) fn report_coverage(&self, settings: &Settings, progress: &Progress) -> Result<(), HarvestError> {
         let (view, device, now_ms) = (self.catalogue.view(), &settings.device, self.now_ms());
+        self.report_two_nodes(device)?;
         if !self.pacs.is_registered(device) {
             self.catalogue.set_unlisted(device, None)?;
             return self.set_listed(settings, Coverage::All);
@@ -67,8 +68,12 @@ impl Harvests {
         }
     }
 
+    fn reported_site(&self, settings: &Settings) -> String {
+        if self.is_cloud(&settings.device) { backlog::ALL_SITES.to_owned() } else { settings.site.clone() }
+    }
+
     fn set_listed(&self, settings: &Settings, coverage: Coverage) -> Result<(), HarvestError> {
-        let (device, site) = (settings.device.clone(), settings.site.clone());
+        let (device, site) = (settings.device.clone(), self.reported_site(settings));
         Ok(self.catalogue.set_listed(&Listed { device, site, coverage })?)
     }
 
@@ -92,11 +97,11 @@ impl Harvests {
         let known = before.filter(|it| it.pass_ms == pass_ms).map_or(Coverage::All, |it| it.gaps);
         let (gaps, stale_since) = (known.max(beyond_gaps(progress)), stale_ms.map(|it| Day::at(it, 0)));
         Ok(Unlisted {
-            site: settings.site.clone(),
+            site: self.reported_site(settings),
             gaps,
             pass_ms,
             stale_since,
-            skipped: self.beyond_skipped(&settings.device)?,
+            skipped: self.beyond_skipped(&settings.device)?.max(self.beyond_unassigned(&settings.device)?),
         })
     }
 }

@@ -1,6 +1,7 @@
-//! Indexes a hospital's PACS by C-FIND, follows its corrections, and retrieves its studies into a bounded cache.
+//! Indexes a hospital's PACS or a cloud, follows its corrections, and retrieves its studies into a bounded cache.
 
 mod absence;
+mod cloud;
 mod confirm;
 mod coverage;
 mod eviction;
@@ -28,12 +29,14 @@ use std::time::Duration;
 
 use tessera_storage::engine::EngineError;
 
+pub use self::cloud::{AssignmentRow, CloudStatus, TableEffect, WaitingStudy};
 pub use self::plan::{End, Gap};
 pub use self::port::{Answer, Match, Method, Pacs, PacsClient, PacsError, Query};
 pub use self::replacement::{OnDifference, Replaced};
 pub use self::status::{FailedPin, Position, State, Status};
 pub use self::window::{ACCESSION, PATIENT_ID, Pattern, Window};
 use crate::catalogue::declared::Presence;
+pub use crate::catalogue::sources::Source;
 use crate::catalogue::{Catalogue, CatalogueError};
 use crate::features::assessment::Standards;
 use crate::features::audit::{Action, Audit, Concerning};
@@ -138,6 +141,8 @@ pub struct Harvests {
     failed_pin: Mutex<Option<FailedPin>>,
     /// By removed device: the UID up to which no study needs it.
     searched: Mutex<BTreeMap<String, String>>,
+    /// Each cloud's table, as it was last read.
+    matchers: Mutex<BTreeMap<String, Arc<cloud::Matcher>>>,
     pacs: Arc<dyn Pacs>,
     config: Arc<SiteConfig>,
     shares: Arc<Shares>,
@@ -182,6 +187,7 @@ impl Harvests {
             errors: Mutex::default(),
             failed_pin: Mutex::default(),
             searched: Mutex::default(),
+            matchers: Mutex::default(),
             pacs,
             config: site.base.config.clone(),
             shares: site.base.shares.clone(),

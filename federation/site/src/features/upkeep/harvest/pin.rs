@@ -101,6 +101,7 @@ impl Harvests {
         is_whole: bool,
     ) -> Result<(), HarvestError> {
         pacs.client.release().await;
+        pacs.client.file_under(&self.study(&listing.description.study)?.site, &listing.description.issuer);
         self.catalogue.begin_retrieval(&listing.description.study, &pacs.device, self.now_ms())?;
         let (before, mut first_error) = (self.objects_present(listing)?, None);
         for method in pacs.methods() {

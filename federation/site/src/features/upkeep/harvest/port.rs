@@ -1,5 +1,5 @@
-//! What a harvest needs from the process that runs it. The node implements these traits with DIMSE, and the simulator
-//! with a simulated PACS.
+//! What a harvest needs from the process that runs it. The node implements these traits with DIMSE and DICOMweb,
+//! and the simulator with a simulated PACS.
 
 use futures::future::BoxFuture;
 use tessera_consensus::SiteId;
@@ -83,6 +83,11 @@ pub trait Pacs: Send + Sync + 'static {
     /// A client that connects when it is first used. Patient IDs without an issuer get `issuer`.
     fn client(&self, device: &str, issuer: &str) -> Result<Box<dyn PacsClient>, PacsError>;
 
+    /// The devices that hold several hospitals' studies. Their clients leave an absent issuer empty.
+    fn clouds(&self) -> &[String] {
+        &[]
+    }
+
     /// The size of the cache of retrieved images. May block.
     fn cache_bytes(&self) -> u64 {
         u64::MAX
@@ -113,6 +118,9 @@ pub trait PacsClient: Send {
     fn retrieve_object<'a>(&'a mut self, _method: Method, _uids: [&'a str; 3]) -> BoxFuture<'a, Result<(), PacsError>> {
         Box::pin(futures::future::err(PacsError::Unavailable("the PACS did not send the whole study".into())))
     }
+
+    /// Names the site and issuer of the objects that are retrieved next. Only a cloud's client needs them.
+    fn file_under(&mut self, _site: &str, _issuer: &str) {}
 
     /// `false` once the PACS has shown that it neither matches nor returns Image Comments.
     fn may_list_comments(&self) -> bool {

@@ -35,6 +35,7 @@ impl Harvests {
             return Ok(None);
         };
         let is_own = match entry.state {
+            _ if self.is_cloud(&entry.device) => self.follows_cloud(&study, &entry)?,
             State::Held => Settings::read(view, &entry.device)?.is_some_and(|it| it.site == study.site),
             state => State::INDEXED.contains(&state),
         };
@@ -67,7 +68,8 @@ impl Harvests {
     /// Asks for a catalogued study, applies what has changed apart from new objects, and returns its listing.
     pub(super) async fn reconcile(&self, pacs: &mut Session, uid: &str) -> Result<Listing, HarvestError> {
         let (_reconciling, view) = (self.lock_study(uid).await, self.catalogue.view());
-        let listed = pacs.study(uid).await?.ok_or_else(|| pacs.refused())?;
+        let mut listed = pacs.study(uid).await?.ok_or_else(|| pacs.refused())?;
+        self.assign_listed(pacs, uid, &mut listed).await?;
         let (study, entry) = (self.study(uid)?, declared::entry(view, uid)?);
         let is_shared = listed.iter().any(|it| patient_of(&it.description) != patient_of(&listed[0].description));
         let Some(mut listing) = self.select(&pacs.device, &study, entry.as_ref(), listed, is_shared).await? else {

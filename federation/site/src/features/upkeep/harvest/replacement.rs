@@ -82,7 +82,8 @@ impl Harvests {
             settings.ok_or_else(|| HarvestError::NotHarvested(device.to_owned()))
         };
         let (old, new) = (harvested(old)?, harvested(new)?);
-        if old.device == new.device || old.site != new.site {
+        if old.device == new.device || old.site != new.site || self.is_cloud(&old.device) || self.is_cloud(&new.device)
+        {
             return Err(HarvestError::invalid("device", "name two different PACS of one site"));
         }
         if after.is_empty() {
@@ -103,7 +104,7 @@ impl Harvests {
         Ok(done)
     }
 
-    fn indexed_from(&self, device: &str, uid: &str) -> Result<Option<(StudyRecord, Entry)>, CatalogueError> {
+    pub(super) fn indexed_from(&self, device: &str, uid: &str) -> Result<Option<(StudyRecord, Entry)>, CatalogueError> {
         let view = self.catalogue.view();
         match declared::entry(view, uid)?.filter(|it| it.device == device && State::INDEXED.contains(&it.state)) {
             Some(entry) => Ok(catalogue::study(view, uid)?.map(|study| (study, entry))),

@@ -41,6 +41,10 @@ fn listing(found: Option<Match>) -> Listing {
     Listing { description, modalities, series_count, objects, series: Vec::new(), fingerprint }
 }
 
+fn has_images(series: &Description) -> bool {
+    !matches!(&*series.modality, "SR" | "DOC" | "KO" | "PR")
+}
+
 pub struct Session {
     pub client: Box<dyn PacsClient>,
     pub device: String,
@@ -174,6 +178,18 @@ impl Session {
         Ok(self.set_series(listing, matches.into_iter().flatten().collect()) && end != End::Refused)
     }
 
+    /// The institutions that a study's image series name, or one empty name. Nothing if the PACS lists no series.
+    pub async fn institutions(&mut self, uid: &str) -> Result<Vec<String>, HarvestError> {
+        let series: Vec<Match> = match self.prefetched.get(uid).cloned() {
+            Some(series) => series,
+            None if Uid::parse(uid).is_err() => Vec::new(),
+            None => self.find(Query::Series(uid), SERIES_MAX).await?.0.into_iter().flatten().collect(),
+        };
+        let named = series.iter().map(|it| &it.description).filter(|it| has_images(it) && !it.institution.is_empty());
+        let names = Vec::from_iter(named.map(|it| it.institution.clone()));
+        Ok(if names.is_empty() && !series.is_empty() { vec![String::new()] } else { names })
+    }
+
     fn set_series(&mut self, listing: &mut Listing, matches: Vec<Match>) -> bool {
         let study = &listing.description;
         let described = matches.iter().filter(|it| !it.description.instance_number.is_empty());
@@ -194,7 +210,7 @@ impl Session {
 
     /// Whether a study's first image series is a copy that another hospital shared, as far as the PACS tells.
     pub async fn has_sharing_mark(&mut self, listing: &Listing) -> Result<bool, HarvestError> {
-        let is_images = |it: &&SeriesRecord| !matches!(&*it.description.modality, "SR" | "DOC" | "KO" | "PR");
+        let is_images = |it: &&SeriesRecord| has_images(&it.description);
         let Some(series) = listing.series.iter().find(is_images).or(listing.series.first()) else { return Ok(false) };
         let Description { study, series, .. } = &series.description;
         let known = self.marks.get(series).copied();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use futures::future::{self, join_all};
+use futures::future::{self, BoxFuture, join_all};
 use tessera_clinical::Day;
 use tessera_policy::Uid;
 
@@ -14,7 +14,7 @@ use super::session::{Session, row};
 use super::window::Row;
 use super::{End, HarvestError, Harvests, Window};
 use crate::catalogue::declared::{self, Entry, Lane, Listing, Presence, State};
-use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, study, summary};
+use crate::catalogue::{STUDY_OBJECTS_MAX, StudyRecord, holds, outside, patient_of, sources, study, summary};
 use crate::features::pacs::Settings;
 use crate::lock;
 
@@ -72,11 +72,14 @@ impl Harvests {
     }
 
     async fn run_one(&self, settings: &Settings) {
+        let reassigning = self.run_reassignments(&settings.device);
         if settings.is_paused {
-            return self.report_while_paused(settings).await;
+            future::join(self.report_while_paused(settings), reassigning).await;
+            return;
         }
         let (live, backlog) = (self.run_lane(settings, Lane::Live), self.run_lane(settings, Lane::Backlog));
-        future::join4(self.keep_running(settings), live, backlog, self.run_wanted(settings)).await;
+        let assigning = future::join(reassigning, self.run_due(settings));
+        future::join5(self.keep_running(settings), live, backlog, self.run_wanted(settings), assigning).await;
     }
 
     /// Whether a pass can go on now. The hours do not limit polls.
@@ -188,7 +191,11 @@ impl Harvests {
     ) -> Result<(), HarvestError> {
         let mut new = Vec::new();
         for listing in &step {
-            if scope != Scope::Recent && declared::entry(self.catalogue.view(), &listing.description.study)?.is_none() {
+            let (view, uid) = (self.catalogue.view(), &listing.description.study);
+            if scope != Scope::Recent
+                && declared::entry(view, uid)?.is_none()
+                && sources::get(view, &settings.device, uid)?.is_none()
+            {
                 new.push(listing);
             }
         }
@@ -200,7 +207,22 @@ impl Harvests {
     }
 
     /// Brings the catalogue up to date with one listed study.
-    pub(super) async fn take(
+    pub(super) fn take<'a>(
+        &'a self,
+        pacs: &'a mut Session,
+        settings: &'a Settings,
+        listing: Listing,
+        scope: Scope,
+        has_polled: bool,
+    ) -> BoxFuture<'a, Result<(), HarvestError>> {
+        match self.is_cloud(&settings.device) {
+            true => self.take_from_cloud(pacs, settings, listing, scope, has_polled).boxed(),
+            false => self.take_for_site(pacs, settings, listing, scope, has_polled).boxed(),
+        }
+    }
+
+    /// The same once `settings` name the study's site.
+    pub(super) async fn take_for_site(
         &self,
         pacs: &mut Session,
         settings: &Settings,
@@ -259,7 +281,7 @@ impl Harvests {
         Ok(())
     }
 
-    async fn take_new(
+    pub(super) async fn take_new(
         &self,
         pacs: &mut Session,
         settings: &Settings,

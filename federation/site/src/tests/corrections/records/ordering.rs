@@ -84,6 +84,7 @@ fn place_order(scene: &mut Scene) {
         placer_number: "P1".into(),
         procedure_text: "胸部CT平扫".into(),
         scheduled_date: "20260520".into(),
+        location: crate::REMOVED.into(),
         clinician: scene.account(A, "doctor", Role::Physician, None).user,
         ..OrderDetails::default()
     };

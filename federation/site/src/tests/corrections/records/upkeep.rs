@@ -10,6 +10,7 @@ pub(super) fn samples() -> Vec<Sample> {
     vec![
         Sample::new("upkeep: the journal", journal),
         Sample::new("upkeep: a handover", handover),
+        Sample::new("upkeep: a cloud", cloud),
         Sample::new("upkeep: the profile", profile),
         Sample::new("upkeep: a false time", false_time),
         Sample::new("upkeep: liveness", liveness),
@@ -30,6 +31,11 @@ fn journal(scene: &mut Scene) -> Vec<Probe> {
 
 fn handover(scene: &mut Scene) -> Vec<Probe> {
     crate::tests::handover::leave_records(&scene[A]);
+    Vec::new()
+}
+
+fn cloud(scene: &mut Scene) -> Vec<Probe> {
+    crate::tests::pacs::cloud::leave_records(&scene.0);
     Vec::new()
 }
 

@@ -3,7 +3,7 @@
 //! A row that contradicts the images is stored all the same: it shows that those studies may be another person's. A
 //! later row that agrees with the images replaces it.
 
-use tessera_policy::{Demographics, Disagreement, Inserted, Resolution, UnlinkedReason};
+use tessera_policy::{Demographics, Disagreement, Inserted, Resolution, StudyDate, UnlinkedReason};
 
 use super::{Contradiction, CrosswalkReport};
 use crate::Result;
@@ -15,6 +15,8 @@ struct Comparison {
     contradiction: Option<Contradiction>,
     /// No study agrees with it, or it contradicts its own number.
     is_refuted: bool,
+    /// It gives a newborn a number that may be a parent's.
+    is_borrowed: bool,
 }
 
 fn disagreement(resolution: &Resolution) -> Option<Vec<Disagreement>> {
@@ -25,9 +27,17 @@ fn disagreement(resolution: &Resolution) -> Option<Vec<Disagreement>> {
 }
 
 fn compare(row: &Row, studies: &[StudyRecord]) -> Result<Comparison> {
+    let may_borrow = |day: Option<StudyDate>| row.parsed.demographics().may_borrow(row.parsed.identifier(), day);
+    if may_borrow(None) && studies.iter().all(|it| may_borrow(StudyDate::parse(&it.description.study_date).ok())) {
+        return Ok(Comparison { contradiction: None, is_refuted: true, is_borrowed: true });
+    }
     let (alone, local) = (crosswalk_from(std::slice::from_ref(row))?, row.parsed.local());
     if let Some(fields) = disagreement(&alone.links(local.clone(), &Demographics::default(), None)) {
-        return Ok(Comparison { contradiction: Some(Contradiction::OwnNumber(fields)), is_refuted: true });
+        return Ok(Comparison {
+            contradiction: Some(Contradiction::OwnNumber(fields)),
+            is_refuted: true,
+            is_borrowed: false,
+        });
     }
     let identified = studies.iter().filter(|study| !summary::demographics(&study.description).is_unidentified());
     let resolved: Vec<_> = identified.map(|study| (study, links_for(&alone, local, &study.description))).collect();
@@ -38,13 +48,27 @@ fn compare(row: &Row, studies: &[StudyRecord]) -> Result<Comparison> {
         more: contradicting.count(),
     });
     let is_refuted = contradiction.is_some() && !resolved.iter().any(|(_, resolution)| resolution.is_linked());
-    Ok(Comparison { contradiction, is_refuted })
+    Ok(Comparison { contradiction, is_refuted, is_borrowed: false })
 }
 
 /// Whether two rows give a number of the same kind and issuer, of which a patient has one.
 fn compete(one: &Row, other: &Row) -> bool {
     let (one, other) = (one.parsed.identifier().unified(), other.parsed.identifier().unified());
     (one.kind(), one.issuer()) == (other.kind(), other.issuer())
+}
+
+fn is_other_number(one: &Row, other: &Row) -> bool {
+    compete(one, other) && !one.is_same_pair(other)
+}
+
+/// Whether a stored row shows a child under a parent's number, and a new one says too little to correct it.
+pub(super) fn outlasts(stored: &Row, new: &Row) -> bool {
+    let (said, number, now) = (stored.parsed.demographics(), stored.parsed.identifier(), new.parsed.demographics());
+    let is_undated = stored.is_same_pair(new) && now.birth_date().is_none();
+    match said.may_borrow(number, None) {
+        true => is_undated || now.name().is_none(),
+        false => is_undated && said.is_generation_after(number),
+    }
 }
 
 /// Whether a new row contradicts all of a patient's images, or a stored number that it would not replace.
@@ -80,14 +104,28 @@ pub(super) fn with(
     let mut after = Vec::new();
     for stored in before {
         let is_given = given.iter().any(|(_, row)| row.parsed == stored.parsed);
-        let has_better =
-            given.iter().zip(&compared).any(|((_, row), result)| !result.is_refuted && compete(row, stored));
+        let has_better = given
+            .iter()
+            .zip(&compared)
+            .any(|((_, row), result)| !result.is_refuted && compete(row, stored) && !outlasts(stored, row));
+        // The child's own number comes with a new name, which its first images contradict.
+        let is_outgrown =
+            given.iter().zip(&compared).any(|((_, row), result)| {
+                !result.is_borrowed && is_other_number(row, stored) && !outlasts(stored, row)
+            }) && compare(stored, studies)?.is_borrowed;
         let is_replaced =
             !is_given && has_better && (stored.parsed.defect().is_some() || compare(stored, studies)?.is_refuted);
-        after.extend((!is_replaced).then(|| stored.clone()));
+        after.extend((!is_replaced && !is_outgrown).then(|| stored.clone()));
     }
     let (mut crosswalk, mut accepted) = (crosswalk_from(&after)?, Vec::new());
-    for ((line, row), result) in given.iter().zip(compared) {
+    let mut ordered = Vec::from_iter(given.iter().zip(compared));
+    // A parent's number must not dispute the child's own, whichever comes first.
+    ordered.sort_by_key(|(_, result)| result.is_borrowed);
+    for ((line, row), result) in ordered {
+        if result.is_borrowed && after.iter().any(|it| is_other_number(it, row) && !outlasts(row, it)) {
+            report.refused.push((*line, IdentityError::RowOfNewborn.into()));
+            continue;
+        }
         match crosswalk.insert(row.parsed.clone()) {
             Err(full) => report.refused.push((*line, full.into())),
             Ok(inserted) => {
@@ -99,7 +137,9 @@ pub(super) fn with(
     for (line, row, result, is_new) in accepted {
         let (local, identifier) = (row.parsed.local(), row.parsed.identifier());
         report.contradicted.extend(result.contradiction.map(|why| (line, why)));
-        if crosswalk.states(local, identifier) {
+        if result.is_borrowed {
+            report.refused.push((line, IdentityError::RowOfNewborn.into()));
+        } else if crosswalk.states(local, identifier) {
             report.new += u64::from(is_new);
             report.usable += u64::from(!result.is_refuted);
         } else {

@@ -9,7 +9,7 @@ use tessera_policy::{Demographics, Identifier, IdentifierKind, Issuer, Role, Sex
 
 use super::{NAME_CHARS_MAX, Reception, one_line};
 use crate::catalogue::LocalPatient;
-use crate::features::identity::PatientRecord;
+use crate::features::identity::{IdentityError, PatientRecord};
 use crate::features::orders::service::is_open;
 use crate::features::orders::studies::fulfils;
 use crate::features::orders::{Order, OrderError};
@@ -153,6 +153,10 @@ impl Reception {
         let local = input.local_patient(&caller.site, &issuer, &patient_id)?;
         let (held, is_established) = (self.resident_id(&local)?, self.is_established(&local, accession)?);
         let number = if corrected.is_some() { typed } else { typed.or_else(|| held.clone()) };
+        let day = self.identity.today()?.filter(|_| number == held);
+        if number.as_ref().is_some_and(|it| record.demographics().may_borrow(it, day)) {
+            return Err(IdentityError::RowOfNewborn.into());
+        }
         if number != held {
             if !holders.is_empty() || (held.is_some() && (is_established || corrected.is_none())) {
                 return Err(OrderError::NumberDisputed.into());

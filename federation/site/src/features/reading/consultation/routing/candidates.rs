@@ -120,18 +120,20 @@ impl Experts {
     /// The sites with which a contract for consultations is in force, and the other sites of the same node.
     pub fn partners(&self, site: &SiteId) -> Result<BTreeSet<SiteId>> {
         let (now, mut contracts) = (self.clock.now(), contracts_of(self.ledger.state(), site)?);
+        let directory = self.ledger.directory()?;
         contracts.retain(|it| {
             it.holds_since().is_some_and(|since| self.ledger.is_certified(since))
                 && (it.terms.not_before..=it.terms.not_after).contains(&now)
                 && it.terms.covers(Purpose::Consultation)
+                && directory.binds(&it.terms, site)
         });
         let siblings = self.config.site_ids().into_iter().filter(|other| self.config.are_siblings(site, other));
-        Ok(contracts
-            .into_iter()
-            .flat_map(|it| it.terms.parties)
-            .chain(siblings)
-            .filter(|party| party != site)
-            .collect())
+        let mut partners = BTreeSet::from_iter(siblings);
+        for terms in contracts.iter().map(|it| &it.terms) {
+            partners.extend(terms.parties.iter().filter(|it| directory.binds(terms, it)).cloned());
+        }
+        partners.remove(site);
+        Ok(partners)
     }
 
     /// Whether a site takes no cases any more. The sites of a removed node still read for each other.
@@ -276,7 +278,7 @@ impl Experts {
                 })
         };
         pool.retain(is_free);
-        let mut route = routing::route(&need, &pool);
+        let mut route = self.route_by_groups(seat, &need, &pool)?;
         // An emergency does not stay with the last expert who missed it.
         let moves_on = seat.number == 0 && state.is_waiting_emergency() && pooled_at.is_none();
         if route.chosen.is_none()
@@ -290,6 +292,26 @@ impl Experts {
             Some((at, _)) => self.offer(seat, &pool[*at], route).map(Ok),
             None => Ok(Err(vacancy(route.excluded))),
         }
+    }
+
+    /// Chooses from the first of the requester's preferred groups that has a reachable expert, and otherwise from all.
+    /// A site's claim comes before that, and so does the ladder once a reading has been missed.
+    fn route_by_groups(&self, seat: &Seat<'_>, need: &Need<'_>, pool: &[Candidate<'_>]) -> Result<Route> {
+        let route = routing::route(need, pool);
+        let was_missed = seat.state.is_overdue || seat.earlier().any(|it| it.escalated.is_some());
+        if was_missed || route.chosen.as_ref().is_none_or(|(_, merits)| merits.is_at_preferred_site) {
+            return Ok(route);
+        }
+        for group in self.standards.preferred_groups(seat.state.owner())? {
+            let sites = self.ledger.hospitals_in(&group)?;
+            let is_member = |it: &Candidate<'_>| it.is_reachable && sites.iter().any(|site| site.as_str() == it.site);
+            let (positions, members): (Vec<usize>, Vec<Candidate<'_>>) =
+                pool.iter().copied().enumerate().filter(|(_, it)| is_member(it)).unzip();
+            if let Some((at, merits)) = routing::route(need, &members).chosen {
+                return Ok(Route { chosen: Some((positions[at], merits)), ..route });
+            }
+        }
+        Ok(route)
     }
 
     pub(crate) fn offer(&self, seat: &Seat<'_>, chosen: &Candidate<'_>, route: Route) -> Result<Offer> {

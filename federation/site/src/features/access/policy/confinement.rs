@@ -1,0 +1,63 @@
+//! Tells without asking the holder whether rules with groups keep a study from a hospital, whatever its patient allows.
+
+use std::collections::BTreeSet;
+
+use tessera_consensus::{SiteId, UnixMillis};
+use tessera_federation::deciding::{Agreed, Present, Wanted, question};
+use tessera_federation::policy_site;
+use tessera_policy::{
+    ConsentDecision, ConsentId, ConsentTerms, Duty, EvidenceClass, Grantee, Ground, GroundStanding, KnownConsent,
+    Modality, Purpose, PurposeScope, ReleaseState, Role, Standing, StudyFacts, StudyScope, Title, Uid, VisibilityClass,
+};
+
+use super::InForce;
+use crate::ledger::Directory;
+use crate::{Caller, Result};
+
+const PURPOSES: [Purpose; 2] = [Purpose::Treatment, Purpose::Recognition];
+
+impl InForce {
+    /// Whether the holder's published rules, which these must be, refuse even a chief physician with an encounter and
+    /// the patient's consent. Always false for rules without groups.
+    pub(crate) fn confines(
+        &self,
+        directory: &Directory,
+        [holder, requester]: [&SiteId; 2],
+        study: &Uid,
+        modalities: BTreeSet<Modality>,
+    ) -> Result<bool> {
+        if !self.has_group_rules() || holder == requester {
+            return Ok(false);
+        }
+        let doctor = Caller::operator(requester.clone(), "doctor", Role::Physician);
+        let user = Caller { title: Some(Title::Chief), ..doctor }.assertion()?;
+        let (grantee, studies) = (Grantee::Site(policy_site(requester)), StudyScope::Studies([study.clone()].into()));
+        let terms =
+            ConsentTerms::new(ConsentDecision::Grant, grantee, studies, PurposeScope::Only(PURPOSES.into()), None)?;
+        let consents = [EvidenceClass::PatientConfirmation, EvidenceClass::SignedForm].map(|evidence| KnownConsent {
+            id: ConsentId::from_bytes([0; 16]),
+            author: policy_site(holder),
+            evidence: Some(evidence),
+            terms: terms.clone(),
+            standing: Standing::Certified,
+            revocation: None,
+        });
+        let study = StudyFacts {
+            study: study.clone(),
+            holder: policy_site(holder),
+            modalities,
+            visibility: VisibilityClass::Open,
+            state: ReleaseState::Released,
+            marks: BTreeSet::new(),
+            rejected: None,
+        };
+        let present = Present { now: UnixMillis::default(), age_ms: Some(0), limit_ms: 1 };
+        Ok(!PURPOSES.into_iter().any(|purpose| {
+            let (user, requester, study) = (user.clone(), requester.clone(), study.clone());
+            let wanted = Wanted { user, requester, purpose, agreed: Agreed::default(), study };
+            let (mut request, _) = question(wanted, consents.to_vec(), present);
+            request.circumstances.ground = Some(Ground { duty: Duty::Encounter, standing: GroundStanding::Accepted });
+            self.allows_under(directory, &request)
+        }))
+    }
+}

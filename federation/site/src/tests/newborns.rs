@@ -1,0 +1,68 @@
+//! A newborn under its mother's document or patient ID, from files and feeds.
+
+use super::harness::{A, World, identifier, ok, patient, ready};
+use crate::features::identity::PatientRecord;
+
+const MOTHER: &str = "resident:000000198001010021";
+const CHILD: &str = "resident:000000202506010026";
+
+fn record(id: &str, name: &str, born: &str) -> PatientRecord {
+    let (issuer, sex) = ("TRIAL".into(), "F".into());
+    PatientRecord { issuer, patient_id: id.into(), name: name.into(), sex, birth_date: born.into() }
+}
+
+fn is_linked(world: &World, id: u32, number: &str) -> bool {
+    world[A].identity.input.aliases(&patient(id)).expect("aliases").contains(&identifier(number))
+}
+
+#[test]
+fn the_mothers_number_links_nothing_and_gives_way_to_the_childs() {
+    let world = World::new();
+    let report = |name: &str, born: &str, number: &str| {
+        ok(world[A].feeds.identity.report_patient(
+            &world[A].caller(),
+            (&record("2", name, born), &[number.to_owned()]),
+            "",
+        ));
+    };
+    let loaded = world[A].load_rows(&["TRIAL,2,resident,000000198001010021,测试之女"]);
+    assert_eq!(loaded.refused[0].1.code(), "identity.row_of_newborn");
+    for (name, born) in [("", ""), ("测试之女", "19800101"), ("测试小", ""), ("测试之女", "20250601")] {
+        report(name, born, MOTHER);
+        assert!(!is_linked(&world, 2, MOTHER), "{name} {born}");
+    }
+    report("测试小", "20250601", CHILD);
+    assert!(is_linked(&world, 2, CHILD));
+    report("测试之女", "", MOTHER);
+    assert!(is_linked(&world, 2, CHILD) && !is_linked(&world, 2, MOTHER));
+}
+
+#[test]
+fn a_newborn_neither_takes_the_mothers_patient_id_nor_is_merged_with_her() {
+    let world = World::new();
+    let (feed, caller, documents) = (&world[A].feeds.identity, world[A].caller(), [MOTHER.to_owned()]);
+    let (mother, child) = (record("1", "测试", "19800101"), record("2", "测试之女", ""));
+    for person in [&mother, &child] {
+        ok(feed.report_patient(&caller, (person, &documents), ""));
+    }
+    let borrower = record("1", "测试之女", "");
+    for result in [
+        ready(feed.report_patient(&caller, (&borrower, &documents), "")),
+        ready(feed.report_patient(&caller, (&borrower, &[]), "")),
+        ready(feed.merge(&caller, (&mother, &[]), (Some("2"), &[]))),
+        ready(feed.merge(&caller, (&child, &[]), (Some("1"), &[]))),
+    ] {
+        assert_eq!(result.expect_err("a refusal").code(), "identity.newborn_under_parent");
+    }
+    assert!(is_linked(&world, 1, MOTHER) && !is_linked(&world, 2, MOTHER));
+}
+
+#[test]
+fn removing_a_childs_birth_date_does_not_link_it_to_the_mother() {
+    let (world, documents) = (World::new(), [MOTHER.to_owned()]);
+    for (born, count) in [("20250601", 1_usize), (crate::REMOVED, 0), (crate::REMOVED, 1)] {
+        let child = record("2", "测试小", born);
+        ok(world[A].feeds.identity.report_patient(&world[A].caller(), (&child, &documents[..count]), ""));
+        assert!(!is_linked(&world, 2, MOTHER), "{born:?} {count}");
+    }
+}

@@ -1,0 +1,227 @@
+//! Node A harvests a cloud with the studies of its own sites and of the clinic, which has a node.
+
+use std::sync::{Arc, Mutex};
+
+use futures::future::{self, BoxFuture};
+use tessera_consensus::SiteId;
+use tessera_policy::Role;
+
+use super::fake::{Contents, FakePacs, Fault};
+use super::{STUDY, Scene};
+use crate::catalogue::sources::{Sourced, Standing};
+use crate::catalogue::{self, Description, backlog};
+use crate::features::harvest::{
+    Answer, AssignmentRow, Change, Harvests, Method, Pacs, PacsClient, PacsError, Query, StartHarvest,
+};
+use crate::tests::harness::{A, QUIET_PERIOD_MS, World, image_of, object, patient, ready, site_id};
+use crate::{Caller, lock};
+
+const CLOUD: &str = "PACS";
+
+#[derive(Clone)]
+struct FakeCloud {
+    pacs: FakePacs,
+    names: Vec<String>,
+    /// The site and issuer of retrieved objects.
+    under: [String; 2],
+}
+
+impl Pacs for FakeCloud {
+    fn resolve(&self, device: &str) -> Result<(String, SiteId), PacsError> {
+        self.pacs.resolve(device)
+    }
+
+    fn is_registered(&self, _: &str) -> bool {
+        true
+    }
+
+    fn client(&self, _: &str, _: &str) -> Result<Box<dyn PacsClient>, PacsError> {
+        Ok(Box::new(self.clone()))
+    }
+
+    fn clouds(&self) -> &[String] {
+        &self.names
+    }
+}
+
+impl PacsClient for FakeCloud {
+    fn find<'a>(&'a mut self, query: Query<'a>, limit: usize) -> BoxFuture<'a, Result<Answer, PacsError>> {
+        self.pacs.find(query, limit)
+    }
+
+    fn release(&mut self) -> BoxFuture<'_, ()> {
+        self.pacs.release()
+    }
+
+    fn can_move(&self) -> bool {
+        false
+    }
+
+    fn file_under(&mut self, site: &str, issuer: &str) {
+        self.under = [site, issuer].map(str::to_owned);
+    }
+
+    fn retrieve<'a>(
+        &'a mut self,
+        _: Method,
+        study: &'a str,
+        _: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<usize, PacsError>> {
+        let image = lock(&self.pacs.contents).images.iter().find(|it| it.study == study).cloned().expect("an image");
+        let ([site, issuer], now_ms) = (self.under.clone(), self.pacs.runtime.clocks().wall.0);
+        let mut record = object(&site, Description { issuer, ..image }, now_ms);
+        record.receipt.calling_ae = CLOUD.into();
+        self.pacs.catalogue.record_object(&record, now_ms).expect("a working disk");
+        Box::pin(future::ok(1))
+    }
+}
+
+fn harvests(world: &World, contents: Arc<Mutex<Contents>>) -> Arc<Harvests> {
+    let (catalogue, runtime) = (world[A].base.catalogue.clone(), world[A].base.ports.runtime.clone());
+    let pacs = FakePacs { contents, catalogue, runtime };
+    Harvests::new(&world[A], Arc::new(FakeCloud { pacs, names: vec![CLOUD.into()], under: Default::default() }))
+}
+
+/// Saves a table and a decision at node A.
+pub(in crate::tests) fn leave_records(world: &World) {
+    let (harvests, caller) = (harvests(world, Arc::default()), world[A].caller());
+    let (day, sources, fingerprints, filed) = Default::default();
+    let listed = Sourced {
+        study: "2.25.99".into(),
+        cloud: CLOUD.into(),
+        day,
+        sources,
+        fingerprints,
+        filed,
+        standing: Standing::Settled,
+    };
+    world[A].base.catalogue.set_sourced(&listed, true).unwrap();
+    ready(harvests.set_table(&caller, CLOUD, Vec::new(), 0)).unwrap();
+    ready(harvests.assign(&caller, CLOUD, &listed.study, "-", "")).unwrap();
+}
+
+/// Each line has an institution, its site and its issuer.
+fn rows(lines: &[[&str; 3]]) -> Vec<AssignmentRow> {
+    lines.iter().map(|&[name, site, issuer]| AssignmentRow::from([name, "", "", "", site, issuer])).collect()
+}
+
+impl Scene {
+    /// Study `2.25.N` is from the Nth institution, and every patient ID is 1.
+    fn with_cloud(institutions: &[&str]) -> Self {
+        let images = institutions.iter().zip(1..).map(|(name, number)| Description {
+            institution: (*name).to_owned(),
+            study_date: format!("202{number}0101"),
+            ..image_of(&format!("2.25.{number}"), "", "1")
+        });
+        let pacs = Arc::new(Mutex::new(Contents { images: images.collect(), ..Contents::default() }));
+        let world = World::with_shared_node();
+        let harvests = harvests(&world, pacs.clone());
+        harvests.start_workers(&world[A].supervisor);
+        let request = StartHarvest { device: CLOUD.into(), rate: Some(10_000), ..Default::default() };
+        ready(harvests.start(&world[A].caller(), request)).expect("it starts");
+        world.grant(A, &patient(1));
+        let scene = Self { world, pacs, harvests };
+        scene.let_workers_run();
+        scene
+    }
+
+    fn let_workers_run(&self) {
+        for _ in 0..4 {
+            self.world.executor.advance(QUIET_PERIOD_MS);
+            self.world.register(A);
+        }
+    }
+
+    fn save_table(&self, replaces: u32, lines: &[[&str; 3]]) {
+        self.wait(self.harvests.set_table(&self.world[A].caller(), CLOUD, rows(lines), replaces)).unwrap();
+        self.let_workers_run();
+    }
+
+    /// The site and issuer under which a study is registered.
+    fn filed(&self, uid: &str) -> String {
+        let is_withdrawn = self.world[A].registration.registrations.is_withdrawn(uid).unwrap();
+        let known = self.world[A].registration_of(uid).filter(|_| !is_withdrawn);
+        known.map(|it| format!("{} {}", it.site, it.patient.issuer)).unwrap_or_default()
+    }
+
+    fn reasons_to_wait(&self) -> Vec<&'static str> {
+        self.harvests.waiting(&self.world[A].caller(), CLOUD, None).unwrap().0.iter().map(|it| it.reason).collect()
+    }
+}
+
+#[test]
+fn a_study_is_indexed_only_under_its_one_site_and_the_rest_is_reported() {
+    let scene = Scene::with_cloud(&["A", "T", "Clinic", "Twice", "Unknown"]);
+    let (caller, view) = (scene.world[A].caller(), scene.world[A].base.catalogue.view());
+    let is_reported = || backlog::unlisted(view, CLOUD).unwrap().is_some_and(|it| it.skipped != backlog::Coverage::All);
+    assert_eq!(scene.reasons_to_wait(), ["unmatched"; 5]);
+    let table = [
+        ["A", "hospital-a", ""],
+        ["T", "township", "RIS"],
+        ["Clinic", "clinic", ""],
+        ["Twice", "township", ""],
+        ["Twice", "village", ""],
+    ];
+    let effect = scene.wait(scene.harvests.preview_table(&caller, CLOUD, rows(&table))).unwrap();
+    assert_eq!((effect.assigned.len(), effect.left_out, effect.waiting), (2, 1, 2));
+    scene.save_table(0, &table);
+    assert_eq!(["2.25.1", "2.25.2", "2.25.4"].map(|it| scene.filed(it)), ["hospital-a HOSPITAL-A", "township RIS", ""]);
+    assert_eq!(scene.reasons_to_wait(), ["unmatched", "ambiguous"]);
+    assert!(is_reported() && catalogue::study(view, "2.25.3").unwrap().is_none());
+
+    for (uid, site) in [("2.25.4", "village"), ("2.25.5", "clinic")] {
+        scene.wait(scene.harvests.assign(&caller, CLOUD, uid, site, "")).unwrap();
+    }
+    scene.let_workers_run();
+    assert_eq!(["2.25.4", "2.25.5"].map(|it| scene.filed(it)), ["village VILLAGE", ""]);
+    assert!(!is_reported());
+    let taken = scene.wait(scene.harvests.assign(&caller, CLOUD, "2.25.3", "village", ""));
+    assert!(taken.unwrap_err().to_string().contains("its own node"));
+
+    let sibling = Caller { is_confined: true, ..Caller::operator(site_id("village"), "admin", Role::Service) };
+    for (by, line, replaces, expected) in [
+        (&caller, ["A", "nowhere", ""], 1, "no site has"),
+        (&caller, ["A", "township", "village"], 1, "another site"),
+        (&caller, ["A", "township", ""], 0, "meanwhile"),
+        (&sibling, ["A", "village", ""], 1, "no cloud"),
+    ] {
+        let error = ready(scene.harvests.set_table(by, CLOUD, rows(&[line]), replaces)).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_reassigned_study_closes_without_the_cloud_and_reopens_at_its_new_site() {
+    for is_pinned in [false, true] {
+        let scene = Scene::with_cloud(&["A"]);
+        scene.save_table(0, &[["A", "hospital-a", "TRIAL"]]);
+        assert_eq!(scene.shown(), Some(1));
+        assert!(!is_pinned || scene.fetch(STUDY) == Ok(1));
+        lock(&scene.pacs).fault = Fault::Down;
+        scene.save_table(1, &[["A", "township", ""]]);
+        assert_eq!((scene.shown(), scene.fetch(STUDY).ok()), (None, None));
+        lock(&scene.pacs).fault = Fault::None;
+        scene.let_workers_run();
+        assert_eq!((scene.filed(STUDY).as_str(), scene.shown()), ("township TOWNSHIP", None));
+
+        // Another hospital's study turns up under the same UID.
+        lock(&scene.pacs).images.push(Description { institution: "B".into(), ..image_of(STUDY, "", "2") });
+        scene.change(Change::Rescan);
+        assert_eq!((scene.filed(STUDY).as_str(), scene.reasons_to_wait()), ("", vec!["unmatched"]));
+    }
+}
+
+#[test]
+fn a_reassigned_study_with_an_added_object_keeps_it_and_waits() {
+    let scene = Scene::with_cloud(&["A"]);
+    scene.save_table(0, &[["A", "hospital-a", "TRIAL"]]);
+    assert_eq!(scene.fetch(STUDY), Ok(1));
+    let image = lock(&scene.pacs).images[0].clone();
+    let added = Description { sop_instance: "2.25.1.99".into(), issuer: "TRIAL".into(), ..image };
+    let (held, now_ms) = (&scene.world[A].base.catalogue, scene.world.now().0);
+    held.record_object(&object("hospital-a", added, now_ms), now_ms).unwrap();
+    scene.let_workers_run();
+    scene.save_table(1, &[["A", "township", ""]]);
+    assert_eq!((scene.shown(), scene.reasons_to_wait()), (None, vec!["in-use"]));
+    assert_eq!(catalogue::objects_of(held.view(), STUDY, None).unwrap().len(), 2);
+}

@@ -1,0 +1,47 @@
+<PRPA_IN400001UV xmlns="urn:hl7-org:v3">
+  <id root="2.16.156.10011.2.5.1.1" extension="M1"/>
+  <creationTime value="20260105090000"/>
+  <processingCode code="P"/>
+  <controlActProcess>
+    <subject>
+      <encounterEvent>
+        <id>
+          <item root="2.16.156.10011.2.5.1.8" extension="2"/>
+          <item root="2.16.156.10011.2.5.1.9" extension="V1"/>
+        </id>
+        <statusCode code="active"/>
+        <effectiveTime>
+          <low value="20260105"/>
+        </effectiveTime>
+        <subject>
+          <patient>
+            <id>
+              <item root="2.16.156.10011.1.11" extension="MZ7"/>
+              <item root="2.16.156.10011.2.5.1.4" extension="P1"/>
+            </id>
+            <patientPerson>
+              <id>
+                <item root="2.16.156.10011.1.3" extension="000000198001010021"/>
+              </id>
+              <idCategory code="01"/>
+              <name>
+                <item>
+                  <part value="测试患者"/>
+                </item>
+              </name>
+              <administrativeGenderCode code="2"/>
+              <birthTime value="19800101"/>
+            </patientPerson>
+          </patient>
+        </subject>
+        <admitter>
+          <assignedPerson>
+            <id>
+              <item root="2.16.156.10011.1.4" extension="D001"/>
+            </id>
+          </assignedPerson>
+        </admitter>
+      </encounterEvent>
+    </subject>
+  </controlActProcess>
+</PRPA_IN400001UV>

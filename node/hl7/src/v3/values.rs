@@ -1,0 +1,152 @@
+//! Reads identifiers, names, times and states. Messages wrap them in `item` and `value`, and documents do not.
+
+use super::xml::{Element, invalid};
+use crate::Fault;
+use crate::values::timestamp;
+
+pub(super) const PATIENT_ID: &str = "2.16.156.10011.2.5.1.4";
+pub(super) const PATIENT_DOMAIN: &str = "2.16.156.10011.2.5.1.5";
+pub(super) const RESIDENT_ID: &str = "2.16.156.10011.1.3";
+pub(super) const ORDER_NUMBER: &str = "2.16.156.10011.1.24";
+pub(super) const REPORT_NUMBER: &str = "2.16.156.10011.1.32";
+pub(super) const VISIT_SERIAL: &str = "2.16.156.10011.2.5.1.9";
+const VISIT_COUNT: &str = "2.16.156.10011.2.5.1.8";
+/// The inpatient number, and the outpatient number under either of its roots.
+const CHART_NUMBERS: [&str; 3] = ["2.16.156.10011.1.12", "2.16.156.10011.1.11", "2.16.156.10011.1.10"];
+/// What templates put where a value is required and unknown.
+const PLACEHOLDERS: [&str; 7] = ["", "-", "--", "/", "NA", "N/A", "NULL"];
+/// Of a number or a name, which the intake repeats for each item or merge.
+const VALUE_BYTES_MAX: usize = 256;
+pub(super) const MISSING: &str = "this value is required; send it";
+pub(super) const UNKNOWN_STATUS: &str = "this status is not supported for this action";
+
+/// Values are empty if they were not sent.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Person {
+    pub id: String,
+    pub resident_id: String,
+    pub name: String,
+    pub sex: String,
+    pub birth_date: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Status {
+    Active,
+    Completed,
+    Cancelled,
+}
+
+/// The first that is no placeholder.
+pub(super) fn first<'a>(texts: impl IntoIterator<Item = &'a str>) -> &'a str {
+    let is_stated = |text: &&str| !PLACEHOLDERS.iter().any(|it| text.trim().eq_ignore_ascii_case(it));
+    texts.into_iter().find(is_stated).unwrap_or_default()
+}
+
+pub(super) fn short(location: &str, value: &str) -> Result<String, Fault> {
+    match value.len() > VALUE_BYTES_MAX {
+        true => Err(invalid(location, "a number or name exceeds 256 bytes")),
+        false => Ok(value.to_owned()),
+    }
+}
+
+pub(super) fn required(location: &str, value: &str) -> Result<String, Fault> {
+    if value.is_empty() { Err(invalid(location, MISSING)) } else { short(location, value) }
+}
+
+impl Element {
+    pub fn value(&self) -> &str {
+        first([self.attribute("value"), self.text.as_str()])
+    }
+
+    pub fn code(&self) -> &str {
+        first([self.attribute("code")])
+    }
+
+    pub fn display_name(&self) -> &str {
+        first([self.attribute("displayName"), self.at("displayName").value().trim()])
+    }
+
+    /// A point in time, or the start of an interval. Zeros and the years up to 1900 stand for none.
+    pub fn time(&self) -> &str {
+        let times = [self, self.at("low"), self.at("any")].map(|it| it.attribute("value"));
+        let is_null = |it: &str| it.starts_with("00") || timestamp(it).is_some_and(|time| time.as_str() < "1901");
+        first(times.into_iter().filter(|it| !is_null(it)))
+    }
+
+    /// The root and the extension of each of its identifiers that has a value.
+    fn ids(&self) -> Vec<(&str, &str)> {
+        let all = self.all("id").into_iter().chain(self.all("id/item"));
+        let pairs = all.map(|it| (it.attribute("root"), first([it.attribute("extension")])));
+        pairs.filter(|it| !["", "无"].contains(&it.1)).collect()
+    }
+
+    pub fn id(&self, root: &str) -> Result<&str, Fault> {
+        let mut values = Vec::from_iter(self.ids().into_iter().filter(|it| it.0 == root).map(|it| it.1));
+        values.dedup();
+        match values[..] {
+            [] => Ok(""),
+            [only] => Ok(only),
+            _ => Err(invalid(&format!("id[{root}]"), "several identifiers have this root; send one")),
+        }
+    }
+
+    /// Its only identifier, whatever the root.
+    pub fn sole_id(&self) -> &str {
+        if let [(_, only)] = self.ids()[..] { only } else { "" }
+    }
+
+    /// The first of its names, with the parts joined.
+    pub fn person_name(&self) -> String {
+        let name = self.at("name");
+        let parts = [name].into_iter().chain(name.at("item").all("part")).chain(name.all("family"));
+        parts.chain(name.all("given")).map(|it| it.value().trim()).collect()
+    }
+
+    pub fn status(&self) -> Result<Status, Fault> {
+        Ok(match self.at("statusCode").code().to_lowercase().as_str() {
+            "" | "active" | "normal" | "new" => Status::Active,
+            "completed" => Status::Completed,
+            "inactive" | "cancelled" | "canceled" | "aborted" | "nullified" => Status::Cancelled,
+            _ => return Err(invalid("statusCode", UNKNOWN_STATUS)),
+        })
+    }
+}
+
+/// An outpatient or inpatient number is never taken for it, because that may equal another patient's ID.
+pub(super) fn patient_id(role: &Element) -> Result<String, Fault> {
+    let is_labelled =
+        role.all("id").into_iter().chain(role.all("id/item")).any(|it| it.attribute("root") == PATIENT_ID);
+    required(&format!("patient/id[{PATIENT_ID}]"), role.id(if is_labelled { PATIENT_ID } else { "" })?)
+}
+
+pub(super) fn person(id: String, person: &Element) -> Result<Person, Fault> {
+    // The root serves all kinds of document. Only an ID card and a household register have the resident number.
+    let is_resident = ["", "1", "01", "02"].contains(&person.at("idCategory").code());
+    Ok(Person {
+        id,
+        resident_id: if is_resident { short("id", person.id(RESIDENT_ID)?)? } else { String::new() },
+        name: short("name", &person.person_name())?,
+        sex: short("administrativeGenderCode", person.at("administrativeGenderCode").code())?,
+        birth_date: short("birthTime", person.at("birthTime").time())?,
+    })
+}
+
+pub(super) fn patient(role: &Element) -> Result<Person, Fault> {
+    person(patient_id(role)?, role.at("patientPerson"))
+}
+
+/// The visit's serial number, or else the chart number and the count of visits. Empty without these.
+pub(super) fn visit_number(encounter: &Element, is_inpatient: bool) -> Result<String, Fault> {
+    let (serial, count, mut chart) = (encounter.id(VISIT_SERIAL)?, encounter.id(VISIT_COUNT)?, "");
+    let roots = if is_inpatient { &CHART_NUMBERS[..1] } else { &CHART_NUMBERS[1..] };
+    for root in roots {
+        chart = first([chart, encounter.id(root)?, encounter.at("subject/patient").id(root)?]);
+    }
+    Ok(match serial.is_empty() && !chart.is_empty() && !count.is_empty() {
+        true => format!("{}{chart}-{count}", if is_inpatient { "ZY" } else { "MZ" }),
+        false => serial.to_owned(),
+    })
+}

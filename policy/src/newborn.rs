@@ -1,0 +1,36 @@
+//! Tells a child's own identifiers from those of the parent under whose papers it was registered.
+
+use crate::unknown_patient::NamePattern;
+use crate::{Demographics, Identifier, IdentifierKind, StudyDate};
+
+/// Nobody is a parent at a lower age.
+const GENERATION_YEARS_MIN: u16 = 12;
+
+/// The first year in which the holder of a resident ID number can be a parent.
+fn first_year_as_parent(number: &Identifier) -> Option<u16> {
+    number.resident_facts().map(|facts| facts.birth_date().reveal().year() + GENERATION_YEARS_MIN)
+}
+
+/// Whether nothing in an identifier shows that it is a child's on that day.
+pub(crate) fn may_be_of_parent(number: &Identifier, day: Option<StudyDate>) -> bool {
+    let is_young = first_year_as_parent(number).zip(day).is_some_and(|(first, day)| day.year() < first);
+    number.kind().is_person_wide() && number.kind() != IdentifierKind::BirthCertificate && !is_young
+}
+
+impl Demographics {
+    /// Whether the name is a newborn's provisional one, such as 王芳之女.
+    pub fn is_newborn(&self) -> bool {
+        NamePattern::of(self.name()) == NamePattern::Newborn
+    }
+
+    /// Whether this is a newborn, and the identifier may be a parent's on that day. The stated birth date proves
+    /// nothing, because it is often copied from the number.
+    pub fn may_borrow(&self, number: &Identifier, day: Option<StudyDate>) -> bool {
+        self.is_newborn() && may_be_of_parent(number, day)
+    }
+
+    /// Whether the birth date is late enough for a child of the holder of a resident ID number.
+    pub fn is_generation_after(&self, number: &Identifier) -> bool {
+        self.birth_date().zip(first_year_as_parent(number)).is_some_and(|(born, first)| born.reveal().year() >= first)
+    }
+}

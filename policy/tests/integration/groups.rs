@@ -1,0 +1,58 @@
+//! Rules that name the directory's groups.
+
+use std::collections::BTreeSet;
+
+use tessera_policy::{FEDERATION_DEFAULT, Level, Purpose, Rules, SiteId};
+
+use crate::cases::{break_glass, grant, holder, request, summary};
+
+const OPEN: &str = "ALLOW agreed, patient-consent";
+const CLOSED: &str = "deny rule-forbids";
+const MEMBERS: &str = r#"when { resource in Group::"alliance:甲" } unless { principal in Group::"alliance:甲" }"#;
+const ALLIES: &str = r#"when { resource in Group::"alliance:甲" } unless { principal in Group::"holder-alliances" }"#;
+const BANNED: &str = r#"when { context.requester in [Group::"city:a", Group::"city:b", Group::"city:c"] }"#;
+
+#[test]
+fn an_unknown_membership_lifts_no_prohibition() {
+    let set = |names: &str| BTreeSet::from_iter(names.split_whitespace().map(str::to_owned));
+    for (condition, of_holder, of_requester, missing, expected) in [
+        (MEMBERS, Some("alliance:甲"), Some("alliance:甲 alliance:乙"), "", OPEN),
+        (MEMBERS, Some("alliance:甲 alliance:乙"), Some("alliance:乙"), "", CLOSED),
+        (ALLIES, Some("alliance:甲 alliance:乙"), Some("alliance:乙"), "", OPEN),
+        (ALLIES, Some("alliance:甲 city:a"), Some("alliance:乙 city:a"), "", CLOSED),
+        (ALLIES, Some("alliance:甲"), None, "", CLOSED),
+        (ALLIES, Some(""), None, "", OPEN),
+        (ALLIES, None, Some("alliance:甲"), "", CLOSED),
+        (MEMBERS, Some(""), Some(""), "alliance:甲", CLOSED),
+        (ALLIES, Some("alliance:renamed"), Some("alliance:renamed"), "alliance:甲", OPEN),
+        (BANNED, Some(""), Some(""), "alliance:甲", OPEN),
+        (BANNED, Some(""), Some(""), "city:a city:b", CLOSED),
+        (BANNED, Some(""), Some(""), "city:a city:b city:c", "deny rule-error"),
+    ] {
+        let text = format!(
+            r#"@id("rest") permit (principal, action, resource);
+               @id("kept") forbid (principal, action in Action::"disclose", resource) {condition};"#
+        );
+        let rules = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, text.as_str())]).unwrap();
+        let mut request = request();
+        request.circumstances.consents.push(grant(&[Purpose::Treatment]));
+        let groups_of = |site: &SiteId| (if *site == holder() { of_holder } else { of_requester }).map(set);
+        let decision = rules.decide_among(&request, &groups_of, &set(missing));
+        assert_eq!(summary(&decision), expected, "{condition}: {of_holder:?} to {of_requester:?} without {missing}");
+        assert!(!rules.decide(&request).is_allowed(), "without a directory");
+    }
+}
+
+#[test]
+fn many_missing_groups_refuse_an_emergency_only_if_their_rule_does() {
+    for (exception, is_allowed) in [("unless { context has break_glass }", true), ("", false)] {
+        let text = format!(
+            r#"@id("rest") permit (principal, action, resource);
+               @id("kept") forbid (principal, action in Action::"disclose", resource) {BANNED} {exception};"#
+        );
+        let rules = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, text.as_str())]).unwrap();
+        let mut request = request();
+        request.circumstances.break_glass = Some(break_glass());
+        assert_eq!(rules.decide(&request).is_allowed(), is_allowed, "{exception}");
+    }
+}
