@@ -18,7 +18,9 @@ use crate::facts::ConsentFacts;
 use crate::groups::{self, HOLDER_ALLIANCES, Memberships};
 use crate::{BasisKind, Level, NumberedError, Reason, ReasonCode, RuleId, RuleIdError, SiteId};
 use cedar_policy::ffi::DetailedError;
-use cedar_policy::{Authorizer, Effect, Policy, PolicyId, PolicySet, Response, Schema, ValidationMode, Validator};
+use cedar_policy::{
+    Authorizer, Effect, Policy, PolicyId, PolicySet, Response, Schema, ValidationMode, ValidationWarning, Validator,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The rule base that a federation starts with, at [`Level::Federation`].
@@ -216,10 +218,13 @@ impl LevelRules {
     }
 }
 
+fn groups_in(policies: &PolicySet) -> impl Iterator<Item = String> {
+    let literals = policies.policies().flat_map(Policy::entity_literals);
+    literals.filter(|it| it.type_name().basename() == "Group").map(|it| it.id().unescaped().to_owned())
+}
+
 fn groups_named(levels: &BTreeMap<Level, LevelRules>) -> Option<BTreeSet<String>> {
-    let literals = levels.values().flat_map(|it| it.policies.policies()).flat_map(Policy::entity_literals);
-    let groups = literals.filter(|it| it.type_name().basename() == "Group");
-    let mut names = BTreeSet::from_iter(groups.map(|it| it.id().unescaped().to_owned()));
+    let mut names = BTreeSet::from_iter(levels.values().flat_map(|it| groups_in(&it.policies)));
     (names.remove(HOLDER_ALLIANCES) || !names.is_empty()).then_some(names)
 }
 
@@ -280,9 +285,19 @@ fn meaning(level: Level, rule: &RuleId, policy: &Policy) -> Result<Meaning, Rule
 fn validate(level: Level, text: &str, policies: &PolicySet, schema: &Schema) -> Result<(), RulesError> {
     let result = Validator::new(schema.clone()).validate(policies, ValidationMode::Strict);
     let errors = result.validation_errors().map(DetailedError::from);
-    let warnings = result.validation_warnings().map(DetailedError::from);
+    let warnings =
+        result.validation_warnings().filter(|it| !is_about_group_name(it, policies)).map(DetailedError::from);
     let found: Vec<String> = errors.chain(warnings).map(|error| located(text, &error)).collect();
     if found.is_empty() { Ok(()) } else { Err(RulesError::Schema { level, detail: found.join("; ") }) }
+}
+
+/// A name such as `alliance:东区（一）` mixes scripts. It must be the directory's, so a lookalike is found there.
+fn is_about_group_name(warning: &ValidationWarning, policies: &PolicySet) -> bool {
+    let message = warning.to_string();
+    matches!(warning, ValidationWarning::MixedScriptIdentifier(_) | ValidationWarning::ConfusableIdentifier(_))
+        && groups_in(policies).any(|name| {
+            [name.escape_debug().to_string(), name].iter().any(|it| message.contains(&format!("identifier `{it}` ")))
+        })
 }
 
 /// The message with the line that it speaks of.

@@ -56,3 +56,17 @@ fn many_missing_groups_refuse_an_emergency_only_if_their_rule_does() {
         assert_eq!(rules.decide(&request).is_allowed(), is_allowed, "{exception}");
     }
 }
+
+#[test]
+fn only_a_groups_name_may_mix_scripts() {
+    for (condition, is_valid) in [
+        (r#"principal in Group::"alliance:东区（一）""#, true),
+        (r#"principal in Group::"alliance:甲" || principal in Site::"hospital-a""#, true),
+        (r#"principal in Group::"alliance:甲" || principal in Site::"hospital-\u{430}""#, false),
+        (r#"principal in Group::"alliance:甲\u{202e}""#, false),
+    ] {
+        let text = format!(r#"@id("some") permit (principal, action, resource) when {{ {condition} }};"#);
+        let parsed = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, text.as_str())]);
+        assert_eq!(parsed.is_ok(), is_valid, "{condition}");
+    }
+}
