@@ -71,6 +71,22 @@ pub(super) fn outlasts(stored: &Row, new: &Row) -> bool {
     }
 }
 
+/// Whether a new row gives a child its own number in place of a borrowed one. It comes with a new name, which the first
+/// images contradict. The borrowed number's other rows go too, as they would dispute it, unless they name somebody else.
+fn outgrows(new: &Row, stored: &Row, before: &[Row], studies: &[StudyRecord]) -> Result<bool> {
+    if !is_other_number(new, stored) {
+        return Ok(false);
+    }
+    let names_another =
+        stored.parsed.demographics().disagreements(new.parsed.demographics()).contains(&Disagreement::Name);
+    for row in before.iter().filter(|it| it.parsed == stored.parsed || (!names_another && it.is_same_pair(stored))) {
+        if !outlasts(row, new) && compare(row, studies)?.is_borrowed {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Whether a new row contradicts all of a patient's images, or a stored number that it would not replace.
 pub(super) fn is_of_another(row: &Row, before: &[Row], studies: &[StudyRecord]) -> Result<bool> {
     if before.iter().any(|stored| stored.parsed == row.parsed) {
@@ -108,11 +124,10 @@ pub(super) fn with(
             .iter()
             .zip(&compared)
             .any(|((_, row), result)| !result.is_refuted && compete(row, stored) && !outlasts(stored, row));
-        // The child's own number comes with a new name, which its first images contradict.
-        let is_outgrown =
-            given.iter().zip(&compared).any(|((_, row), result)| {
-                !result.is_borrowed && is_other_number(row, stored) && !outlasts(stored, row)
-            }) && compare(stored, studies)?.is_borrowed;
+        let mut is_outgrown = false;
+        for ((_, row), result) in given.iter().zip(&compared) {
+            is_outgrown |= !result.is_borrowed && outgrows(row, stored, before, studies)?;
+        }
         let is_replaced =
             !is_given && has_better && (stored.parsed.defect().is_some() || compare(stored, studies)?.is_refuted);
         after.extend((!is_replaced && !is_outgrown).then(|| stored.clone()));
