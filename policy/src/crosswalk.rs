@@ -16,7 +16,7 @@
 use crate::identifier::{CheckMode, Defect, Identifier, IdentifierError, IdentifierKind, Issuer, NumberFault};
 use crate::newborn::may_be_of_parent;
 use crate::unknown_patient::{NamePattern, is_placeholder_patient_id, may_be_real_patient_id};
-use crate::{CalendarDate, Demographics, Disagreement, StudyDate, Uid};
+use crate::{CalendarDate, Demographics, Disagreement, PersonName, StudyDate, Uid};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Most identifiers of one local number; a row beyond is refused.
@@ -34,6 +34,7 @@ pub struct CrosswalkRow {
     demographics: Demographics,
     fault: Option<NumberFault>,
     is_confirmed: bool,
+    real_name: Option<PersonName>,
 }
 
 /// Why a line is refused. The values are not repeated.
@@ -75,7 +76,7 @@ impl CrosswalkRow {
         }
         let field = |index: usize| rest.get(index).copied().unwrap_or_default();
         let demographics = Demographics::read(field(0), field(1), field(2));
-        Ok(Self { local, identifier, demographics, fault, is_confirmed: false })
+        Ok(Self { local, identifier, demographics, fault, is_confirmed: false, real_name: None })
     }
 
     /// The hospital's own number.
@@ -106,6 +107,16 @@ impl CrosswalkRow {
         Self { is_confirmed: true, ..self }
     }
 
+    /// The same row for a patient whose name reads as a newborn's, and was compared with the document.
+    pub fn with_real_name(self, real_name: Option<PersonName>) -> Self {
+        Self { real_name, ..self }
+    }
+
+    /// Whether the row gives a newborn a number that may be a parent's on that day.
+    pub fn may_be_borrowed(&self, day: Option<StudyDate>) -> bool {
+        self.demographics.may_borrow(&self.identifier, day) && !self.demographics.has_real_name(self.real_name.as_ref())
+    }
+
     /// The same row with its identifier in the form of [`Identifier::unified`].
     pub fn unified(self) -> Self {
         Self { identifier: self.identifier.unified(), ..self }
@@ -126,6 +137,7 @@ struct LocalPatient {
     slots: BTreeMap<Slot, BTreeMap<Identifier, BTreeSet<Demographics>>>,
     /// Identifiers with a defect. They neither link nor dispute.
     defective: BTreeSet<Identifier>,
+    real_name: Option<PersonName>,
 }
 
 impl LocalPatient {
@@ -223,9 +235,10 @@ impl Crosswalk {
     pub fn insert(&mut self, row: CrosswalkRow) -> Result<Inserted, CrosswalkFull> {
         self.check_room(&row)?;
         let is_defective = row.defect().is_some();
-        let CrosswalkRow { local, identifier, demographics, .. } = row;
+        let CrosswalkRow { local, identifier, demographics, real_name, .. } = row;
         let kind = identifier.kind();
         let patient = self.locals.entry(local.clone()).or_default();
+        patient.real_name = patient.real_name.take().max(real_name);
         if is_defective {
             self.reverse.entry(identifier.clone()).or_default().insert(local);
             return Ok(if patient.defective.insert(identifier) { Inserted::New } else { Inserted::Known });
@@ -337,7 +350,7 @@ impl Crosswalk {
         };
         let mut resolution = Resolution { local, linked: BTreeSet::new(), stopped: Vec::new() };
         for ((kind, _), values) in &patient.slots {
-            match link(*kind, values, pattern, seen, examined) {
+            match link(*kind, values, pattern, patient.real_name.as_ref(), seen, examined) {
                 Ok(identifier) => {
                     resolution.linked.insert(identifier.clone());
                 }
@@ -367,6 +380,7 @@ fn link<'a>(
     kind: IdentifierKind,
     values: &'a BTreeMap<Identifier, BTreeSet<Demographics>>,
     pattern: NamePattern,
+    real_name: Option<&PersonName>,
     seen: &Demographics,
     examined: Option<StudyDate>,
 ) -> Result<&'a Identifier, UnlinkedReason> {
@@ -374,12 +388,12 @@ fn link<'a>(
     let (Some((identifier, statements)), None) = (values.next(), values.next()) else {
         return Err(UnlinkedReason::Disputed(kind));
     };
-    if statements.iter().any(|said| said.may_borrow(identifier, examined)) {
+    if statements.iter().any(|said| said.may_borrow(identifier, examined) && !said.has_real_name(real_name)) {
         return Err(UnlinkedReason::Newborn);
     }
     let of_number =
         identifier.resident_facts().map(|facts| Demographics::new(None, Some(facts.sex()), Some(facts.birth_date())));
-    if pattern == NamePattern::Newborn {
+    if pattern == NamePattern::Newborn && !seen.has_real_name(real_name) {
         let is_born = is_newly_born(seen, examined);
         if !is_own_number_of_child(identifier, statements, of_number.as_ref(), seen, is_born) {
             return Err(UnlinkedReason::Newborn);

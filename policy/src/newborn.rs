@@ -1,7 +1,7 @@
 //! Tells a child's own identifiers from those of the parent under whose papers it was registered.
 
 use crate::unknown_patient::NamePattern;
-use crate::{Demographics, Identifier, IdentifierKind, StudyDate};
+use crate::{Demographics, Identifier, IdentifierKind, PersonName, StudyDate};
 
 /// Nobody is a parent at a lower age.
 const GENERATION_YEARS_MIN: u16 = 12;
@@ -17,7 +17,22 @@ pub(crate) fn may_be_of_parent(number: &Identifier, day: Option<StudyDate>) -> b
     number.kind().is_person_wide() && number.kind() != IdentifierKind::BirthCertificate && !is_young
 }
 
+/// A spelling without separators or order, which differ between systems.
+fn letters(spelling: &str) -> Vec<char> {
+    let mut all: Vec<char> = spelling.chars().filter(|it| it.is_alphanumeric()).collect();
+    all.sort_unstable();
+    all
+}
+
 impl Demographics {
+    /// Whether the name reads as a newborn's, but only in spellings of the patient's confirmed real name.
+    pub fn has_real_name(&self, real: Option<&PersonName>) -> bool {
+        let Some((name, real)) = self.name().zip(real) else { return false };
+        let is_real = |spelling: &str| real.reveal().split('=').any(|it| letters(it) == letters(spelling));
+        self.is_newborn()
+            && name.reveal().split('=').all(|it| NamePattern::of_spelling(it) == NamePattern::Ordinary || is_real(it))
+    }
+
     /// Whether the name is a newborn's provisional one, such as 王芳之女.
     pub fn is_newborn(&self) -> bool {
         NamePattern::of(self.name()) == NamePattern::Newborn

@@ -107,7 +107,7 @@ impl NamePattern {
         found(Self::Unknown).or(found(Self::Newborn)).unwrap_or(Self::Ordinary)
     }
 
-    fn of_spelling(spelling: &str) -> Self {
+    pub(crate) fn of_spelling(spelling: &str) -> Self {
         let words: Vec<&str> = spelling.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
         let joined = words.concat();
         let is_unknown = |word: &str| UNKNOWN_WORDS.contains(&word.trim_end_matches(|c: char| c.is_ascii_digit()));

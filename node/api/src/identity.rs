@@ -22,6 +22,14 @@ operations! {
         async fn decide_identity(call: IdentityDecideCall) -> IdentityDecideDone;
     }
 
+    /// Adults whose names read as a newborn's.
+    pub trait RealNameApi {
+        /// Confirm that such a name is the one on the patient's own document, and link that document.
+        #[socket("/identity/real-name")]
+        #[http(Post "/identity/real-names", Desk)]
+        async fn confirm_real_name(body: RealName) -> IdentityDecideDone;
+    }
+
     /// The crosswalk.
     pub trait CrosswalkApi {
         /// Add or remove rows.
@@ -122,6 +130,25 @@ pub enum IdentityAction {
     Move { study: String, patient_id: String, issuer: Option<String>, attributes: Attributes },
     Keep { study: String },
     Confirm { patient: String, id: String },
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct RealName {
+    /// The patient's ID at this hospital.
+    pub patient: String,
+    /// The document's number, as `KIND:NUMBER`.
+    pub id: String,
+    /// The name on the document, as the hospital's systems write it. `=` separates spellings.
+    pub name: String,
+    pub reason: String,
+}
+
+impl RealName {
+    pub fn new(patient: String, id: String, name: String, reason: String) -> Self {
+        Self { patient, id, name, reason }
+    }
 }
 
 /// New patient attributes; `None` keeps one.

@@ -99,6 +99,9 @@ pub enum IdentityCommand {
         /// The number on the document, such as resident:NUMBER
         #[arg(long, value_name = "KIND:NUMBER")]
         id: String,
+        /// Confirm the name on the document instead: an adult's real name that reads as a newborn's
+        #[arg(long, value_name = "NAME")]
+        real_name: Option<String>,
         #[command(flatten)]
         decision: IdentityDecision,
     },

@@ -2,6 +2,7 @@
 
 use tessera_api::identity::{
     Attributes, IdentityAction, IdentityDecideCall, IdentityDecideDone, IdentityListCall, IdentityListDone, IssueKind,
+    RealName,
 };
 use tessera_api::quality::{Report, StudyToMove};
 use tessera_api::{self as api, client};
@@ -25,9 +26,17 @@ pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
         }
         IdentityCommand::Accept { studies, decision } => (IdentityAction::Accept { studies }, decision),
         IdentityCommand::Keep { study, decision } => (IdentityAction::Keep { study }, decision),
-        IdentityCommand::Confirm { patient, id, decision } => (IdentityAction::Confirm { patient, id }, decision),
+        IdentityCommand::Confirm { patient, id, real_name: Some(name), decision } => {
+            return confirm_name(RealName::new(patient, id, name, decision.reason.clone()), decision).await;
+        }
+        IdentityCommand::Confirm { patient, id, decision, .. } => (IdentityAction::Confirm { patient, id }, decision),
     };
     decide(action, keep_reports, decision).await
+}
+
+async fn confirm_name(name: RealName, options: IdentityDecision) -> anyhow::Result<()> {
+    let acting = cli::Acting { listing: cli::Listing { dir: options.dir, json: options.json }, user: options.user };
+    super::recognition::show_as(&acting, api::identity::confirm_real_name(name), print_outcome).await
 }
 
 async fn show_reports(study: String, options: IdentityDecision) -> anyhow::Result<()> {
@@ -59,13 +68,17 @@ async fn decide(
     if options.json {
         return json(&done);
     }
+    print_outcome(&done);
+    Ok(())
+}
+
+fn print_outcome(done: &IdentityDecideDone) {
     say!("{}", done.outcome);
     for it in &done.reports {
         let fate = if it.kept { "kept" } else { "retired, because it was written for the first patient" };
         say!("report {} ({} {} {}): {fate}", it.sop_instance_uid, it.title, it.author, it.time);
     }
     done.notes.iter().for_each(|note| say!("note: {note}"));
-    Ok(())
 }
 
 /// What an issue of this kind means, and how to resolve it.

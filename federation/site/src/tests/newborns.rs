@@ -1,6 +1,7 @@
 //! A newborn under its mother's document or patient ID, from files and feeds.
 
-use super::harness::{A, World, identifier, ok, patient, ready};
+use super::harness::{A, World, identifier, image_of, ok, patient, ready};
+use crate::catalogue::Description;
 use crate::features::identity::PatientRecord;
 
 const MOTHER: &str = "resident:000000198001010021";
@@ -64,5 +65,48 @@ fn removing_a_childs_birth_date_does_not_link_it_to_the_mother() {
         let child = record("2", "测试小", born);
         ok(world[A].feeds.identity.report_patient(&world[A].caller(), (&child, &documents[..count]), ""));
         assert!(!is_linked(&world, 2, MOTHER), "{born:?} {count}");
+    }
+}
+
+fn confirm_name(world: &World, id: u32, name: &str) -> crate::Result<()> {
+    let local = patient(id).reveal_command_form();
+    ready(world[A].identity.review.confirm_name(&world[A].caller(), &local, (MOTHER, name), "card seen")).map(drop)
+}
+
+#[test]
+fn a_confirmed_real_name_links_until_its_row_is_removed() {
+    let (world, documents) = (World::new(), [MOTHER.to_owned()]);
+    let (feed, caller) = (&world[A].feeds.identity, world[A].caller());
+    for (id, name) in [(11, "测之子"), (12, "测试之(女)"), (13, "测试之宝"), (14, "BABY")] {
+        let local = id.to_string();
+        let report =
+            |name: &str| ready(feed.report_patient(&caller, (&record(&local, name, "19800101"), &documents), ""));
+        let remove = || world[A].remove_rows(&[format!("TRIAL,{id},{}", MOTHER.replace(':', ",")).as_str()]).removed;
+        world[A]
+            .store_quiet(Description { patient_name: name.into(), ..image_of(&format!("1.9.{id}"), "TRIAL", &local) });
+        report(name).expect("an update");
+        assert!(!is_linked(&world, id, MOTHER), "{name}");
+        confirm_name(&world, id, name).expect("a confirmation");
+        assert!(report(name).expect("an update").refused.is_empty() && is_linked(&world, id, MOTHER), "{name}");
+        assert_eq!(report(&format!("{name}之女")).expect_err("her child").code(), "identity.newborn_under_parent");
+        assert_eq!(remove(), 1);
+        report(name).expect("an update");
+        assert!(!is_linked(&world, id, MOTHER), "{name}");
+        remove();
+    }
+}
+
+#[test]
+fn a_newborns_name_is_not_confirmed_against_the_records() {
+    let world = World::new();
+    for (row, name, code) in [
+        ("TRIAL,2,resident,000000198001010021,测试之女", "测试", "identity.no_name_to_confirm"),
+        ("TRIAL,2,resident,000000198001010021,测试之女,F,20250601", "测试之女", "identity.not_holder"),
+        ("TRIAL,1,resident,000000198001010021,测试", "测试之女", "identity.not_holder"),
+    ] {
+        world[A].load_rows(&[row]);
+        assert_eq!(confirm_name(&world, 2, name).expect_err("a refusal").code(), code, "{row}");
+        assert!(!is_linked(&world, 2, MOTHER), "{row}");
+        world[A].remove_rows(&[row]);
     }
 }

@@ -55,6 +55,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::history::HistoryApi>::operations(),
         <Context as api::hl7::Hl7Api>::operations(),
         <Operations as api::identity::IdentityApi>::operations(),
+        <Operations as api::identity::RealNameApi>::operations(),
         <Context as api::identity::IdentityReviewApi>::operations(),
         <Operations as api::identity::CrosswalkApi>::operations(),
         <Operations as api::laboratory::LaboratoryApi>::operations(),

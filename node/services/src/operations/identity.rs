@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use tessera_api::Result;
 use tessera_api::identity::{
     Attributes, IdentityAction, IdentityApi, IdentityDecideCall, IdentityDecideDone, IdentityDecision, IdentityIssue,
-    IdentityListCall, IdentityListDone, IssueKind, IssueStudy,
+    IdentityListCall, IdentityListDone, IssueKind, IssueStudy, RealName, RealNameApi,
 };
 use tessera_base::time::rfc3339;
 use tessera_policy::Identifier;
 use tessera_site::catalogue::Description;
 use tessera_site::catalogue::corrections::{Corrected, LoggedDecision, patient_line};
+use tessera_site::catalogue::moves::MovedReports;
 use tessera_site::features::audit::Concerning;
 use tessera_site::features::identity as site;
 use tessera_site::features::identity::{Decided, IssueDetail};
@@ -142,6 +143,20 @@ impl IdentityApi for Operations {
             .decide_keeping(&self.caller_named(&call.by), decision, call.keep_reports, progress)
             .await;
         let (decided, moved) = decided.map_err(|error| self.failed(error))?;
+        self.identity_decided(decided, moved).await
+    }
+}
+
+impl RealNameApi for Operations {
+    async fn confirm_real_name(&self, body: RealName) -> Result<IdentityDecideDone> {
+        let (caller, document) = (self.caller(), (body.id.as_str(), body.name.as_str()));
+        let decided = self.site.identity.review.confirm_name(&caller, &body.patient, document, &body.reason).await;
+        self.identity_decided(self.answer(decided)?, MovedReports::default()).await
+    }
+}
+
+impl Operations {
+    async fn identity_decided(&self, decided: Decided, moved: MovedReports) -> Result<IdentityDecideDone> {
         let (outcome, notes) = match decided {
             Decided::Corrected { study, corrected, needs_review } => {
                 let reports = self.moved_reports(moved).await?;

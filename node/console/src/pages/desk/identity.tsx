@@ -53,7 +53,7 @@ function Issues() {
   return (
     <div className="stack">
       <div className="row">
-        {(['correct', 'move', 'confirmId'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
+        {(['correct', 'move', 'confirmId', 'confirmName'] as const).map(kind => <Button key={kind} onClick={() => setTask({ kind })}>{t(kind)}</Button>)}
       </div>
       {result && <Outcome result={result} />}
       {pages.query.isLoading && <Spin />}

@@ -10,7 +10,7 @@ import { useText } from '../../i18n';
 import { Standing } from '../reports/reading';
 
 export interface IdentityTask {
-  kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId';
+  kind: 'accept' | 'keep' | 'correct' | 'move' | 'confirmId' | 'confirmName';
   studies?: string[];
   study?: string;
   patient?: string;
@@ -18,7 +18,7 @@ export interface IdentityTask {
 
 type Values = Partial<Record<'study' | 'patient' | 'id' | 'patient_id' | 'issuer' | 'name' | 'sex' | 'birth_date', string>>;
 
-function actionOf({ kind, studies = [] }: IdentityTask, values: Values): Schema['IdentityAction'] {
+function actionOf(kind: Exclude<IdentityTask['kind'], 'confirmName'>, studies: string[], values: Values): Schema['IdentityAction'] {
   const text = (name: keyof Values) => halfWidth(values[name] ?? '');
   const optional = (name: keyof Values) => values[name]?.trim() || undefined;
   const study = text('study');
@@ -74,19 +74,25 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
   const { kind, study, patient } = task;
   const rewrites = kind === 'correct' || kind === 'move';
   async function decide({ reason, keep_reports = [], ...values }: Values & { reason: string; keep_reports?: string[] }) {
-    onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(task, values), reason, keep_reports } })));
+    if (kind === 'confirmName') {
+      const body = { patient: halfWidth(values.patient ?? ''), id: halfWidth(values.id ?? ''), name: values.name ?? '', reason };
+      onDecided(await call(api.POST('/identity/real-names', { body })));
+      return;
+    }
+    onDecided(await call(api.POST('/identity/decisions', { body: { action: actionOf(kind, task.studies ?? [], values), reason, keep_reports } })));
   }
   return (
     <FormDialog title={t(kind)} submit="confirm" action={decide} initial={{ study, patient }} onCancel={onClose}>
       {(rewrites || kind === 'keep') && (
         <Field name="study" label="study" extra={rewrites && t('rewriteHelp')} required><StudyPicker studies={study ? [study] : undefined} disabled={!!study} /></Field>
       )}
-      {kind === 'confirmId' && (
+      {(kind === 'confirmId' || kind === 'confirmName') && (
         <>
           <Field name="patient" label="localId" required><Input /></Field>
           <Field name="id" label="documentId" required><Input placeholder="resident:…" /></Field>
         </>
       )}
+      {kind === 'confirmName' && <Field name="name" label="documentName" extra={t('documentNameHelp')} required><Input /></Field>}
       {kind === 'move' && (
         <div className="tiles">
           <Field name="patient_id" label="rightPatient" required><Input /></Field>

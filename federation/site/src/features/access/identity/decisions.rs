@@ -93,7 +93,7 @@ impl Decider {
     }
 }
 
-fn checked_text(what: &'static str, text: &str) -> Result<String, IdentityError> {
+pub(super) fn checked_text(what: &'static str, text: &str) -> Result<String, IdentityError> {
     let is_valid =
         |group: &str| group.chars().count() <= TEXT_CHARS_MAX && !group.contains(|c: char| c == '\\' || c.is_control());
     match text.split('=').count() <= 3 && text.split('=').all(is_valid) {

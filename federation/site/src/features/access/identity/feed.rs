@@ -179,7 +179,7 @@ impl IdentityFeed {
         let today = self.today()?;
         for patient in patients {
             let mut rows = self.input.identities.rows.of(patient)?;
-            rows.retain(|row| !row.parsed.demographics().may_borrow(row.parsed.identifier(), today));
+            rows.retain(|row| !row.parsed.may_be_borrowed(today));
             let held =
                 rows.iter().filter(|row| row.parsed.defect().is_none()).map(|row| row.parsed.identifier().unified());
             all.extend(held.filter(|it| it.kind().is_person_wide() && !dropped.contains(it)));
@@ -212,7 +212,7 @@ impl IdentityFeed {
         if let Some(prior) = &prior {
             self.ensure_own_id(&local, &survivor.demographics(), &stated)?;
             self.ensure_own_id(prior, &survivor.demographics(), &stated)?;
-            self.ensure_not_parent(prior, &survivor.demographics(), &all)?;
+            self.ensure_not_parent(prior, (&local, &survivor.demographics()), &all)?;
             let mut batch = Batch::new();
             // Before the rows change, so that each record names only its own patient.
             if !self.retired(&local)?.contains(prior) {

@@ -12,6 +12,7 @@ mod feed;
 mod lookalikes;
 mod merges;
 mod newborns;
+mod real_names;
 mod reconcile;
 mod review;
 

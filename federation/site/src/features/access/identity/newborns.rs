@@ -19,7 +19,7 @@ impl IdentityFeed {
     pub(super) fn ensure_own_id(&self, local: &Identifier, said: &Demographics, stated: &[Identifier]) -> Result<()> {
         let (identities, today) = (&self.input.identities, self.today()?);
         let is_infant = said.birth_date().zip(today).is_some_and(|(born, now)| born.reveal().year() + 1 >= now.year());
-        if !is_infant && !said.is_newborn() {
+        if !is_infant && !identities.rows.is_newborn(local, said)? {
             return Ok(());
         }
         let rows = identities.rows.of(local)?;
@@ -41,15 +41,14 @@ impl IdentityFeed {
     pub(super) fn ensure_not_parent(
         &self,
         retired: &Identifier,
-        survivor: &Demographics,
+        (local, survivor): (&Identifier, &Demographics),
         documents: &BTreeSet<Identifier>,
     ) -> Result<()> {
-        let today = self.today()?;
+        let (today, is_newborn) = (self.today()?, self.input.identities.rows.is_newborn(local, survivor)?);
         for row in self.input.identities.rows.of(retired)? {
             let number = row.parsed.identifier().unified();
-            let is_holder =
-                documents.contains(&number) && !survivor.is_newborn() && !survivor.is_generation_after(&number);
-            if is_holder && row.parsed.demographics().may_borrow(&number, today) {
+            let is_holder = documents.contains(&number) && !is_newborn && !survivor.is_generation_after(&number);
+            if is_holder && row.parsed.unified().may_be_borrowed(today) {
                 return Err(IdentityError::NewbornUnderParent.into());
             }
         }

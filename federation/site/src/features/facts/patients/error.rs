@@ -97,4 +97,8 @@ pub enum IdentityError {
          the crosswalk"
     )]
     NewbornUnderParent,
+    #[error("only a name that reads as a newborn's, on an adult's document, needs confirming")]
+    NoNameToConfirm,
+    #[error("a name or birth date on record shows that the document is another person's")]
+    NotHolder,
 }

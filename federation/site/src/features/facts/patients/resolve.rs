@@ -94,7 +94,7 @@ impl Identities {
         for row in &mut rows {
             let of_row = Statement { local: local.clone(), said: row.parsed.demographics().clone() };
             if !study.said.disagreements(&of_row.said).is_empty()
-                && !of_row.said.may_borrow(row.parsed.identifier(), examined)
+                && !row.parsed.may_be_borrowed(examined)
                 && self.is_accepted(&study, &of_row)?
             {
                 *row = self.rows.parse(row.fields[..4].to_vec())?;

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde::Serialize;
-use tessera_policy::{CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defect, Identifier};
+use tessera_policy::{
+    CheckMode, Crosswalk, CrosswalkRow, CrosswalkRowError, Defect, Demographics, Identifier, PersonName,
+};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
@@ -37,10 +39,15 @@ tables! {
         number: Prefix::ConfirmedIdentifiers, scope: Node, key: By(confirmation_name), format: Frozen, indexes: [],
         owner: Patient, restore: Backup, correction: Kept, deletion: When("its rows are removed"),
     }
+    /// Patient ID: a document, and the name on it, which an operator confirmed although it reads as a newborn's.
+    REAL_NAMES: Table<Identifier, (Identifier, PersonName)> {
+        number: 689, scope: Node, key: By(Identifier::canonical_bytes), format: Frozen, indexes: [],
+        owner: Patient, restore: Backup, correction: Kept, deletion: When("its rows are removed"),
+    }
 }
 
 moves! {
-    find [CROSSWALK, CONFIRMED_IDENTIFIERS] |packer, row: &Row| {
+    find [CROSSWALK, CONFIRMED_IDENTIFIERS, REAL_NAMES] |packer, row: &Row| {
         // An issuer without a site would mean the new node's first site.
         let (local, mut fields) = (row.parsed.local(), row.fields.clone());
         let pair = [local.canonical_bytes(), row.parsed.identifier().canonical_bytes()].concat();
@@ -49,6 +56,7 @@ moves! {
         }
         packer.give(&CROSSWALK, &pair, &vec![fields]);
         packer.take(&CONFIRMED_IDENTIFIERS, &row.parsed)?;
+        packer.take(&REAL_NAMES, local)?;
         if packer.is_exclusive(local) {
             let (index, record) = (CROSSWALK_INDEX.index(packer.store), CROSSWALK.name_hash(packer.store, &row.pair));
             terms(&row.parsed).iter().for_each(|term| index.remove(&mut packer.removal, term, record.into()));
@@ -187,7 +195,7 @@ impl Rows {
         Ok(Self { store, issuers, editing: Mutex::default(), cache: RowCache::new(), feed, changes })
     }
 
-    /// Parses a row, and marks it as confirmed if an operator has confirmed its identifier for this patient.
+    /// Parses a row, with what an operator has confirmed for this patient.
     pub fn parse(&self, fields: Vec<String>) -> Result<Row> {
         let mut row = Row::parse(fields, &self.issuers)?;
         if row.parsed.defect().is_some_and(Defect::can_be_confirmed)
@@ -195,7 +203,18 @@ impl Rows {
         {
             row.parsed = row.parsed.confirmed();
         }
+        let real_name = self.real_name(row.parsed.local())?;
+        row.parsed = row.parsed.with_real_name(real_name);
         Ok(row)
+    }
+
+    fn real_name(&self, local: &Identifier) -> Result<Option<PersonName>> {
+        Ok(REAL_NAMES.get(&self.store, local)?.map(|(_, name)| name))
+    }
+
+    /// Whether a name reads as a newborn's, and is not confirmed as this patient's real one.
+    pub fn is_newborn(&self, local: &Identifier, said: &Demographics) -> Result<bool> {
+        Ok(said.is_newborn() && !said.has_real_name(self.real_name(local)?.as_ref()))
     }
 
     pub fn confirm(&self, batch: &mut Batch, row: &CrosswalkRow) {
@@ -290,6 +309,13 @@ impl RowEdit<'_> {
             if statements.is_empty() && row.parsed.identifier().defect().is_some() {
                 CONFIRMED_IDENTIFIERS.delete(store, &mut self.batch, &row.parsed);
             }
+            // If the confirmation cannot be read, ending it is the safe side.
+            let is_its_document = |it: (Identifier, PersonName)| it.0 == row.parsed.identifier().unified();
+            if statements.is_empty()
+                && REAL_NAMES.get(store, row.parsed.local()).ok().is_none_or(|it| it.is_some_and(is_its_document))
+            {
+                REAL_NAMES.delete(store, &mut self.batch, row.parsed.local());
+            }
             let record = Entry::from(CROSSWALK.name_hash(store, &row.pair));
             for term in terms(&row.parsed) {
                 match statements.is_empty() {
@@ -300,6 +326,12 @@ impl RowEdit<'_> {
             self.changed.extend([row.parsed.local().clone(), row.parsed.identifier().clone()]);
             self.has_removal |= statements.is_empty();
         }
+    }
+
+    /// Records the name on a row's document as the patient's real one, until that row is removed.
+    pub fn confirm_name(&mut self, row: &CrosswalkRow, name: PersonName) {
+        REAL_NAMES.put(&self.rows.store, &mut self.batch, row.local(), &(row.identifier().unified(), name));
+        self.changed.extend([row.local().clone(), row.identifier().clone()]);
     }
 
     /// For records that must change together with the rows.

@@ -109,6 +109,8 @@ fn registration(scene: &mut Scene) -> Vec<Probe> {
     decide(scene, IdentityAction::Accept { studies: LATER.map(String::from).into() }).unwrap();
     let (patient, identifier) = ("hospital:HOSPITAL-A/V".into(), "resident:000000198001010022".into());
     decide(scene, IdentityAction::Confirm { patient, identifier }).unwrap();
+    let document = ("resident:000000197103050134", "测之子");
+    ok(node.identity.review.confirm_name(&node.caller(), "hospital:HOSPITAL-A/N", document, "checked"));
     scene.misfile();
     scene.publish(A);
     // A concealment and a registration stay pending.

@@ -27,7 +27,7 @@ fn disagreement(resolution: &Resolution) -> Option<Vec<Disagreement>> {
 }
 
 fn compare(row: &Row, studies: &[StudyRecord]) -> Result<Comparison> {
-    let may_borrow = |day: Option<StudyDate>| row.parsed.demographics().may_borrow(row.parsed.identifier(), day);
+    let may_borrow = |day: Option<StudyDate>| row.parsed.may_be_borrowed(day);
     if may_borrow(None) && studies.iter().all(|it| may_borrow(StudyDate::parse(&it.description.study_date).ok())) {
         return Ok(Comparison { contradiction: None, is_refuted: true, is_borrowed: true });
     }
@@ -65,7 +65,7 @@ fn is_other_number(one: &Row, other: &Row) -> bool {
 pub(super) fn outlasts(stored: &Row, new: &Row) -> bool {
     let (said, number, now) = (stored.parsed.demographics(), stored.parsed.identifier(), new.parsed.demographics());
     let is_undated = stored.is_same_pair(new) && now.birth_date().is_none();
-    match said.may_borrow(number, None) {
+    match stored.parsed.may_be_borrowed(None) {
         true => is_undated || now.name().is_none(),
         false => is_undated && said.is_generation_after(number),
     }

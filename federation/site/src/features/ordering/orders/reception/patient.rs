@@ -154,7 +154,9 @@ impl Reception {
         let (held, is_established) = (self.resident_id(&local)?, self.is_established(&local, accession)?);
         let number = if corrected.is_some() { typed } else { typed.or_else(|| held.clone()) };
         let day = self.identity.today()?.filter(|_| number == held);
-        if number.as_ref().is_some_and(|it| record.demographics().may_borrow(it, day)) {
+        if number.as_ref().is_some_and(|it| record.demographics().may_borrow(it, day))
+            && input.identities.rows.is_newborn(&local, &record.demographics())?
+        {
             return Err(IdentityError::RowOfNewborn.into());
         }
         if number != held {
