@@ -91,7 +91,7 @@ fn split_scripts(group: &str) -> Vec<String> {
 }
 
 /// Chinese characters, and the other East Asian scripts.
-fn is_ideograph(character: char) -> bool {
+pub(crate) fn is_ideograph(character: char) -> bool {
     character >= '\u{2E80}' && character.is_alphabetic()
 }
 

@@ -1,7 +1,7 @@
 //! Tells a child's own identifiers from those of the parent under whose papers it was registered.
 
 use crate::unknown_patient::NamePattern;
-use crate::{Demographics, Identifier, IdentifierKind, PersonName, StudyDate};
+use crate::{Demographics, Identifier, IdentifierKind, PersonName, Resolution, StudyDate, UnlinkedReason};
 
 /// Nobody is a parent at a lower age.
 const GENERATION_YEARS_MIN: u16 = 12;
@@ -22,6 +22,20 @@ fn letters(spelling: &str) -> Vec<char> {
     let mut all: Vec<char> = spelling.chars().filter(|it| it.is_alphanumeric()).collect();
     all.sort_unstable();
     all
+}
+
+impl Resolution {
+    /// The same for images with an infant's age: without documents that a birth date shows to be an adult's.
+    pub fn for_infant(mut self, seen: &Demographics, examined: Option<StudyDate>) -> Self {
+        let in_numbers = self.linked.iter().filter_map(first_year_as_parent);
+        let mut years = in_numbers.chain(seen.birth_date().map(|it| it.reveal().year() + GENERATION_YEARS_MIN));
+        let is_adults = examined.is_some_and(|day| years.any(|first| day.year() >= first));
+        if is_adults && self.linked.iter().any(|it| may_be_of_parent(it, examined)) {
+            self.linked.retain(|it| it.kind() == IdentifierKind::BirthCertificate);
+            self.stopped.push(UnlinkedReason::Newborn);
+        }
+        self
+    }
 }
 
 impl Demographics {

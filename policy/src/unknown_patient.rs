@@ -5,6 +5,7 @@
 //! miss is caught by sex and birth date, or by a person.
 
 use crate::PersonName;
+use crate::demographics::is_ideograph;
 use crate::folding::fold;
 
 /// PatientIDs that stand for many patients, letters in upper case, without separators.
@@ -75,6 +76,10 @@ const NEWBORN_ENDINGS: [&str; 9] = ["之子", "之女", "之婴", "之长子", "
 /// What else follows 之 after her full name: a rank among siblings, a word for the child, or both.
 const NEWBORN_SUFFIX_CHARS: &str = "大小长次二三四双男子女儿婴宝毛孩";
 const NEWBORN_PINYIN: [&str; 4] = ["ZHIZI", "ZHINV", "ZHINU", "ZHINYU"];
+/// What follows her full name without 之. A single letter is not among them: 王芳B is also an adult with a namesake.
+const PET_NAMES: &str = "宝宝 宝贝 毛毛 毛头 大毛 二毛 三毛 小毛 大宝 二宝 三宝 小宝 大双 小双 男婴 女婴 男宝 女宝 \
+    婴儿 儿子 女儿 长子 次子 长女 次女 BB";
+const PET_NAMES_PINYIN: &str = "BAOBAO MAOMAO DAMAO ERMAO XIAOMAO DABAO ERBAO XIAOBAO";
 /// Family names of two characters. Pinyin that is also a common full name, such as DONGFANG, is left out.
 const LONG_FAMILY_NAMES: &str = "欧阳 上官 皇甫 令狐 诸葛 司徒 司马 申屠 夏侯 慕容 尉迟 端木 公孙 东方 \
     OUYANG SHANGGUAN HUANGFU LINGHU ZHUGE SITU SIMA SHENTU XIAHOU DUANMU GONGSUN";
@@ -92,11 +97,28 @@ fn follows_full_name(joined: &str) -> bool {
     let is_suffix = |text: &str| !text.is_empty() && text.chars().all(|c| NEWBORN_SUFFIX_CHARS.contains(c));
     let chinese = joined.trim_matches(|c: char| c.is_ascii_alphanumeric());
     let mother = chinese.rsplit_once('之').filter(|(_, suffix)| is_suffix(suffix)).map(|(name, _)| name);
-    let mother = mother.or_else(|| chinese.strip_suffix("婴儿"));
     let latin = joined.trim_end_matches(|c: char| c.is_ascii_digit());
-    let syllables = |name: &str| name.split(|c: char| !"AEIOUV".contains(c)).filter(|it| !it.is_empty()).count();
     mother.is_some_and(|name| name.chars().count() >= 2)
         || NEWBORN_PINYIN.iter().filter_map(|ending| latin.strip_suffix(*ending)).any(|name| syllables(name) >= 2)
+}
+
+fn syllables(pinyin: &str) -> usize {
+    pinyin.split(|c: char| !"AEIOUV".contains(c)).filter(|it| !it.is_empty()).count()
+}
+
+/// Whether a pet name follows a full name, as in 王芳宝宝 or 王芳毛毛2. 李宝宝 and 欧阳大毛 are full names themselves.
+fn has_pet_name(joined: &str) -> bool {
+    let is_family = |name: &str| LONG_FAMILY_NAMES.split(' ').any(|it| it == name);
+    if joined.is_ascii() {
+        let latin = joined.trim_end_matches(|c: char| c.is_ascii_digit());
+        let mut mothers = PET_NAMES_PINYIN.split(' ').filter_map(|it| latin.strip_suffix(it));
+        return mothers.any(|name| syllables(name) >= 2 && !is_family(name));
+    }
+    let chinese = joined.trim_start_matches(|c: char| c.is_ascii_alphanumeric());
+    let is_note = |c: char| c.is_ascii_alphanumeric() || "一二三大小男女".contains(c);
+    let is_full = |name: &str| name.chars().count() >= 2 && name.chars().all(is_ideograph) && !is_family(name);
+    let mut splits = PET_NAMES.split(' ').filter_map(|it| chinese.split_once(it));
+    splits.any(|(name, rest)| is_full(name) && rest.chars().all(is_note))
 }
 
 impl NamePattern {
@@ -115,6 +137,7 @@ impl NamePattern {
             joined.starts_with(UNKNOWN_BEGINNING) || is_unknown(&joined) || words.iter().copied().any(is_unknown);
         let newborn = joined.contains(NEWBORN_MARK)
             || (follows_full_name(&joined) && !is_own_name(spelling, &joined))
+            || has_pet_name(&joined)
             || words.iter().any(|word| NEWBORN_WORDS.contains(word))
             || NEWBORN_ENDINGS.iter().any(|ending| joined.len() > ending.len() && joined.ends_with(ending));
         match (unknown, newborn) {
@@ -178,6 +201,22 @@ mod tests {
             ("DONG FANG ZHI ZI", NamePattern::Newborn),
             ("王羲之", NamePattern::Ordinary),
             ("WANG^ZHIZI", NamePattern::Ordinary),
+            ("王芳宝宝", NamePattern::Newborn),
+            ("王^芳大毛", NamePattern::Newborn),
+            ("王芳毛毛2", NamePattern::Newborn),
+            ("王芳宝宝（小）", NamePattern::Newborn),
+            ("王芳婴儿", NamePattern::Newborn),
+            ("王芳BB", NamePattern::Newborn),
+            ("欧阳芳二宝", NamePattern::Newborn),
+            ("WANG FANG BAO BAO", NamePattern::Newborn),
+            ("李宝宝", NamePattern::Ordinary),
+            ("王大毛（男）", NamePattern::Ordinary),
+            ("欧阳宝宝", NamePattern::Ordinary),
+            ("王芳B", NamePattern::Ordinary),
+            ("李宝宝 LI BAOBAO", NamePattern::Ordinary),
+            ("王芳 ABBY", NamePattern::Ordinary),
+            ("LI^BAOBAO", NamePattern::Ordinary),
+            ("OUYANG^XIAOBAO", NamePattern::Ordinary),
             ("新生儿王", NamePattern::Newborn),
             ("BABY BOY^WANG", NamePattern::Newborn),
             ("BABYLON^AL", NamePattern::Ordinary),

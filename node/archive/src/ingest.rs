@@ -310,15 +310,21 @@ impl Archive {
         }
     }
 
+    /// Describes an object that is about to be filed, and notes an infant's age, which no description holds.
     pub(super) fn describe_received(
         &self,
         receipt: &Receipt,
         facts: &ObjectFacts,
     ) -> Result<Description, catalogue::CatalogueError> {
-        match receipt.address == CLOUD_ADDRESS {
-            true => Ok(Description { issuer: receipt.called_ae.clone(), ..describe::from_facts(facts, "") }),
-            false => self.describe_at(&receipt.site, facts),
+        let description = match receipt.address == CLOUD_ADDRESS {
+            true => Description { issuer: receipt.called_ae.clone(), ..describe::from_facts(facts, "") },
+            false => self.describe_at(&receipt.site, facts)?,
+        };
+        // An unlisted sender must not unlink a study that is already here.
+        if receipt.known_sender || catalogue::study(self.catalogue.view(), &description.study)?.is_none() {
+            self.catalogue.note_infant_age(&description, &facts.patient.age)?;
         }
+        Ok(description)
     }
 
     /// Describes a site's object. Without an issuer of its own, it gets the one that the site had at its study date.

@@ -24,7 +24,7 @@
 //! | `H` | The harvests' settings and progress, what each PACS last said of a study, [`super::cache`], the backlog |
 //! | `I`, `n`, `u` | The node's search index; totals; quarantined bytes from unlisted senders |
 //! | `c`, `k` | Disclosure holds: [`super::holds`] |
-//! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`] |
+//! | `e`, `t`, `j<site>` | A study's attributes, a site's issuer: [`super::summary`]; an infant's age: `infants` |
 //! | `m`, `Q` | Log of corrections: [`super::corrections`]; feed of changed studies and patients |
 //! | `x`, `y`, `l` | Objects received but not yet catalogued, kept by the node's crash recovery |
 //! | `b<sender>`, `f<sender>\0<note>` | A sender's character sets and wrong declarations, kept by the node's ingest |

@@ -29,6 +29,7 @@ mod handle;
 pub(crate) mod handover;
 pub mod holds;
 mod image_count;
+pub(crate) mod infants;
 mod keys;
 pub mod missing;
 pub mod moves;

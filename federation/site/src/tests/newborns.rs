@@ -50,6 +50,7 @@ fn a_newborn_neither_takes_the_mothers_patient_id_nor_is_merged_with_her() {
     for result in [
         ready(feed.report_patient(&caller, (&borrower, &documents), "")),
         ready(feed.report_patient(&caller, (&borrower, &[]), "")),
+        ready(feed.report_patient(&caller, (&record("1", "测试宝宝", "19800101"), &documents), "")),
         ready(feed.merge(&caller, (&mother, &[]), (Some("2"), &[]))),
         ready(feed.merge(&caller, (&child, &[]), (Some("1"), &[]))),
     ] {
@@ -94,6 +95,32 @@ fn a_confirmed_real_name_links_until_its_row_is_removed() {
         assert!(!is_linked(&world, id, MOTHER), "{name}");
         remove();
     }
+}
+
+#[test]
+fn an_infants_age_stops_the_link_to_an_adult_until_it_is_overruled() {
+    let world = World::new();
+    let store = |id: u32, age: &str| {
+        let image = image_of(&format!("1.9.{id}"), "TRIAL", &id.to_string());
+        let (sex, birth_date) = (String::new(), String::new());
+        let image =
+            Description { patient_name: "测试B".into(), study_date: "20250604".into(), sex, birth_date, ..image };
+        world[A].identity.review.catalogue.note_infant_age(&image, age).expect("a working disk");
+        world[A].store_quiet(image);
+    };
+    for (id, age, number, expected) in [
+        (21, "003D", MOTHER, false),
+        (22, "002M", MOTHER, false),
+        (23, "045Y", MOTHER, true),
+        (24, "000D", MOTHER, true),
+        (25, "003D", CHILD, true),
+    ] {
+        store(id, age);
+        world[A].load_rows(&[format!("TRIAL,{id},{}", number.replace(':', ",")).as_str()]);
+        assert_eq!(is_linked(&world, id, number), expected, "{id}");
+    }
+    confirm_name(&world, 21, "测试B").expect("a confirmation");
+    assert!(is_linked(&world, 21, MOTHER) && !is_linked(&world, 22, MOTHER));
 }
 
 #[test]

@@ -92,6 +92,9 @@ fn errors_of_lower_crates_get_a_code_and_keep_their_english() {
         &IdentifierError::Number { kind, fault: NumberFault::CheckDigit },
         &LineError::new(3, "a"),
         &StoreError::DiskFull { detail: "a".into() },
+        &UnlinkedReason::NoRow,
+        &UnlinkedReason::UnknownPatient,
+        &UnlinkedReason::Newborn,
         &UnlinkedReason::Disputed(kind),
         &UnlinkedReason::Disagreement { kind, fields: vec![Disagreement::Name, Disagreement::Sex] },
     ];

@@ -149,6 +149,10 @@ export const TERMS = {
       'The study is not linked to the ID number. Correct or move it, or load the right crosswalk row.',
       '该检查未关联到证件号。请更正或转移该检查，或导入正确的对照记录。',
     ],
+    newborn: [
+      "The name or age is a newborn's, so the number may be the mother's. Register the child's own details. For an adult, check the document and use Confirm a real name.",
+      '从姓名或年龄看是新生儿，证件号可能是母亲的。请登记患儿本人的信息；如受检者实为成人，请核对本人证件后点击“确认本名”。',
+    ],
     'invalid-identifier': [
       'The number links nothing. Load the right one, or confirm it if the document has it.',
       '该号码不会关联任何检查。请导入正确号码；如与证件一致，可人工确认。',
@@ -159,6 +163,7 @@ export const TERMS = {
     resend: ['Resent under another patient ID, listed so in the PACS, or left by an undone merge', '检查以其他患者号重发、在 PACS 中属于其他患者，或撤销合并后归属待定'],
     conflict: ['Patient details conflict', '患者信息冲突'],
     'crosswalk-mismatch': ['Contradicts the crosswalk', '与患者号对照表不符'],
+    newborn: ["May be a newborn under the mother's number", '疑似新生儿使用母亲证件'],
     'invalid-identifier': ['Invalid identifier', '证件号无效'],
   },
   node: {

@@ -267,7 +267,7 @@ export const TEXT = {
   confirmId: ['Confirm the number', '确认证件号'],
   confirmName: ['Confirm a real name', '确认本名'],
   documentName: ['Name on the document', '证件上的姓名'],
-  documentNameHelp: ["Only for an adult who was taken for a newborn. Check the patient's own document.", '仅用于姓名被误判为新生儿的成人，请核对本人证件。使用母亲证件的新生儿不得确认。'],
+  documentNameHelp: ["Only for an adult who was taken for a newborn. Check the patient's own document.", '仅用于因姓名或年龄被误判为新生儿的成人，请核对本人证件。使用母亲证件的新生儿不得确认。'],
   documentId: ['Number on the document (KIND:NUMBER)', '证件上的号码（类型:号码）'],
   rightPatient: ["The right patient's ID", '正确的患者号'],
   issuer: ['Issuer of the ID', '患者号分配机构'],

@@ -87,15 +87,22 @@ export function IssueDialog({ issue, onClose }: { issue: IdentityIssue; onClose:
   );
 }
 
+/** A newborn's mismatch has its own remedies, so it is shown as a kind of its own. */
+export function issueKind({ kind, coded_detail: detail }: IdentityIssue) {
+  return [detail, ...(detail?.parameters ?? [])].some(it => it?.code === 'identity.unlinked_newborn') ? 'newborn' : kind;
+}
+
 function Issue({ issue, onTask }: { issue: IdentityIssue; onTask: (task: IdentityTask) => void }) {
   const { t, term } = useText();
   const button = (task: IdentityTask) => <Button size="small" onClick={() => onTask(task)}>{t(task.kind)}</Button>;
-  const { kind, patient, studies } = issue;
+  const { patient, studies } = issue;
+  const kind = issueKind(issue);
   return (
     <Card>
       <div className="stack">
         <div className="row spread">
           <h2>{term('issue', kind)} · {shownId(patient)}</h2>
+          {kind === 'newborn' && button({ kind: 'confirmName', patient })}
           {kind === 'invalid-identifier' && button({ kind: 'confirmId', patient })}
           {(kind === 'conflict' || kind === 'crosswalk-mismatch') && button({ kind: 'accept', studies: studies.map(it => it.study_uid) })}
         </div>

@@ -8,7 +8,7 @@ import { AlgorithmCard } from '../algorithms/results';
 import { MappingDialog } from '../catalogue/mapping_dialog';
 import { studyOf } from '../consultation/summary';
 import { SeriesReview } from '../copy_review';
-import { IssueDialog } from '../desk/identity';
+import { IssueDialog, issueKind } from '../desk/identity';
 import { type Assignment, needsRectification, titleOf } from '../peer_review/assignment';
 import { Incoming } from '../peer_review/incoming';
 import { Outgoing } from '../peer_review/outgoing';
@@ -41,7 +41,7 @@ function useIdentities(): Work {
   const { term } = useText();
   const query = useList('identities', () => call(api.GET('/identity/issues', FIRST)));
   const tasks = query.data?.items.map((it, index): Task => ({
-    id: `${index}/${it.patient}`, rank: 'urgent', title: term('issue', it.kind), subject: shownId(it.patient), detail: term('issueHelp', it.kind, ''),
+    id: `${index}/${it.patient}`, rank: 'urgent', title: term('issue', issueKind(it)), subject: shownId(it.patient), detail: term('issueHelp', issueKind(it), ''),
     open: { dialog: close => <IssueDialog issue={it} onClose={close} /> },
   }));
   return { query, tasks, isCut: hasMore(query.data) };

@@ -395,7 +395,7 @@ impl CrosswalkLoader {
     fn would_link(&self, local: &Identifier, rows: &[Row], studies: &[StudyRecord]) -> Result<bool> {
         let crosswalk = crosswalk_from(rows)?;
         for StudyRecord { description, .. } in studies {
-            for other in links_for(&crosswalk, local, description).linked {
+            for other in self.identities.with_age(links_for(&crosswalk, local, description), description)?.linked {
                 if !self.links.is_linked(local, &other)? && self.is_registered(&description.study)? {
                     return Ok(true);
                 }

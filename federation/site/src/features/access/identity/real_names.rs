@@ -1,4 +1,5 @@
 //! Confirms that a name which reads as a newborn's, such as 王之子, is the one on the patient's own document.
+//! It also overrules an infant's age in the studies that the patient has by then.
 //!
 //! Accepting a conflict never does this: it takes one click, and most such names are newborns'.
 
@@ -11,7 +12,7 @@ use super::decisions::checked_text;
 use super::{Decided, IdentityAction, IdentityReview, LoadCrosswalk};
 use crate::catalogue::corrections::log;
 use crate::catalogue::quarantine::Justification;
-use crate::catalogue::summary;
+use crate::catalogue::{infants, summary};
 use crate::features::audit::{Action, Concerning};
 use crate::features::patients::IdentityError;
 use crate::{Caller, Result, message};
@@ -49,16 +50,24 @@ impl IdentityReview {
 
     fn store_name(&self, caller: &Caller, row: &CrosswalkRow, why: &Justification) -> Result<()> {
         let (said, local, number) = (row.demographics(), row.local(), row.identifier());
-        let name = said.name().filter(|_| said.may_borrow(number, None)).ok_or(IdentityError::NoNameToConfirm)?;
+        let mut marked = Vec::new();
+        for study in self.identities.studies_of(local)? {
+            if infants::is_marked(self.catalogue.view(), &study.description.study)? {
+                marked.push(study.description.study);
+            }
+        }
+        let is_by_name = said.may_borrow(number, None);
+        let name = said.name().filter(|_| is_by_name || !marked.is_empty()).ok_or(IdentityError::NoNameToConfirm)?;
         let mut edit = self.identities.rows.edit();
         self.ensure_holder(row)?;
         let about = Concerning::Identifiers(vec![local.clone(), number.clone()]);
         let detail = message!("real name confirmed: {}", why.reason);
         self.crosswalk.audit()?.stage(edit.batch(), caller, Action::IdentityDecided, &about, detail)?;
-        let doubt = "the real name reads as a newborn's";
+        let doubt = if is_by_name { "the real name reads as a newborn's" } else { "the images state an infant's age" };
         let what = format!("confirmed {} although {doubt}", number.reveal_command_form());
         log(edit.batch(), self.runtime.clocks().wall.0, why, &local.reveal_command_form(), what);
         edit.confirm_name(row, name.clone());
+        marked.iter().for_each(|study| infants::dismiss(edit.batch(), study));
         edit.submit()?;
         self.changes.local_change();
         Ok(())

@@ -78,7 +78,16 @@ impl Identities {
             Ok(local) => self.crosswalk_for(&local, summary::demographics(d), examined)?,
             Err(_) => Crosswalk::default(),
         };
-        Ok(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &summary::demographics(d), examined))
+        let seen = summary::demographics(d);
+        self.with_age(crosswalk.resolve(&issuer, &d.patient_id, &Uid::parse(&d.study)?, &seen, examined), d)
+    }
+
+    /// Drops the links that a study's Patient's Age contradicts.
+    pub(crate) fn with_age(&self, resolution: Resolution, study: &Description) -> Result<Resolution> {
+        if resolution.linked.is_empty() || !catalogue::infants::is_marked(self.catalogue.view(), &study.study)? {
+            return Ok(resolution);
+        }
+        Ok(resolution.for_infant(&summary::demographics(study), StudyDate::parse(&study.study_date).ok()))
     }
 
     /// Whether a study belongs under one of these identifiers. A study that cannot be resolved is nobody's.
