@@ -15,6 +15,7 @@ MEANINGS = {
     "no encounter was opened": "接诊医生未填写或没有账号，未建立就诊关系",
     "another patient's": "该编号属于另一位患者",
     "disagree on": "患者信息不一致",
+    "date or item does not fit": "已有同号检查，但日期或项目对不上，报告暂未归档，请核对检查日期",
     "has not arrived": "影像尚未到达，到达后自动处理",
     "not final": "报告尚未审核，暂不归档",
     "report is empty": "报告内容为空",

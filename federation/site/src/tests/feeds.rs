@@ -217,6 +217,47 @@ fn a_report_under_another_patient_id_needs_the_number_name_and_birth_date() {
 }
 
 #[test]
+fn a_late_or_partly_performed_order_leads_to_its_study() {
+    let world = World::new();
+    let node = &world[A];
+    let (earlier, today, both) = ("20260525", "20260528", "NW,Q,1,CT NW,R,2,DX,b");
+    // Whether it is the report's study, and whether it is some item's.
+    let table = [
+        (both, today, "", [false, true]),
+        (both, earlier, earlier, [false, true]),
+        (both, earlier, "", [false, false]),
+        ("NW,Q,,CT", earlier, earlier, [true, true]),
+        ("NW,Q,,CT", earlier, today, [false, false]),
+        ("NW,Q,,CT", earlier, "", [false, false]),
+        ("NW,Q,,MR", earlier, earlier, [false, false]),
+    ];
+    for (row, (items, date, observed, expected)) in table.into_iter().enumerate() {
+        let (number, image) = (format!("R{row}"), image_of(&format!("1.2.7{row}"), "TRIAL", "P41"));
+        node.store_quiet(Description {
+            accession: number.clone(),
+            study_date: date.into(),
+            modality: "CT".into(),
+            ..image
+        });
+        let requests = Vec::from_iter(items.split(' ').map(|it| request(&number, 0, it)));
+        ok(node.orders.apply(&node.caller(), &requests));
+        let subject = ReportSubject {
+            site: node.site_id(),
+            patient: requests[0].details.patient.clone(),
+            study_uid: String::new(),
+            accession: number,
+            order_numbers: Default::default(),
+            procedure: String::new(),
+            observed: observed.into(),
+        };
+        let find = |it: &ReportSubject| node.orders.study_for_report(it);
+        let found = [find(&subject), node.orders.study_of_any_item(&subject, find)];
+        assert_eq!(found.map(|it| it.unwrap().is_some()), expected, "{row}");
+        assert!(node.orders.has_numbered_study(&subject).unwrap());
+    }
+}
+
+#[test]
 fn orders_are_cancelled_and_placed_while_the_clock_is_held() {
     let world = World::new();
     let node = &world[A];

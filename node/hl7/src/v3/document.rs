@@ -4,7 +4,8 @@ use data_encoding::BASE64_NOPAD;
 
 use super::records::Record;
 use super::values::{
-    MISSING, ORDER_NUMBER, PATIENT_ID, Person, REPORT_NUMBER, Status, UNKNOWN_STATUS, first, patient, person, required,
+    MISSING, ORDER_NUMBER, PATIENT_ID, Person, REPORT_NUMBER, Status, UNKNOWN_STATUS, check_legible, first, patient,
+    person, required,
 };
 use super::xml::{self, Element, invalid};
 use crate::Fault;
@@ -87,6 +88,7 @@ fn text_of(observations: &[&Element], element: &str) -> Result<String, Fault> {
     if values.iter().any(|it| !it.children.is_empty()) {
         return Err(invalid(element, "the text contains markup; escape it"));
     }
+    values.iter().try_for_each(|it| check_legible(element, it.value()))?;
     Ok(Vec::from_iter(values.into_iter().map(Element::value).filter(|it| !it.is_empty())).join("\n"))
 }
 

@@ -2,8 +2,8 @@
 
 use super::document::{self, Document};
 use super::values::{
-    MISSING, ORDER_NUMBER, PATIENT_DOMAIN, Person, Status, UNKNOWN_STATUS, VISIT_SERIAL, first, patient, patient_id,
-    required, short, visit_number,
+    MISSING, ORDER_NUMBER, PATIENT_DOMAIN, Person, Status, UNKNOWN_STATUS, VISIT_SERIAL, check_legible, first, patient,
+    patient_id, required, short, visit_number,
 };
 use super::xml::{Element, invalid};
 use crate::Fault;
@@ -134,6 +134,7 @@ fn item(it: &Element) -> Result<Item, Fault> {
     if sites.len() + methods.len() > DETAILS_MAX {
         return Err(invalid("targetSiteCode", "an item has over 32 body parts and methods; split it"));
     }
+    sites.iter().chain(&methods).chain([&name]).try_for_each(|text| check_legible("displayName", text))?;
     let contrast = methods.iter().copied().filter(|it| it.contains("增强") || it.contains("平扫"));
     let mut details = Vec::from_iter(sites.into_iter().chain(contrast));
     details.retain(|it| !name.contains(*it) && !["其他", "其它", "无"].contains(it));

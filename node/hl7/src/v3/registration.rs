@@ -12,7 +12,7 @@ use crate::{Oru, OruStatus};
 const DOCUMENT_ID: &str = "2.16.156.10011.1.1";
 const ORGANISATION_CODE: &str = "2.16.156.10011.1.5";
 /// The sections that have a place of their own. All others follow the impression, where no reader misses them.
-const PLACED: [&str; 5] = ["findings", "impression", "reason", "author", "hospital"];
+const PLACED: [&str; 6] = ["findings", "impression", "reason", "author", "hospital", "sensitive"];
 
 /// What a platform must be told beside a result.
 #[derive(Clone, Debug)]
@@ -26,6 +26,11 @@ fn section<'a>(result: &Oru<'a>, code: &str) -> &'a str {
     result.sections.iter().find(|it| it[0] == code).map_or("", |it| it[2])
 }
 
+/// A platform shares a normal document with all its subscribers.
+fn confidentiality(result: &Oru<'_>) -> char {
+    if section(result, "sensitive").is_empty() { 'N' } else { 'R' }
+}
+
 /// In local time, without the offset that platforms' schemas do not allow.
 fn time_of<'a>(result: &Oru<'a>) -> &'a str {
     result.time.get(.."YYYYMMDDHHMMSS".len()).unwrap_or(result.time)
@@ -33,7 +38,8 @@ fn time_of<'a>(result: &Oru<'a>) -> &'a str {
 
 /// The ideographic form of a DICOM name, if it has one.
 fn name_of(result: &Oru<'_>) -> String {
-    let name = first([1, 0].map(|at| result.name.split('=').nth(at).unwrap_or_default().trim_matches('^')));
+    let forms = result.name.split('=').map(|it| it.trim_matches('^'));
+    let name = first(forms.clone().filter(|it| it.chars().any(|letter| letter >= '\u{2e80}')).chain(forms));
     escape(&name.replace('^', if name.is_ascii() { " " } else { "" }))
 }
 
@@ -108,6 +114,7 @@ impl Registration {
             (known("value", result.document[1]), identifier("id", ORGANISATION_CODE, &self.custodian[0]));
         let [time, author, signer, hospital] =
             [time_of(result), section(result, "author"), result.by, self.custodian[1].as_str()].map(escape);
+        let level = confidentiality(result);
         let parent = match result.status {
             OruStatus::Final => String::new(),
             _ => format!(
@@ -122,7 +129,7 @@ impl Registration {
 <ClinicalDocument xmlns="{NAMESPACE}" xmlns:xsi="{XSI}"><realmCode code="CN"/>
 <typeId root="2.16.840.1.113883.1.3" extension="POCD_MT000040"/><templateId root="2.16.156.10011.2.1.1.26"/>
 {id}<code code="C0006" codeSystem="2.16.156.10011.2.4"/><title>检查报告</title><effectiveTime value="{time}"/>
-<confidentialityCode code="N" codeSystem="2.16.840.1.113883.5.25"/><languageCode code="zh-CN"/>
+<confidentialityCode code="{level}" codeSystem="2.16.840.1.113883.5.25"/><languageCode code="zh-CN"/>
 {set}<versionNumber {version}/>{patient}
 <author><time value="{time}"/><assignedAuthor><id nullFlavor="NI"/>
 <assignedPerson><name>{author}</name></assignedPerson></assignedAuthor></author>
@@ -147,11 +154,13 @@ impl Registration {
             .map(|it| format!(r#"<name xsi:type="DSET_EN"><item><part value="{it}"/></item></name>"#));
         let status = if result.status == OruStatus::Withdrawn { "nullified" } else { "active" };
         let version = known("value", result.document[1]);
+        let level = confidentiality(result);
         let act = format!(
             r#"<controlActProcess classCode="CACT" moodCode="EVN"><subject typeCode="SUBJ">
 <clinicalDocument classCode="DOCCLIN" moodCode="EVN"><id>{document}</id>
 <code code="C0006" codeSystem="2.16.156.10011.2.5.1.23"><displayName value="检查报告"/></code>
-<statusCode code="{status}"/><effectiveTime value="{time}"/><confidentialityCode code="N"/><versionNumber {version}/>
+<statusCode code="{status}"/><effectiveTime value="{time}"/>
+<confidentialityCode code="{level}"/><versionNumber {version}/>
 <storageCode><originalText value="{content}"/></storageCode>
 <recordTarget typeCode="RCT"><patient classCode="PAT"><id>{patient}</id><statusCode/>
 <patientPerson classCode="PSN" determinerCode="INSTANCE">{name}</patientPerson></patient></recordTarget>

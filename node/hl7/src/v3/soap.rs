@@ -72,6 +72,9 @@ impl Binding {
 
 /// The only element in an envelope's body, and whether the envelope is of SOAP 1.2.
 fn open(bytes: &[u8], content_type: &str) -> Result<(Element, bool), Fault> {
+    if content_type.starts_with("multipart/") || bytes.trim_ascii_start().starts_with(b"--") {
+        return Err(invalid("", "multipart (MTOM) is not supported; turn it off, and send the envelope alone"));
+    }
     let envelope = xml::parse(&xml::decode(bytes, content_type)?, "Envelope")?;
     let is_soap = envelope.name == "Envelope" && [SOAP_1_1, SOAP_1_2].contains(&envelope.namespace.as_str());
     let mut content = envelope.children.into_iter().filter(|it| it.name == "Body").flat_map(|it| it.children);
@@ -114,7 +117,7 @@ impl Call {
             return Err(invalid(OPERATION, "call this operation with two parameters, the action and the message"));
         };
         let (action, message) =
-            if one.children.is_empty() && !one.text.contains('<') { (one, other) } else { (other, one) };
+            if one.children.is_empty() && !one.text.contains(['<', '&']) { (one, other) } else { (other, one) };
         let is_qualified = operation.namespace.is_empty() || !action.namespace.is_empty();
         let binding = Binding::new(is_soap_1_2, echoed(&operation.namespace), is_qualified);
         Ok(Self { binding, action: quoted(action.text.trim()), message: carried(message) })

@@ -53,6 +53,11 @@ fn messages_are_read_or_refused_with_their_cause() {
         (order, ORDER, "", "", "Active|R1|BW23ZYZZZ 胸部CT平扫|DR07 膝关节正侧位(左膝)|"),
         (order, ORDER, "<controlActProcess>", deleted, "Cancelled|R1||"),
         (order, ORDER, "active", "3", "status is not supported"),
+        (order, ORDER, "胸部CT平扫", "??CT??", "wrong character set"),
+        (order, ORDER, "左膝", "??", "wrong character set"),
+        (REGISTER, PATIENT, "测试患者", "??", "wrong character set"),
+        (REGISTER, PATIENT, "测试患者", "²âÊÔ", "wrong character set"),
+        (REGISTER, PATIENT, "测试患者", "测??", "|测??|"),
         ("ExamAppInfoAdd", ORDER, "", "", "no imaging"),
     ] {
         let found = summary(envelope(action, &sample.replace(from, to)));
@@ -67,6 +72,8 @@ fn documents_are_read_or_refused_with_their_cause() {
         (">NA<", ">随访<br/>复查<", "|右肺结节\n备注：随访\n复查|"),
         ("<id/>", r#"<id extension="DOC0"/>"#, "BG1|true"),
         ("BG1", "无", "DOC1|false"),
+        ("右肺结节", "????", "wrong character set"),
+        ("右肺结节", "nodule??", "|nodule??|"),
         ("C0006", "C0007", "no imaging"),
         ("5mm", "5mm<sup>2</sup>", "markup"),
         ("测试患者", "测试他人", "different patients"),
@@ -91,6 +98,26 @@ fn every_spelling_of_a_call_reads_alike() {
         assert_eq!(summary(&text), PERSON, "{text}");
     }
     assert_eq!(summary(encoding_rs::GBK.encode(&plain).0), PERSON);
+}
+
+#[test]
+fn a_wrongly_wrapped_message_is_told_the_cause() {
+    for (text, expected) in [
+        (envelope(REGISTER, &format!("<![CDATA[{PATIENT}]]>")), "CDATA markers"),
+        (envelope(REGISTER, &PATIENT.replace('<', "&lt;")), "once too often"),
+        (format!("\r\n--b\r\n\r\n{}\r\n--b--", envelope(REGISTER, PATIENT)), "multipart"),
+    ] {
+        assert!(summary(text).contains(expected), "{expected}");
+    }
+}
+
+#[test]
+fn a_sensitive_report_is_written_as_restricted() {
+    let writer = Registration::new(NAMESPACE, ["TESSERA", "HIP"], ["", "测试医院"]);
+    let result = Oru { name: "测试=CE^SHI", sections: vec![["sensitive", "", "受限"]], ..Oru::default() };
+    for text in [writer.document(&result), writer.write(&result)] {
+        assert!(text.contains(r#"<confidentialityCode code="R""#) && !text.contains("CE SHI"), "{text}");
+    }
 }
 
 #[test]

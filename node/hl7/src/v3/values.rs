@@ -1,5 +1,7 @@
 //! Reads identifiers, names, times and states. Messages wrap them in `item` and `value`, and documents do not.
 
+use std::ops::RangeInclusive;
+
 use super::xml::{Element, invalid};
 use crate::Fault;
 use crate::values::timestamp;
@@ -17,6 +19,8 @@ const CHART_NUMBERS: [&str; 3] = ["2.16.156.10011.1.12", "2.16.156.10011.1.11", 
 const PLACEHOLDERS: [&str; 7] = ["", "-", "--", "/", "NA", "N/A", "NULL"];
 /// Of a number or a name, which the intake repeats for each item or merge.
 const VALUE_BYTES_MAX: usize = 256;
+const DESTROYED: &str = "the text was destroyed by a wrong character set, such as ISO-8859-1; \
+    use UTF-8 or GBK from the database to the call";
 pub(super) const MISSING: &str = "this value is required; send it";
 pub(super) const UNKNOWN_STATUS: &str = "this status is not supported for this action";
 
@@ -45,7 +49,21 @@ pub(super) fn first<'a>(texts: impl IntoIterator<Item = &'a str>) -> &'a str {
     texts.into_iter().find(is_stated).unwrap_or_default()
 }
 
+/// Refuses text whose Chinese has all become question marks or Latin-1. One lost rare character, or a doctor's doubt,
+/// leaves other letters.
+pub(super) fn check_legible(location: &str, text: &str) -> Result<(), Fault> {
+    let has_run = |marks: RangeInclusive<char>, length: usize| {
+        text.split(|it: char| !marks.contains(&it)).any(|run| run.chars().count() >= length)
+    };
+    let has_marks = has_run('?'..='?', 2) || has_run('\u{fffd}'..='\u{fffd}', 2) || has_run('\u{80}'..='\u{ff}', 4);
+    let lost = text.chars().filter(|it| *it == '?' || !it.is_ascii()).count();
+    let is_readable = text.contains(|it: char| it >= '\u{2e80}' && it.is_alphabetic())
+        || text.chars().filter(char::is_ascii_alphabetic).count() > 2 * lost;
+    if has_marks && !is_readable { Err(invalid(location, DESTROYED)) } else { Ok(()) }
+}
+
 pub(super) fn short(location: &str, value: &str) -> Result<String, Fault> {
+    check_legible(location, value)?;
     match value.len() > VALUE_BYTES_MAX {
         true => Err(invalid(location, "a number or name exceeds 256 bytes")),
         false => Ok(value.to_owned()),

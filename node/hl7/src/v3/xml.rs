@@ -22,6 +22,11 @@ const PROLOG_BYTES_MAX: usize = 100;
 const MALFORMED: &str = "the XML is malformed or incomplete; check its tags, and escape & and < in text";
 const ENTITY: &str = "a DTD or entity is not allowed; send the characters themselves, and escape &";
 const EXCESSIVE: &str = "the XML exceeds 64 levels, 50,000 elements and attributes, or 256 bytes in a namespace";
+/// How a text that fails to parse begins, and the cause.
+const WRAPPINGS: [(&[&str], &str); 2] = [
+    (&["<![CDATA["], "the CDATA markers are escaped too; send the message either escaped or in CDATA"),
+    (&["&lt;", "&amp;", "&#"], "the XML is escaped once too often; remove one round of escaping"),
+];
 
 #[derive(Default)]
 pub(super) struct Element {
@@ -158,6 +163,8 @@ pub(super) fn parse(text: &str, label: &str) -> Result<Element, Fault> {
     let mut reader = NsReader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
     build(&mut reader).map_err(|cause| {
+        let cause =
+            WRAPPINGS.iter().find(|it| it.0.iter().any(|start| text.starts_with(*start))).map_or(cause, |it| it.1);
         let read = text.bytes().take(usize::try_from(reader.buffer_position()).unwrap_or(usize::MAX));
         invalid(&format!("{label}:{}", 1 + read.filter(|it| *it == b'\n').count()), cause)
     })

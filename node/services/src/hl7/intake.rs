@@ -11,7 +11,7 @@ use tokio::task::spawn_blocking;
 use super::kept::{Kept, KeptId, State};
 use super::merges;
 use super::receipts::Digest;
-use super::translate::{Applied, Translation, fault_of};
+use super::translate::{Applied, Translation, WAITING_UNFITTING, fault_of};
 use super::{Gateway, Sender};
 
 pub const MESSAGE_BYTES_MAX: usize = 16 << 20;
@@ -129,6 +129,9 @@ impl Intake<'_> {
             Some(cause) => self.keep(State::Disputed, cause.clone(), Some(&applied))?,
             None if applied.waiting.is_empty() => gateway.kept.remove(&self.id).map_err(fault_of)?,
             None if applied.is_withdrawal => self.keep(State::Waiting, WAITING_WITHDRAWAL.into(), Some(&applied))?,
+            None if applied.has_unfitting_study => {
+                self.keep(State::Waiting, WAITING_UNFITTING.into(), Some(&applied))?
+            }
             None => self.keep(State::Waiting, "the report's study has not arrived".into(), Some(&applied))?,
         }
         gateway.receipts.add(&sender.caller.site, &receipt).map_err(fault_of)?;

@@ -20,6 +20,10 @@ use super::reports::{completed, has_sections, order_of};
 use super::{Gateway, Sender};
 use crate::operations::settle;
 
+/// Why a report is kept although a study has its number.
+pub const WAITING_UNFITTING: &str = "the report's study has not arrived, or its date or item does not fit: \
+    this patient has a study with the number. If that is meant, send its date and item code, or its UID";
+
 /// Ends the title of an addendum.
 const ADDENDUM: &str = "（补充）";
 
@@ -32,6 +36,8 @@ pub struct Applied {
     pub waiting: Vec<ReportSubject>,
     /// One of them is a withdrawal.
     pub is_withdrawal: bool,
+    /// A waiting report's number is on a study of another date or item.
+    pub has_unfitting_study: bool,
 }
 
 pub fn fault_of(error: SiteError) -> Fault {
@@ -299,6 +305,11 @@ impl<'a> Translation<'a> {
                     self.warn("OBR", "the study has not arrived; the withdrawal will be applied when it does");
                     self.applied.waiting.push(subject);
                     self.applied.is_withdrawal = true;
+                }
+                None if self.gateway.site.orders.has_numbered_study(&subject).map_err(fault_of)? => {
+                    self.warn("OBR", WAITING_UNFITTING);
+                    self.applied.waiting.push(subject);
+                    self.applied.has_unfitting_study = true;
                 }
                 None => {
                     self.warn("OBR", "the study has not arrived; the report will be attached when it does");

@@ -51,7 +51,7 @@ fn row_of(study: &StudyRecord, mut series: Vec<SeriesRecord>) -> InsuranceImageR
     row
 }
 
-fn rows_of(site: &Site, study: &StudyRecord, report_number: String) -> Result<InsuranceImageRows> {
+fn rows_of(site: &Site, study: &StudyRecord, report_number: String, is_part: bool) -> Result<InsuranceImageRows> {
     let (view, uid) = (site.base.catalogue.view(), &study.description.study);
     if declared::is_deleted(view, uid)? {
         return Err(not_found());
@@ -61,6 +61,7 @@ fn rows_of(site: &Site, study: &StudyRecord, report_number: String) -> Result<In
         [&row.patient_id, &row.patient_name, &row.acession_no].iter().any(|it| it.chars().count() > TEXT_CHARS_MAX);
     let is_open = matches!(study.phase, Phase::Receiving { .. }) || declared::is_incomplete(view, uid)?;
     let warnings = [
+        (is_part, "another item of this order has no images yet; check that this study is the report's"),
         (is_open, "the study may still lack images; ask again later"),
         (row.image_count.is_none(), "the PACS does not state the number of images; open the study, and ask again"),
         (site.identity.identities.is_under_review(study)?, "the identity of the study's patient awaits review"),
@@ -80,13 +81,13 @@ impl InsuranceApi for Context {
         }
         let (gateway, caller, site) = (self.node.hl7.clone(), self.caller.clone(), self.node.site.clone());
         let study = tokio::task::spawn_blocking(move || find_study(&gateway, &caller, &body)).await??;
-        let (study, mut query) = (study.ok_or_else(not_found)?, Query::default());
+        let ((study, is_part), mut query) = (study.ok_or_else(not_found)?, Query::default());
         // The search decides whether the caller may see the study, and audits that.
         query.add_condition("StudyInstanceUID", &study.description.study, false)?;
         let (found, _) = query::studies(&self.access, query, &RequestContext::default()).await?;
         if found.matches.is_empty() {
             return Err(not_found());
         }
-        tokio::task::spawn_blocking(move || rows_of(&site, &study, number)).await?
+        tokio::task::spawn_blocking(move || rows_of(&site, &study, number, is_part)).await?
     }
 }

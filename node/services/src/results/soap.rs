@@ -90,6 +90,10 @@ impl Client {
 }
 
 impl Transport for Client {
+    fn states_confidentiality(&self) -> bool {
+        true
+    }
+
     fn send<'a>(&'a self, it: &'a Outgoing) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             within(CONNECT_TIMEOUT, Cause::Unreachable, self.reach()).await?;

@@ -26,6 +26,8 @@ use self::messages::{Stage, Writer, missing, stated};
 use super::intake::{self, Arrival, MESSAGE_BYTES_MAX, Outcome, digest};
 use super::{Gateway, Sender};
 
+const UNFITTING_STUDY: &str = "this patient has a study with the number, but its date or item does not fit; if it is \
+    meant, send its date in examined, or study_uid";
 /// Advice that does not apply to a row.
 const HL7_REMEDY: &str = ", or set resident_id_field or resident_id_type";
 
@@ -99,12 +101,12 @@ fn sender_of<'a>(gateway: &'a Gateway, caller: &Caller) -> Result<&'a Sender> {
     listed.ok_or_else(|| Error::new(Kind::Forbidden, "intake.not_a_sender", text))
 }
 
-/// The study to which a sender's report with these numbers would be attached. It reads the disk.
+/// The study with a sender's numbers, and whether another item of its order lacks one. It reads the disk.
 pub(crate) fn find_study(
     gateway: &Gateway,
     caller: &Caller,
     search: &InsuranceImageSearch,
-) -> Result<Option<StudyRecord>> {
+) -> Result<Option<(StudyRecord, bool)>> {
     let (sender, patient) = (sender_of(gateway, caller)?, &search.patient);
     [&search.order_id, &search.accession, &search.study_uid]
         .into_iter()
@@ -129,7 +131,15 @@ pub(crate) fn find_study(
         procedure: String::new(),
         observed: observed.transpose()?.unwrap_or_default(),
     };
-    Ok(gateway.study_for(&subject, &mut AccessionCache::default())?)
+    let (orders, mut cache) = (&gateway.site.orders, AccessionCache::default());
+    if let Some(study) = gateway.study_for(&subject, &mut cache)? {
+        return Ok(Some((study, false)));
+    }
+    let study = orders.study_of_any_item(&subject, |item| gateway.study_for(item, &mut cache))?;
+    if study.is_none() && orders.has_numbered_study(&subject)? {
+        return Err(Error::new(Kind::NotFound, "intake.study_not_found", UNFITTING_STUDY));
+    }
+    Ok(study.map(|it| (it, true)))
 }
 
 /// Applies a row from a sender's token. It runs to its end even if the client disconnects.

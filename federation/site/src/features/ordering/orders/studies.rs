@@ -88,7 +88,12 @@ impl Orders {
             narrow(&mut meant, |it| it.details.numbers().any(|own| own == number));
         }
         narrow(&mut meant, |it| it.details.procedure() == procedure);
-        if meant.iter().any(|order| is_open(order) && !studies.iter().any(|study| fulfils(study, order, &all))) {
+        // Only the report's date tells an order that came after its study from one that reuses the number.
+        let is_late = |study: &StudyRecord, order: &Order| {
+            subject.days_after_observation(study) == Some(0) && precedes(study, order, &all)
+        };
+        let has_study = |order: &Order| studies.iter().any(|it| fulfils(it, order, &all) || is_late(it, order));
+        if meant.iter().any(|order| is_open(order) && !has_study(order)) {
             return Vec::new();
         }
         let is_ordered = |study: &StudyRecord| meant.iter().any(|order| fulfils(study, order, &all));
@@ -100,8 +105,39 @@ impl Orders {
         let is_certain = meant.iter().any(|it| it.study_uid == *study_uid || is_placed(&it.details.placer_number));
         studies.retain(|it| (is_certain && is_ordered(it)) || subject.may_be_of(it));
         narrow(&mut studies, is_ordered);
+        narrow(&mut studies, |it| meant.iter().any(|order| is_late(it, order)));
         narrow(&mut studies, |it| subject.days_after_observation(it) == Some(0));
         studies
+    }
+
+    fn subject_aliases(&self, subject: &ReportSubject) -> Result<Vec<Identifier>> {
+        let ReportSubject { site, patient, .. } = subject;
+        self.input.aliases(&self.input.local_patient(site, &patient.issuer, &patient.patient_id)?)
+    }
+
+    /// Whether any study of the patient has a report's number, whatever its date and order.
+    pub fn has_numbered_study(&self, subject: &ReportSubject) -> Result<bool> {
+        let studies = self.studies_of(&subject.site, &self.subject_aliases(subject)?)?;
+        Ok(studies.iter().any(|study| subject.numbers().iter().any(|number| has_accession(study, number))))
+    }
+
+    /// The only study that `find` gives for the single items of the newest order with the subject's numbers.
+    /// A report must not be attached to it, because it may be about an item that still lacks its study.
+    pub fn study_of_any_item(
+        &self,
+        subject: &ReportSubject,
+        mut find: impl FnMut(&ReportSubject) -> Result<Option<StudyRecord>>,
+    ) -> Result<Option<StudyRecord>> {
+        let mut items = self.book.of_patient(&self.subject_aliases(subject)?);
+        items.retain(|it| it.site == subject.site && it.state != OrderState::Cancelled && !it.is_tombstone());
+        items.retain(|it| it.details.numbers().any(|number| subject.numbers().contains(number)));
+        let (newest, mut found) = (items.iter().map(|it| it.first_day).max(), Vec::<StudyRecord>::new());
+        for item in items.iter().filter(|it| Some(it.first_day) == newest) {
+            let study = find(&ReportSubject { procedure: item.details.procedure().to_owned(), ..subject.clone() })?;
+            found.extend(study.filter(|it| day_of(it) >= newest || subject.days_after_observation(it) == Some(0)));
+        }
+        found.dedup_by(|one, other| one.description.study == other.description.study);
+        if found.len() > 1 { Err(OrderError::AmbiguousStudy.into()) } else { Ok(found.pop()) }
     }
 
     /// The study that a report is about, or `None` if it has not arrived.
@@ -112,7 +148,7 @@ impl Orders {
     /// The same, where `more` are the patient's studies under other IDs.
     pub(super) fn study_among(&self, subject: &ReportSubject, more: Vec<StudyRecord>) -> Result<Option<StudyRecord>> {
         let ReportSubject { site, patient, study_uid, .. } = subject;
-        let aliases = self.input.aliases(&self.input.local_patient(site, &patient.issuer, &patient.patient_id)?)?;
+        let aliases = self.subject_aliases(subject)?;
         let mut found = self.studies_of(site, &aliases)?;
         for study in more {
             if found.iter().all(|it| it.description.study != study.description.study) {
@@ -198,6 +234,16 @@ fn is_performed(order: &Order, mut studies: Vec<StudyRecord>, all: &[Arc<Order>]
     rivals.retain(|it| it.first_day == order.first_day && studies.iter().any(|study| fulfils(study, it, all)));
     studies.retain(|study| rivals.is_empty() || has_modality(study, order));
     studies.len() > rivals.iter().filter(|it| it.details.suits(&order.details.modality)).count()
+}
+
+/// Whether a study that fulfils no order has this one's number and modality, and is dated before it.
+fn precedes(study: &StudyRecord, order: &Order, all: &[Arc<Order>]) -> bool {
+    let details = &order.details;
+    let is_alone = all.iter().all(|it| it.id == order.id || it.details.accession != details.accession);
+    has_accession(study, &details.accession)
+        && day_of(study).is_some_and(|day| day < order.first_day)
+        && (has_modality(study, order) || (is_alone && details.modality.is_empty()))
+        && !all.iter().any(|it| fulfils(study, it, all))
 }
 
 /// Whether a study of the order's patient is that order's. `all` are the patient's orders.

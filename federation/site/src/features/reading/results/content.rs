@@ -9,6 +9,7 @@ use tessera_policy::Identifier;
 use super::Results;
 use crate::Result;
 use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
+use crate::features::classification::Class;
 use crate::features::consultation::result_queue::{
     Addressee, Cause, Destination, Outgoing, Queued, ResultKind, Section, Subject, ids_of, is_void, with_patient_ids,
 };
@@ -60,10 +61,13 @@ fn patient_of(case: &Case) -> PatientRecord {
 impl Results {
     /// A withdrawal goes to the ID that got the report, which is somebody else's once the destination has another issuer.
     pub(super) fn prepare(&self, to: &Destination, result: &Queued) -> Result<Prepared> {
-        let out = match self.compose(to, result)? {
+        let mut out = match self.compose(to, result)? {
             Prepared::Ready(out) => out,
             other => return Ok(other),
         };
+        if to.transport.states_confidentiality() && self.may_be_sensitive(&result.study)? {
+            out.add("sensitive", "保密级别", "受限");
+        }
         // A later result has overtaken it and changed the addressee. That result must not be withdrawn.
         let is_overtaken = self.queue.stranded(result)?.is_some_and(|it| it != out.to);
         if !is_overtaken && has_issuer_of(to, &out.to) {
@@ -73,6 +77,11 @@ impl Results {
             self.queue.strand(result, &out.to)?;
         }
         Ok(Prepared::Held(Cause::NoPatientId))
+    }
+
+    fn may_be_sensitive(&self, uid: &str) -> Result<bool> {
+        let Some(study) = catalogue::study(self.cases.catalogue.view(), uid)? else { return Ok(true) };
+        Ok(self.cases.holder.validity.classifier.classify(&study)?.class != Class::default())
     }
 
     /// After a change log, care goes on. Only what was queued before a long tail, in which it may have been corrected,

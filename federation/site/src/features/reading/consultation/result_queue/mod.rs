@@ -61,6 +61,11 @@ impl From<Cause> for Failure {
 pub trait Transport: Send + Sync {
     /// Makes one attempt in bounded time, which succeeds only if the receiver acknowledges it.
     fn send<'a>(&'a self, result: &'a Outgoing) -> BoxFuture<'a, Result<(), Failure>>;
+
+    /// Whether its format states confidentiality. A sensitive or restricted study's results then have the section `sensitive`.
+    fn states_confidentiality(&self) -> bool {
+        false
+    }
 }
 
 pub struct Destination {
