@@ -10,10 +10,10 @@ import { faultIn } from './english.mjs';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = process.env.TESSERA_CACHE ?? join(homedir(), '.cache/tessera');
-const stdin = { contents: "export * from './pages/patients/remedies'; export * from './i18n/terms';", resolveDir: join(root, 'node/console/src') };
+const stdin = { contents: "export * from './pages/patients/remedies'; export * from './pages/patients/care'; export * from './i18n/terms';", resolveDir: join(root, 'node/console/src') };
 const alias = { catalogue: join(root, 'federation/site/messages') };
-const [bundle] = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, alias, bundle: true, format: 'esm', write: false }).outputFiles;
-const { REMEDIES_BY_CODE, TERMS, remediesFor } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
+const [bundle] = createRequire(join(cache, 'console/'))('esbuild').buildSync({ stdin, alias, nodePaths: [join(cache, 'console/node_modules')], bundle: true, format: 'esm', write: false }).outputFiles;
+const { REMEDIES_BY_CODE, TERMS, isNotShared, remediesFor, wouldEncounterHelp } = await import(`data:text/javascript,${encodeURIComponent(bundle.text)}`);
 const catalogue = ['errors', 'messages'].map(name => readFileSync(join(root, `federation/site/messages/${name}.txt`), 'utf8')).join('\n');
 const isKnown = code => code in TERMS.reason || catalogue.includes(`\n${code} | `);
 
@@ -53,6 +53,11 @@ for (const [problem, user, expected] of [
   [{ code: 'of.a_later_release' }, DOCTOR, 'retry emergency'],
   [{ code: 'of.a_later_release' }, { ...DOCTOR, isOwn: true }, 'retry'],
 ]) assert.equal(remediesFor(problem, user).join(' '), expected, JSON.stringify([problem, user]));
+
+const studies = [{ site: 'a', study_uid: '1', not_shared: true }, { site: 'a', study_uid: '2' }, { site: 'b', study_uid: '3', needs_consent: true }];
+const care = { studies, hasEncounterAccess: true, purpose: 'treatment' };
+assert.deepEqual(['1', '2', '3', undefined].map(uid => isNotShared(care, { site: 'a', uid })), [true, false, false, false]);
+assert.deepEqual(['a', 'b'].map(site => wouldEncounterHelp(care, { site })), [true, false]);
 
 assert.deepEqual(Object.keys(TERMS.reason).filter(it => !REMEDIES_BY_CODE.has(it)), [], 'every reason has its row in remedies.ts');
 assert.deepEqual([...REMEDIES_BY_CODE.keys()].filter(it => !isKnown(it)), [], 'remedies.ts has only codes that exist');

@@ -75,15 +75,22 @@ pub struct CloudTable {
     pub rows: Vec<CloudRow>,
     /// The version in force. Saving is refused if that is another by now.
     pub replaces: u32,
+    /// Each row's line in an imported file, which an error then names.
+    #[serde(default)]
+    pub lines: Vec<u64>,
 }
 
 impl CloudTable {
     pub fn new(rows: Vec<CloudRow>, replaces: u32) -> Self {
-        Self { rows, replaces }
+        Self { rows, replaces, lines: Vec::new() }
     }
 
     pub fn assignments(&self) -> Vec<AssignmentRow> {
-        self.rows.iter().map(|it| AssignmentRow::from(it.cells())).collect()
+        let mut rows = Vec::from_iter(self.rows.iter().map(|it| AssignmentRow::from(it.cells())));
+        for (row, line) in rows.iter_mut().zip(&self.lines) {
+            row.line = Some(*line);
+        }
+        rows
     }
 }
 

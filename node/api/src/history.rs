@@ -124,6 +124,12 @@ pub struct HistoryStudy {
     /// Its hospital has left the federation, so it cannot be fetched.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unavailable: bool,
+    /// Its hospital's rules keep it from the caller's hospital, even with the patient's consent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub not_shared: bool,
+    /// The caller's hospital has encounter access, but not to this study's hospital.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_consent: bool,
     /// Held by this very node.
     pub here: bool,
     /// A fetched copy is here.

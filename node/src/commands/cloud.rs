@@ -55,10 +55,11 @@ pub async fn run(command: cli::Cloud) -> anyhow::Result<()> {
 }
 
 async fn import(dir: &Dir, cloud: String, file: &Path, apply: bool) -> anyhow::Result<()> {
-    let rows = read(Table::open(file, &Options::default()).with_context(|| file.display().to_string())?)?;
+    let (lines, rows) = read(Table::open(file, &Options::default()).with_context(|| file.display().to_string())?)?;
     let known = call(dir, api::list_clouds()).await?.into_iter().find(|it| it.name == cloud);
     let (version, old) = known.map(|it| (it.version, it.rows)).unwrap_or_default();
-    let table = CloudTable::new(rows, version);
+    let mut table = CloudTable::new(rows, version);
+    table.lines = lines;
     let CloudPreview { assigned, waiting, left_out, withdrawn, truncated, .. } =
         call(dir, api::preview_cloud_table(cloud.clone(), table.clone())).await?;
     for (sign, these, others) in [('-', &old, &table.rows), ('+', &table.rows, &old)] {
@@ -80,8 +81,10 @@ async fn import(dir: &Dir, cloud: String, file: &Path, apply: bool) -> anyhow::R
     Ok(())
 }
 
+/// Returns the line numbers and the rows.
+///
 /// A misspelt header is refused, because a row without that condition would match other hospitals' studies.
-fn read(mut table: Table) -> anyhow::Result<Vec<CloudRow>> {
+fn read(mut table: Table) -> anyhow::Result<(Vec<u64>, Vec<CloudRow>)> {
     let is_called = |names: &[&str], text: &str| names.iter().any(|it| it.eq_ignore_ascii_case(&text.replace(' ', "")));
     let mut lines = Vec::<Row>::new();
     table.read(|row| {
@@ -105,7 +108,7 @@ fn read(mut table: Table) -> anyhow::Result<Vec<CloudRow>> {
             }
         }
     }
-    Ok(rows.iter().map(|row| CloudRow::new(columns.map(|at| at.map_or("", |at| row.text(at))))).collect())
+    Ok(rows.iter().map(|row| (row.line, CloudRow::new(columns.map(|at| at.map_or("", |at| row.text(at)))))).unzip())
 }
 
 fn print(Cloud { name, rows, waiting, due, left_out, .. }: &Cloud) {
@@ -135,13 +138,16 @@ mod tests {
     #[test]
     fn a_table_is_read_by_its_headers_and_none_is_skipped_by_mistake() {
         for (text, expected) in [
-            ("\u{feff}对照表,,\n序号,站点 ID,机构名称\n1,county-a,甲医院\n", "甲医院,,,,county-a,"),
+            ("\u{feff}对照表,,\n序号,站点 ID,机构名称\n1,county-a,甲医院\n", "3 甲医院,,,,county-a,"),
             ("site,instituton\ncounty-a,A\n", "unknown or repeated column"),
             ("site,accession_prefix\ncounty-a,#N/A\n", "line 2"),
             ("institution,issuer\nA,B\n", "needs a column"),
         ] {
             let table = Table::from_bytes(text.into(), &Options::default()).expect(text);
-            let outcome = read(table).map_or_else(|error| error.to_string(), |rows| rows[0].cells().join(","));
+            let outcome = read(table).map_or_else(
+                |error| error.to_string(),
+                |(lines, rows)| format!("{} {}", lines[0], rows[0].cells().join(",")),
+            );
             assert!(outcome.contains(expected), "{text}: {outcome}");
         }
     }

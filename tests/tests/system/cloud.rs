@@ -154,6 +154,7 @@ fn colliding_patient_ids_in_a_cloud_are_recognised_for_the_right_person_and_only
         let accepted = member.ask(&["recognition", "accept", text(&found["prompt"]["id"]), "--user", "li"]);
         assert!(text(&accepted["decision"]["citation"]).contains(it.name), "{accepted:#}");
         assert_eq!(reasons(&check(outsider, it), it.study.uid), json!(["not-shared"]));
+        assert_eq!([member, outsider].map(|node| node.history(it.person)[0]["not_shared"] == true), [false, true]);
         fetch(outsider, it).exits_with(1).says("refused");
     }
 

@@ -100,6 +100,8 @@ fn a_site_fetches_its_siblings_study_with_consent_and_has_every_page() {
     let export = federation.scratch.file("export", crate::crosswalk_upload::clean());
     assert_eq!(doctor.upload("/api/v1/crosswalk", &export).status, 200);
     assert_eq!(doctor.get("/api/v1/setup").code(), "auth.shared_node");
+    let draft = json!({"name": "directory", "text": "site,name,county", "note": "", "dry_run": true});
+    assert_eq!(doctor.post("/api/v1/policy-proposals", &draft).code(), "document.shared_node");
 }
 
 fn only_the_first_site_sets_up_what_discloses_nothing(host: &Client, other: &Client) {

@@ -1,14 +1,50 @@
 //! The directory's alliances, counties and cities as groups of sites, and the contracts that depend on them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use tessera_clinical::directory::group_label;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::deciding::Agreed;
 use tessera_federation::wire::v1::ContractPublic;
 use tessera_policy::Purpose;
 
 use super::{Directory, DirectoryEntry, Ledger};
-use crate::Result;
+use crate::text::Message;
+use crate::{Result, message};
+
+/// For each group's key, the ways in which it is written, each with the name of a site that writes it so.
+pub(super) type Spellings = BTreeMap<String, BTreeMap<String, String>>;
+
+/// Unicode's default ignorable code points, without those of musical and shorthand notation.
+fn is_invisible(c: char) -> bool {
+    matches!(c, '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{3164}')
+        || matches!(c, '\u{180b}'..='\u{180f}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{feff}')
+        || matches!(c, '\u{2060}'..='\u{206f}' | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{e0000}'..='\u{e0fff}')
+}
+
+/// Ignores width, spaces, invisible characters and case.
+fn key(group: &str) -> String {
+    let narrow = |c: char| match c {
+        '\u{fe59}' => '(',
+        '\u{fe5a}' => ')',
+        '【' => '[',
+        '】' => ']',
+        '\u{2010}'..='\u{2015}' | '\u{2212}' | '\u{fe63}' => '-',
+        '\u{2022}' | '\u{30fb}' | '\u{ff65}' => '·',
+        _ => tessera_policy::half_width(c),
+    };
+    group.chars().filter(|c| !c.is_whitespace() && !is_invisible(*c)).map(narrow).flat_map(char::to_lowercase).collect()
+}
+
+pub(super) fn spellings(sites: &BTreeMap<SiteId, DirectoryEntry>) -> Spellings {
+    let mut all = Spellings::new();
+    for entry in sites.values() {
+        for group in entry.groups() {
+            all.entry(key(&group)).or_default().entry(group).or_insert_with(|| entry.name.clone());
+        }
+    }
+    all
+}
 
 impl Directory {
     /// A group exists while a row names it.
@@ -17,7 +53,25 @@ impl Directory {
     }
 
     pub(crate) fn groups_of(&self, site: &SiteId) -> BTreeSet<String> {
-        self.get(site).map(DirectoryEntry::groups).unwrap_or_default()
+        self.get(site).map(|it| self.groups_matching(it)).unwrap_or_default()
+    }
+
+    /// An entry's groups in every spelling that this directory has. A stored directory may have several, and a rule
+    /// that names one must cover the whole group.
+    pub(crate) fn groups_matching(&self, entry: &DirectoryEntry) -> BTreeSet<String> {
+        let known = entry.groups().into_iter().filter_map(|it| self.spellings.get(&key(&it)));
+        known.flat_map(|it| it.keys().cloned()).collect()
+    }
+
+    /// Describes the first group that is written in two ways.
+    pub(crate) fn spelling_conflict(&self) -> Option<Message> {
+        let ways = self.spellings.values().find(|it| it.len() > 1)?;
+        let ((one, first), (other, second)) = (ways.first_key_value()?, ways.last_key_value()?);
+        let (one, other) = (group_label(one), group_label(other));
+        Some(message!(
+            "the directory has \"{one}\" for {first} and \"{other}\" for {second}, which differ only in width, spaces, \
+             invisible characters or case; write them alike"
+        ))
     }
 
     /// Whether one of these groups has both sites.

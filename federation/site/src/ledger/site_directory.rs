@@ -7,6 +7,7 @@ use tessera_clinical::directory::{self, County, DirectoryEntry};
 use tessera_consensus::{LedgerSize, SiteId};
 
 use super::Ledger;
+use super::groups::{Spellings, spellings};
 use super::versions::Governed;
 use crate::Result;
 use crate::text::Coded;
@@ -16,12 +17,15 @@ pub struct Directory {
     version: u32,
     is_unreadable: bool,
     pub(crate) sites: BTreeMap<SiteId, DirectoryEntry>,
+    /// Of the text that was parsed. An import has none until it is proposed as a text.
+    pub(super) spellings: Spellings,
 }
 
 impl Directory {
     /// An error is a text for the author.
     pub fn parse(text: &str) -> Result<Self, String> {
-        Ok(Self { sites: directory::parse(text).map_err(|error| error.coded().carried())?, ..Self::default() })
+        let sites = directory::parse::<SiteId>(text).map_err(|error| error.coded().carried())?;
+        Ok(Self { spellings: spellings(&sites), sites, ..Self::default() })
     }
 
     pub fn to_text(&self) -> String {
@@ -56,8 +60,9 @@ impl Governed for Directory {
     const DOCUMENT_TYPE: u8 = 18;
 
     fn read(version: u32, text: Option<&str>) -> Self {
-        let sites = text.and_then(|it| directory::parse(it).ok());
-        Self { version, is_unreadable: sites.is_none(), sites: sites.unwrap_or_default() }
+        let sites = text.and_then(|it| directory::parse::<SiteId>(it).ok());
+        let spellings = sites.as_ref().map(spellings).unwrap_or_default();
+        Self { version, is_unreadable: sites.is_none(), sites: sites.unwrap_or_default(), spellings }
     }
 }
 

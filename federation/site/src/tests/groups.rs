@@ -91,6 +91,30 @@ fn an_alliance_keeps_its_images_as_hospitals_join_and_leave_and_when_it_vanishes
 }
 
 #[test]
+fn two_spellings_of_a_group_are_refused_and_stored_ones_are_one_group() {
+    let world = World::with_assessed_study();
+    world.begin_groups(["", "", "甲(a)", ""]);
+    let alliances =
+        ["甲（a）", "甲 (a)", "甲\u{200b}(a)", "甲\u{ad}(a)", "甲(A)"].map(|it| directory([it, "", "甲(a)", ""]));
+    let areas = ["甲市", "甲县"].map(|it| directory([""; 4]).replacen(it, &format!("{it}\u{fe0f}"), 1));
+    for text in alliances.iter().chain(&areas) {
+        let refusal = world.propose(B, Directory, text).unwrap_err().to_string();
+        assert!(refusal.contains("write them alike"), "{text}: {refusal}");
+    }
+    world.enact(AccessSettings, "encounter_access = true");
+    world.enact(ProvincialRules, &WITHIN.replace('甲', "甲(a)"));
+    let (documents, subject) = (&world[B].base.documents, Directory.subject(&world[B].site_id()));
+    let newest = documents.newest(&subject).unwrap();
+    world.while_committing(documents.propose(subject, newest, &alliances[0], "")).unwrap();
+    let open = documents.proposals().unwrap().pop().unwrap();
+    world.while_committing(world[C].base.documents.approve(&open)).unwrap();
+    assert_eq!(world.ruling(Claim::Encounter), FORBIDDEN);
+    assert_eq!([B, C].map(|at| obstacles(&world, at)), ["not-shared", ""]);
+    world.regroup(["甲(a)", "甲(a)", "甲(a)", ""]);
+    assert_eq!(world.ruling(Claim::Encounter), OPEN);
+}
+
+#[test]
 fn encounters_and_items_count_only_within_one_of_their_groups() {
     let world = World::with_assessed_study();
     world.begin_groups(["甲;乙", "甲", "乙", ""]);

@@ -32,6 +32,7 @@ export const GUIDANCE_TEXT = {
   ],
   remedyDoctor: ['Ask the treating physician to open it.', '请由接诊医师调阅。'],
   remedyEmergency: ['Only if care cannot wait. It is reviewed afterwards.', '仅限抢救等紧急情况，事后须接受复核。'],
+  notSharedHelp: ["Neither an encounter nor the patient's consent opens them.", '登记就诊或取得患者授权后也无法调阅。'],
   remedyDone: ['It is settled: ask again', '已办妥，重新调阅'],
   pickHospitalFirst: ['Choose the hospital first', '请先选择医院'],
   pickByFullName: ['Choose, or type the full name', '从列表选择，或输入完整姓名'],

@@ -146,6 +146,7 @@ impl Operations {
             .chain(completeness::notice(&incomplete))
             .collect();
         let coded_hints: Vec<_> = history.hints.iter().map(hint_text).collect();
+        let (requester, has_encounters) = (self.caller().site, history.has_encounter_access);
         Ok(HistoryDone {
             decisions: decisions.map(|decision| self.decision_shown(decision, &items)).collect(),
             patient: history.patient.to_string(),
@@ -160,7 +161,10 @@ impl Operations {
                 .into_iter()
                 .map(|entry| {
                     let unavailable = !entry.is_own && self.site.base.ledger.has_departed(&entry.site).unwrap_or(false);
-                    HistoryStudy { unavailable, ..Self::study_shown(entry, own.as_ref(), &items, &mut name_of) }
+                    let not_shared = self.is_kept_from(&entry, &requester);
+                    let needs_consent = has_encounters && self.is_beyond_encounters(&entry, &requester);
+                    let shown = Self::study_shown(entry, own.as_ref(), &items, &mut name_of);
+                    HistoryStudy { unavailable, not_shared, needs_consent, ..shown }
                 })
                 .map(|study| HistoryStudy { newer: newer.next().flatten().map(|it| it.to_string()), ..study })
                 .map(|study| HistoryStudy { images: self.images_of(&study), ..study })
@@ -179,6 +183,21 @@ impl Operations {
 
     pub(crate) async fn searching_clinician(&self, patient: &str, name: &str) -> Result<Option<tessera_site::Caller>> {
         Ok(self.site.access.encounters.act_for_search(&self.caller(), &self.patient(patient), name).await?)
+    }
+
+    /// One holder's invalid rules must not fail the history. Its refusal gives the cause.
+    fn is_kept_from(&self, entry: &HistoryEntry, requester: &SiteId) -> bool {
+        let Some(study) = entry.study.as_ref().filter(|_| !entry.is_own) else { return false };
+        self.site
+            .base
+            .policy
+            .is_confined([&entry.site, requester], &study.study_uid, &study.modalities)
+            .unwrap_or(false)
+    }
+
+    fn is_beyond_encounters(&self, entry: &HistoryEntry, requester: &SiteId) -> bool {
+        let sites = [&entry.site, requester];
+        !entry.is_own && self.site.base.policy.in_force(requester).is_ok_and(|it| !it.has_encounter_access(sites))
     }
 
     fn images_of(&self, study: &HistoryStudy) -> Option<u32> {

@@ -150,6 +150,24 @@ impl Scene {
 }
 
 #[test]
+fn a_bad_row_is_refused_with_its_line() {
+    let scene = Scene::with_cloud(&["A"]);
+    let caller = scene.world[A].caller();
+    let roots = ["2,25", "n/a", "NaN", ".", "2..25", "2 25"].map(|root| ("A", root, "township", "line 7: no UID"));
+    for (name, root, site, expected) in roots.into_iter().chain([
+        ("合计", "", "", "line 7: the row has no site"),
+        ("A\tB", "", "township", "line 7: a cell"),
+        ("A", "", "nowhere", "line 7: no site has"),
+        ("A", "２．25.", "township", "accepted"),
+    ]) {
+        let row = AssignmentRow { line: Some(7), ..AssignmentRow::from([name, "", "", root, site, ""]) };
+        let effect = scene.wait(scene.harvests.preview_table(&caller, CLOUD, vec![row]));
+        let outcome = effect.map_or_else(|error| error.to_string(), |_| "accepted".to_owned());
+        assert!(outcome.starts_with(expected), "{root}: {outcome}");
+    }
+}
+
+#[test]
 fn a_study_is_indexed_only_under_its_one_site_and_the_rest_is_reported() {
     let scene = Scene::with_cloud(&["A", "T", "Clinic", "Twice", "Unknown"]);
     let (caller, view) = (scene.world[A].caller(), scene.world[A].base.catalogue.view());

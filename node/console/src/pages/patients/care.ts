@@ -27,8 +27,18 @@ export interface Care {
 export const CareContext = createContext<Care | null>(null);
 export const useCare = () => useContext(CareContext)!;
 
+/** A holder, and one of its studies if that is known. */
+type Asked = { site: string; uid?: string };
+
+/** Whether the history says that the holder keeps this study, or else all that it describes, from this hospital. */
+export function isNotShared({ studies }: Care, { site, uid }: Asked): boolean {
+  const asked = studies.filter(it => it.site === site && (uid ? it.study_uid === uid : !!it.study_uid));
+  return !!asked.length && asked.every(it => it.not_shared);
+}
+
 /** Whether opening an encounter would give the user access that they lack now. */
-export function wouldEncounterHelp({ hasEncounterAccess, encounter, purpose }: Care): boolean {
+export function wouldEncounterHelp({ hasEncounterAccess, encounter, purpose, studies }: Care, { site }: Asked): boolean {
+  if (studies.some(it => it.site === site && it.needs_consent)) return false;
   const isCovered = !!encounter?.notice && Date.parse(encounter.expires) > Date.now();
   return hasEncounterAccess && !isCovered && ENCOUNTER_PURPOSES.includes(purpose);
 }

@@ -8,7 +8,7 @@ import { Continuing } from '../../components/transfer';
 import { downloadStudy } from '../../download';
 import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
-import { useCare, wouldEncounterHelp } from './care';
+import { isNotShared, useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
 import { Refusal, type Source } from './refusal';
 import { Transfer, useViewer } from './viewer';
@@ -33,8 +33,8 @@ interface Props {
 export function Opening({ targets, isDownload, onClose }: Props) {
   const { t } = useText();
   const care = useCare();
-  const ordinary = targets.find(target => !target.isOwn && !target.isFetched && !target.isRestricted);
-  const [isAsking, setAsking] = useState(!care.reliesOnConsent && wouldEncounterHelp(care));
+  const [ordinary] = useState(() => targets.find(it => !it.isOwn && !it.isFetched && !it.isRestricted && wouldEncounterHelp(care, it)));
+  const [isAsking, setAsking] = useState(!care.reliesOnConsent && !targets.some(it => isNotShared(care, it)));
   if (!isAsking || !ordinary) return <Fetching targets={targets} isDownload={isDownload} onClose={onClose} />;
 
   function continueWithConsent() {

@@ -14,7 +14,7 @@ import { NewerStudy } from './newer';
 import { Opening } from './opening';
 import { usePersonText } from './person';
 import type { Preview } from './preview_state';
-import { Refusal, RefusalNotice } from './refusal';
+import { isConfined, Refusal, RefusalNotice } from './refusal';
 import { type Study, useTargets } from './studies';
 
 interface Props {
@@ -62,8 +62,10 @@ export function StudyPreview({ study, preview, onShow }: Props & { onShow: (othe
 function NextSteps({ study, preview: { error, isOutdated, isViewable, retry } }: Props) {
   const { t } = useText();
   const target = useTargets()(study);
+  const care = useCare();
   const [refused, setRefused] = useState<Error>();
   useEffect(() => setRefused(undefined), [isViewable]);
+  if (error && isConfined(error, care, target)) return <Refusal error={error} source={target} retry={retry} />;
   return (
     <>
       {error && <RefusalNotice error={error} />}

@@ -13,7 +13,7 @@ import { type TextKey, useText } from '../../i18n';
 import { recognised } from '../../i18n/decode';
 import { english } from '../../i18n/message';
 import { useSession } from '../../session/state';
-import { CareContext, useCare, wouldEncounterHelp } from './care';
+import { type Care, CareContext, isNotShared, useCare, wouldEncounterHelp } from './care';
 import { EncounterStatement } from './encounter';
 import { causesOf, DENIED_AT, OPTED_OUT, remediesFor, type Remedy, REVOKED_HERE } from './remedies';
 
@@ -57,14 +57,26 @@ export function RefusalNotice({ error }: { error: unknown }) {
   return <Notice type="warning" title={t('refusedBy', { site: refusal.by })} lines={[...new Map(lines.map(it => [english(it), it])).values()]} />;
 }
 
+/** The holder's refusal confirms what the history says. */
+export const isConfined = (error: unknown, care: Care, source: Source) =>
+  isNotShared(care, source) && causesOf(problemOf(error)).includes('rule-forbids');
+
 export function Refusal({ error, source, retry }: { error: unknown; source: Source; retry: (purpose: string) => void }) {
-  const [{ t }, care, { may, isTreating }] = [useText(), useCare(), useAbilities()];
+  const [{ t, term }, care, { may, isTreating }] = [useText(), useCare(), useAbilities()];
   const problem = problemOf(error);
   // Neither the holder nor emergency access can help with these.
   if (['account.approval_required', 'account.export_refused'].includes(problem.code)) return <Failure error={error} />;
-  const user = { isTreating, lacksEncounter: wouldEncounterHelp(care), mayEnterCode: may('consents'), mayBreakGlass: may('break-glass') };
+  const user = { isTreating, lacksEncounter: wouldEncounterHelp(care, source), mayEnterCode: may('consents'), mayBreakGlass: may('break-glass') };
   const remedies = remediesFor(problem, { ...user, ...source });
   const has = (remedy: Remedy) => remedies.includes(remedy);
+  if (isConfined(error, care, source)) {
+    return (
+      <div className="stack steps">
+        <Notice type="warning" title={term('objection', 'not-shared')} lines={[t('notSharedHelp')]} />
+        <LastResort {...source} hasEmergency={has('emergency')} />
+      </div>
+    );
+  }
   const code = remedies.findIndex(it => it === 'code' || it === 'study-code');
   const again = () => retry(care.purpose);
   return (

@@ -11,7 +11,7 @@ import { OtherSiteField } from '../../components/site_field';
 import { PageControls, usePages } from '../../components/table';
 import { formatDate, formatModalities } from '../../format';
 import { useText } from '../../i18n';
-import { useCare } from './care';
+import { isNotShared, useCare } from './care';
 import { type Offered, OfferedStudies } from './offered';
 import { Opening, type Target } from './opening';
 import { CodeEntry, LastResort, Refusal } from './refusal';
@@ -36,8 +36,8 @@ export function RestrictedStudies({ holder: given, onClose }: { holder?: string;
 function Answer({ site, siteName }: { site: string; siteName: string }) {
   const { may } = useAbilities();
   const { contactOf } = useContacts();
-  const { t } = useText();
-  const { patient, purpose, visit } = useCare();
+  const [{ t, term }, care] = [useText(), useCare()];
+  const { patient, purpose, visit } = care;
   const [target, setTarget] = useState<Target>();
   const body = { patient, holder: site, purpose };
   const pages = usePages(['restricted', visit, site, purpose], params => call(api.POST('/patients/restricted-studies/pages', { params, body })));
@@ -56,7 +56,7 @@ function Answer({ site, siteName }: { site: string; siteName: string }) {
         : rows.length ? <OfferedStudies studies={rows} onOpen={open} />
         : query.data && (
           <>
-            <Notice type="warning" title={t('nothingOffered', { site: siteName })} lines={[t('ownConsentNeeded')]} />
+            <Notice type="warning" title={t('nothingOffered', { site: siteName })} lines={[isNotShared(care, { site }) ? term('objection', 'not-shared') : t('ownConsentNeeded')]} />
             {may('consents') && <CodeEntry submit="codeAndAsk" onRecorded={retry} />}
             <LastResort site={site} siteName={siteName} hasEmergency={may('break-glass')} retry={() => retry(purpose)} />
           </>

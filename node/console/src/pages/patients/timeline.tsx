@@ -125,6 +125,7 @@ function Entry({ study, transfer, showsName, isAnalysed, isCompared, children }:
         {study.identity_in_doubt && <Notice type="warning" title={t('studyInDoubt')} />}
         {study.incomplete && <Notice type="warning" title={t('studyLacksImages')} />}
         {study.unavailable && !study.copy_here && <Notice type="warning" title={t('holderLeft')} />}
+        {study.not_shared && !study.unavailable && !study.copy_here && <p className="muted">{term('objection', 'not-shared')}</p>}
         {study.collides && <Notice type="warning" title={t('collides')} />}
       </div>
       {children}

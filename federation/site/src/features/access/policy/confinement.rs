@@ -10,11 +10,19 @@ use tessera_policy::{
     Modality, Purpose, PurposeScope, ReleaseState, Role, Standing, StudyFacts, StudyScope, Title, Uid, VisibilityClass,
 };
 
-use super::InForce;
+use super::{InForce, Policy};
 use crate::ledger::Directory;
 use crate::{Caller, Result};
 
 const PURPOSES: [Purpose; 2] = [Purpose::Treatment, Purpose::Recognition];
+
+impl Policy {
+    /// Whether the holder's published rules keep a study from the requester. Only the holder's answer is binding.
+    pub fn is_confined(&self, [holder, requester]: [&SiteId; 2], study: &Uid, modalities: &[Modality]) -> Result<bool> {
+        let (policy, directory) = (self.in_force(holder)?, self.documents.ledger.directory()?);
+        policy.confines(&directory, [holder, requester], study, BTreeSet::from_iter(modalities.to_owned()))
+    }
+}
 
 impl InForce {
     /// Whether the holder's published rules, which these must be, refuse even a chief physician with an encounter and

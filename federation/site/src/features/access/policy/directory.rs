@@ -68,10 +68,13 @@ impl PolicyEditor {
         )))
     }
 
-    /// Refuses a text that drops the row of a present or former member.
+    /// Refuses a text that writes a group in two ways, or drops the row of a present or former member.
     pub(super) fn check_directory(&self, text: &str) -> Result<()> {
         let (admitted, present) = (self.ever_admitted()?, self.documents.ledger.directory()?);
         let edited = Directory::parse(text).map_err(DocumentError::InvalidText)?;
+        if let Some(why) = edited.spelling_conflict() {
+            return Err(DocumentError::InvalidText(why.carried()).into());
+        }
         self.check_dropped_groups(&present, &edited)?;
         let dropped = present.sites().filter(|(site, _)| admitted.contains(*site) && edited.get(site).is_none());
         let Some(names) = some_of(&Vec::from_iter(dropped.map(|it| it.1.name.as_str()))) else { return Ok(()) };
@@ -107,6 +110,7 @@ impl PolicyEditor {
             .scope_warnings(directory)?
             .into_iter()
             .chain(self.dropped_groups_warning(directory)?)
+            .chain(directory.spelling_conflict())
             .chain(omitted)
             .chain(unknown)
             .chain(namesakes(directory))

@@ -163,6 +163,9 @@ impl PolicyEditor {
 
     /// Validates a draft, and changes nothing.
     pub fn check(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
+        if !draft.document.is_per_site() {
+            self.require_whole_node(caller)?;
+        }
         let (document, after) = (draft.document, normalised(&draft.text));
         let subject = self.subject(caller, document, draft.site.clone())?;
         let newest = self.documents.newest(&subject)?;
@@ -180,9 +183,6 @@ impl PolicyEditor {
     }
 
     pub async fn propose(&self, caller: &Caller, draft: &Draft) -> Result<Change> {
-        if !draft.document.is_per_site() {
-            self.require_whole_node(caller)?;
-        }
         let change = self.check(caller, draft)?;
         if change.before == change.after {
             return Err(DocumentError::Unchanged.into());

@@ -87,9 +87,8 @@ impl Change {
             return Vec::new();
         };
         let (mut lines, mut joins) = (Vec::from_iter(dropped_groups(&before, &after)), Vec::new());
-        let existing = before.groups();
         for (site, entry) in after.sites() {
-            let (name, old, new) = (&entry.name, before.groups_of(site), &entry.groups() & &existing);
+            let (name, old, new) = (&entry.name, before.groups_of(site), before.groups_matching(entry));
             if let Some(groups) = labels(&(&old - &new)) {
                 lines
                     .push(message!("{name} leaves {groups}, whose rules then neither admit it nor protect its images"));

@@ -16,7 +16,7 @@ use tessera_policy::{Decision, FEDERATION_DEFAULT, Level, Reason, ReasonCode, Re
 use super::{AccessSettings, PolicyDocument, PolicyError, complexity};
 use crate::features::former::carried_rules;
 use crate::features::governance::Documents;
-use crate::ledger::{Directory, DirectoryEntry};
+use crate::ledger::Directory;
 use crate::{Result, SiteError, lock};
 
 /// The policy that applies to one site.
@@ -165,7 +165,8 @@ impl InForce {
     }
 
     fn decide_with(&self, rules: &Rules, directory: &Directory, request: &Request) -> Decision {
-        let groups_of = |site: &tessera_policy::SiteId| directory.get(&ledger_site(site)).map(DirectoryEntry::groups);
+        let groups_of =
+            |site: &tessera_policy::SiteId| directory.get(&ledger_site(site)).map(|it| directory.groups_matching(it));
         rules.decide_among(request, &groups_of, &self.missing_groups)
     }
 

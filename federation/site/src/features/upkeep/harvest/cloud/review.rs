@@ -127,14 +127,36 @@ impl Harvests {
         Ok(target)
     }
 
-    fn checked_rows(&self, mut rows: Vec<AssignmentRow>) -> Result<Vec<AssignmentRow>> {
+    fn checked_row(&self, row: &AssignmentRow) -> Result<Target> {
         let is_bad = |cell: &str| cell.chars().count() > CELL_CHARS_MAX || cell.contains(char::is_control);
-        if rows.len() > ROWS_MAX || rows.iter().flat_map(AssignmentRow::cells).any(is_bad) {
-            let why = message!("the table takes {ROWS_MAX} rows, and a cell one line of {CELL_CHARS_MAX} characters");
+        if row.cells().into_iter().any(is_bad) {
+            let why = message!("a cell takes {CELL_CHARS_MAX} characters, without tabs or line breaks");
             return Err(HarvestError::invalid("rows", why.carried()));
         }
+        if row.site.is_empty() {
+            let why = message!("the row has no site ID; fill it in, or delete the row if it is a total or a note");
+            return Err(HarvestError::invalid("site", why.carried()));
+        }
+        if !row.has_valid_root() {
+            let root = &row.uid_root;
+            let why = message!("no UID starts with \"{root}\"; write numbers joined by dots, or nothing for any UID");
+            return Err(HarvestError::invalid("uid_root", why.carried()));
+        }
+        self.checked_target(&row.site, &row.issuer)
+    }
+
+    fn checked_rows(&self, mut rows: Vec<AssignmentRow>) -> Result<Vec<AssignmentRow>> {
+        if rows.len() > ROWS_MAX {
+            return Err(HarvestError::invalid("rows", message!("the cloud's table takes {ROWS_MAX} rows").carried()));
+        }
         for row in &mut rows {
-            row.issuer = self.checked_target(&row.site, &row.issuer)?.issuer;
+            row.issuer = match (self.checked_row(row), row.line) {
+                (Err(HarvestError::Invalid { field, why }), Some(line)) => {
+                    let cause = Message::from(why.as_str());
+                    return Err(HarvestError::invalid(field, message!("line {line}: {cause}").carried()));
+                }
+                (target, _) => target?.issuer,
+            };
         }
         Ok(rows)
     }

@@ -9,6 +9,7 @@ use crate::catalogue::sources::{Doubt, Source, Target};
 /// The site of studies that are not to be indexed.
 pub(super) const LEAVE_OUT: &str = "-";
 const ANY_ISSUER: &str = "*";
+const UID_BYTES_MAX: usize = 64;
 
 /// A study matches if it meets every condition. The order of fields is part of the disk format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,13 +25,16 @@ pub struct AssignmentRow {
     pub site: String,
     /// Empty for the site's own.
     pub issuer: String,
+    /// Its line in an imported file, for errors.
+    #[serde(skip)]
+    pub line: Option<u64>,
 }
 
 impl From<[&str; 6]> for AssignmentRow {
     fn from(cells: [&str; 6]) -> Self {
         let [institution, stated_issuer, accession_prefix, uid_root, site, issuer] =
             cells.map(|it| it.trim().to_owned());
-        Self { institution, stated_issuer, accession_prefix, uid_root, site, issuer }
+        Self { institution, stated_issuer, accession_prefix, uid_root, site, issuer, line: None }
     }
 }
 
@@ -43,6 +47,14 @@ impl AssignmentRow {
     pub fn cells(&self) -> [&str; 6] {
         [&self.institution, &self.stated_issuer, &self.accession_prefix, &self.uid_root, &self.site, &self.issuer]
             .map(String::as_str)
+    }
+
+    /// Whether the UID condition is absent, or one that a UID can meet.
+    pub(super) fn has_valid_root(&self) -> bool {
+        let typed = String::from_iter(self.uid_root.chars().map(tessera_policy::half_width));
+        let root = typed.strip_suffix('.').unwrap_or(&typed);
+        let is_number = |part: &str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());
+        typed.is_empty() || (root.len() <= UID_BYTES_MAX && root.split('.').all(is_number))
     }
 
     fn has_root(&self, uid: &str) -> bool {
