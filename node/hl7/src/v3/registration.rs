@@ -92,6 +92,10 @@ fn record_target(result: &Oru<'_>) -> String {
     )
 }
 
+fn padded(id: &str) -> String {
+    format!("{id:0>32}")
+}
+
 impl Registration {
     /// `devices` are the IDs of the sender and the receiver, and `custodian` is the hospital's code and name.
     pub fn new(namespace: &str, devices: [&str; 2], custodian: [&str; 2]) -> Self {
@@ -104,24 +108,33 @@ impl Registration {
 
     /// The ID of a result's message and document. Some platforms require 32 to 36 characters.
     pub fn id(result: &Oru<'_>) -> String {
-        format!("{:0>32}", result.control_id)
+        padded(result.control_id)
     }
 
-    pub(super) fn document(&self, result: &Oru<'_>) -> String {
+    /// The author and the signer. The hospital issues a withdrawal, which the report's doctors have not signed.
+    fn signatories<'a>(&'a self, result: &Oru<'a>) -> [&'a str; 2] {
+        match result.status {
+            OruStatus::Withdrawn => [self.custodian[1].as_str(); 2],
+            _ => [section(result, "author"), result.by],
+        }
+    }
+
+    pub(super) fn document(&self, result: &Oru<'_>, parent: Option<(&str, u32)>) -> String {
         let id = identifier("id", DOCUMENT_ID, &Self::id(result));
         let set = identifier("setId", DOCUMENT_ID, &format!("{OWN_PREFIX}{}", result.document[0]));
         let (version, code) =
             (known("value", result.document[1]), identifier("id", ORGANISATION_CODE, &self.custodian[0]));
+        let [author, signer] = self.signatories(result);
         let [time, author, signer, hospital] =
-            [time_of(result), section(result, "author"), result.by, self.custodian[1].as_str()].map(escape);
+            [time_of(result), author, signer, self.custodian[1].as_str()].map(escape);
         let level = confidentiality(result);
-        let parent = match result.status {
-            OruStatus::Final => String::new(),
-            _ => format!(
+        let parent = parent.map_or_else(String::new, |(id, version)| {
+            let id = identifier("id", DOCUMENT_ID, &padded(id));
+            format!(
                 r#"<relatedDocument typeCode="RPLC">
-<parentDocument><id nullFlavor="NI"/>{set}</parentDocument></relatedDocument>"#
-            ),
-        };
+<parentDocument>{id}{set}<versionNumber value="{version}"/></parentDocument></relatedDocument>"#
+            )
+        });
         let (patient, visit, body) =
             (record_target(result), identifier("id", VISIT_SERIAL, result.visit), body(result));
         format!(
@@ -143,13 +156,14 @@ impl Registration {
     }
 
     /// RCMR_IN000002UV02 for a report, its correction or its withdrawal.
-    pub fn write(&self, result: &Oru<'_>) -> String {
-        let (id, content) = (Self::id(result), BASE64.encode(self.document(result).as_bytes()));
+    /// `parent` is the control ID and version of the document that it replaces.
+    pub fn write(&self, result: &Oru<'_>, parent: Option<(&str, u32)>) -> String {
+        let (id, content) = (Self::id(result), BASE64.encode(self.document(result, parent).as_bytes()));
         let document = identifier("item", "2.16.156.10011.2.5.1.24", &id);
         let patient = identifier("item", PATIENT_ID, result.patient_id);
         let code = identifier("item", ORGANISATION_CODE, &self.custodian[0]);
         let [time, author, hospital] =
-            [time_of(result), section(result, "author"), self.custodian[1].as_str()].map(escape);
+            [time_of(result), self.signatories(result)[0], self.custodian[1].as_str()].map(escape);
         let [name, author, hospital] = [name_of(result), author, hospital]
             .map(|it| format!(r#"<name xsi:type="DSET_EN"><item><part value="{it}"/></item></name>"#));
         let status = if result.status == OruStatus::Withdrawn { "nullified" } else { "active" };

@@ -115,7 +115,7 @@ fn a_wrongly_wrapped_message_is_told_the_cause() {
 fn a_sensitive_report_is_written_as_restricted() {
     let writer = Registration::new(NAMESPACE, ["TESSERA", "HIP"], ["", "测试医院"]);
     let result = Oru { name: "测试=CE^SHI", sections: vec![["sensitive", "", "受限"]], ..Oru::default() };
-    for text in [writer.document(&result), writer.write(&result)] {
+    for text in [writer.document(&result, None), writer.write(&result, None)] {
         assert!(text.contains(r#"<confidentialityCode code="R""#) && !text.contains("CE SHI"), "{text}");
     }
 }
@@ -169,12 +169,14 @@ fn a_written_report_reads_back_and_its_echo_is_ignored() {
         sections: vec![["findings", "", "</value>]]>&"], ["impression", "", "结节"], ["warning", "提示", "图像不完整"]],
         ..Oru::default()
     };
-    let foreign = registration(writer.document(&result).replace("TESSERA-", "").as_bytes());
+    let foreign = registration(writer.document(&result, Some(("a1", 1))).replace("TESSERA-", "").as_bytes());
     assert_eq!(summary(envelope("DocumentRegister", &foreign)), "C1|true|</value>]]>&|结节\n提示：图像不完整|");
-    assert!(summary(envelope("DocumentRegister", &writer.write(&result))).contains("a node's own"));
-    assert!(
-        writer.write(&Oru { status: OruStatus::Withdrawn, ..result }).contains(r#"<statusCode code="nullified"/>"#)
-    );
+    assert!(summary(envelope("DocumentRegister", &writer.write(&result, None))).contains("a node's own"));
+    let withdrawal = Oru { status: OruStatus::Withdrawn, by: "", ..result };
+    let text = writer.document(&withdrawal, Some(("a1", 1)));
+    let parent = format!(r#"<parentDocument><id root="2.16.156.10011.1.1" extension="{}a1"/>"#, "0".repeat(30));
+    assert!(text.contains(&parent) && text.contains("测试医院</name></assignedPerson></assignedEntity>"), "{text}");
+    assert!(writer.write(&withdrawal, None).contains(r#"<statusCode code="nullified"/>"#));
 }
 
 proptest! {

@@ -11,8 +11,9 @@ use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue};
 use openidconnect::url::Url;
 use tessera_base::config::PlatformConfig;
 use tessera_base::http_client::HttpClient;
+use tessera_hl7::Oru;
 use tessera_hl7::v3::{Binding, Registration, read_answer};
-use tessera_site::features::results::{Cause, Failure, Outgoing, Transport};
+use tessera_site::features::results::{Cause, Document, Failure, Outgoing, Transport};
 use tokio::net::TcpStream;
 use zeroize::Zeroizing;
 
@@ -78,8 +79,14 @@ impl Client {
         TcpStream::connect(format!("{host}:{port}")).await.map(drop).context("cannot connect")
     }
 
-    async fn register(&self, it: &Outgoing) -> anyhow::Result<()> {
-        let (id, message) = with_oru(it, ["", ""], |oru| (Registration::id(oru), self.registration.write(oru)));
+    async fn register(&self, it: &Outgoing, document: &Document) -> anyhow::Result<()> {
+        let version = document.version.to_string();
+        let parent = document.parent.as_ref().map(|it| (it.0.as_str(), it.1));
+        let (id, message) = with_oru(it, ["", ""], |oru| {
+            let numbers = [document.set.as_str(), version.as_str()];
+            let oru = Oru { control_id: &document.id, document: numbers, sections: oru.sections.clone(), ..*oru };
+            (Registration::id(&oru), self.registration.write(&oru, parent))
+        });
         let request = self.request(&message)?;
         let response = self.http.exchange(request, REPLY_BYTES_MAX, REPLY_TIMEOUT).await?;
         let status = format!("HTTP {}", response.status().as_u16());
@@ -94,10 +101,22 @@ impl Transport for Client {
         true
     }
 
-    fn send<'a>(&'a self, it: &'a Outgoing) -> BoxFuture<'a, Result<(), Failure>> {
+    fn keeps_documents(&self) -> bool {
+        true
+    }
+
+    fn send<'a>(&'a self, _: &'a Outgoing) -> BoxFuture<'a, Result<(), Failure>> {
+        // A platform is no destination for findings or decisions, which another section of its name may have queued.
+        Box::pin(std::future::ready(Err(Failure {
+            cause: Cause::Unreadable,
+            detail: "a platform takes only reports".into(),
+        })))
+    }
+
+    fn send_document<'a>(&'a self, it: &'a Outgoing, document: &'a Document) -> BoxFuture<'a, Result<(), Failure>> {
         Box::pin(async move {
             within(CONNECT_TIMEOUT, Cause::Unreachable, self.reach()).await?;
-            within(REPLY_TIMEOUT, Cause::Unacknowledged, self.register(it)).await
+            within(REPLY_TIMEOUT, Cause::Unacknowledged, self.register(it, document)).await
         })
     }
 }

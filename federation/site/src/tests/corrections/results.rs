@@ -19,7 +19,7 @@ use crate::features::registration::EraseStudy;
 use crate::features::results::ResultKind::{
     Correction, CriticalFinding, Recognition, RecognitionWithdrawal, Report, Withdrawal,
 };
-use crate::features::results::{Cause, Destination, Failure, Outgoing, Transport};
+use crate::features::results::{Cause, Destination, Document, Failure, Outgoing, Transport};
 use crate::tests::harness::{A, B, EXAMINED, ok};
 use crate::{Caller, lock};
 
@@ -29,10 +29,20 @@ pub(super) struct His {
     refused: Mutex<String>,
     received: Mutex<Vec<String>>,
     warnings: Mutex<Vec<String>>,
+    documents: Mutex<Vec<Document>>,
     decisions: Mutex<Vec<String>>,
 }
 
 impl Transport for His {
+    fn keeps_documents(&self) -> bool {
+        true
+    }
+
+    fn send_document<'a>(&'a self, it: &'a Outgoing, document: &'a Document) -> BoxFuture<'a, Result<(), Failure>> {
+        lock(&self.documents).push(document.clone());
+        self.send(it)
+    }
+
     fn send<'a>(&'a self, it: &'a Outgoing) -> BoxFuture<'a, Result<(), Failure>> {
         if *lock(&self.refused) == it.result.id {
             return future::ready(Err(Failure::from(Cause::Unacknowledged))).boxed();
@@ -162,6 +172,40 @@ fn a_delivered_report_is_withdrawn_from_the_patient_who_got_it() {
         assert_eq!(deliver(&scene, A, &his), "Report X P1");
         happen(&scene, event, &case.0);
         assert_eq!(deliver(&scene, A, &his), expected, "{event}");
+    }
+}
+
+#[test]
+fn a_document_names_its_parent_and_a_move_starts_a_set() {
+    // Each document's set, version and parent. Sets and parents are positions in the list.
+    for (events, expected) in [
+        (&["withdrawal"][..], &[(0, 2, Some(0))][..]),
+        (&["correction", "move"][..], &[(0, 2, Some(0)), (0, 3, Some(1))][..]),
+        (&["unanswered", "move"][..], &[(0, 2, Some(0)), (0, 3, Some(0)), (0, 4, Some(1))][..]),
+        (&["keeping move"][..], &[(0, 2, Some(0)), (2, 1, None)][..]),
+    ] {
+        let (scene, his, case) = reported("HOSPITAL-A");
+        deliver(&scene, A, &his);
+        for &event in events {
+            match event {
+                "correction" => sign(&scene, &case, "笔误"),
+                "unanswered" => {
+                    sign(&scene, &case, "笔误");
+                    let id = queued(&scene, A).remove(0);
+                    lock(&his.refused).clone_from(&id);
+                    deliver(&scene, A, &his);
+                    ok(scene[A].base.results.discard(&id));
+                }
+                _ => happen(&scene, event, &case.0),
+            }
+            deliver(&scene, A, &his);
+        }
+        let all = lock(&his.documents);
+        let found = all.iter().skip(1).map(|it| {
+            let parent = all.iter().position(|old| it.parent == Some((old.id.clone(), old.version)));
+            (all.iter().position(|old| old.set == it.set).unwrap(), it.version, parent)
+        });
+        assert_eq!(Vec::from_iter(found), expected, "{events:?}");
     }
 }
 

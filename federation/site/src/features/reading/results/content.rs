@@ -53,7 +53,7 @@ fn has_issuer_of(to: &Destination, addressee: &Addressee) -> bool {
     LocalPatient::of(&to.issuer, "") == LocalPatient::of(&addressee.patient.issuer, "")
 }
 
-fn patient_of(case: &Case) -> PatientRecord {
+pub(super) fn patient_of(case: &Case) -> PatientRecord {
     let it = case.state.patient.clone();
     PatientRecord { issuer: it.issuer, patient_id: it.id, name: it.name, sex: it.sex, birth_date: it.birth_date }
 }

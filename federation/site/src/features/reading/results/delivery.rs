@@ -94,9 +94,16 @@ impl Results {
         }
         // A later withdrawal must find the addressee, also after a power failure.
         self.queue.store.sync().await?;
-        match to.transport.send(&outgoing).await {
-            Ok(()) => self.queue.finish(Batch::new(), result).map(|()| None),
-            Err(failure) => Ok(Some(failure)),
+        let is_document = to.transport.keeps_documents() && result.kind != ResultKind::CriticalFinding;
+        let failure = match &result.subject {
+            Subject::Case(case, _) | Subject::Move(case, _) if is_document => {
+                self.send_documents(to, case, &outgoing).await?
+            }
+            _ => to.transport.send(&outgoing).await.err(),
+        };
+        if failure.is_none() {
+            self.queue.finish(Batch::new(), result)?;
         }
+        Ok(failure)
     }
 }

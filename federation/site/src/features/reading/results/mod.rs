@@ -5,6 +5,7 @@
 
 mod content;
 mod delivery;
+mod documents;
 mod pruning;
 
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::clock::Clock;
 use crate::features::assessment::Standards;
 use crate::features::consultation::Cases;
 pub use crate::features::consultation::result_queue::{
-    Addressee, Cause, Destination, Failure, Outgoing, Queued, ResultKind, ResultQueue, Section, Transport,
+    Addressee, Cause, Destination, Document, Failure, Outgoing, Queued, ResultKind, ResultQueue, Section, Transport,
 };
 use crate::features::orders::Orders;
 use crate::features::recognition::Alerts;

@@ -66,6 +66,28 @@ pub trait Transport: Send + Sync {
     fn states_confidentiality(&self) -> bool {
         false
     }
+
+    /// Whether the receiver files each report, correction and withdrawal as a document that replaces another.
+    fn keeps_documents(&self) -> bool {
+        false
+    }
+
+    /// Takes the place of `send` for those results.
+    fn send_document<'a>(&'a self, it: &'a Outgoing, _document: &'a Document) -> BoxFuture<'a, Result<(), Failure>> {
+        self.send(it)
+    }
+}
+
+/// A document's place among the versions of a report. It is stored as postcard.
+#[derive(Clone, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Document {
+    pub id: String,
+    /// What the versions for one patient share.
+    pub set: String,
+    pub version: u32,
+    /// The ID and version of the document that it replaces.
+    pub parent: Option<(String, u32)>,
 }
 
 pub struct Destination {

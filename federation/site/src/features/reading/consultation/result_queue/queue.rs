@@ -105,6 +105,12 @@ impl Queued {
         Some(parts.join(" · "))
     }
 
+    /// The ID of the result that a destination gets for an entry of the same case or prompt.
+    pub(crate) fn id_for(&self, destination: &str, entry: EntryId) -> String {
+        let hash = blake3::hash(&encode(&(destination, self.about(), entry)));
+        hex::encode(&hash.as_bytes()[..ID_BYTES])
+    }
+
     fn key(&self) -> &[u8; 16] {
         match &self.subject {
             Subject::Case(case, _) | Subject::Move(case, _) | Subject::MovedFinding(case, ..) => case.as_bytes(),
@@ -174,8 +180,7 @@ impl ResultQueue {
 
     pub(super) fn put(&self, batch: &mut Batch, result: &Queued, entry: EntryId) {
         for to in self.destinations().iter().filter(|it| it.site == result.site && it.kinds.contains(&result.kind)) {
-            let hash = blake3::hash(&encode(&(&to.name, result.about(), entry)));
-            let (id, sequence) = (hex::encode(&hash.as_bytes()[..ID_BYTES]), self.next.fetch_add(1, Ordering::SeqCst));
+            let (id, sequence) = (result.id_for(&to.name, entry), self.next.fetch_add(1, Ordering::SeqCst));
             self.waiting.put(batch, Queued { id, destination: to.name.clone(), sequence, ..result.clone() });
         }
     }
