@@ -446,6 +446,8 @@ impl Store {
         if let Some(to) = range.to {
             options.set_iterate_upper_bound(to);
         }
+        // Without it, the iterator walks over all deleted keys below the range.
+        options.set_iterate_lower_bound(range.from);
         let mut rows = self.db.raw_iterator_cf_opt(self.handle(range.table)?, options);
         rows.seek_to_last();
         collect(&mut rows, range.limit, |key| key >= range.from, DBRawIterator::prev)
