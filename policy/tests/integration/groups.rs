@@ -52,6 +52,7 @@ fn many_missing_groups_refuse_an_emergency_only_if_their_rule_does() {
         );
         let rules = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, text.as_str())]).unwrap();
         let mut request = request();
+        request.circumstances.purpose = Purpose::Emergency;
         request.circumstances.break_glass = Some(break_glass());
         assert_eq!(rules.decide(&request).is_allowed(), is_allowed, "{exception}");
     }
