@@ -1,5 +1,6 @@
 //! What de-identified copies and pinned evidence need from the pixel store. Every method may block.
 
+use tessera_clinical::copy_options::{Findings, Options};
 use tessera_clinical::deidentification::{KnownValues, Mask};
 use tessera_federation::wire::v1::ManifestObject;
 
@@ -53,6 +54,19 @@ pub trait CopyImages: Send + Sync {
     fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError>;
     fn read(&self, object: &ObjectRecord, offset: u64, bytes: u64) -> Result<Vec<u8>, ImageError>;
     fn receive(&self, copy: &CopyKey) -> Result<Box<dyn Incoming>, ImageError>;
+
+    /// Like [`Self::deidentify`], with a project's options. The findings are empty unless the image was stored.
+    fn deidentify_with(
+        &self,
+        original: &ObjectRecord,
+        job: &Job,
+        masks: &[Mask],
+        _options: &Options,
+    ) -> Result<(Outcome, Findings), ImageError> {
+        let (outcome, mut findings) = (self.deidentify(original, job, masks)?, Findings::default());
+        findings.is_capture = matches!(outcome, Outcome::Stored { is_capture: true });
+        Ok((outcome, findings))
+    }
 
     /// Receives an object of a site's evidence copy, which it lists with [`crate::catalogue::evidence::put`].
     fn receive_evidence(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tessera_clinical::deidentification::Mask;
 use tessera_consensus::wire::encode;
 use tessera_dicom::dataset::DataSetError;
-use tessera_dicom::deidentify::{DeidentifyError, Recipe, deidentify};
+use tessera_dicom::deidentify::{DeidentifyError, Findings, Options, Recipe, deidentify_with};
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
@@ -84,12 +84,22 @@ impl Incoming for NewObject {
 
 impl CopyImages for CopyStore {
     fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError> {
+        self.deidentify_with(original, job, masks, &Options::default()).map(|it| it.0)
+    }
+
+    fn deidentify_with(
+        &self,
+        original: &ObjectRecord,
+        job: &Job,
+        masks: &[Mask],
+        options: &Options,
+    ) -> Result<(Outcome, Findings), ImageError> {
         let syntax = Uid::parse(&original.receipt.transfer_syntax).map_err(failed)?;
         let policy = charset_policy(original.receipt.character_set.as_deref());
         let facts = match ObjectFacts::read(self.0.source(original, &syntax), &TransferSyntax::of(&syntax), &policy) {
             Ok(facts) => facts,
             Err(DataSetError::Unreadable(error)) => return Err(failed(error)),
-            Err(_) => return Ok(Outcome::Unsupported),
+            Err(_) => return Ok((Outcome::Unsupported, Findings::default())),
         };
         let new_uid = |uid: &str| job.secret.uid(uid);
         let recipe = Recipe {
@@ -100,10 +110,13 @@ impl CopyImages for CopyStore {
             masks,
         };
         let (mut new, charset) = (NewObject::begin(&self.0, &job.copy).map_err(failed)?, facts.charset.used());
-        match deidentify(&|| Ok(self.0.source(original, &syntax)), &syntax, charset, &recipe, &mut new.writer) {
-            Ok(is_capture) => new.store().map(|()| Outcome::Stored { is_capture }).map_err(failed),
-            Err(DeidentifyError::Unsupported) => Ok(Outcome::Unsupported),
-            Err(DeidentifyError::IdentifierFound) => Ok(Outcome::IdentifierFound),
+        let out = &mut new.writer;
+        match deidentify_with(&|| Ok(self.0.source(original, &syntax)), &syntax, charset, &recipe, options, out) {
+            Ok(found) => {
+                new.store().map(|()| (Outcome::Stored { is_capture: found.is_capture }, found)).map_err(failed)
+            }
+            Err(DeidentifyError::Unsupported) => Ok((Outcome::Unsupported, Findings::default())),
+            Err(DeidentifyError::IdentifierFound) => Ok((Outcome::IdentifierFound, Findings::default())),
             Err(DeidentifyError::Io(error)) => Err(failed(error)),
         }
     }

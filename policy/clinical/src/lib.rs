@@ -16,6 +16,7 @@ pub mod catalogue;
 mod cause;
 pub mod conclusion;
 pub mod consultation;
+pub mod copy_options;
 mod day;
 pub mod deidentification;
 pub mod directory;

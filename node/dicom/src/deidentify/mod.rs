@@ -14,6 +14,7 @@ mod tests;
 use std::io::{self, Write};
 
 use dicom_dictionary_std::tags;
+pub use tessera_clinical::copy_options::{Findings, Options};
 use tessera_clinical::deidentification::{KnownValues, Mask};
 
 use self::header::Item;
@@ -79,6 +80,19 @@ pub fn deidentify<'a>(
     recipe: &Recipe<'_>,
     out: &mut dyn Write,
 ) -> Result<bool, DeidentifyError> {
+    deidentify_with(open, syntax, charset, recipe, &Options::default(), out).map(|it| it.is_capture)
+}
+
+/// Like [`deidentify`], with a project's options.
+pub fn deidentify_with<'a>(
+    open: Open<'_, 'a>,
+    syntax: &Uid,
+    charset: &CharacterSets,
+    recipe: &Recipe<'_>,
+    options: &Options,
+    out: &mut dyn Write,
+) -> Result<Findings, DeidentifyError> {
+    let mut findings = Findings::default();
     let source: Box<dyn Source + 'a> = match syntax.as_str() {
         EXPLICIT_LITTLE => open()?,
         _ => Box::new(ReadSource::inflating(Transcoded::open(open, syntax, Target::ExplicitLittle)?, 1 << 33)),
@@ -89,7 +103,7 @@ pub fn deidentify<'a>(
     if !CLASSES.split(' ').any(|it| it == class) {
         return Err(DeidentifyError::Unsupported);
     }
-    let is_capture = match class.split('.').next() {
+    findings.is_capture = match class.split('.').next() {
         Some("7" | "77") => true,
         // Ultrasound has its text where the device's mask is, except on saved screens.
         Some("3" | "6") => top.text(tags::IMAGE_TYPE).contains("SECONDARY"),
@@ -105,5 +119,5 @@ pub fn deidentify<'a>(
     let mut bytes = Vec::new();
     top.write(&mut bytes)?;
     out.write_all(&bytes)?;
-    layout.copy(&mut walker, recipe.masks, &search, out).map(|()| is_capture)
+    layout.copy(&mut walker, recipe.masks, &search, out).map(|()| findings)
 }

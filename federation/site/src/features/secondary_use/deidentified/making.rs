@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use pinyin::ToPinyinMulti;
+use tessera_clinical::copy_options::Options;
 use tessera_clinical::deidentification::KnownValues;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
@@ -176,6 +177,7 @@ impl Copies {
         for it in &images {
             alike.entry((job.secret.uid(&it.description.series), device_of(it))).or_default().push(it);
         }
+        let options = Options::default();
         self.keep_only(&copy.key, &BTreeSet::new())?;
         let reviewed = std::mem::take(&mut origin.groups);
         origin.withheld = 0;
@@ -184,7 +186,7 @@ impl Copies {
             let approval = earlier.and_then(|it| it.approval.clone());
             let mut group = Group { approval, ..Group::new(series, device, &originals[0].description) };
             group.may_show_face = may_show_face(&originals, &images);
-            origin.withheld += self.write_group(&job, &originals, &mut group)?;
+            origin.withheld += self.write_group(&job, &options, &originals, &mut group)?;
             origin.groups.push(group);
         }
         let summary = deidentified::summary(self.holder.catalogue.view(), &copy.key, &copy.holder)?;
@@ -203,7 +205,7 @@ impl Copies {
     }
 
     /// Returns how many images were withheld.
-    fn write_group(&self, job: &Job, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
+    fn write_group(&self, job: &Job, options: &Options, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
         let (remembered, mut withheld) = (self.released_device(&group.device)?.map(|it| it.masks), 0);
         group.may_have_text = remembered.is_none() && group.modality != "SEG";
         group.masks = match &group.approval {
@@ -212,9 +214,10 @@ impl Copies {
             None => remembered.unwrap_or_default(),
         };
         for original in originals {
-            match self.pixels()?.deidentify(original, job, &group.masks)? {
-                Outcome::Stored { is_capture } => {
-                    group.is_capture |= is_capture;
+            let (outcome, findings) = self.pixels()?.deidentify_with(original, job, &group.masks, options)?;
+            match outcome {
+                Outcome::Stored { .. } => {
+                    group.is_capture |= findings.is_capture;
                     group.instances.push(job.secret.uid(&original.description.sop_instance));
                 }
                 Outcome::IdentifierFound => withheld += 1,

@@ -1,0 +1,16 @@
+//! What a holder chooses for a de-identified image, and what it learns from making it.
+
+/// The default retains the least.
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// Keeps the makers' listed measurements (PS3.15 E.3.10).
+    pub retain_safe_private: bool,
+}
+
+#[derive(Clone, Default)]
+#[non_exhaustive]
+pub struct Findings {
+    /// The image's text is in no fixed place.
+    pub is_capture: bool,
+}
