@@ -2,7 +2,9 @@
 
 use std::io::{self, BufReader, Read, Write};
 
-use tessera_dicom::correction::{Correction, correct};
+use tessera_dicom::charset::CharacterSets;
+use tessera_dicom::correction::{Correction, correct, redeclare};
+use tessera_dicom::dataset::DataSetError;
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::pixels::Demand;
@@ -17,6 +19,10 @@ use crate::ingest::charset_policy;
 use crate::{Archive, ArchiveError};
 
 const COPY_BYTES: usize = 64 << 10;
+
+fn syntax_of(uid: &str) -> io::Result<TransferSyntax> {
+    Uid::parse(uid).map(|uid| TransferSyntax::of(&uid)).map_err(io::Error::other)
+}
 
 impl Archive {
     /// Whether this node passed the study on as another site's. It must then never be registered here.
@@ -39,12 +45,7 @@ impl Archive {
         mark: Option<&Correction>,
         out: &mut dyn Write,
     ) -> io::Result<()> {
-        let stored = || self.pixels.reader(&ObjectHash::blake3(record.hash)).map_err(io::Error::other);
-        let source: Box<dyn Read> = match target {
-            Some(target) => Box::new(self.transcoded(record, target).map_err(io::Error::other)?),
-            None => Box::new(stored()?),
-        };
-        self.write_marked(record, source, target.map(Target::uid), mark, out)
+        self.write_marked(record, self.outgoing_data_set(record, target)?, target.map(Target::uid), mark, out)
     }
 
     /// The same in JPEG-LS Lossless.
@@ -59,6 +60,31 @@ impl Archive {
         self.write_marked(record, Box::new(source), Some(JPEG_LS_LOSSLESS), mark, out)
     }
 
+    /// Streams a data set whose text is in `charset`, with a true declaration. Blocks for the disk.
+    pub fn write_redeclared(
+        &self,
+        record: &ObjectRecord,
+        target: Option<Target>,
+        charset: &CharacterSets,
+        out: &mut dyn Write,
+    ) -> io::Result<()> {
+        let syntax = syntax_of(target.map_or(record.receipt.transfer_syntax.as_str(), |it| it.uid()))?;
+        redeclare(self.outgoing_data_set(record, target)?, &syntax, charset, out).map_err(io::Error::other)
+    }
+
+    /// Reads an object's facts in the character set that it was indexed in. Blocks for the disk.
+    pub fn stored_facts(&self, record: &ObjectRecord, syntax: &TransferSyntax) -> Result<ObjectFacts, DataSetError> {
+        let policy = charset_policy(record.receipt.character_set.as_deref());
+        ObjectFacts::read(in_file(self.sparse_reader(record), record.size, syntax), syntax, &policy)
+    }
+
+    fn outgoing_data_set(&self, record: &ObjectRecord, target: Option<Target>) -> io::Result<Box<dyn Read>> {
+        match target {
+            Some(target) => Ok(Box::new(self.transcoded(record, target).map_err(io::Error::other)?)),
+            None => Ok(Box::new(self.pixels.reader(&ObjectHash::blake3(record.hash)).map_err(io::Error::other)?)),
+        }
+    }
+
     fn write_marked(
         &self,
         record: &ObjectRecord,
@@ -70,11 +96,8 @@ impl Archive {
         let Some(mark) = mark else {
             return io::copy(&mut BufReader::with_capacity(COPY_BYTES, source), out).map(drop);
         };
-        let syntax_of = |uid: &str| Uid::parse(uid).map(|uid| TransferSyntax::of(&uid)).map_err(io::Error::other);
         let syntax = syntax_of(&record.receipt.transfer_syntax)?;
-        let policy = charset_policy(record.receipt.character_set.as_deref());
-        let facts = ObjectFacts::read(in_file(self.sparse_reader(record), record.size, &syntax), &syntax, &policy);
-        let facts = facts.map_err(io::Error::other)?;
+        let facts = self.stored_facts(record, &syntax).map_err(io::Error::other)?;
         let syntax = converted_to.map_or(Ok(syntax), syntax_of)?;
         correct(source, &syntax, facts.charset.used(), mark, out).map_err(io::Error::other)
     }

@@ -106,6 +106,26 @@ pub fn correct(
     out: &mut dyn Write,
 ) -> Result<(), CorrectionError> {
     changes::validate(correction)?;
+    write_copy(source, syntax, charset, Some(correction), out)
+}
+
+/// As [`correct`], but changes only the character set and its declaration.
+pub fn redeclare(
+    source: impl Read,
+    syntax: &TransferSyntax,
+    charset: &CharacterSets,
+    out: &mut dyn Write,
+) -> Result<(), CorrectionError> {
+    write_copy(source, syntax, charset, None, out)
+}
+
+fn write_copy(
+    source: impl Read,
+    syntax: &TransferSyntax,
+    charset: &CharacterSets,
+    correction: Option<&Correction>,
+    out: &mut dyn Write,
+) -> Result<(), CorrectionError> {
     let encoding = syntax.encoding();
     if !syntax.is_deflated() {
         return correct_inflated(source, u64::MAX, encoding, charset, correction, out);
@@ -120,15 +140,18 @@ fn correct_inflated(
     bytes_max: u64,
     encoding: Encoding,
     charset: &CharacterSets,
-    correction: &Correction,
+    correction: Option<&Correction>,
     out: &mut dyn Write,
 ) -> Result<(), CorrectionError> {
     let mut prefix = Vec::new();
     source.by_ref().take(HEADER_BYTES_MAX as u64).read_to_end(&mut prefix).map_err(CorrectionError::Read)?;
     let header = Header::read(&prefix, encoding)?;
     let transcoder = Transcoder::new(charset.clone());
-    let changes = Changes::new(correction, &header, &transcoder, encoding)?;
-    let scrubber = correction.is_move.then(|| Scrubber::new(correction, &header, charset));
+    let changes = match correction {
+        Some(correction) => Changes::new(correction, &header, &transcoder, encoding)?,
+        None => Changes::of_declaration(&transcoder, encoding)?,
+    };
+    let scrubber = correction.filter(|it| it.is_move).map(|it| Scrubber::new(it, &header, charset));
     let context = Context { declaration: header.declaration(), transcoder, scrubber };
 
     let source = ReadSource::inflating(prefix.as_slice().chain(source), bytes_max);

@@ -96,6 +96,14 @@ impl Changes {
         Ok(Self { pending, replaced, item: Some(item), has_original_attributes: header.has_original_attributes })
     }
 
+    /// No value changes its meaning, so no original attributes are recorded.
+    pub fn of_declaration(transcoder: &Transcoder, encoding: Encoding) -> Result<Self, CorrectionError> {
+        let tag = tags::SPECIFIC_CHARACTER_SET;
+        let declaration = InMemDicomObject::from_element_iter([element(tag, transcoder.declaration())]);
+        let pending = BTreeMap::from([(tag, encode(declaration, encoding)?)]);
+        Ok(Self { pending, replaced: BTreeSet::from([tag]), item: None, has_original_attributes: false })
+    }
+
     pub fn replaces(&self, tag: Tag) -> bool {
         self.replaced.contains(&tag)
     }

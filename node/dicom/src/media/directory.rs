@@ -3,56 +3,35 @@
 use dicom_core::header::{Tag, VR};
 use dicom_dictionary_std::{tags, uids};
 
+use super::records::{IMAGE, Key, record_type};
+use crate::charset::{CharacterSet, CharacterSets, CharsetVerdict};
+use crate::dataset::kind_of;
 use crate::element_writer::{Characters, Elements, framed_item};
+use crate::facts::ObjectFacts;
 use crate::identifiers::Uid;
-use crate::json_values::{is_binary, is_number};
+use crate::json_values::{is_binary, is_number, swap_words, word_bytes};
 use crate::part10::file_head;
 use crate::report::Subject;
 use crate::source::Source;
-use crate::syntax::{EXPLICIT_LITTLE, TransferSyntax};
-use crate::walk::{Token, WalkError, Walker};
+use crate::syntax::{ByteOrder, EXPLICIT_LITTLE, TransferSyntax};
+use crate::walk::{Element, Token, WalkError, Walker};
 
 const FIRST_ROOT: Tag = Tag(4, 0x1200);
 const LAST_ROOT: Tag = Tag(4, 0x1202);
 const NEXT: Tag = Tag(4, 0x1400);
 const LOWER: Tag = Tag(4, 0x1420);
-const KEY_BYTES_MAX: usize = 1024;
+const KEY_BYTES_MAX: usize = 4096;
+const BLENDING_KEYS: &[Key] = &[(tags::STUDY_INSTANCE_UID, None), (tags::REFERENCED_SERIES_SEQUENCE, None)];
 /// The parts of one object's keys that are copied.
 const TOKENS_MAX: usize = 50_000;
 
 /// Records in depth-first order, each with its level from the patient's 0.
 pub struct Directory(Vec<(usize, Elements)>);
 
-/// The record type of a SOP class, and the keys that are copied from the object (PS3.3 F.5).
-fn record_type(sop_class: &str) -> (&'static str, Vec<Tag>) {
-    let class = sop_class.strip_prefix("1.2.840.10008.5.1.4.1.1.").unwrap_or_default();
-    let dated = |more: &[Tag]| [[tags::CONTENT_DATE, tags::CONTENT_TIME].as_slice(), more].concat();
-    let title = tags::CONCEPT_NAME_CODE_SEQUENCE;
-    let label = [tags::CONTENT_LABEL, tags::CONTENT_DESCRIPTION, tags::CONTENT_CREATOR_NAME];
-    match class.split_once('.').unwrap_or((class, "")) {
-        ("88", "59") => ("KEY OBJECT DOC", dated(&[title])),
-        ("88", _) => ("SR DOCUMENT", dated(&[title, tags::COMPLETION_FLAG, tags::VERIFICATION_FLAG])),
-        ("104", _) => ("ENCAP DOC", dated(&[title, tags::DOCUMENT_TITLE, tags::MIME_TYPE_OF_ENCAPSULATED_DOCUMENT])),
-        ("11", _) => {
-            let own =
-                [tags::PRESENTATION_CREATION_DATE, tags::PRESENTATION_CREATION_TIME, tags::REFERENCED_SERIES_SEQUENCE];
-            ("PRESENTATION", [label, own].concat())
-        }
-        ("9", _) => ("WAVEFORM", dated(&[])),
-        ("66", "") => ("RAW DATA", dated(&[])),
-        ("66", "1" | "3") => ("REGISTRATION", dated(&label)),
-        ("481", "2") => ("RT DOSE", vec![tags::DOSE_SUMMATION_TYPE]),
-        ("481", "3") => {
-            ("RT STRUCTURE SET", vec![tags::STRUCTURE_SET_LABEL, tags::STRUCTURE_SET_DATE, tags::STRUCTURE_SET_TIME])
-        }
-        ("481", "5" | "8") => ("RT PLAN", vec![tags::RT_PLAN_LABEL, tags::RT_PLAN_DATE, tags::RT_PLAN_TIME]),
-        _ => ("IMAGE", Vec::new()),
-    }
-}
-
-/// Copies text attributes in their own character set.
+/// Copies attributes, with their text in UTF-8.
 struct Copier<'a> {
     walker: Walker<'a>,
+    charset: CharsetVerdict,
     tokens: usize,
     /// The latest Verification DateTime, which a record has outside its sequence.
     verified: Option<Vec<u8>>,
@@ -65,33 +44,69 @@ impl Copier<'_> {
         if self.tokens > TOKENS_MAX { Ok(None) } else { self.walker.next() }
     }
 
-    fn item(&mut self, out: &mut Elements, only: Option<&[Tag]>) -> Result<(), WalkError> {
-        let is_wanted = |tag: Tag| tag.0.is_multiple_of(2) && only.is_none_or(|it| it.contains(&tag));
+    /// Returns whether the item belongs in a record. Of a document's content, only what modifies its title does.
+    fn item(
+        &mut self,
+        out: &mut Elements,
+        mut only: Option<&[Key]>,
+        mut sets: CharacterSets,
+    ) -> Result<bool, WalkError> {
+        let mut belongs = true;
         while let Some(token) = self.token()? {
+            let is_wanted = move |tag: Tag| {
+                tag.0.is_multiple_of(2) && tag.1 != 0 && only.is_none_or(|keys| keys.iter().any(|it| it.0 == tag))
+            };
             match &token {
-                Token::ItemEnd => break,
+                Token::ItemEnd => return Ok(belongs),
+                Token::Element(it) if it.tag == tags::SPECIFIC_CHARACTER_SET => {
+                    sets = self.charset.for_item(&sets, &self.walker.value_head(KEY_BYTES_MAX)?);
+                }
                 Token::Element(it) if it.tag == tags::VERIFICATION_DATE_TIME => {
-                    self.verified = self.verified.take().max(Some(self.walker.value_head(KEY_BYTES_MAX)?));
+                    self.verified = self.verified.take().max(Some(self.value(it, &sets)?));
                 }
-                Token::Element(it) if is_wanted(it.tag) && !is_binary(it.vr) && !is_number(it.vr) => {
-                    out.put(it.tag, it.vr, self.walker.value_head(KEY_BYTES_MAX)?);
+                Token::Element(it) if is_wanted(it.tag) && !is_binary(it.vr) => {
+                    let value = self.value(it, &sets)?;
+                    if it.tag == tags::RELATIONSHIP_TYPE && !value.starts_with(b"HAS CONCEPT MOD") {
+                        belongs = false;
+                        only = Some(&[]);
+                    } else if !value.is_empty() {
+                        out.put(it.tag, it.vr, value);
+                    }
                 }
-                Token::SequenceStart(it) if it.tag == tags::VERIFYING_OBSERVER_SEQUENCE => drop(self.sequence()?),
+                Token::SequenceStart(it) if it.tag == tags::VERIFYING_OBSERVER_SEQUENCE => {
+                    self.sequence(None, &sets)?;
+                }
                 Token::SequenceStart(it) if is_wanted(it.tag) => {
-                    out.put(it.tag, VR::SQ, self.sequence()?);
+                    let items = self.sequence((it.tag == tags::BLENDING_SEQUENCE).then_some(BLENDING_KEYS), &sets)?;
+                    if !items.is_empty() {
+                        out.put(it.tag, VR::SQ, items);
+                    }
                 }
                 _ => self.walker.skip_attribute(&token)?,
             }
         }
-        Ok(())
+        Ok(false)
     }
 
-    fn sequence(&mut self) -> Result<Vec<u8>, WalkError> {
+    /// In little endian. Text is padded, except for a UID.
+    fn value(&mut self, element: &Element, sets: &CharacterSets) -> Result<Vec<u8>, WalkError> {
+        let mut value = self.walker.value_head(KEY_BYTES_MAX)?;
+        if !is_number(element.vr) {
+            value = sets.text(&value, kind_of(element.vr)).into_bytes();
+            value.extend((value.len() % 2 == 1 && element.vr != VR::UI).then_some(b' '));
+        } else if element.order == ByteOrder::Big {
+            swap_words(&mut value, word_bytes(element.vr));
+        }
+        Ok(value)
+    }
+
+    fn sequence(&mut self, only: Option<&[Key]>, sets: &CharacterSets) -> Result<Vec<u8>, WalkError> {
         let mut items = Vec::new();
         while let Some(Token::ItemStart) = self.token()? {
             let mut item = Elements::new(Characters::Utf8);
-            self.item(&mut item, None)?;
-            items.extend(framed_item(&item.write(true)));
+            if self.item(&mut item, only, sets.clone())? {
+                items.extend(framed_item(&item.write(true)));
+            }
         }
         Ok(items)
     }
@@ -138,30 +153,53 @@ impl Directory {
             .text(tags::SERIES_NUMBER, or(number, "0"));
     }
 
+    /// As [`Self::add_object`], for an object whose declared character set is believed.
+    pub fn add_file(
+        &mut self,
+        path: &str,
+        uids: [&str; 3],
+        number: &str,
+        source: Box<dyn Source + '_>,
+        stored: &TransferSyntax,
+    ) {
+        self.add_object(path, uids, number, source, stored, None);
+    }
+
     /// Adds a file to the last series, with its SOP class, SOP instance and transfer syntax. `source` is its data set in
     /// the `stored` syntax. A damaged one is listed with the keys that can be read.
-    pub fn add_file(
+    pub fn add_object(
         &mut self,
         path: &str,
         [class, instance, syntax]: [&str; 3],
         number: &str,
         source: Box<dyn Source + '_>,
         stored: &TransferSyntax,
+        facts: Option<&ObjectFacts>,
     ) {
-        let (kind, mut keys) = record_type(class);
+        let (kind, keys) = record_type(class);
+        let is_private = kind == IMAGE && facts.is_some_and(|it| it.instance.rows.is_none() && it.damage.is_none());
         let record = self
-            .add(3, kind)
+            .add(3, if is_private { "PRIVATE" } else { kind })
             .text(tags::REFERENCED_FILE_ID, path.replace('/', "\\"))
             .text(tags::REFERENCED_SOP_CLASS_UID_IN_FILE, class)
             .text(tags::REFERENCED_SOP_INSTANCE_UID_IN_FILE, instance)
             .text(tags::REFERENCED_TRANSFER_SYNTAX_UID_IN_FILE, syntax)
             .text(tags::INSTANCE_NUMBER, or(number, "0"));
+        if is_private {
+            record.text(tags::PRIVATE_RECORD_UID, class);
+        }
         if keys.is_empty() {
             return;
         }
-        keys.push(tags::SPECIFIC_CHARACTER_SET);
-        let mut copier = Copier { walker: Walker::new(source, stored.encoding()), tokens: 0, verified: None };
-        _ = copier.item(record, Some(keys.as_slice()));
+        record.text(tags::SPECIFIC_CHARACTER_SET, Characters::Utf8.declaration());
+        for (tag, placeholder) in keys.iter().filter_map(|it| Some((it.0, it.1?))) {
+            record.text(tag, placeholder);
+        }
+        let believed = || CharsetVerdict::Declared { used: CharacterSets::one(CharacterSet::Ascii) };
+        let charset = facts.map_or_else(believed, |it| it.charset.clone());
+        let sets = charset.used().clone();
+        let mut copier = Copier { walker: Walker::new(source, stored.encoding()), charset, tokens: 0, verified: None };
+        _ = copier.item(record, Some(keys.as_slice()), sets);
         if let Some(time) = copier.verified {
             record.put(tags::VERIFICATION_DATE_TIME, VR::DT, time);
         }

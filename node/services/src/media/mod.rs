@@ -16,12 +16,13 @@ use tessera_archive::Archive;
 use tessera_archive::reports::subject_from;
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
-use tessera_dicom::charset::display_name;
+use tessera_dicom::charset::{CharacterSets, display_name};
 use tessera_dicom::correction::Correction;
 use tessera_dicom::identifiers::Uid;
-use tessera_dicom::media::Directory;
+use tessera_dicom::media::{Directory, needs_redeclaring};
 use tessera_dicom::part10::file_head;
 use tessera_dicom::pixels::PixelError;
+use tessera_dicom::report::Subject;
 use tessera_dicom::syntax::{EXPLICIT_LITTLE, TransferSyntax};
 use tessera_dicom::transcode::{Target, can_transcode};
 use tessera_site::Site;
@@ -121,6 +122,18 @@ impl Files<'_> {
 }
 
 impl Export {
+    /// The patient and the study as the written files have them.
+    fn subject(&self) -> Subject {
+        let (own, mark) = (subject_from(self.study.clone()), self.mark.clone().unwrap_or_default());
+        Subject {
+            patient_id: mark.patient_id.unwrap_or(own.patient_id),
+            patient_name: mark.name.unwrap_or(own.patient_name),
+            birth_date: mark.birth_date.unwrap_or(own.birth_date),
+            sex: mark.sex.unwrap_or(own.sex),
+            ..own
+        }
+    }
+
     /// In the order of their numbers.
     fn series(&self) -> Vec<Vec<&ObjectRecord>> {
         let (mut all, number) = (Vec::from_iter(&self.objects), |text: &str| text.parse().unwrap_or(i64::MAX));
@@ -167,16 +180,18 @@ impl Media {
     /// Blocks for the disk and the medium. The signature comes last, so a broken export has none.
     pub fn write(&self, export: &Export, medium: &mut dyn Medium) -> io::Result<()> {
         let (mut statement, mut files) = (self.statement(export)?, Files { medium, hashes: String::new() });
-        let mut directory = Directory::new(&subject_from(export.study.clone()));
+        let mut directory = Directory::new(&export.subject());
         for (folder, series) in (1_u32..).zip(export.series()) {
             let first = &series[0].description;
             directory.add_series(&first.series, &first.modality, &first.series_number);
             for (number, object) in (1_u32..).zip(series) {
-                let (path, it) = (format!("DICOM/S{folder:07}/I{number:07}"), &object.description);
-                let (stored, written) = (syntax_of(object)?, self.write_object(export, object, &path, &mut files)?);
-                let uids = [it.sop_class.as_str(), it.sop_instance.as_str(), written.as_str()];
-                let source = self.archive.source(object, &stored);
-                directory.add_file(&path, uids, &it.instance_number, source, &TransferSyntax::of(&stored));
+                self.add_object(
+                    export,
+                    object,
+                    &format!("DICOM/S{folder:07}/I{number:07}"),
+                    &mut files,
+                    &mut directory,
+                )?;
             }
         }
         files.add("DICOMDIR", &directory.into_file(&derived_uid(&[files.hashes.as_bytes()])))?;
@@ -189,11 +204,40 @@ impl Media {
         files.add(SIGNATURE, self.signer.sign(&export.site, &signed).as_bytes())
     }
 
+    /// Writes an object's file and lists it.
+    fn add_object(
+        &self,
+        export: &Export,
+        object: &ObjectRecord,
+        path: &str,
+        files: &mut Files<'_>,
+        directory: &mut Directory,
+    ) -> io::Result<()> {
+        let (stored, it) = (syntax_of(object)?, &object.description);
+        let (syntax, source) = (TransferSyntax::of(&stored), || self.archive.source(object, &stored));
+        let facts = match self.archive.stored_facts(object, &syntax) {
+            Err(error) if !error.is_of_the_bytes() => return Err(io::Error::other(error)),
+            facts => facts.ok(),
+        };
+        // The mark brings a true declaration with it.
+        let undeclared = match facts.as_ref().filter(|_| export.mark.is_none()) {
+            Some(facts) if needs_redeclaring(source(), &syntax, facts).map_err(io::Error::other)? => {
+                Some(facts.charset.used())
+            }
+            _ => None,
+        };
+        let written = self.write_object(export, object, undeclared, path, files)?;
+        let uids = [it.sop_class.as_str(), it.sop_instance.as_str(), written.as_str()];
+        directory.add_object(path, uids, &it.instance_number, source(), &syntax, facts.as_ref());
+        Ok(())
+    }
+
     /// Returns the file's transfer syntax. A video, and whatever else cannot be decoded, stays as it is stored.
     fn write_object(
         &self,
         export: &Export,
         object: &ObjectRecord,
+        undeclared: Option<&CharacterSets>,
         path: &str,
         files: &mut Files<'_>,
     ) -> io::Result<Uid> {
@@ -208,12 +252,11 @@ impl Media {
         let decoded = [it.rows, it.columns, it.frames.max(1)].map(u64::from).into_iter().fold(2, u64::saturating_mul);
         files.stream(path, if is_converted { decoded.max(object.size) } else { object.size }, |out| {
             out.write_all(&file_head(&it.sop_class, &it.sop_instance, &syntax, None))?;
-            self.archive.write_data_set(
-                object,
-                is_converted.then_some(Target::ExplicitLittle),
-                export.mark.as_ref(),
-                out,
-            )
+            let target = is_converted.then_some(Target::ExplicitLittle);
+            match undeclared {
+                Some(charset) => self.archive.write_redeclared(object, target, charset, out),
+                None => self.archive.write_data_set(object, target, export.mark.as_ref(), out),
+            }
         })?;
         Ok(syntax)
     }
