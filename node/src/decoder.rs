@@ -7,7 +7,7 @@ use tessera_dicom::pixels::worker;
 
 const ARGUMENT: &str = "--decode-frames";
 /// Enough for the largest frame in JPEG 2000.
-const MEMORY_BYTES_MAX: u64 = 768 << 20;
+const MEMORY_BYTES_MAX: u64 = 960 << 20;
 
 /// Serves as a decoder if this process was started as one. Otherwise arranges for its decoders, and returns `None`.
 pub fn run_if_asked() -> Option<ExitCode> {

@@ -13,6 +13,7 @@ import zipfile
 from pathlib import Path
 from xml.etree import ElementTree
 
+import media_samples as samples
 import numpy as np
 import pydicom
 import requests
@@ -79,13 +80,27 @@ def reports():
 def pictures_keep_their_look():
     kept = [picture(comment=PLACE) + PLACE, picture(mode="L"), picture(subsampling=0)]
     others = [picture(progressive=True), picture(keep_rgb=True), picture("PNG", 6, size=(1301, 1201)), picture("BMP")]
+    others += [*samples.bitmaps(), samples.colour_png(65535), samples.without_huffman_tables(picture())]
     for file in kept + others + [picture(turn=turn) for turn in range(2, 9)]:
         ds = wrapped(file, "photograph")
-        upright = np.asarray(ImageOps.exif_transpose(Image.open(io.BytesIO(file))), int)
+        upright = ImageOps.exif_transpose(Image.open(io.BytesIO(file)))
+        upright = np.asarray(upright.convert("RGB") if upright.mode == "P" else upright, int)
         assert np.abs(ds.pixel_array - upright).mean() < 3
         assert (ds.file_meta.TransferSyntaxUID == uid.JPEGBaseline8Bit) == (file in kept)
         assert (ds.PatientName, ds.PatientID, "PixelSpacing" in ds) == (NAME, "A-100", False)
     assert not store(kept[0], "photograph")["is_new"]
+
+
+def large_photographs() -> None:
+    ds = wrapped(picture(size=(5712, 4284)), "ultrasound", date="2020-01-01")
+    assert (ds.Columns, ds.Rows, "DerivationDescription" in ds) == (5712, 4284, False)
+    path = f"/dicom-web/studies/{ds.StudyInstanceUID}/series/{ds.SeriesInstanceUID}/instances/{ds.SOPInstanceUID}"
+    shown = ask(f"{path}/rendered?viewport=64,48", headers={"Accept": "image/jpeg"}).content
+    assert np.abs(np.asarray(Image.open(io.BytesIO(shown)), int)[8, 8] - [220, 30, 30]).max() < 10
+    file = picture(turn=6, mode="L", size=(8064, 6048))
+    ds = wrapped(file, "ultrasound", date="2020-01-02")
+    expected = np.asarray(ImageOps.exif_transpose(Image.open(io.BytesIO(file))).reduce(2), np.int16)
+    assert np.abs(ds.pixel_array - expected).mean() < 3 and "8064" in ds.DerivationDescription
 
 
 def fill_watched_folder():
@@ -126,6 +141,7 @@ def phones_and_scanners(pdf):
 def wrapping():
     fill_watched_folder()
     pictures_keep_their_look()
+    large_photographs()
     video, pdf, order = clip(2, 5), picture("PDF").replace(PLACE, bytes(len(PLACE))), SETUP["more"]
     phones_and_scanners(pdf)
     for kind in ("endoscopy", "ultrasound"):
@@ -139,7 +155,9 @@ def wrapping():
     for file, kind, more, remedy in [
         (picture("GIF"), "photograph", {}, "save it as JPEG"),
         (picture()[:-40], "photograph", {}, "damaged"),
-        (picture(mode="L", size=(6000, 4000)), "photograph", {}, "22 megapixels"),
+        (picture().replace(b"\x08\0\x20\0\x30", b"\x08\x40\0\x40\0"), "photograph", {}, "too large"),
+        *[(it[:-4], "photograph", {}, "damaged") for it in samples.bitmaps()],
+        (samples.colour_png(4095), "photograph", {}, "unusual"),
         (deep_png(), "photograph", {}, "unusual"),
         (video.replace(b"avc1", b"hvc1"), "endoscopy", {}, "convert it"),
         (video[:-9], "endoscopy", {}, "convert it"),
@@ -172,11 +190,39 @@ def write_altered_copies(files):
                 archive.writestr(path, content)
 
 
-def film_sheets():
-    ds = image("2.25.9", PixelSpacing=[1, 4], ImageOrientationPatient=[1, 0, 0, 0, 1, 0])
-    body = b"--part-end\r\nContent-Type: application/dicom\r\n\r\n" + file_of(ds) + b"\r\n--part-end--"
+def upload(files: list[bytes]) -> None:
+    body = b"".join(b"--part-end\r\nContent-Type: application/dicom\r\n\r\n" + it + b"\r\n" for it in files)
     media_type = 'multipart/related; type="application/dicom"; boundary=part-end'
-    ask("/dicom-web/studies", headers={"Content-Type": media_type}, data=body)
+    ask("/dicom-web/studies", headers={"Content-Type": media_type}, data=body + b"--part-end--")
+
+
+def records_of(path: Path) -> dict[str, pydicom.Dataset]:
+    records = pydicom.dcmread(path).DirectoryRecordSequence
+    return {it.ReferencedSOPClassUIDInFile: it for it in records if "ReferencedFileID" in it}
+
+
+def character_sets_and_records() -> None:
+    """Every name is readable, and every record has what DCMTK writes for the same file."""
+    files, root = samples.misdeclared_objects(), FOLDER / "classes"
+    upload(files)
+    zipfile.ZipFile(io.BytesIO(ask(f"/api/v1/media/{samples.STUDY}").content)).extractall(root)
+    names = [it.load().PatientName for it in FileSet(root / "DICOMDIR")]
+    assert names == [NAME] * len(files), names
+    dump = subprocess.check_output(["dcmdump", "+U8", "+sd", "+r", "+P", "PatientName", root / "DICOM"])
+    assert dump.decode().count(NAME) == len(files)
+    subprocess.run(["dcmmkdir", "-q", "+r", "+D", "DCMTK", "DICOM"], cwd=root, check=True)
+    ours, theirs = records_of(root / "DICOMDIR"), records_of(root / "DCMTK")
+    assert ours.pop(samples.PRIVATE_CLASS).DirectoryRecordType == "PRIVATE"
+    for sop_class, record in ours.items():
+        ignored = ["SpecificCharacterSet", "ImageType" if record.DirectoryRecordType == "IMAGE" else ""]
+        for key in theirs[sop_class]:
+            if key.keyword not in ignored and not key.keyword.startswith("Offset"):
+                assert record.get(key.keyword) == key.value, (sop_class, key, record)
+    assert ours[uid.KeyObjectSelectionDocumentStorage].ConceptNameCodeSequence[0].CodeMeaning == samples.TITLE
+
+
+def film_sheets():
+    upload([file_of(image("2.25.9", PixelSpacing=[1, 4], ImageOrientationPatient=[1, 0, 0, 0, 1, 0]))])
     for study, expected in [(STUDY, f"{NAME}.*Se1Im12"), ("2.25.9", "RL50mm")]:
         sheets = ask(f"/api/v1/media/{study}/sheets?window=-600,1500").content
         text = subprocess.check_output(["pdftotext", "-raw", "-", "-"], input=sheets).decode()
@@ -206,6 +252,7 @@ def exporting():
     assert [Image.open(root / "IHE_PDI" / it.get("src")).format for it in page.iterfind(".//{*}img")] == ["JPEG"] * 12
     write_altered_copies({name: archive.read(name) for name in archive.namelist()})
     film_sheets()
+    character_sets_and_records()
     print(ask("/api/v1/media-key").json()["key"])
 
 

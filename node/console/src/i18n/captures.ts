@@ -21,6 +21,7 @@ export const CAPTURE_TEXT = {
   captureOrder: ['(ordered, no images yet)', '（已申请，尚无影像）'],
   captureDate: ['Date, if not today', '检查日期（不填为今天）'],
   captureChoose: ['Choose files', '选择文件'],
+  captureReduced: ['A photograph over 27.9 megapixels is filed at a reduced size.', '超过 2790 万像素的照片将缩小后归档。'],
   capturesLeft: ['{count} files to confirm', '还有 {count} 个文件待确认'],
   captureTooLarge: ['The file exceeds {limit} MiB. Split the video, or lower its resolution.', '文件超过 {limit} MiB，请分段或降低分辨率。'],
   captureQuestion: ['Does this belong to {who}? It is filed as: {kind}.', '请确认这是 {who} 的资料，类型为{kind}。'],

@@ -1,5 +1,5 @@
 //! Decodes one compressed frame with `dicom-pixeldata`, or with `libjpeg-turbo-rs` if it is lossy 12-bit JPEG.
-//! Encodes one with CharLS.
+//! Encodes one with CharLS, and decodes photographs with `jpeg-decoder`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -38,6 +38,23 @@ impl Job {
                 let cause = std::iter::successors(Some(&*error), |error| error.source()).last();
                 Err(cause.map(ToString::to_string).unwrap_or_default())
             }
+            Err(_) => Err("the codec failed on a compressed frame".into()),
+        }
+    }
+
+    /// Scales each block of a JPEG file as it is decoded, so that the full-size samples are never in memory.
+    pub fn decode_picture(self) -> Result<Vec<u8>, String> {
+        let decode = || -> Result<Vec<u8>, jpeg_decoder::Error> {
+            let mut decoder = jpeg_decoder::Decoder::new(self.stored.as_slice());
+            decoder.set_max_decoding_buffer_size(self.decoded_bytes());
+            decoder.read_info()?;
+            if decoder.info().is_some_and(|it| it.width > self.columns) {
+                decoder.scale(self.columns, self.rows)?;
+            }
+            decoder.decode()
+        };
+        match catch_unwind(AssertUnwindSafe(decode)) {
+            Ok(decoded) => decoded.map_err(|it| it.to_string()),
             Err(_) => Err("the codec failed on a compressed frame".into()),
         }
     }

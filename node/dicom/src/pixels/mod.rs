@@ -25,8 +25,8 @@ use crate::json_values::swap_words;
 use crate::source::{Source, SourceError};
 use crate::walk::WalkError;
 
-/// The largest frame that is decoded or rendered, uncompressed. A mammogram has up to 46 MB.
-pub const FRAME_BYTES_MAX: usize = 64 << 20;
+/// The largest frame that is decoded or rendered, uncompressed. A photograph of 24 megapixels has 74 MB.
+pub const FRAME_BYTES_MAX: usize = 80 << 20;
 
 /// Frames and rendered images that wait for their clients.
 static HELD: Budget = Budget::new(160 << 20);
@@ -100,11 +100,12 @@ pub fn can_decode(transfer_syntax: &str) -> bool {
     Codec::of(transfer_syntax).is_some()
 }
 
-/// Decodes an 8-bit JPEG file, whose header states this shape, to grey or RGB samples. Waits for memory.
+/// Decodes an 8-bit JPEG file to grey or RGB samples of this shape: its own, or a half or a quarter of each side.
+/// Waits for memory.
 pub(crate) fn decode_jpeg(stored: Vec<u8>, rows: u16, columns: u16, samples: u16) -> Result<Vec<u8>, PixelError> {
     let job = Job { codec: Codec::Jpeg, rows, columns, samples, sample_bytes: 1, stored };
     let _decoding = DECODING.take((2 * job.decoded_bytes()).max(DECODER_BYTES_MIN))?;
-    worker::decode(job)
+    worker::decode_picture(job)
 }
 
 /// One frame's samples in little endian order, each with the image's Bits Allocated.

@@ -1,7 +1,7 @@
 //! Runs the codecs in child processes. Two of them are C or C++, so a bad stream can crash or hang more than a thread.
 //!
 //! A request is five 16-bit numbers and a block; a response is a flag and a block, which holds samples or an error's text.
-//! The first number is the codec, with a precision in its high byte if the frame is to be encoded.
+//! The first number is the codec, with a precision in its high byte if the frame is to be encoded, or else `PICTURE` or 0.
 //! A block starts with its 32-bit length. All numbers are little endian.
 
 use std::io::{self, Read, Write};
@@ -19,6 +19,8 @@ const DECODE_TIMEOUT: Duration = Duration::from_secs(60);
 const REUSE_BYTES_MAX: usize = 4 << 20;
 /// A codec may return two bytes for a sample of which one is allocated.
 const BLOCK_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
+/// In place of a precision: the block is a JPEG file, to be scaled to the shape.
+const PICTURE: u8 = u8::MAX;
 
 static COMMAND: OnceLock<fn() -> Command> = OnceLock::new();
 /// There are never more than the decoding budget lets run at once.
@@ -33,12 +35,20 @@ pub(super) fn decode(job: Job) -> Result<Vec<u8>, PixelError> {
     submit(job, 0)
 }
 
+pub(super) fn decode_picture(job: Job) -> Result<Vec<u8>, PixelError> {
+    submit(job, PICTURE)
+}
+
 pub(super) fn encode(job: Job, precision: u8) -> Result<Vec<u8>, PixelError> {
     submit(job, precision)
 }
 
 fn run(job: Job, precision: u8) -> Result<Vec<u8>, String> {
-    if precision == 0 { job.run() } else { job.encode(precision) }
+    match precision {
+        0 => job.run(),
+        PICTURE => job.decode_picture(),
+        _ => job.encode(precision),
+    }
 }
 
 fn submit(job: Job, precision: u8) -> Result<Vec<u8>, PixelError> {

@@ -1,5 +1,6 @@
 //! Reads and writes reports: structured reports (PS3.3 A.35) and encapsulated PDF (PS3.3 A.45.1).
 
+mod bitmap;
 mod codes;
 pub(crate) mod picture;
 mod reader;

@@ -5,6 +5,8 @@ use std::io::{Cursor, Write};
 use flate2::Compression;
 use flate2::write::ZlibEncoder;
 
+use super::bitmap::Bitmap;
+
 /// An A4 page at 600 dots an inch.
 const PAGE_PIXELS_MAX: usize = 36_000_000;
 const DECODED_PIXELS_MAX: usize = 4 * PAGE_PIXELS_MAX;
@@ -67,6 +69,13 @@ fn exif_orientation(tiff: &[u8]) -> Option<u16> {
 
 /// PDF takes a JPEG file as it is, so only its headers are read.
 pub(crate) fn jpeg(file: &[u8]) -> Option<Page> {
+    let (page, _) = jpeg_header(file)?;
+    pixels(page.width, page.height)?;
+    Some(Page { data: file.to_vec(), ..page })
+}
+
+/// A page of any size without its data, and whether the file is progressive.
+pub(crate) fn jpeg_header(file: &[u8]) -> Option<(Page, bool)> {
     let number = |at: usize| bytes(file, at).map(|it| usize::from(u16::from_be_bytes(it)));
     let (mut at, mut orientation) = (2, None::<u16>);
     loop {
@@ -88,12 +97,16 @@ pub(crate) fn jpeg(file: &[u8]) -> Option<Page> {
         _ => return None,
     };
     let (height, width) = (number(at + 5)?, number(at + 7)?);
-    pixels(width, height)?;
     memchr::memmem::rfind(file.get(at..)?, b"\xff\xd9")?;
-    Some(Page { width, height, colours, filter: "DCT", orientation, data: file.to_vec() })
+    Some((Page { width, height, colours, filter: "DCT", orientation, data: Vec::new() }, file[at + 1] == 0xc2))
 }
 
 impl Pictures {
+    /// Decodes at most this many pixels.
+    pub(crate) fn within(pixels: usize) -> Self {
+        Self { decoded_pixels: DECODED_PIXELS_MAX.saturating_sub(pixels) }
+    }
+
     /// Room for a picture in RGB, if it is within the limits.
     fn reserve(&mut self, width: usize, height: usize) -> Option<Vec<u8>> {
         let count = pixels(width, height).filter(|it| self.decoded_pixels + it <= DECODED_PIXELS_MAX)?;
@@ -124,32 +137,10 @@ impl Pictures {
     }
 
     pub(crate) fn bmp(&mut self, file: &[u8]) -> Option<Raster> {
-        let number = |at: usize| bytes(file, at).map(|it| u32::from_le_bytes(it) as usize);
-        let (data, header, width) = (file.get(number(10)?..)?, number(14)?, number(18)?);
-        let (upwards, bits) = (i32::from_le_bytes(bytes(file, 22)?), usize::from(u16::from_le_bytes(bytes(file, 28)?)));
-        let is_plain = match (number(30)?, bits) {
-            (0, 1 | 4 | 8 | 24 | 32) => true,
-            (3, 32) => [number(54)?, number(58)?, number(62)?] == [0x00ff_0000, 0xff00, 0xff],
-            _ => false,
-        };
-        let palette = file.get(14..)?.get(header..).filter(|_| is_plain && header >= 40)?;
-        let height = upwards.unsigned_abs() as usize;
-        let mut rgb = self.reserve(width, height)?;
-        let stride = (width * bits).div_ceil(32) * 4;
-        for line in 0..height {
-            let stored = if upwards > 0 { height - 1 - line } else { line };
-            let row = data.get(stored * stride..)?;
-            for bit in (0..width).map(|it| it * bits) {
-                let [blue, green, red] = if bits > 8 {
-                    bytes::<3>(row, bit / 8)?
-                } else {
-                    let index = (*row.get(bit / 8)? << (bit % 8)) >> (8 - bits);
-                    bytes::<3>(palette, 4 * usize::from(index))?
-                };
-                rgb.extend([red, green, blue]);
-            }
-        }
-        Some(Raster { width, height, orientation: None, rgb })
+        let bitmap = Bitmap::parse(file)?;
+        let mut rgb = self.reserve(bitmap.width, bitmap.height)?;
+        bitmap.decode(&mut rgb)?;
+        Some(Raster { width: bitmap.width, height: bitmap.height, orientation: None, rgb })
     }
 
     /// A PDF file with a page for each picture. The same pictures give the same bytes.
@@ -236,6 +227,7 @@ mod tests {
             (bmp(2, 24, &[], &[255, 255, 255, 0, 0, 0, 255, 0]), &lossless),
             (bmp(-2, 32, &[], &[0, 0, 255, 0, 255, 255, 255, 0]), &lossless),
             (bmp(2, 1, &[0, 0, 255, 0, 255, 255, 255, 0], &[128, 0, 0, 0, 0, 0, 0, 0]), &lossless),
+            (bmp(2, 16, &[], &[255, 127, 0, 0, 0, 124, 0, 0]), &lossless),
             (photo.clone(), &photo),
         ] {
             let pdf = Pictures::default().pdf(&[file.clone(), file.clone()]).unwrap();

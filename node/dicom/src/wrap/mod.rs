@@ -27,13 +27,15 @@ const FIRST_SERIES_NUMBER: i64 = 8001;
 
 #[derive(Debug, thiserror::Error)]
 pub enum WrapError {
-    #[error("this file format is not supported; save it as JPEG, PNG, BMP, PDF or MP4 with H.264")]
+    #[error(
+        "this file format is not supported; save it as JPEG, PNG, BMP, PDF or MP4 with H.264, and turn off HEIC in a phone's camera"
+    )]
     Format,
     #[error("this is already a DICOM file; send it with the image upload")]
     Dicom,
     #[error("the file exceeds 128 MiB; split the video, or lower its resolution")]
     TooLarge,
-    #[error("the picture is damaged, unusual or over 22 megapixels; save it as a smaller RGB JPEG or PNG")]
+    #[error("the picture is damaged, unusual or too large; save it as an RGB JPEG of at most 65 megapixels")]
     Picture,
     #[error("the document is incomplete or exceeds 16 MiB; scan it again at a lower resolution")]
     Document,
@@ -201,6 +203,9 @@ fn picture_modules(out: &mut Elements, picture: Picture, kind: CaptureKind) -> O
     };
     image_modules(out, picture.size, photometric, picture.is_lossy.then_some("ISO_10918_1"));
     out.text(tags::CONVERSION_TYPE, if kind == CaptureKind::Film { "DF" } else { "DI" });
+    if let Some([width, height]) = picture.reduced_from {
+        out.text(tags::DERIVATION_DESCRIPTION, format!("由 {width}×{height} 像素的原图缩小"));
+    }
     if picture.is_coded {
         return Some(picture.bytes);
     }

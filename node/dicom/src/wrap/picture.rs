@@ -1,18 +1,28 @@
 //! Turns a picture upright and removes its metadata. An upright baseline JPEG keeps its coded data.
+//! A JPEG that is too large to be rendered is reduced.
 
 use jpeg_encoder::{ColorType, Encoder};
 
 use super::WrapError;
 use crate::pixels::{FRAME_BYTES_MAX, PixelError, decode_jpeg};
 use crate::report::Pictures;
-use crate::report::picture::jpeg;
+use crate::report::picture::{Raster, jpeg_header};
 
 const JPEG_QUALITY: u8 = 90;
 const PNG_DEPTH_AT: usize = 24;
+/// A larger picture could not be rendered.
+const STORED_PIXELS_MAX: usize = FRAME_BYTES_MAX / 3;
+const JPEG_PIXELS_MAX: usize = 210_000_000;
+/// Its decoder holds six bytes for each pixel of the original.
+const PROGRESSIVE_PIXELS_MAX: usize = 65_000_000;
+/// Tells the decoder to use the standard Huffman tables where there are none, as in a frame of Motion JPEG.
+const MOTION_JPEG: &[u8] = b"\xff\xe0\x00\x07AVI1\x00";
 
 pub(super) struct Picture {
     /// Width and height.
     pub size: [u16; 2],
+    /// The width and height of the file, if it was reduced.
+    pub reduced_from: Option<[usize; 2]>,
     pub is_grey: bool,
     pub is_lossy: bool,
     /// The bytes are a JPEG file, and not samples.
@@ -20,11 +30,26 @@ pub(super) struct Picture {
     pub bytes: Vec<u8>,
 }
 
-/// A larger picture could not be rendered.
-fn checked_size(width: usize, height: usize) -> Result<[u16; 2], WrapError> {
-    match (u16::try_from(width), u16::try_from(height)) {
-        (Ok(columns), Ok(rows)) if 3 * width * height <= FRAME_BYTES_MAX => Ok([columns, rows]),
-        _ => Err(WrapError::Picture),
+fn checked_size(width: usize, height: usize) -> Option<[u16; 2]> {
+    let size = [u16::try_from(width).ok()?, u16::try_from(height).ok()?];
+    (1..=STORED_PIXELS_MAX).contains(&(width * height)).then_some(size)
+}
+
+/// The size at which a JPEG is stored.
+fn fitted_size(width: usize, height: usize, is_progressive: bool) -> Option<[u16; 2]> {
+    let pixels_max = if is_progressive { PROGRESSIVE_PIXELS_MAX } else { JPEG_PIXELS_MAX };
+    let size = [1, 2, 4].into_iter().find_map(|it| checked_size(width.div_ceil(it), height.div_ceil(it)));
+    size.filter(|_| width * height <= pixels_max)
+}
+
+/// Of 16 bits a sample, the upper byte is kept. That suits a phone's screenshot, but not a radiograph: one that is grey
+/// needs its depth, and one with up to 14 bits in use would be nearly black.
+fn read_png(file: &[u8]) -> Option<Raster> {
+    let decode = || Pictures::within(STORED_PIXELS_MAX).png(file);
+    match file.get(PNG_DEPTH_AT..)? {
+        [16, 0 | 4, ..] => None,
+        [16, ..] => decode().filter(|raster| raster.rgb.iter().any(|it| *it >= 64)),
+        _ => decode(),
     }
 }
 
@@ -57,32 +82,35 @@ impl Picture {
     pub fn read(file: &[u8]) -> Result<Self, WrapError> {
         let raster = match file {
             [0xff, 0xd8, ..] => return Self::read_jpeg(file),
-            [b'B', b'M', ..] => Pictures::default().bmp(file),
-            // Keeping the upper byte would leave a 12-bit radiograph nearly black.
-            [0x89, b'P', b'N', b'G', ..] if file.get(PNG_DEPTH_AT) == Some(&16) => None,
-            [0x89, b'P', b'N', b'G', ..] => Pictures::default().png(file),
+            [b'B', b'M', ..] => Pictures::within(STORED_PIXELS_MAX).bmp(file),
+            [0x89, b'P', b'N', b'G', ..] => read_png(file),
             _ => return Err(WrapError::Format),
         };
         let raster = raster.ok_or(WrapError::Picture)?;
-        let size = checked_size(raster.width, raster.height)?;
-        Self { size, is_grey: false, is_lossy: false, is_coded: false, bytes: raster.rgb }.upright(raster.orientation)
+        let size = checked_size(raster.width, raster.height).ok_or(WrapError::Picture)?;
+        Self { size, reduced_from: None, is_grey: false, is_lossy: false, is_coded: false, bytes: raster.rgb }
+            .upright(raster.orientation)
     }
 
     fn read_jpeg(file: &[u8]) -> Result<Self, WrapError> {
-        let page = jpeg(file).ok_or(WrapError::Picture)?;
-        let (size, is_grey) = (checked_size(page.width, page.height)?, page.colours == "Gray");
+        let (page, is_progressive) = jpeg_header(file).ok_or(WrapError::Picture)?;
+        let size = fitted_size(page.width, page.height, is_progressive).ok_or(WrapError::Picture)?;
+        let reduced_from = (usize::from(size[0]) < page.width).then_some([page.width, page.height]);
+        let is_grey = page.colours == "Gray";
         let decode = |file: Vec<u8>| decode_jpeg(file, size[1], size[0], if is_grey { 1 } else { 3 });
         if !matches!(page.orientation, Some(2..=8))
+            && reduced_from.is_none()
             && let Some(bytes) = stripped(file)
+            && bytes.len() <= FRAME_BYTES_MAX
             && decode(bytes.clone()).is_ok()
         {
-            return Ok(Self { size, is_grey, is_lossy: true, is_coded: true, bytes });
+            return Ok(Self { size, reduced_from, is_grey, is_lossy: true, is_coded: true, bytes });
         }
-        let bytes = decode(page.data).map_err(|error| match error {
+        let bytes = decode([&file[..2], MOTION_JPEG, &file[2..]].concat()).map_err(|error| match error {
             PixelError::Malformed(_) | PixelError::Unsupported(_) => WrapError::Picture,
             error => WrapError::Decoder(error),
         })?;
-        Self { size, is_grey, is_lossy: true, is_coded: false, bytes }.upright(page.orientation)
+        Self { size, reduced_from, is_grey, is_lossy: true, is_coded: false, bytes }.upright(page.orientation)
     }
 
     /// Applies an EXIF orientation to the samples.
@@ -114,5 +142,26 @@ impl Picture {
         let encoded = Encoder::new(&mut out, JPEG_QUALITY).encode(&self.bytes, self.size[0], self.size[1], colour);
         encoded.map_err(|_| WrapError::Picture)?;
         Ok(out)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_photograph_is_reduced_only_as_far_as_needed() {
+        for (width, height, is_progressive, expected) in [
+            (5712, 4284, false, Some([5712, 4284])),
+            (8064, 6048, false, Some([4032, 3024])),
+            (9248, 6936, true, Some([4624, 3468])),
+            (12_000, 9000, false, Some([6000, 4500])),
+            (16_384, 12_288, false, Some([4096, 3072])),
+            (12_000, 9000, true, None),
+            (20_000, 11_000, false, None),
+            (640, 0, false, None),
+        ] {
+            assert_eq!(fitted_size(width, height, is_progressive), expected, "{width}x{height}");
+        }
     }
 }

@@ -89,7 +89,7 @@ function Filing({ patient, person, targets, only, onChange }: Schema['CaptureTar
           </Radio.Group>
           {!study && <label className="row">{t('captureDate')}<Input type="date" style={{ width: 'auto' }} value={date} onChange={event => setDate(event.target.value)} /></label>}
           <div className="row">
-            <input ref={input} type="file" multiple hidden accept=".jpg,.jpeg,.png,.bmp,.pdf,.mp4" onChange={event => chosen(event.target)} />
+            <input ref={input} type="file" multiple hidden accept=".jpg,.jpeg,.png,.bmp,.pdf,.mp4,.mov" onChange={event => chosen(event.target)} />
             {!only && <Button disabled={!kind} onClick={() => input.current?.click()}>{t('captureChoose')}</Button>}
             {queue.length > 1 && <span className="muted">{t('capturesLeft', { count: queue.length })}</span>}
           </div>
@@ -125,6 +125,7 @@ function Confirmation({ source: { id, name, file }, kind, patient, who, study, d
     <Card title={name}>
       <div className="stack">
         {isTooLarge ? <Notice type="error" title={t('captureTooLarge', { limit: MEBIBYTES_MAX })} /> : <Loaded query={preview}>{shown => <Preview shown={shown} name={name} />}</Loaded>}
+        {preview.isSuccess && /\.jpe?g$/i.test(name) && <span className="muted">{t('captureReduced')}</span>}
         {preview.isSuccess && <strong>{t('captureQuestion', { who, kind: t(`capture-${kind}`) })}</strong>}
         <Failure error={store.error} />
         <div className="row">
