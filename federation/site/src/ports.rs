@@ -157,6 +157,11 @@ pub trait Images: Send + Sync + 'static {
     /// Reads an object's attributes, and samples its pixels if asked. `None` if its bytes are damaged.
     fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> Result<Option<ImageFacts>, ImageError>;
 
+    /// Reads an object's Patient's Age. `None` if its bytes are damaged.
+    fn stated_age(&self, _object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        Ok(None)
+    }
+
     /// Reads an object of a report's SOP class. `None` if it is damaged. A store without bytes has only final reports.
     fn report_facts(&self, _object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         Ok(Some(ReportFacts { is_doctors: true, is_final: true, predecessors: Vec::new(), issued: String::new() }))

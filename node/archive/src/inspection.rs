@@ -3,6 +3,7 @@
 use std::io;
 
 use tessera_clinical::facts::ImageFacts;
+use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::inspection::inspect;
 use tessera_dicom::syntax::TransferSyntax;
@@ -13,6 +14,17 @@ use crate::Archive;
 use crate::charsets::charset_policy;
 
 impl Archive {
+    /// An object's Patient's Age. `None` if the object is lost or damaged. Blocks for the disk.
+    pub fn stated_age(&self, object: &ObjectRecord) -> anyhow::Result<Option<String>> {
+        let syntax = Uid::parse(&object.receipt.transfer_syntax)?;
+        let policy = charset_policy(object.receipt.character_set.as_deref());
+        match ObjectFacts::read(self.source(object, &syntax), &TransferSyntax::of(&syntax), &policy) {
+            Ok(facts) => Ok(Some(facts.patient.age.trim().to_ascii_uppercase())),
+            // The inspection tells damage from an error that may pass.
+            Err(_) => self.inspect(object, false).map(|_| None),
+        }
+    }
+
     /// `None` if the object is lost or damaged. An error may pass, so it says nothing about the object. Blocks for the
     /// disk.
     pub fn inspect(&self, object: &ObjectRecord, with_pixels: bool) -> anyhow::Result<Option<ImageFacts>> {

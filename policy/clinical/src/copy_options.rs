@@ -4,6 +4,9 @@
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Options {
+    /// The best known values, which replace the image's. The birth date only gives the age. Empty means unknown.
+    pub sex: Option<String>,
+    pub birth_date: Option<String>,
     /// Keeps the makers' listed measurements (PS3.15 E.3.10).
     pub retain_safe_private: bool,
 }

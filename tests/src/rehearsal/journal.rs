@@ -24,6 +24,7 @@ pub enum Kind {
     Access,
     Expiry,
     Storage,
+    Research,
     Request,
 }
 

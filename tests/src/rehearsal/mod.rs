@@ -19,6 +19,7 @@ mod page;
 mod planted;
 mod population;
 mod questions;
+mod research;
 mod resources;
 mod sent;
 mod truth;

@@ -1,5 +1,5 @@
 //! The year after the day, on the same nodes: a join, a township's move, a departure, the expiries, a closed
-//! alliance and an export.
+//! alliance, a research project and an export.
 
 use std::collections::BTreeSet;
 
@@ -54,6 +54,8 @@ pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doct
     year.expire()?;
     year.close_alliance()?;
     year.plant_faults()?;
+    let exams = [44, 20, 14, 14].map(|age_days| year.exam(Site::Newcomer, age_days));
+    super::research::rehearse(year.driver, exams)?;
     year.restrict_studies()?;
     year.export()
 }

@@ -74,6 +74,7 @@ mod sensitive;
 mod shared_node;
 mod shares;
 mod statistics;
+mod subjects;
 mod succession;
 mod supervisor;
 mod tallies;

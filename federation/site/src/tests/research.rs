@@ -66,7 +66,7 @@ impl Trial {
             .consent
     }
 
-    fn decide(&self, world: &World, approves: bool) {
+    pub fn decide(&self, world: &World, approves: bool) {
         ok(world[A].exchange.research.decide(&officer(world), &self.id, approves, String::new()));
         self.run(world);
     }
@@ -455,6 +455,17 @@ fn many_studies_of_one_patient_are_suppressed() {
     (60..72).for_each(|number| world[A].store_quiet(slice(&format!("1.2.{number}"), 1)));
     world.register(A);
     assert!(matches!(own_count(&world), Count::AtLeast { studies: 0, is_partial: false, .. }));
+}
+
+#[test]
+fn many_ids_of_one_person_are_suppressed() {
+    let world = World::with_study();
+    for number in 60..72 {
+        world[A].load_rows(&[&format!("TRIAL,P{number},resident,000000198001010021")]);
+        world[A].store_quiet(Description { patient_id: format!("P{number}"), ..slice(&format!("1.2.{number}"), 1) });
+    }
+    world.register(A);
+    assert!(matches!(own_count(&world), Count::AtLeast { studies: 0, .. }));
 }
 
 #[test]

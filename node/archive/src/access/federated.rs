@@ -13,6 +13,7 @@ use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
+use tessera_site::features::identity::Particulars;
 use tessera_site::features::validity::OnScreen;
 use tessera_site::text::Message;
 
@@ -65,6 +66,11 @@ pub trait Federated: Send + Sync + 'static {
     /// The de-identified studies that were delivered to the caller's projects.
     fn research_studies(&self) -> anyhow::Result<Vec<StudyRecord>> {
         Ok(Vec::new())
+    }
+
+    /// The sex and age of an own study's patient.
+    fn particulars(&self, own: &StudyRecord) -> Particulars {
+        Particulars::in_images(&own.description)
     }
 
     /// Why an own study that was opened as this patient's must no longer be sent.

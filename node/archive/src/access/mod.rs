@@ -36,6 +36,7 @@ use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::{self, CatalogueError, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::features::identity::Particulars;
 use tessera_site::text::Message;
 use tessera_storage::engine::View;
 
@@ -140,6 +141,11 @@ impl Access {
         let own = self.own_study(proof.study_uid())?.filter(|_| proof.deidentified().is_none());
         let site = own.as_ref().and_then(|own| self.archive.config().site.iter().find(|it| it.id.as_str() == own.site));
         Ok((site.map(|it| self.own_name(it)).unwrap_or_default(), own))
+    }
+
+    /// The sex and age of the patient of a study that [`Self::holder_of`] has returned. Blocks for the disk.
+    pub fn particulars(&self, own: &StudyRecord) -> Particulars {
+        self.federated.particulars(own)
     }
 
     fn confined(&self, caller: &Caller, federated: Arc<dyn Federated>) -> Arc<Self> {

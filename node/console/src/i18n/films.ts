@@ -49,8 +49,8 @@ export const FILM_TEXT = {
   ],
   patientArchive: ['Patient archive', '影像档案'],
   patientArchiveHelp: [
-    "This credential opens all of the patient's examinations here, future ones too, except sensitive ones. A child's ends at the age that the hospital has set. A new one replaces the earlier ones.",
-    '患者凭此凭证可查看在本院的历次及今后的检查，敏感检查除外。儿童的凭证到本院规定的年龄即失效。发放新凭证后，原凭证即失效。',
+    "This credential opens all of the patient's examinations here, future ones too, except sensitive ones. A child's ends at the age that the hospital has set. If the age is unknown, it lasts a year. A new one replaces the earlier ones.",
+    '患者凭此凭证可查看在本院的历次及今后的检查，敏感检查除外。儿童的凭证到本院规定的年龄即失效。年龄不详的，有效期为一年。发放新凭证后，原凭证即失效。',
   ],
   issuePatientArchive: ['Issue an archive credential', '发放档案凭证'],
   patientArchiveUse: ["See and compare your examinations, save reports, or ask for an expert's reading.", '查看、对比历次检查，保存报告，或申请专家阅片。'],

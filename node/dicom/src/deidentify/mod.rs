@@ -99,6 +99,8 @@ pub fn deidentify_with<'a>(
     };
     let mut walker = Walker::new(source, Encoding::EXPLICIT_LITTLE);
     let (mut top, pixel_bytes) = Item::read_to_pixels(&mut walker)?;
+    options.sex.iter().for_each(|it| top.set(tags::PATIENT_SEX, it));
+    options.birth_date.iter().for_each(|it| top.set(tags::PATIENT_BIRTH_DATE, it));
     let class = top.text(tags::SOP_CLASS_UID).strip_prefix(STORAGE_ROOT).unwrap_or_default();
     if !CLASSES.split(' ').any(|it| it == class) {
         return Err(DeidentifyError::Unsupported);

@@ -153,11 +153,12 @@ impl Portal {
         let summarise = move |portal: &Self, archive: &Archive, objects| {
             let (StudyRecord { description: study, modalities, .. }, objects) =
                 (portal.service.study(&film)?, archive.with_current_reports(objects));
+            let patient = portal.service.particulars(&film)?;
             Ok(Summary {
                 hospital: portal.service.hospital(&film),
                 patient_name: display_name(&study.patient_name),
-                age: age_at(&study.birth_date, &study.study_date).unwrap_or_default(),
-                sex: study.sex,
+                age: age_at(&patient.birth_date, &study.study_date).unwrap_or(patient.stated_age),
+                sex: patient.sex,
                 study_date: study.study_date,
                 description: study.study_description,
                 accession: study.accession,

@@ -16,6 +16,7 @@ use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
+use tessera_site::features::identity::Particulars;
 use tessera_site::features::validity::{Ground, OnScreen, Viewer};
 use tessera_site::text::Message;
 use tessera_site::{Caller, Site};
@@ -95,6 +96,10 @@ impl Federated for Federation {
     fn research_studies(&self) -> anyhow::Result<Vec<StudyRecord>> {
         let copies = self.site.exchange.copies.searchable(&self.operations.caller())?;
         Ok(copies.into_iter().filter_map(|it| it.study).collect())
+    }
+
+    fn particulars(&self, own: &StudyRecord) -> Particulars {
+        self.site.identity.identities.particulars(own).unwrap_or_else(|_| Particulars::in_images(&own.description))
     }
 
     fn own_closed(&self, study: &str, patient: &LocalPatient) -> anyhow::Result<Option<Closed>> {

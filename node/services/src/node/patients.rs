@@ -73,15 +73,17 @@ fn patients_of(site: &Site, caller: &Caller, studies: Vec<StudyMatch>) -> Result
     for study in studies {
         let StudyMatch::Local(LocalStudy { description: it, .. }) = study else { continue };
         let own = catalogue::study(site.base.catalogue.view(), &it.study)?.filter(|own| caller.may_see(&own.site));
-        let Some(patient) = own.and_then(|own| site.identity.input.local_id(&own)) else { continue };
+        let Some(own) = own else { continue };
+        let Some(patient) = site.identity.input.local_id(&own) else { continue };
         if listed.insert((patient.clone(), it.patient_name.clone())) {
             let (patient_id, name, last_study_date) = (it.patient_id, it.patient_name, it.study_date);
+            let known = site.identity.identities.particulars(&own)?;
             patients.push(LocalPatient {
                 patient,
                 patient_id,
                 name,
-                sex: it.sex,
-                birth_date: it.birth_date,
+                sex: known.sex,
+                birth_date: known.birth_date,
                 last_study_date,
             });
         }

@@ -64,6 +64,11 @@ impl Extents {
 
     /// Brings a report up to date with the items that its study is now mapped to.
     pub fn judge(&self, report: &mut Report, items: &[&Item], is_child: bool) {
+        self.judge_by_age(report, items, Some(is_child));
+    }
+
+    /// The same if the age may be unknown. A scan that only suffices for a child then fails for lack of the age.
+    pub fn judge_by_age(&self, report: &mut Report, items: &[&Item], is_child: Option<bool>) {
         let is_own = |it: &super::Finding| it.rule == RULE && it.series.is_empty();
         let remarks = items.iter().filter_map(|item| self.shortfall(item, is_child));
         let found = remarks.map(|it| it.into_finding(RULE, Level::National, Check::SliceGaps, Severity::Fail, ""));
@@ -73,10 +78,23 @@ impl Extents {
         }
     }
 
-    fn shortfall(&self, item: &Item, is_child: bool) -> Option<Remark> {
+    fn shortfall(&self, item: &Item, is_child: Option<bool>) -> Option<Remark> {
         let mm = *self.0.get(&item.modality)?;
         let (adult, _) = LEAST_MM.iter().find(|(_, parts)| parts.split(' ').any(|it| item.anatomy.has_part(it)))?;
-        let least = if is_child { adult * CHILD_PERCENT / 100 } else { *adult };
+        let child = adult * CHILD_PERCENT / 100;
+        if is_child.is_none() && (child..*adult).contains(&mm) {
+            return Some(Remark::found(
+                0,
+                format!(
+                    "the slices cover only {mm} mm, enough for a small child, but the age is unknown; \
+                     send all images or add the birth date"
+                ),
+                format!(
+                    "扫描范围过短：图像仅覆盖 {mm} mm，只适用于幼儿，而患者年龄不详，请核对图像是否传全或补录出生日期"
+                ),
+            ));
+        }
+        let least = if is_child == Some(true) { child } else { *adult };
         (mm < least).then(|| {
             Remark::found(
                 0,

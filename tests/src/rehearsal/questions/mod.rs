@@ -7,6 +7,7 @@ mod home;
 mod lists;
 mod overview;
 mod patients;
+mod research;
 mod storage;
 
 use std::collections::BTreeMap;
@@ -22,6 +23,7 @@ pub use home::home_pages;
 pub use lists::{case, case_alerts, lists, modality_worklist, pool, reported_cases, requested_cases};
 pub use overview::{View, overview, repeats};
 pub use patients::{histories, history, offer, standing_offers};
+pub use research::{PRIVACY_OFFICER, RESEARCHER, subjects};
 pub use storage::{compression, export};
 
 use super::driver::Driver;

@@ -104,6 +104,7 @@ fn a_wrong_merge_adds_nothing_to_an_archive_and_its_undoing_ends_those_issued_me
 #[test]
 fn another_hospital_is_only_named_and_only_for_an_open_study() {
     let scene = Scene(World::with_shared_node());
+    scene[A].store_quiet(Description { birth_date: "19900101".into(), ..image(STUDY, 9) });
     scene[A].store_at("township", image("1.2.5", 1), 1);
     scene[A].store_at("village", image("1.2.6", 1), 1);
     scene.conceal("1.2.6", VisibilityClass::Hidden);
@@ -130,6 +131,7 @@ fn only_an_adult_patient_learns_of_other_hospitals() {
         ("19900101", IdentityCheck::Other, 0),
         ("20200101", IdentityCheck::Guardian, 0),
         ("20200101", IdentityCheck::IdCard, 0),
+        ("", IdentityCheck::IdCard, 0),
     ] {
         let scene = Scene(World::with_shared_node());
         for (at, study) in [(A, "1.2.7"), (B, "1.2.8")] {
@@ -157,6 +159,24 @@ fn a_guardian_holds_only_a_childs_archive_and_only_until_the_birthday() {
     assert_eq!(error_code(to_guardian("X")), Some("portal.invalid"));
     for issued in [to_guardian("CHILD").unwrap(), issue(&scene, "CHILD")] {
         assert!((FIRST_OF_2038_MS - DAY_MS..=FIRST_OF_2038_MS).contains(&issued.status.link.expires_ms));
+    }
+}
+
+#[test]
+fn an_archive_lasts_by_the_best_known_age_and_a_year_without_one() {
+    for (born, age, row, years) in [
+        ("", "006Y", Some("HOSPITAL-A,CHILD,passport,CHN/E40271935,,F,20200101"), 11..=12),
+        ("", "006Y", None, 10..=11),
+        ("", "040Y", None, 99..=100),
+        ("", "", None, 1..=1),
+        ("19000101", "", None, 1..=1),
+    ] {
+        let (scene, series_description) = (Scene::new(), format!("aged {age}"));
+        row.into_iter().for_each(|it| drop(scene[A].load_rows(&[it])));
+        scene[A].store_quiet(Description { birth_date: born.into(), series_description, ..scan(LATER, "CHILD") });
+        scene.publish(A);
+        let link = issue(&scene, "CHILD").status.link;
+        assert!(years.contains(&((link.expires_ms - link.issued_ms) / DAY_MS / 365)), "{born} {age} {row:?}");
     }
 }
 

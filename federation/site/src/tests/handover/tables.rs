@@ -43,7 +43,7 @@ const STAYING: &[(&str, &str)] = &[
     ),
     (
         "their IDs and pseudonyms depend on this node's key",
-        "COURSES ENROLMENTS RECORDING_PARTS \
+        "COURSES ENROLMENTS RECORDING_PARTS RESEARCH_SUBJECTS \
          RELEASED_DEVICES SOLVED_CASES TEACHING_ATTEMPTS TEACHING_CASES",
     ),
     (

@@ -184,6 +184,11 @@ impl Images for NoImages {
         Ok(Some(ImageFacts { doses: Vec::from_iter(stated.map(dose)), ..facts }))
     }
 
+    /// A series description such as `aged 006Y` states it.
+    fn stated_age(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        Ok(object.description.series_description.strip_prefix("aged ").map(str::to_owned))
+    }
+
     /// A report replaces the one whose UID is its series description.
     fn report_facts(&self, object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         let predecessors = vec![object.description.series_description.clone()];

@@ -16,6 +16,7 @@ use tessera_dicom::charset::display_name;
 use tessera_dicom::correction::age_at;
 use tessera_dicom::render::{Placement, Plane};
 use tessera_dicom::source::in_memory;
+use tessera_site::features::identity::Particulars;
 
 use super::cache::{self, Cache};
 use super::object::Object;
@@ -233,7 +234,9 @@ pub async fn study(
     let outline = move |service: &Service, proof: &StudyAccess| -> Result<_, HttpError> {
         let (hospital, own) = service.access.holder_of(proof)?;
         let first = available.described.iter().map(|it| &it.record.description).min_by_key(|it| it.rows == 0).cloned();
+        let patient = own.as_ref().map(|it| service.access.particulars(it));
         let study = own.map(|it| it.description).or(first).unwrap_or_default();
+        let patient = patient.unwrap_or_else(|| Particulars::in_images(&study));
         let mut all = Series::all(available)?;
         for series in &mut all {
             series.read_headers(service)?;
@@ -241,8 +244,8 @@ pub async fn study(
         Ok(json!({
             "patient_name": display_name(&study.patient_name),
             "patient_id": study.patient_id,
-            "sex": study.sex,
-            "age": age_at(&study.birth_date, &study.study_date).unwrap_or_default(),
+            "sex": patient.sex,
+            "age": age_at(&patient.birth_date, &study.study_date).unwrap_or(patient.stated_age),
             "study_date": study.study_date,
             "study_time": study.study_time,
             "description": study.study_description,

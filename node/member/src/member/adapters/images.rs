@@ -56,6 +56,10 @@ impl Images for ArchiveImages {
         self.0.inspect(object, with_pixels).map_err(failed)
     }
 
+    fn stated_age(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
+        self.0.stated_age(object).map_err(failed)
+    }
+
     fn report_facts(&self, object: &ObjectRecord) -> Result<Option<ReportFacts>, ImageError> {
         self.0.report_facts(object).map_err(failed)
     }

@@ -26,4 +26,4 @@ pub use reconcile::Reconciler;
 pub(crate) use reconcile::ScanState;
 pub use review::{IdentityIssue, IdentityReview, IssueDetail, OpenReviews, Page};
 
-pub use crate::features::patients::{Hint, Identities, IdentityError, Links, PatientInput};
+pub use crate::features::patients::{Hint, Identities, IdentityError, Links, Particulars, PatientInput};

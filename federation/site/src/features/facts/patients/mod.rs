@@ -14,6 +14,7 @@ mod input;
 mod issuers;
 mod links;
 mod local_patients;
+mod particulars;
 mod resolve;
 mod respelling;
 mod row_cache;
@@ -32,6 +33,9 @@ pub(crate) use issuers::Issuers;
 pub(crate) use links::Basis;
 pub use links::Links;
 pub(crate) use links::{CONFIRMED, Unlinked};
+pub use particulars::Particulars;
+#[cfg(test)]
+pub(crate) use particulars::STATED_AGES;
 pub use resolve::Identities;
 pub(crate) use resolve::links_for;
 pub(crate) use rows::{CROSSWALK, Row, crosswalk_from};

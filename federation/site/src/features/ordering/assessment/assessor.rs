@@ -151,6 +151,7 @@ impl Assessor {
         let (inspection, reports, is_new) = self.inspection(study, &site, cause, &mut batch, &mut measured)?;
         let (items, settings) = (self.standards.catalogue()?, self.standards.settings()?);
         let day = Day::parse(&study.description.study_date);
+        let years = self.identities.particulars(study)?.years();
 
         let _writing = self.catalogue.lock();
         if catalogue::study(self.catalogue.view(), uid)?.as_ref() != Some(study) {
@@ -169,7 +170,7 @@ impl Assessor {
         self.recover_grade(study, &mut after)?;
         edit(&mut after)?;
         after.mapping = self.mappings.map_study(&items.value, &after)?;
-        self.judge_extent(&mut batch, study, measured, &items.value, &mut after)?;
+        self.judge_extent(&mut batch, study, years, measured, &items.value, &mut after)?;
         self.index_texts(&mut batch, uid, before.as_ref(), &after)?;
         if before.as_ref() != Some(&after) {
             ASSESSMENTS.put(&self.store, &mut batch, uid, &after);
@@ -259,6 +260,7 @@ impl Assessor {
         for object in &wanted {
             facts.extend(self.images.inspect(object, needs_check)?);
         }
+        self.identities.note_age(&*self.images, &study.description, &objects)?;
         self.put_doses(batch, uid, if needs_check { facts.as_slice() } else { &[] })?;
         let is_whole = needs_check && shortfall.is_none() && facts.len() == wanted.len();
         *measured = Some(quality::Extents::of(if is_whole { facts.as_slice() } else { &[] }));

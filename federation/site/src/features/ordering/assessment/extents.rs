@@ -1,6 +1,5 @@
 //! Stores how much of the body a study covers, so that it can be judged again when the study is mapped to other items.
 
-use tessera_clinical::Day;
 use tessera_clinical::catalogue::Catalogue;
 use tessera_clinical::quality::Extents;
 use tessera_storage::engine::Batch;
@@ -10,8 +9,8 @@ use crate::Result;
 use crate::catalogue::StudyRecord;
 use crate::store::{OwnStudy, tables};
 
-/// Six years.
-const CHILD_DAYS_MAX: i32 = 2_191;
+/// Younger children need shorter scans.
+const CHILD_UNDER_YEARS: u32 = 6;
 
 tables! {
     /// Study UID: the lengths that its slices cover.
@@ -27,6 +26,7 @@ impl Assessor {
         &self,
         batch: &mut Batch,
         study: &StudyRecord,
+        years: Option<u32>,
         measured: Option<Extents>,
         catalogue: &Catalogue,
         assessment: &mut Assessment,
@@ -37,10 +37,9 @@ impl Assessor {
             EXTENTS.put(&self.store, batch, &described.study, changed);
         }
         let items = Vec::from_iter(assessment.summary().items.iter().filter_map(|code| catalogue.item(code)));
-        let days = Day::parse(&described.study_date).zip(Day::parse(&described.birth_date));
-        let is_child = days.is_some_and(|(examined, born)| (0..CHILD_DAYS_MAX).contains(&examined.since(born)));
+        let is_child = years.map(|it| it < CHILD_UNDER_YEARS);
         if let Some(checked) = &mut assessment.inspection.checked {
-            measured.unwrap_or(stored).judge(&mut checked.report, &items, is_child);
+            measured.unwrap_or(stored).judge_by_age(&mut checked.report, &items, is_child);
         }
         Ok(())
     }

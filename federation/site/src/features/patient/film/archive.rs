@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tessera_policy::{BirthDate, Identifier, ReleaseState};
+use tessera_clinical::Day;
+use tessera_policy::{Identifier, ReleaseState};
 use time::{Date, Month};
 
 use super::desk::{Draft, is_registrar, note_of_check};
@@ -28,6 +29,8 @@ tables! {
 
 /// An adult's credential outlasts every retention period.
 const LIFETIME_DAYS: u32 = 36_500;
+/// For a patient who may be a child.
+const UNKNOWN_AGE_DAYS: u32 = 365;
 /// The shortest retention period. It also keeps a credential whose studies are missing only for a while.
 const EMPTY_KEPT_MS: u64 = 15 * 365 * DAY_MS;
 
@@ -61,20 +64,33 @@ pub(super) fn strongest(checked: &[Identifier]) -> Vec<Identifier> {
 }
 
 /// The start, in UTC, of the day on which somebody reaches an age; 0 before 1970.
-fn birthday_ms(born: &str, age: u32) -> Option<u64> {
-    BirthDate::parse(born).ok()?;
-    let date: i32 = born.replace(|it: char| !it.is_ascii_digit(), "").get(..8)?.parse().ok()?;
+fn birthday_ms(born: Day, age: u32) -> Option<u64> {
+    let date: i32 = born.compact().parse().ok()?;
     let (year, month) = (date / 10_000 + age as i32, Month::try_from((date / 100 % 100) as u8).ok()?);
     let on = |day: u8| Date::from_calendar_date(year, month, day).ok();
     let birthday = on((date % 100) as u8).or_else(|| on(28))?;
     Some(u64::try_from(birthday.midnight().assume_utc().unix_timestamp()).unwrap_or(0) * 1_000)
 }
 
-fn coming_of_age_ms(studies: &[StudyRecord], age: u32) -> Option<u64> {
-    studies.iter().filter_map(|it| birthday_ms(&it.description.birth_date, age)).min()
+/// Whether a patient is of age at some time.
+#[derive(Clone, Copy, PartialEq)]
+enum Majority {
+    /// With the earliest time at which the child may come of age.
+    Child(u64),
+    Adult,
+    Unknown,
 }
 
 impl Links {
+    fn majority(&self, studies: &[StudyRecord], age: u32, at_ms: u64) -> Result<Majority> {
+        let birth = self.validity.identities.birth_of(studies)?;
+        Ok(match birth.and_then(|it| birthday_ms(it.earliest, age).zip(birthday_ms(it.latest, age))) {
+            Some((earliest, _)) if at_ms < earliest => Majority::Child(earliest),
+            Some((_, latest)) if latest <= at_ms => Majority::Adult,
+            _ => Majority::Unknown,
+        })
+    }
+
     pub(super) fn holder(&self, link: &str) -> Result<Holder> {
         Ok(ARCHIVE_HOLDERS.get(&self.store, link)?.ok_or(FilmError::NotFound)?)
     }
@@ -123,22 +139,28 @@ impl Links {
         let Some(holder) = ARCHIVE_HOLDERS.get(&self.store, &link.id)? else {
             return Ok(false);
         };
-        let birthday = self.of_age_ms(link, &holder)?;
-        Ok(birthday.is_some_and(|at_ms| at_ms <= self.now_ms() && (holder.was_child || link.issued_ms < at_ms)))
+        let (studies, now_ms) = (self.studies_at_site(link, &holder)?, self.now_ms());
+        Ok(match self.majority(&studies, holder.guardian_until_age, link.issued_ms)? {
+            Majority::Child(until_ms) => until_ms <= now_ms,
+            Majority::Adult => holder.was_child,
+            // Earlier releases took such a patient for an adult.
+            Majority::Unknown => !studies.is_empty() && link.issued_ms + u64::from(UNKNOWN_AGE_DAYS) * DAY_MS <= now_ms,
+        })
     }
 
-    fn of_age_ms(&self, link: &Link, holder: &Holder) -> Result<Option<u64>> {
+    fn studies_at_site(&self, link: &Link, holder: &Holder) -> Result<Vec<StudyRecord>> {
         let mut studies = self.validity.identities.studies_under(&strongest(&holder.checked))?;
         studies.retain(|it| self.config.site_or_default(&it.site).id == link.site);
-        Ok(coming_of_age_ms(&studies, holder.guardian_until_age))
+        Ok(studies)
     }
 
     /// Whether a guardian or another representative may hold the credential.
     fn is_held_by_proxy(&self, link: &Link) -> Result<bool> {
         let (holder, other) = (self.holder(&link.id)?, <&str>::from(IdentityCheck::Other));
+        let studies = self.studies_at_site(link, &holder)?;
         Ok(holder.was_child
             || link.note.as_ref().is_some_and(|it| it.starts_with(other))
-            || self.of_age_ms(link, &holder)?.is_some_and(|at_ms| self.now_ms() < at_ms))
+            || self.majority(&studies, holder.guardian_until_age, self.now_ms())? != Majority::Adult)
     }
 
     /// Whether a link is an old archive credential whose patient has no study left at its site.
@@ -181,7 +203,7 @@ impl Desk {
         // A mistyped ID would otherwise open the examinations of whoever gets it later.
         let unknown = || FilmError::invalid("patient", "this hospital has no examination of this patient");
         let patient_name = studies.last().ok_or_else(unknown)?.description.patient_name.clone();
-        let days = self.days_of_archive(&studies, new.identity_check)?;
+        let (days, was_child) = self.days_of_archive(&studies, new.identity_check)?;
         let (links, watched) = (self.links.clone(), if phone.is_some() { studies } else { Vec::new() });
         let announced = self.links.runtime.offload(move || links.present_reports(&watched)).await;
 
@@ -189,25 +211,27 @@ impl Desk {
         let earlier = self.archives_of(caller, &checked)?.into_iter();
         let replaced = earlier.filter(|it| !it.is_revoked && it.site == caller.site).map(|it| it.id).collect();
         let draft = Draft { site: caller.site.clone(), subject: Subject::Archive(patient), days, note, replaced };
-        let was_child = days < LIFETIME_DAYS;
         let holder = |link| Some(Holder { link, checked, phone, announced, guardian_until_age, was_child });
         let issued = self.issue(caller, draft, holder).await?;
         Ok(Issued { study: Some(catalogue::Description { patient_name, ..Default::default() }), ..issued })
     }
 
-    /// A child's credential ends at the configured age, whichever document the desk saw.
-    fn days_of_archive(&self, studies: &[StudyRecord], check: IdentityCheck) -> Result<u32> {
-        let age = self.settings()?.guardian_until_age;
-        let birthday = coming_of_age_ms(studies, age);
-        match (birthday.unwrap_or(0).saturating_sub(self.links.now_ms()), check) {
-            (0, IdentityCheck::Guardian) => {
-                let why =
-                    message!("a guardian holds the archive only if the images show a patient under {age}").carried();
-                Err(FilmError::invalid("identity_check", why).into())
+    /// A child's credential ends at the configured age, whichever document the desk saw. Also returns whether it is one.
+    fn days_of_archive(&self, studies: &[StudyRecord], check: IdentityCheck) -> Result<(u32, bool)> {
+        let (age, now_ms) = (self.settings()?.guardian_until_age, self.links.now_ms());
+        let why = match (self.links.majority(studies, age, now_ms)?, check) {
+            (Majority::Child(until_ms), _) => return Ok((((until_ms - now_ms) / DAY_MS).max(1) as u32, true)),
+            (Majority::Adult, IdentityCheck::Guardian) => {
+                message!("a guardian holds the archive only of a patient under {age}")
             }
-            (0, _) => Ok(LIFETIME_DAYS),
-            (left_ms, _) => Ok((left_ms / DAY_MS).max(1) as u32),
-        }
+            (Majority::Unknown, IdentityCheck::Guardian) => message!(
+                "it is not known whether the patient is under {age}; record the birth date or the \
+                 resident ID number first"
+            ),
+            (Majority::Adult, _) => return Ok((LIFETIME_DAYS, false)),
+            (Majority::Unknown, _) => return Ok((UNKNOWN_AGE_DAYS, false)),
+        };
+        Err(FilmError::invalid("identity_check", why.carried()).into())
     }
 
     fn archives_of(&self, caller: &Caller, identifiers: &[Identifier]) -> Result<Vec<Link>> {

@@ -7,6 +7,7 @@ use tessera_consensus::UnixMillis;
 
 use super::{FilmError, Portal, Visit};
 use crate::catalogue::{ObjectRecord, StudyRecord};
+use crate::features::patients::Particulars;
 use crate::features::reports::{Standing, standings};
 use crate::ports::ReportFacts;
 use crate::{Result, message};
@@ -33,6 +34,11 @@ impl Portal {
 
     pub fn study(&self, visit: &Visit) -> Result<StudyRecord> {
         Ok(self.links.study(&visit.link.subject)?.ok_or(FilmError::NoSession)?)
+    }
+
+    /// The sex and age of the film's patient. It may block.
+    pub fn particulars(&self, visit: &Visit) -> Result<Particulars> {
+        self.links.validity.identities.particulars(&self.study(visit)?)
     }
 
     /// Audits a download before it begins, and returns the time for its sharing mark. An error must refuse it.

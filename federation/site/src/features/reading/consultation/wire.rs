@@ -34,7 +34,7 @@ impl Person {
     }
 }
 
-/// As the study's images name them.
+/// As the study's images name them, with the best known sex and birth date.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Patient {
     pub name: String,

@@ -75,6 +75,7 @@ impl Copies {
         [&it.patient_id, &it.accession, &it.birth_date].into_iter().for_each(|value| known.add(value));
         let (identities, view) = (&self.holder.authoriser.identities, self.holder.catalogue.view());
         let (resolution, mut names) = (identities.resolve(study)?, BTreeSet::new());
+        known.add(&identities.particulars(study)?.birth_date);
         let former = identities.former_identifiers(&resolution.local)?;
         resolution.linked.iter().chain(&former).for_each(|it| known.add(it.reveal()));
         let mut stated = Vec::from_iter(self.images_of(&it.study)?.into_iter().map(|it| it.description));
@@ -124,6 +125,7 @@ impl Copies {
         let _updating = lock(&self.updating);
         let earlier = self.get(&key)?;
         if earlier.as_ref().is_none_or(DeidentifiedCopy::is_closed) {
+            earlier.iter().try_for_each(|it| self.keep_subject(it, &record))?;
             let recall = earlier.and_then(|it| it.recall);
             let copy = DeidentifiedCopy { recall, ..self.new_record(key.clone(), &holder, set, user) };
             self.save(&copy, Some(&origin), Batch::new())?;
@@ -152,12 +154,13 @@ impl Copies {
         self.runtime.offload(move || this.write_copy(&copy, origin)).await
     }
 
-    fn job(&self, copy: &DeidentifiedCopy, study: &StudyRecord) -> Result<Job> {
-        let patient = self.holder.authoriser.identities.resolve(study)?.local.reveal_command_form();
+    fn job(&self, copy: &DeidentifiedCopy, study: &StudyRecord, origin: &mut Origin) -> Result<Job> {
+        let anchor = self.anchor(copy, study, origin)?;
+        let patient = anchor.patient.reveal_command_form();
         let secret = self.secret(&copy.holder, copy.set);
         Ok(Job {
             copy: copy.key.clone(),
-            pseudonym: format!("P{:016X}", secret.number(&["patient", &patient]) >> 64),
+            pseudonym: anchor.pseudonym,
             shift_days: -30 - (secret.number(&["shift", &patient]) % 700) as i32,
             known: self.known_values(study)?,
             secret,
@@ -167,7 +170,7 @@ impl Copies {
     /// Writes all objects, with the masks that are known so far.
     fn write_copy(&self, copy: &DeidentifiedCopy, mut origin: Origin) -> Result<()> {
         let study = self.source(&origin.source)?.ok_or(CopyError::NotFound)?;
-        let (job, mut images) = (self.job(copy, &study)?, self.images_of(&origin.source)?);
+        let (job, mut images) = (self.job(copy, &study, &mut origin)?, self.images_of(&origin.source)?);
         if origin.images.is_empty() {
             origin.images = images.iter().map(short_hash).collect();
         }
@@ -177,7 +180,9 @@ impl Copies {
         for it in &images {
             alike.entry((job.secret.uid(&it.description.series), device_of(it))).or_default().push(it);
         }
-        let options = Options::default();
+        let mut options = Options::default();
+        let patient = self.holder.authoriser.identities.particulars(&study)?;
+        (options.sex, options.birth_date) = (Some(patient.sex), Some(patient.birth_date));
         self.keep_only(&copy.key, &BTreeSet::new())?;
         let reviewed = std::mem::take(&mut origin.groups);
         origin.withheld = 0;

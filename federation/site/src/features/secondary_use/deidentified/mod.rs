@@ -14,6 +14,7 @@ mod reading;
 mod record;
 mod review;
 mod serving;
+mod subjects;
 pub(crate) mod wire;
 
 /// What de-identified copies need from the pixel store.
@@ -37,6 +38,8 @@ pub use devices::ReleasedDevice;
 pub use making::NewCopy;
 pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
 pub use review::{Approval, Group};
+#[cfg(test)]
+pub(crate) use subjects::RESEARCH_SUBJECTS;
 
 use crate::catalogue::deidentified;
 use crate::features::disclosure::Holder;

@@ -128,6 +128,13 @@ impl Copies {
         if !origin.recipients.insert(requester.clone()) {
             return Ok(());
         }
+        if self.get(&copy.key)?.as_ref() != Some(copy) {
+            return Err(CopyError::Undecided.into());
+        }
+        if !self.settle_subject(&mut batch, copy, &origin)? {
+            self.save(&DeidentifiedCopy { state: State::Making, ..copy.clone() }, None, Batch::new())?;
+            return Err(CopyError::Undecided.into());
+        }
         DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, &origin);
         self.journal_delivery(&mut batch, copy, &requester);
         if copy.set.usage == Usage::Teaching || requester == copy.holder {

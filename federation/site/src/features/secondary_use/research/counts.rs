@@ -16,6 +16,7 @@ use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consent::note_consent;
 use crate::features::messages::Unanswered;
+use crate::features::patients::Particulars;
 use crate::features::sensitivity::Class;
 use crate::retry::retry_on_error;
 use crate::store::tables;
@@ -82,8 +83,13 @@ impl Tally {
         tessera_consensus::wire::decode("tally", bytes, bytes.len()).ok()
     }
 
+    /// Counts a study by its images alone.
     pub fn add(&mut self, study: &StudyRecord, patient: u16) {
-        let (count, patients) = self.studies.entry(Profile::of(study)).or_default();
+        self.add_profile(Profile::of(study, &Particulars::in_images(&study.description)), patient);
+    }
+
+    fn add_profile(&mut self, profile: Profile, patient: u16) {
+        let (count, patients) = self.studies.entry(profile).or_default();
         *count += 1;
         if patients.len() < PATIENTS_MIN && !patients.contains(&patient) {
             patients.push(patient);
@@ -200,6 +206,10 @@ impl Research {
         }
     }
 
+    pub(super) fn profile(&self, study: &StudyRecord) -> Result<Profile> {
+        Ok(Profile::of(study, &self.holder.authoriser.identities.particulars(study)?))
+    }
+
     /// The same for all of a person's IDs, and too short to identify anybody. A collision can only suppress a count.
     fn patient_hash(&self, study: &StudyRecord) -> Result<u16> {
         let identities = &self.holder.authoriser.identities;
@@ -246,7 +256,7 @@ impl Research {
                 let surveyed = self.survey(study, may_ask_core).await;
                 tally.is_partial |= surveyed.is_err();
                 match surveyed {
-                    Ok(true) => tally.add(study, self.patient_hash(study)?),
+                    Ok(true) => tally.add_profile(self.profile(study)?, self.patient_hash(study)?),
                     Err(SiteError::Keys(_)) => may_ask_core = false,
                     other => _ = retry_on_error(other.map(drop), "a study")?,
                 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use tessera_policy::CalendarDate;
 
 use crate::catalogue::StudyRecord;
+use crate::features::patients::Particulars;
 
 /// Stored tallies have a bit for each: append only.
 const MODALITIES: [&str; 11] = ["CT", "MR", "DX", "CR", "MG", "US", "PT", "NM", "XA", "RF", "ES"];
@@ -94,7 +95,7 @@ fn is_between<T: Ord + Copy>(value: Option<T>, from: Option<T>, until: Option<T>
 }
 
 impl Profile {
-    pub fn of(study: &StudyRecord) -> Self {
+    pub fn of(study: &StudyRecord, patient: &Particulars) -> Self {
         let it = &study.description;
         let text = study
             .body_parts
@@ -102,15 +103,12 @@ impl Profile {
             .fold(it.study_description.clone(), |all, part| all + " " + part.as_str())
             .to_lowercase();
         let named = REGION_WORDS.iter().filter(|(_, words)| words.iter().any(|word| text.contains(*word)));
-        let [examined, born] = [&it.study_date, &it.birth_date].map(|date| CalendarDate::parse(date).ok());
-        // As numbers, dates are yyyymmdd.
-        let lived = examined.zip(born).and_then(|(examined, born)| u32::from(examined).checked_sub(u32::from(born)));
         Self {
             modalities: study.modalities.iter().fold(0, |bits, name| bits | modality_bit(name)),
             regions: named.fold(0, |bits, (region, _)| bits | (1 << (*region as u8))),
-            is_male: is_male(&it.sex),
-            age: lived.map(|it| (it / 100_000 * 10).min(u32::from(OLDEST)) as u8),
-            year: examined.map(CalendarDate::year),
+            is_male: patient.is_male(),
+            age: patient.years().map(|it| (it / 10 * 10).min(u32::from(OLDEST)) as u8),
+            year: CalendarDate::parse(&it.study_date).ok().map(CalendarDate::year),
         }
     }
 }

@@ -13,7 +13,6 @@ use tessera_federation::wire::Format;
 use tessera_policy::{Role, Uid};
 use tessera_storage::engine::Batch;
 
-use super::criteria::Profile;
 use super::wire::{Answer, NOTE_CHARS_MAX, Question, RESEARCH, STUDIES_MAX};
 use super::{Project, Research, ResearchError, Stage, Standing, Terms, name_of};
 use crate::catalogue::Phase;
@@ -158,7 +157,7 @@ impl Research {
         for patient in patients {
             for study in self.holder.authoriser.identities.studies_under(&[patient])? {
                 let is_whole = study.site == project.site.as_str() && matches!(study.phase, Phase::Complete { .. });
-                if !is_whole || !project.terms.criteria.matches(&Profile::of(&study)) {
+                if !is_whole || !project.terms.criteria.matches(&self.profile(&study)?) {
                     continue;
                 }
                 let is_wanted =

@@ -282,7 +282,8 @@ impl Teaching {
     fn validate(&self, content: &Content, original: &StudyRecord) -> Result<()> {
         require(content.is_valid(), TeachingError::Invalid)?;
         let mut known = self.copies.known_values(original)?;
-        if let Ok(born) = CalendarDate::parse(&original.description.birth_date).map(u32::from) {
+        let patient = self.copies.holder.authoriser.identities.particulars(original)?;
+        if let Ok(born) = CalendarDate::parse(&patient.birth_date).map(u32::from) {
             let (year, month, day) = (born / 10_000, born / 100 % 100, born % 100);
             known.add(&format!("{year}年{month}月{day}日"));
             known.add(&format!("{year}年{month:02}月{day:02}"));

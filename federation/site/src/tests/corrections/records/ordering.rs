@@ -58,6 +58,7 @@ fn unmapped(scene: &mut Scene) -> Vec<Probe> {
 fn quality(scene: &mut Scene) -> Vec<Probe> {
     let (node, caller) = (&scene[A], scene[A].caller());
     // The harness's images have no slice positions.
+    crate::features::patients::STATED_AGES.write(&node.base.store, EXAMINED, &"046Y".to_owned()).unwrap();
     EXTENTS.write(&node.base.store, EXAMINED, &Default::default()).unwrap();
     let (id, _) = scene.assigned_review(EXAMINED);
     ok(node.recognition.checks.check(&caller, PERSON, "方案乙"));

@@ -47,6 +47,19 @@ impl Case {
 }
 
 impl Cases {
+    /// A study's patient, with the best known sex and birth date. What a case has `listed` stays while the images say
+    /// the same, because a change would mark its signed reports as outdated.
+    pub(crate) fn describe_patient(&self, study: &StudyRecord, listed: Option<&Patient>) -> Result<Patient> {
+        let (mut patient, known) = (patient_of(study), self.holder.authoriser.identities.particulars(study)?);
+        if listed.is_none_or(|it| it.sex != patient.sex) {
+            patient.sex = short(&known.sex);
+        }
+        if listed.is_none_or(|it| it.birth_date != patient.birth_date) {
+            patient.birth_date = known.birth_date;
+        }
+        Ok(patient)
+    }
+
     /// One of this node's studies, as a case lists it.
     pub(crate) fn describe(&self, study: &StudyRecord) -> Result<Study> {
         let (it, registrations) = (&study.description, &self.holder.registrations);

@@ -11,7 +11,6 @@ use super::Monitor;
 use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::{self, Phase, StudyRecord, declared};
-use crate::features::consultation::cases::descriptions::patient_of;
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::wire::{Event, StudyChange};
 use crate::features::consultation::{Filing, report_uids};
@@ -115,7 +114,11 @@ impl Monitor {
         let Some(at) = case.state.studies.iter().position(|it| it.uid == now.uid) else { return Ok(()) };
         let then = &case.state.studies[at];
         let Some(reference) = now.reference().and(then.reference()) else { return Ok(()) };
-        let patient = if at == 0 { patient_of(study) } else { case.state.patient.clone() };
+        let patient = if at == 0 {
+            self.cases.describe_patient(study, Some(&case.state.patient))?
+        } else {
+            case.state.patient.clone()
+        };
         let lost = case.state.earlier_versions.loss(&self.holder.validity, then)?;
         let change = match () {
             () if patient != case.state.patient || lost == Some(Closed::ReportWithdrawn) => StudyChange::Corrected,

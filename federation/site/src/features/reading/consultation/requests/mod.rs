@@ -14,7 +14,6 @@ use tessera_policy::{Uid, VisibilityClass};
 use tessera_storage::engine::Ticket;
 
 use self::hosted::{HELD_READINGS, HOSTED_QUESTION};
-use super::cases::descriptions::patient_of;
 use super::cases::grounds::OutsideGrounds;
 use super::cases::{attachments, may_confirm};
 use super::log::writer::Change;
@@ -207,7 +206,7 @@ impl Requests {
             service,
             urgency,
             specialty,
-            patient: patient_of(study),
+            patient: self.cases.describe_patient(study, None)?,
             study: described,
             question: checked("question", question, QUESTION_CHARS_MAX)?,
             material: Material::default(),
