@@ -14,6 +14,7 @@ pub struct Options {
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Findings {
+    pub appearance: crate::screening::Appearance,
     /// The image's text is in no fixed place.
     pub is_capture: bool,
 }

@@ -30,6 +30,7 @@ pub mod priors;
 pub mod quality;
 pub mod recognition;
 mod sample;
+pub mod screening;
 pub mod settings;
 mod text;
 

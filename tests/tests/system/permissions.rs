@@ -125,6 +125,7 @@ const API: &[(&str, &str)] = &[
     ("regulator administrator", "GET /statistics"),
     ("physician radiologist privacy-officer", "GET /deidentified/reviews, POST /deidentified/reviews"),
     ("physician radiologist privacy-officer", "GET /deidentified/devices, DELETE /deidentified/devices/{id}"),
+    ("privacy-officer", "GET /deidentified/advisories, POST /deidentified/advisories"),
     (
         AUDIT,
         "GET /consultations/{id}/evidence, \

@@ -70,6 +70,7 @@ mod retention;
 mod retries;
 mod routine_work;
 mod row_changes;
+mod screening;
 mod sensitive;
 mod shared_node;
 mod shares;

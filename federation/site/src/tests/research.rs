@@ -32,7 +32,7 @@ fn application() -> NewProject {
     NewProject { title, aim, ethics_approval, researchers: Vec::new(), criteria: chests(), holders, days: 30 }
 }
 
-fn officer(world: &World) -> Caller {
+pub(super) fn officer(world: &World) -> Caller {
     world[A].signed_in("privacy", Role::LegalOfficer)
 }
 
@@ -116,7 +116,7 @@ fn applied() -> (World, Trial) {
     (world, trial)
 }
 
-fn delivered() -> (World, Trial) {
+pub(super) fn delivered() -> (World, Trial) {
     let (world, trial) = applied();
     trial.deliver(&world);
     assert_eq!(trial.readable(&world), 1);
@@ -388,7 +388,7 @@ fn a_restore_does_not_resume_an_ended_project() {
     }
 }
 
-fn review_first(world: &World, approval: Approval, remember: bool) {
+pub(super) fn review_first(world: &World, approval: Approval, remember: bool) {
     let (copies, officer) = (&world[A].exchange.copies, officer(world));
     let (held, _) = copies.held(&officer).unwrap().remove(0);
     ok(copies.review(&officer, &held.key.uid, 0, approval, remember));

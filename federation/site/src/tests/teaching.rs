@@ -365,6 +365,19 @@ fn the_secret_of_a_set_is_frozen() {
 }
 
 #[test]
+fn an_officer_is_told_of_an_earlier_releases_case_and_closes_it() {
+    let (world, key) = published();
+    let (copies, officer) = (&world[A].exchange.copies, world[A].signed_in("privacy", Role::LegalOfficer));
+    copies.forget_screenings().unwrap();
+    world.run_copies();
+    let advisory = copies.advisories(&officer).unwrap().remove(0);
+    assert_eq!(world[A].exchange.teaching.title_of(&advisory).unwrap().as_deref(), Some("咳嗽一例"));
+    assert_eq!(refusal(&world, B, &key), None);
+    ok(copies.decide_advisory(&officer, advisory.set, true));
+    assert_eq!(refusal(&world, B, &key), NOT_FOUND);
+}
+
+#[test]
 fn held_copies_are_paged_oldest_first() {
     let (world, _) = added(Audience::Hospital);
     let ((holder, author), copies) = (doctor(&world, A, "author"), &world[A].exchange.copies);

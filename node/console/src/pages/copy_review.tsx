@@ -9,6 +9,8 @@ import { Person } from '../components/people';
 import { DataTable, PagedTable, usePages } from '../components/table';
 import { formatTime } from '../format';
 import { useText } from '../i18n';
+import { useSession } from '../session/state';
+import { CopyAdvisories } from './copy_advisories';
 
 type Series = Schema['HeldSeries'];
 type Mask = Schema['PixelMask'];
@@ -17,6 +19,7 @@ const POLL_MS = 3000;
 
 export function CopyReview() {
   const { t, term } = useText();
+  const { permissions } = useSession().session;
   const [shown, setShown] = useState<Series>();
   const pages = usePages(['held-series'], params => call(api.GET('/deidentified/reviews', { params, ...BACKGROUND })));
   const { refetch } = pages.query;
@@ -40,13 +43,25 @@ export function CopyReview() {
           ['heldSeries', ({ modality, device, instances, rows, columns }) => (
             <>{modality} <code>{device}</code><p className="muted">{t('heldImages', { count: instances.length, rows, columns })}</p></>
           )],
-          ['reason', row => <>{row.may_have_text && <p>{t('heldText')}</p>}{row.may_show_face && <p>{t('heldFace')}</p>}</>],
+          ['reason', row => <Reasons series={row} />],
           ['actions', row => <Button size="small" onClick={() => setShown(row)}>{t('heldReview')}</Button>],
         ]}
       />
       {shown && <SeriesReview series={shown} onClose={close} />}
       <ReleasedDevices />
+      {permissions.includes('research-approval') && <CopyAdvisories />}
     </div>
+  );
+}
+
+function Reasons({ series }: { series: Series }) {
+  const { t, term } = useText();
+  return (
+    <>
+      {series.may_have_text && <p>{t('heldText')}</p>}
+      {series.may_show_face && <p>{t('heldFace')}</p>}
+      {series.reasons?.map(it => <p key={it} className="muted">{term('holdReason', it)}</p>)}
+    </>
   );
 }
 
@@ -88,6 +103,7 @@ export function SeriesReview({ series, onClose }: { series: Series; onClose: () 
     call(api.POST('/deidentified/reviews', { body: { study: series.study, group: series.group, release, remember, masks } })).then(onClose);
   return (
     <FormDialog title={t('copy-review')} width={760} submit="confirm" initial={{ release: true }} action={decide} onCancel={onClose}>
+      <Reasons series={series} />
       <MaskEditor series={series} masks={masks} onChange={setMasks} />
       <Field name="release"><Radio.Group options={[{ value: true, label: t('maskRelease') }, { value: false, label: t('maskExclude') }]} /></Field>
       <ReleaseFields series={series} />

@@ -79,7 +79,7 @@ impl Item {
         }
     }
 
-    fn bytes(&self, tag: Tag) -> &[u8] {
+    pub fn bytes(&self, tag: Tag) -> &[u8] {
         match self.0.get(&tag) {
             Some(Value::Bytes(_, bytes)) => bytes,
             _ => &[],

@@ -4,9 +4,14 @@
 //! The output is uncompressed Explicit VR Little Endian in UTF-8, so no comment inside a codestream survives. The same
 //! input gives the same bytes. Memory is the attributes and one piece of the pixels.
 
+mod appearance;
+mod content;
 mod header;
 mod pixels;
 mod profile;
+#[cfg(test)]
+mod screening_tests;
+mod spare_bits;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -105,13 +110,9 @@ pub fn deidentify_with<'a>(
     if !CLASSES.split(' ').any(|it| it == class) {
         return Err(DeidentifyError::Unsupported);
     }
-    findings.is_capture = match class.split('.').next() {
-        Some("7" | "77") => true,
-        // Ultrasound has its text where the device's mask is, except on saved screens.
-        Some("3" | "6") => top.text(tags::IMAGE_TYPE).contains("SECONDARY"),
-        Some("66") => false,
-        _ => top.text(tags::BURNED_IN_ANNOTATION) == "YES" || top.text(tags::IMAGE_TYPE).contains("SECONDARY"),
-    };
+    findings.is_capture = appearance::is_capture(&top, class, charset);
+    findings.appearance = appearance::read(&top, class, charset);
+    let (mut scanner, spare) = (content::Scanner::new(&top, class), spare_bits::SpareBits::of(&top, syntax.as_str()));
     profile::apply(&mut top, charset, recipe);
     let (layout, search) = (pixels::Layout::of(&top, pixel_bytes, recipe.masks)?, pixels::Search::new(recipe.known));
     if top.reveals(recipe.known, &search) {
@@ -121,5 +122,7 @@ pub fn deidentify_with<'a>(
     let mut bytes = Vec::new();
     top.write(&mut bytes)?;
     out.write_all(&bytes)?;
-    layout.copy(&mut walker, recipe.masks, &search, out).map(|()| findings)
+    layout.copy(&mut walker, recipe.masks, &search, spare, &mut scanner, out)?;
+    scanner.finish(&mut findings.appearance);
+    Ok(findings)
 }

@@ -9,7 +9,9 @@ use memchr::memmem::Finder;
 use tessera_clinical::deidentification::{KnownValues, Mask};
 
 use super::DeidentifyError::{self, IdentifierFound, Unsupported};
+use super::content::Scanner;
 use super::header::{Item, write_header};
+use super::spare_bits::SpareBits;
 use crate::elements::PIXEL_DATA;
 use crate::values;
 use crate::walk::Walker;
@@ -49,8 +51,8 @@ pub struct Layout {
     pixel_bytes: usize,
     /// Two neighbouring pixels share their colour.
     is_subsampled: bool,
-    /// The bits of a 16-bit word that belong to the image, if the others could hold an overlay.
-    stored_bits: Option<u16>,
+    /// The bits of the last byte that belong to the image.
+    last_bits: u8,
     /// Whatever follows the last frame is dropped.
     bytes: usize,
 }
@@ -69,10 +71,8 @@ impl Layout {
         }
         let is_planar = !is_subsampled && top.short(tags::PLANAR_CONFIGURATION) == Some(1);
         let pixel_bytes = bits.div_ceil(8) * if is_planar { 1 } else { samples };
-        let is_unsigned_word = bits == 16 && top.short(tags::PIXEL_REPRESENTATION) == Some(0);
-        let high_bit = top.short(tags::HIGH_BIT).filter(|it| is_unsigned_word && (7..15).contains(it));
-        let stored_bits = high_bit.map(|it| u16::MAX >> (15 - it));
-        Ok(Self { rows, columns, bits, pixel_bytes, is_subsampled, stored_bits, bytes })
+        let last_bits = u8::MAX >> ((8 - total.unwrap_or(0) % 8) % 8);
+        Ok(Self { rows, columns, bits, pixel_bytes, is_subsampled, last_bits, bytes })
     }
 
     pub fn copy(
@@ -80,6 +80,8 @@ impl Layout {
         walker: &mut Walker<'_>,
         masks: &[Mask],
         search: &Search,
+        spare: Option<SpareBits>,
+        scanner: &mut Scanner,
         out: &mut dyn Write,
     ) -> Result<(), DeidentifyError> {
         let (mut head, vr) = (Vec::new(), if self.bits > 8 { VR::OW } else { VR::OB });
@@ -97,11 +99,13 @@ impl Layout {
                 return Err(IdentifierFound);
             }
             border = piece[piece.len().saturating_sub(OVERLAP_BYTES)..].to_vec();
-            if let Some(stored) = self.stored_bits {
-                for word in piece.as_chunks_mut::<2>().0 {
-                    *word = (u16::from_le_bytes(*word) & stored).to_le_bytes();
-                }
+            if let Some(spare) = spare {
+                spare.clear(&mut piece);
             }
+            if let Some(last) = piece.last_mut().filter(|_| done + step >= self.bytes) {
+                *last &= self.last_bits;
+            }
+            scanner.scan(done / row_bytes, row_bytes, &piece);
             out.write_all(&piece)?;
         }
         Ok(out.write_all(&[0][..self.bytes % 2])?)

@@ -41,6 +41,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::meetings::MeetingApi>::operations(),
         <Operations as api::namesakes::NamesakeApi>::operations(),
         <Operations as api::consultation::ConsultationFigureApi>::operations(),
+        <Operations as api::deidentified::CopyAdvisoryApi>::operations(),
         <Operations as api::deidentified::CopyReviewApi>::operations(),
         <Operations as api::delivery::DeliveryApi>::operations(),
         <Context as api::devices::DeviceApi>::operations(),

@@ -1,10 +1,14 @@
 //! The review of de-identified copies.
 
 use tessera_api::Result;
-use tessera_api::deidentified::{CopyReviewApi, HeldSeries, PixelMask, ReleasedDevice, SeriesReview};
+use tessera_api::deidentified::{
+    CopyAdvisory, CopyAdvisoryApi, CopyAdvisoryDecision, CopyReviewApi, CopyUsage, HeldSeries, PixelMask,
+    ReleasedDevice, SeriesReview,
+};
 use tessera_base::time::rfc3339;
 use tessera_clinical::deidentification::Mask;
-use tessera_site::features::deidentified::Approval;
+use tessera_site::SiteError;
+use tessera_site::features::deidentified::{Approval, CopyError, Set, Usage};
 
 use super::Operations;
 
@@ -12,12 +16,14 @@ impl CopyReviewApi for Operations {
     fn list_held_series(&self) -> Result<Vec<HeldSeries>> {
         let mut all = Vec::new();
         for (copy, origin) in self.site.exchange.copies.held(&self.caller())? {
-            all.extend((0..).zip(origin.groups).filter(|(_, it)| it.is_waiting()).map(|(group, it)| HeldSeries {
+            let reasons = self.site.exchange.copies.hold_reasons(&copy.key)?;
+            all.extend((0_u32..).zip(origin.groups).filter(|(_, it)| it.is_waiting()).map(|(group, it)| HeldSeries {
                 study: copy.key.uid.clone(),
                 group,
                 usage: copy.set.usage.into(),
                 since: rfc3339(copy.since.0),
                 can_remember: it.can_remember(),
+                reasons: reasons.get(group as usize).into_iter().flatten().map(ToString::to_string).collect(),
                 series: it.series,
                 instances: it.instances,
                 modality: it.modality,
@@ -56,5 +62,29 @@ impl CopyReviewApi for Operations {
             .copies
             .review(&self.caller(), &body.study, body.group as usize, approval, body.remember)
             .await?)
+    }
+}
+
+impl CopyAdvisoryApi for Operations {
+    fn list_copy_advisories(&self) -> Result<Vec<CopyAdvisory>> {
+        let (exchange, mut all) = (&self.site.exchange, Vec::new());
+        for it in exchange.copies.advisories(&self.caller())? {
+            let title = match it.set.usage {
+                Usage::Research => exchange.research.title_of(&it)?,
+                Usage::Teaching => exchange.teaching.title_of(&it)?,
+            };
+            let latest = rfc3339(it.latest.0);
+            all.push(CopyAdvisory::new(it, title, latest));
+        }
+        Ok(all)
+    }
+
+    async fn decide_copy_advisory(&self, body: CopyAdvisoryDecision) -> Result<()> {
+        let id = u128::from_str_radix(&body.id, 16).map_err(|_| SiteError::from(CopyError::NotFound))?.to_be_bytes();
+        let usage = match body.usage {
+            CopyUsage::Research => Usage::Research,
+            CopyUsage::Teaching => Usage::Teaching,
+        };
+        Ok(self.site.exchange.copies.decide_advisory(&self.caller(), Set { usage, id }, body.recall).await?)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_clinical::copy_options::{Findings, Options};
 use tessera_clinical::deidentification::Mask;
 use tessera_consensus::wire::{decode, encode};
 use tessera_federation::wire::v1::ManifestObject;
@@ -64,6 +65,28 @@ impl CopyImages for NoImages {
         };
         Box::new(Arriving(self.0.clone(), job.copy.clone(), encode(&new))).finish()?;
         Ok(Outcome::Stored { is_capture: it.modality == "OT" })
+    }
+
+    /// The original's series description says what its pixels show.
+    fn deidentify_with(
+        &self,
+        original: &ObjectRecord,
+        job: &Job,
+        masks: &[Mask],
+        _: &Options,
+    ) -> Result<(Outcome, Findings), ImageError> {
+        let (outcome, mut found) = (self.deidentify(original, job, masks)?, Findings::default());
+        found.is_capture = matches!(outcome, Outcome::Stored { is_capture: true });
+        match original.description.series_description.as_str() {
+            "split screen" => found.appearance.layout.push(2),
+            "text" => found.appearance.text.insert(40, 64, 0),
+            other => {
+                let position = other.strip_prefix("at ").and_then(|it| it.parse::<f64>().ok());
+                (found.appearance.slices, found.appearance.extent) =
+                    (u64::from(position.is_some()), position.zip(position));
+            }
+        }
+        Ok((outcome, found))
     }
 
     fn read(&self, object: &ObjectRecord, _: u64, _: u64) -> Result<Vec<u8>, ImageError> {

@@ -7,6 +7,7 @@ import { shownId, useText } from '../../i18n';
 import { AlgorithmCard } from '../algorithms/results';
 import { MappingDialog } from '../catalogue/mapping_dialog';
 import { studyOf } from '../consultation/summary';
+import { AdvisoryDecision } from '../copy_advisories';
 import { SeriesReview } from '../copy_review';
 import { IssueDialog, issueKind } from '../desk/identity';
 import { type Assignment, needsRectification, titleOf } from '../peer_review/assignment';
@@ -120,6 +121,17 @@ function useHeldSeries(): Work {
   return { query, tasks, isCut: hasMore(query.data) };
 }
 
+function useCopyAdvisories(): Work {
+  const { t, term } = useText();
+  const query = useList('copy-advisories', () => call(api.GET('/deidentified/advisories', FIRST)));
+  const tasks = query.data?.items.filter(it => !it.decided_by).map((it): Task => ({
+    id: `${it.usage}/${it.id}`, rank: 'routine', title: t('advisoryTask'), subject: joined(term('copyUsage', it.usage), it.title),
+    open: { dialog: close => <AdvisoryDecision advisory={it} onClose={close} /> },
+  }));
+  // The undecided come first.
+  return { query, tasks, isCut: hasMore(query.data) && tasks?.length === query.data?.items.length };
+}
+
 export const STUDIES: Source[] = [
   { page: 'reception', roles: ['nurse', 'technologist', 'registrar'], useWork: useBookings },
   { page: 'identity', useWork: useIdentities },
@@ -130,4 +142,5 @@ export const STUDIES: Source[] = [
   { page: 'peer-review', useWork: usePeerReviews },
   { page: 'mapping', roles: ['quality-reviewer'], useWork: useMappings },
   { page: 'copy-review', roles: ['radiologist', 'privacy-officer'], useWork: useHeldSeries },
+  { page: 'copy-review', permission: 'research-approval', useWork: useCopyAdvisories },
 ];

@@ -69,6 +69,9 @@ impl Copies {
         if let Some(why) = self.holder.validity.check(Viewer::Node, &origin.grounds)? {
             return Ok(Err(why.into()));
         }
+        if self.is_recalled_by_advisory(copy)? {
+            return Ok(Err(Cause::Corrected));
+        }
         // A second doctor checks a teaching case's images, also after a restore.
         if self.lacks_release(origin)? || (copy.set.usage == Usage::Research && self.has_outdated_masks(origin)?) {
             return Ok(Err(Cause::Corrected));

@@ -6,6 +6,7 @@ use tessera_consensus::{SiteId, UnixMillis};
 use tessera_storage::engine::Batch;
 
 use super::review::is_reviewer;
+use super::screening::RELEASED_LAYOUTS;
 use super::{Cause, Copies, CopyError, Group, Origin};
 use crate::features::audit::{Action, Concerning};
 use crate::store::tables;
@@ -77,6 +78,7 @@ impl Copies {
         let (detail, mut batch) = (message!("withdrew the release of the device {}", device.name), Batch::new());
         self.holder.audit.stage(&mut batch, caller, Action::CopyReviewed, &Concerning::Nobody, &detail)?;
         RELEASED_DEVICES.delete(&self.store, &mut batch, &device.id);
+        RELEASED_LAYOUTS.delete(&self.store, &mut batch, &device.id);
         let ticket = self.store.submit(batch)?;
         self.holder.validity.changes.local_change();
         self.holder.audit.durable(ticket).await?;

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::Batch;
 
+use super::screening::COPY_SCREENINGS;
 use super::{Cause, Copies, CopyKey, DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, State, Usage};
 use crate::catalogue::deidentified;
 use crate::store::moving::{Packer, Unfinished, moves};
@@ -43,6 +44,7 @@ fn leave(packer: &mut Packer<'_>, mut copy: DeidentifiedCopy) -> Result<()> {
         packer.give(&DEIDENTIFIED_COPIES, &key, &copy);
     }
     DEIDENTIFIED_COPIES.delete(store, &mut packer.removal, &key);
+    COPY_SCREENINGS.delete(store, &mut packer.removal, &key);
     DEIDENTIFIED_ORIGINS.delete(store, &mut packer.removal, &key);
     Ok(deidentified::delete(&**store.engine(), &key, &BTreeSet::new(), &mut packer.removal)?)
 }

@@ -12,7 +12,8 @@ use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
 use super::port::{CopyImages, Job, Outcome, Secret};
-use super::review::{DEVICE_MASKS, device_of, may_show_face};
+use super::review::{DEVICE_MASKS, device_of};
+use super::screening::{COPY_SCREENINGS, Seen};
 use super::{Approval, Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Group, Origin, Set, State};
 use crate::catalogue::{self, ObjectRecord, StudyRecord, deidentified};
 use crate::features::validity::Viewer;
@@ -134,8 +135,14 @@ impl Copies {
     }
 
     pub(crate) async fn make_pending(self: &Arc<Self>) -> Result<Round> {
+        // Read first: a copy that is queued later must not be made before the earlier release's are listed.
+        let pending = self.select_open(|it| (it.state == State::Making).then_some(it.key))?;
+        if self.must_list_advisories()? {
+            let this = self.clone();
+            self.runtime.offload(move || this.list_advisories()).await?;
+        }
         let mut round = Round::Done;
-        for key in self.select_open(|it| (it.state == State::Making).then_some(it.key))? {
+        for key in pending {
             let made =
                 self.make(key).await.inspect_err(|error| tracing::warn!(%error, "failed to de-identify a study"));
             round = round.and(retry_on_error(made, "a de-identification")?);
@@ -186,14 +193,18 @@ impl Copies {
         self.keep_only(&copy.key, &BTreeSet::new())?;
         let reviewed = std::mem::take(&mut origin.groups);
         origin.withheld = 0;
+        let mut shown = Vec::new();
         for ((series, device), originals) in alike {
             let earlier = reviewed.iter().find(|it| it.series == series && it.device == device);
             let approval = earlier.and_then(|it| it.approval.clone());
             let mut group = Group { approval, ..Group::new(series, device, &originals[0].description) };
-            group.may_show_face = may_show_face(&originals, &images);
-            origin.withheld += self.write_group(&job, &options, &originals, &mut group)?;
+            group.may_show_face = earlier.is_some_and(|it| it.may_show_face);
+            let mut seen = Seen::new();
+            origin.withheld += self.write_group(&job, &options, &originals, &mut group, &mut seen)?;
             origin.groups.push(group);
+            shown.push(seen);
         }
+        let screenings = self.screen(&mut origin.groups, &shown, &images)?;
         let summary = deidentified::summary(self.holder.catalogue.view(), &copy.key, &copy.holder)?;
         let state = match origin.groups.iter().any(Group::is_waiting) {
             _ if summary.objects == 0 => State::Closed(Cause::Empty),
@@ -204,13 +215,22 @@ impl Copies {
         let _updating = lock(&self.updating);
         if self.is_current(copy)? {
             let made = DeidentifiedCopy { state, since, left_out, study: Some(summary), ..copy.clone() };
-            self.save(&made, Some(&origin), Batch::new())?;
+            let mut batch = Batch::new();
+            COPY_SCREENINGS.put(&self.store, &mut batch, &copy.key, &screenings);
+            self.save(&made, Some(&origin), batch)?;
         }
         Ok(())
     }
 
     /// Returns how many images were withheld.
-    fn write_group(&self, job: &Job, options: &Options, originals: &[&ObjectRecord], group: &mut Group) -> Result<u32> {
+    fn write_group<'a>(
+        &self,
+        job: &Job,
+        options: &Options,
+        originals: &[&'a ObjectRecord],
+        group: &mut Group,
+        seen: &mut Seen<'a>,
+    ) -> Result<u32> {
         let (remembered, mut withheld) = (self.released_device(&group.device)?.map(|it| it.masks), 0);
         group.may_have_text = remembered.is_none() && group.modality != "SEG";
         group.masks = match &group.approval {
@@ -218,20 +238,17 @@ impl Copies {
             Some(Approval::Release(masks)) => masks.clone(),
             None => remembered.unwrap_or_default(),
         };
-        for original in originals {
+        for &original in originals {
             let (outcome, findings) = self.pixels()?.deidentify_with(original, job, &group.masks, options)?;
             match outcome {
                 Outcome::Stored { .. } => {
                     group.is_capture |= findings.is_capture;
+                    seen.push((&original.description, findings.appearance.clone()));
                     group.instances.push(job.secret.uid(&original.description.sop_instance));
                 }
                 Outcome::IdentifierFound => withheld += 1,
                 Outcome::Unsupported => {}
             }
-        }
-        group.may_have_text |= group.is_capture || self.needs_own_review(&originals[0].description.series)?;
-        if !group.is_waiting() {
-            group.instances.clear();
         }
         Ok(withheld)
     }

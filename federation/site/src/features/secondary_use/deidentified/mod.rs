@@ -4,6 +4,7 @@
 //! download it. A copy has new UIDs and is stored apart. It is still personal data: it closes everywhere, and its images
 //! are deleted, when the patient or the holder takes the study back. The feature that owns the set says who may read it.
 
+mod advisories;
 mod closing;
 mod devices;
 mod fetching;
@@ -13,6 +14,7 @@ mod permission;
 mod reading;
 mod record;
 mod review;
+mod screening;
 mod serving;
 mod subjects;
 pub(crate) mod wire;
@@ -34,6 +36,7 @@ use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
 pub use crate::catalogue::deidentified::CopyKey;
+pub use advisories::Advisory;
 pub use devices::ReleasedDevice;
 pub use making::NewCopy;
 pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
@@ -222,6 +225,7 @@ impl Copies {
         if copy.is_closed() {
             self.store.mark_awaited(&mut batch);
             deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
+            screening::COPY_SCREENINGS.delete(&self.store, &mut batch, &copy.key);
             DEIDENTIFIED_ORIGINS.delete(&self.store, &mut batch, &copy.key);
         } else if let Some(origin) = origin {
             DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, origin);

@@ -41,13 +41,6 @@ pub(super) static HELD: Ordered<DeidentifiedCopy> = Ordered {
 };
 
 const MASKS_MAX: usize = 16;
-/// Held copies that one listing shows.
-/// Fewer slices are no volume.
-const VOLUME_FRAMES_MIN: u64 = 8;
-/// Any other body part, or none, may include the face.
-const FACELESS: &str = "CHEST THORAX LUNG HEART BREAST ABDOMEN LIVER KIDNEY PELVIS ABDOMENPELVIS PROSTATE TSPINE LSPINE \
-                        HIP KNEE LEG ANKLE FOOT";
-const HEAD_WORDS: &str = "head brain skull face neck sinus orbit whole 头 颅 脑 颌 颈 鼻 眶 颞 面部 全身";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Approval {
@@ -105,26 +98,6 @@ pub(super) fn device_of(ObjectRecord { description: it, receipt, .. }: &ObjectRe
     blake3::hash(&encode(&(names, &it.modality, it.rows, it.columns))).into()
 }
 
-/// Slices are counted over the study, because some devices give each its own series.
-pub(super) fn may_show_face(group: &[&ObjectRecord], study: &[ObjectRecord]) -> bool {
-    let it = &group[0].description;
-    let all = study.iter().map(|other| &other.description);
-    if it.modality == "SEG" {
-        return all.filter(|other| other.modality != "SEG").any(may_be_head);
-    }
-    let frames: u64 =
-        all.filter(|other| other.modality == it.modality).map(|other| u64::from(other.frames.max(1))).sum();
-    matches!(&*it.modality, "CT" | "MR" | "PT" | "NM" | "XA")
-        && frames >= VOLUME_FRAMES_MIN
-        && group.iter().any(|image| may_be_head(&image.description))
-}
-
-fn may_be_head(it: &Description) -> bool {
-    let text = format!("{} {}", it.study_description, it.series_description).to_lowercase();
-    !FACELESS.split(' ').any(|part| part.eq_ignore_ascii_case(&it.body_part))
-        || HEAD_WORDS.split(' ').any(|word| text.contains(word))
-}
-
 pub(super) fn is_reviewer(caller: &Caller) -> bool {
     matches!(caller.role, Role::Physician | Role::Radiologist | Role::LegalOfficer)
 }
@@ -146,7 +119,7 @@ impl Copies {
     }
 
     /// Decides the group with this position in [`Origin::groups`]. With `remember`, its masks also release the device's
-    /// other images of this size, now and later. A head volume always needs its own decision.
+    /// other images of this size and layout, now and later. A head volume always needs its own decision.
     pub async fn review(
         &self,
         caller: &Caller,
@@ -159,11 +132,11 @@ impl Copies {
         self.sync().await
     }
 
-    fn decide_group(&self, caller: &Caller, uid: &str, group: usize, approval: Approval, remember: bool) -> Result<()> {
+    fn decide_group(&self, caller: &Caller, uid: &str, at: usize, approval: Approval, remember: bool) -> Result<()> {
         let (_updating, key, mut batch) = (lock(&self.updating), CopyKey::new(uid, &caller.site), Batch::new());
         let copy = self.get(&key)?.filter(|it| it.state == State::Held && is_reviewer(caller));
         let (mut copy, mut origin) = copy.zip(self.origin(&key)?).ok_or(CopyError::NotFound)?;
-        let group = origin.groups.get_mut(group).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
+        let group = origin.groups.get_mut(at).filter(|it| it.is_waiting()).ok_or(CopyError::NotFound)?;
         let detail = match &approval {
             Approval::Exclude => Message::from("excluded a series from a de-identified copy"),
             Approval::Release(it) if remember => message!("released a device's images with {} masks", it.len()),
@@ -176,11 +149,12 @@ impl Copies {
             Approval::Exclude => Approval::Exclude,
             Approval::Release(added) => {
                 // The reviewer has not seen what lies under the earlier ones.
-                let masks = [group.masks.clone(), added].concat();
+                let masks = [group.masks.as_slice(), added.as_slice()].concat();
                 if masks.len() > MASKS_MAX || !masks.iter().all(|it| group.fits(it)) {
                     return Err(CopyError::InvalidMask.into());
                 }
                 if remember && group.can_remember() {
+                    self.release_layouts(&mut batch, &key, at, group, &added)?;
                     let device = ReleasedDevice::new(caller, group, masks.clone(), self.holder.clock.now());
                     RELEASED_DEVICES.put(&self.store, &mut batch, &group.device, &device);
                     remembered = Some(group.device);

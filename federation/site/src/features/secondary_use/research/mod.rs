@@ -30,7 +30,7 @@ pub use wire::{Stage, Standing, Terms};
 use self::wire::{Answer, Question};
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Concerning};
-use crate::features::deidentified::{Cause, Copies, CopyError, DeidentifiedCopy, Owner, Usage, run_queue};
+use crate::features::deidentified::{Advisory, Cause, Copies, CopyError, DeidentifiedCopy, Owner, Usage, run_queue};
 use crate::features::disclosure::Holder;
 use crate::retry::Trigger;
 use crate::store::moving::{Unfinished, moves};
@@ -185,6 +185,11 @@ impl Research {
 
     fn get(&self, id: &[u8; 16], site: &SiteId) -> Result<Option<Project>> {
         RESEARCH_PROJECTS.get(&self.holder.store, &(*id, site.clone()))
+    }
+
+    /// The title of the project that an advisory is about.
+    pub fn title_of(&self, advisory: &Advisory) -> Result<Option<String>> {
+        Ok(self.get(&advisory.set.id, &advisory.holder)?.map(|it| it.terms.title))
     }
 
     /// Newest first.

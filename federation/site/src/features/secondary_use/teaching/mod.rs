@@ -25,7 +25,7 @@ pub use learning::{Attempt, Lesson};
 
 use self::wire::{Answer, Key, Person, Question, TEACHING, Wanted};
 use crate::features::consultation::Cases;
-use crate::features::deidentified::{Copies, Usage};
+use crate::features::deidentified::{Advisory, Copies, Usage};
 use crate::features::orders::Orders;
 use crate::retry::run_checks;
 use crate::store::Store;
@@ -117,6 +117,12 @@ impl Teaching {
     pub(crate) fn purge(&self) -> Result<bool> {
         let has_cases = self.purge_cases()?;
         Ok(self.purge_reports()? || has_cases)
+    }
+
+    /// The title of the case that an advisory is about, unless the case is closed.
+    pub fn title_of(&self, advisory: &Advisory) -> Result<Option<String>> {
+        let key = Key { site: advisory.holder.clone(), id: advisory.set.id };
+        Ok(authoring::TEACHING_CASES.get(&self.store, &key)?.and_then(|it| it.content).map(|it| it.heading.title))
     }
 
     fn new_key(&self, site: &SiteId) -> Key {

@@ -77,6 +77,10 @@ fn teaching(scene: &mut Scene) -> Vec<Probe> {
     ok(copies.review(&author, &ok(library.open(&author, &key)).case.study, 0, Approval::Release(Vec::new()), false));
     scene.run_copies();
     ok(library.publish(&checker, &key, 0, "consent form"));
+    let officer = scene[A].signed_in("privacy", Role::LegalOfficer);
+    copies.forget_screenings().unwrap();
+    scene.run_copies();
+    ok(copies.decide_advisory(&officer, copies.advisories(&officer).unwrap()[0].set, false));
     let cases = vec![(key.clone(), None)];
     let plan = Plan { title: "胸部读片".into(), description: String::new(), audience: Audience::Alliance, cases };
     let course = ok(library.save_course(&author, None, plan));
