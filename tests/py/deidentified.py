@@ -147,7 +147,7 @@ def check(folder, pseudonyms, archives):
     deepest = copies[HOSTILE]
     for _ in range(5):
         deepest = deepest.ReferencedImageSequence[0]
-    assert deepest.SeriesDescription == "REMOVED"
+    assert re.fullmatch("REMOVED_[A-Z]{8}", deepest.SeriesDescription)
     segmentation = copies[SEGMENTATION]
     for ct, frame in zip(map(copies.get, CT), segmentation.PerFrameFunctionalGroupsSequence, strict=True):
         assert source_of(frame).ReferencedSOPInstanceUID == ct.SOPInstanceUID

@@ -68,6 +68,7 @@ pub mod reception;
 pub mod recognition;
 pub mod referrals;
 pub mod research;
+pub mod research_texts;
 pub mod restrictions;
 pub mod results;
 pub mod retention;

@@ -1,6 +1,7 @@
 //! Research projects.
 
 use serde::{Deserialize, Serialize};
+use tessera_site::features::deidentified::Omitted;
 use tessera_site::features::research::{Region, Stage};
 use utoipa::ToSchema;
 
@@ -164,9 +165,35 @@ pub struct ResearchStudy {
     pub modalities: Vec<String>,
     pub description: String,
     pub images: u32,
-    /// Images that the holder could not or would not release.
+    /// Files that the holder could not or would not release.
     pub left_out: u32,
     pub bytes: u64,
+    /// Absent for a closed copy, and if the holder has not told it.
+    pub omitted: Option<ResearchOmissions>,
+}
+
+/// What a copy lacks. The first four add up to `left_out`.
+#[derive(Clone, Copy, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ResearchOmissions {
+    /// Reports and other objects without pixels.
+    pub documents: u32,
+    /// Images of an unsupported kind, or that cannot be decoded.
+    pub unsupported: u32,
+    /// Images in which the patient's name or number was found.
+    pub withheld: u32,
+    /// Images that the reviewer excluded.
+    pub excluded: u32,
+    /// Texts, dates and malformed values that were removed from the delivered images.
+    pub values: u32,
+    /// Their elements outside the allow-list.
+    pub elements: u32,
+}
+
+impl From<Omitted> for ResearchOmissions {
+    fn from(Omitted { documents, unsupported, withheld, excluded, values, elements, .. }: Omitted) -> Self {
+        Self { documents, unsupported, withheld, excluded, values, elements }
+    }
 }
 
 #[derive(Serialize, Deserialize, ToSchema)]

@@ -118,6 +118,7 @@ const API: &[(&str, &str)] = &[
          POST /research/projects/{id}/acknowledgement",
     ),
     (AUDIT, "GET /flagged-uses"),
+    ("privacy-officer", "GET /research/applications/{id}/texts, POST /research/applications/{id}/texts"),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),
     ("regulator administrator", "GET /oversight/reports/{number}/file"),

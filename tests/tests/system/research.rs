@@ -96,6 +96,8 @@ fn planted_identifiers_reach_no_researcher_and_an_opt_out_closes_the_copies() {
         assert!(manifest.contains(*uid), "{manifest}");
     }
     check_downloads(&federation, &chen, &sent, &uids, 1);
+    let texts = officer.get(&format!("/api/v1/research/applications/{id}/texts")).json();
+    assert!(!list(&texts["texts"]).is_empty() && !texts.to_string().contains("建国"), "{texts}");
     assert_eq!(Client::new_user(b, "li", &["--role", "physician"]).get("/dicom-web/studies").json(), json!([]));
     assert_eq!(officer.get("/dicom-web/studies/1.2.826.0.1.3680043.8.498.7734.1.1/metadata").status, 403);
 

@@ -314,6 +314,7 @@ const CODES: &[&str] = &[
     "research.not_found",
     "research.too_many",
     "research.unknown_researcher",
+    "research.unknown_text",
     "retention.held",
     "retention.invalid_period",
     "retention.not_found",

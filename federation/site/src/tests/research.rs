@@ -81,6 +81,14 @@ impl Trial {
         self.run(world);
     }
 
+    /// Approves all texts, or withdraws them.
+    pub fn decide_texts(&self, world: &World, approves: bool) {
+        let (research, officer) = (&world[A].exchange.research, officer(world));
+        let decisions = ok(research.texts(&officer, &self.id)).texts.iter().map(|it| (it.id, approves)).collect();
+        ok(research.decide_texts(&officer, &self.id, decisions));
+        self.run(world);
+    }
+
     pub fn run(&self, world: &World) {
         world.commit();
         world.run_copies();
@@ -172,6 +180,36 @@ fn a_head_volume_of_a_known_device_is_held_and_can_be_excluded() {
         (trial.readable(&world), copies.get(&held.key).unwrap().unwrap().state),
         (1, State::Closed(Cause::Empty))
     );
+}
+
+#[test]
+fn decided_texts_are_delivered_again_without_another_review_and_omissions_are_counted() {
+    let (world, trial) = applied();
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    world[A].store_quiet(Description { rows: 0, ..slice(FIRST, 2) });
+    world.register(A);
+    trial.decide(&world, true);
+    let (copies, research, officer) = (&world[A].exchange.copies, &world[A].exchange.research, officer(&world));
+    let held = copies.held(&officer).unwrap().remove(0).0;
+    ok(copies.review(&officer, &held.key.uid, 0, Approval::Release(Vec::new()), false));
+    trial.run(&world);
+    let received = || {
+        let copy = trial.copies(&world).remove(0);
+        let omitted = world[B].exchange.copies.omitted(&copy.key).unwrap().unwrap();
+        assert_eq!((copy.state, copy.left_out, omitted.documents), (State::Ready, 1, 1));
+        (omitted.values, copy.recall.is_some())
+    };
+    assert_eq!(received(), (1, false));
+    for (approves, removed) in [(true, 0), (false, 1)] {
+        trial.decide_texts(&world, approves);
+        assert_eq!(received(), (removed, true));
+    }
+    let refusal = |caller: &Caller| error_code(ready(research.decide_texts(caller, &trial.id, [(0, true)].into())));
+    assert_eq!(refusal(&officer), Some("research.unknown_text"));
+    assert_eq!(refusal(&world[A].signed_in("li", Role::Physician)), Some("research.not_found"));
+    trial.decide(&world, false);
+    assert!(ok(research.texts(&officer, &trial.id)).texts.is_empty());
 }
 
 #[test]

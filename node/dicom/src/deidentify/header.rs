@@ -45,8 +45,8 @@ pub fn write_header(out: &mut Vec<u8>, tag: Tag, vr: VR, length: usize) -> Resul
 }
 
 impl Item {
-    /// Leaves the walker before the pixels, and also returns their length.
-    pub fn read_to_pixels(walker: &mut Walker<'_>) -> Result<(Self, usize), DeidentifyError> {
+    /// Leaves the walker before the pixels, and also returns their length. Counts the `dropped` elements.
+    pub fn read_to_pixels(walker: &mut Walker<'_>, dropped: &mut u32) -> Result<(Self, usize), DeidentifyError> {
         let (mut current, mut room) = (Self::default(), TREE_BYTES_MAX);
         let mut open: Vec<(Self, Tag, Vec<Self>)> = Vec::new();
         loop {
@@ -60,13 +60,18 @@ impl Item {
                         let value = walker.value(room)?;
                         room = room.checked_sub(value.len() + ELEMENT_BYTES).ok_or(Unsupported)?;
                         current.0.insert(it.tag, Value::Bytes(vr, value));
+                    } else {
+                        *dropped = dropped.saturating_add(1);
                     }
                 }
                 Token::SequenceStart(it) if profile::action(it.tag).and(checked_vr(&it)).is_some() => {
                     room = room.checked_sub(ELEMENT_BYTES).ok_or(Unsupported)?;
                     open.push((std::mem::take(&mut current), it.tag, Vec::new()));
                 }
-                Token::SequenceStart(_) | Token::FragmentsStart(_) => walker.skip_attribute(&token)?,
+                Token::SequenceStart(_) | Token::FragmentsStart(_) => {
+                    *dropped = dropped.saturating_add(1);
+                    walker.skip_attribute(&token)?;
+                }
                 Token::ItemStart => room = room.checked_sub(ITEM_BYTES).ok_or(Unsupported)?,
                 Token::ItemEnd => open.last_mut().ok_or(Unsupported)?.2.push(std::mem::take(&mut current)),
                 Token::SequenceEnd => {

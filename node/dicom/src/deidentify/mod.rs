@@ -6,6 +6,7 @@
 
 mod appearance;
 mod content;
+mod dates;
 mod header;
 mod pixels;
 mod profile;
@@ -15,6 +16,9 @@ mod spare_bits;
 mod terms;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod text_tests;
+mod texts;
 
 use std::io::{self, Write};
 
@@ -40,7 +44,7 @@ const CLASSES: &str = "1 1.1 1.1.1 1.2 1.2.1 1.3 1.3.1 2 2.1 2.2 3 3.1 4 4.1 4.4
 pub struct Recipe<'a> {
     pub new_uid: &'a dyn Fn(&str) -> String,
     pub pseudonym: &'a str,
-    /// Added to every date. Times stay, and so do all intervals.
+    /// Added to the examination's dates. Times stay, and so do the intervals.
     pub shift_days: i32,
     pub known: &'a KnownValues,
     pub masks: &'a [Mask],
@@ -103,7 +107,7 @@ pub fn deidentify_with<'a>(
         _ => Box::new(ReadSource::inflating(Transcoded::open(open, syntax, Target::ExplicitLittle)?, 1 << 33)),
     };
     let mut walker = Walker::new(source, Encoding::EXPLICIT_LITTLE);
-    let (mut top, pixel_bytes) = Item::read_to_pixels(&mut walker)?;
+    let (mut top, pixel_bytes) = Item::read_to_pixels(&mut walker, &mut findings.dropped_elements)?;
     options.sex.iter().for_each(|it| top.set(tags::PATIENT_SEX, it));
     options.birth_date.iter().for_each(|it| top.set(tags::PATIENT_BIRTH_DATE, it));
     let class = top.text(tags::SOP_CLASS_UID).strip_prefix(STORAGE_ROOT).unwrap_or_default();
@@ -113,7 +117,7 @@ pub fn deidentify_with<'a>(
     findings.is_capture = appearance::is_capture(&top, class, charset);
     findings.appearance = appearance::read(&top, class, charset);
     let (mut scanner, spare) = (content::Scanner::new(&top, class), spare_bits::SpareBits::of(&top, syntax.as_str()));
-    profile::apply(&mut top, charset, recipe);
+    profile::apply(&mut top, charset, recipe, options, &mut findings);
     let (layout, search) = (pixels::Layout::of(&top, pixel_bytes, recipe.masks)?, pixels::Search::new(recipe.known));
     if top.reveals(recipe.known, &search) {
         return Err(DeidentifyError::IdentifierFound);

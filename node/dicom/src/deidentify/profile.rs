@@ -5,19 +5,16 @@ use std::sync::LazyLock;
 
 use dicom_core::header::{Tag, VR};
 use dicom_dictionary_std::tags;
-use tessera_clinical::Day;
-use tessera_clinical::deidentification::clean_description;
 
-use super::Recipe;
+use super::dates::Dates;
 use super::header::{Item, Value};
-use super::terms::{is_standard_code, is_standard_term};
+use super::texts::{PUBLIC_SCHEMES, Texts};
+use super::{Findings, Options, Recipe};
 use crate::charset::{CharacterSets, TextKind};
 use crate::correction::age_at;
 use crate::{elements, values};
 
 const DUMMY: &str = "REMOVED";
-/// Their codes and meanings are the standard's, not a hospital's.
-const PUBLIC_SCHEMES: [&str; 9] = ["DCM", "SCT", "SRT", "SNM3", "UCUM", "LN", "RADLEX", "FMA", "NCIt"];
 /// A date in one of these would give the shift away.
 const COUNTERS: [Tag; 3] = [tags::SERIES_NUMBER, tags::ACQUISITION_NUMBER, tags::INSTANCE_NUMBER];
 const METHODS: [(&str, &str); 5] = [
@@ -50,30 +47,93 @@ pub fn action(tag: Tag) -> Option<Action> {
     ALLOWED.get(&((u32::from(tag.0) << 16) | u32::from(tag.1))).copied()
 }
 
-pub fn apply(item: &mut Item, charset: &CharacterSets, recipe: &Recipe<'_>) {
+pub fn apply(
+    item: &mut Item,
+    charset: &CharacterSets,
+    recipe: &Recipe<'_>,
+    options: &Options,
+    findings: &mut Findings,
+) {
     if let Some(age) = age_at(item.text(tags::PATIENT_BIRTH_DATE), item.text(tags::STUDY_DATE)) {
         item.set(tags::PATIENT_AGE, &age);
     }
-    let is_public_code = PUBLIC_SCHEMES.contains(&item.text(tags::CODING_SCHEME_DESIGNATOR));
-    for (tag, value) in &mut item.0 {
-        match (action(*tag), value) {
-            (Some(Action::Keep), Value::Items(items)) => items.iter_mut().for_each(|it| apply(it, charset, recipe)),
-            (_, Value::Items(items)) => items.clear(),
-            (Some(Action::Keep), Value::Bytes(vr, bytes)) if is_string(*vr) => {
-                let is_code = is_public_code && (tags::CODE_VALUE..=tags::CODE_MEANING).contains(tag);
-                let text = charset.text(bytes, TextKind::Values);
-                // A maker's malformed term must not take the standard ones of Image Type with it.
-                let has_terms = *vr == VR::CS && text.contains('\\');
-                let each = text.split('\\').map(|it| match clean(*vr, it.trim_matches([' ', '\0']), is_code, recipe) {
-                    Some(number) if COUNTERS.contains(tag) => Some(shifted_counter(&number, recipe).unwrap_or(number)),
-                    None if has_terms => Some(DUMMY.to_owned()),
-                    cleaned => cleaned,
-                });
-                *bytes = each.collect::<Option<Vec<_>>>().unwrap_or_default().join("\\").into_bytes();
+    let (dates, texts) = (Dates::of(item, recipe), Texts::new(recipe, options));
+    let mut cleaner = Cleaner { charset, recipe, dates, texts, malformed: 0 };
+    cleaner.item(item);
+    findings.removed_values = cleaner.dates.removed + cleaner.texts.removed + cleaner.malformed;
+    findings.texts = cleaner.texts.offered;
+}
+
+struct Cleaner<'a> {
+    charset: &'a CharacterSets,
+    recipe: &'a Recipe<'a>,
+    dates: Dates<'a>,
+    texts: Texts<'a>,
+    malformed: u32,
+}
+
+impl Cleaner<'_> {
+    fn item(&mut self, item: &mut Item) {
+        let is_public_code = PUBLIC_SCHEMES.contains(&item.text(tags::CODING_SCHEME_DESIGNATOR));
+        for (tag, value) in &mut item.0 {
+            match (action(*tag), value) {
+                (Some(Action::Keep), Value::Items(items)) => items.iter_mut().for_each(|it| self.item(it)),
+                (_, Value::Items(items)) => items.clear(),
+                (Some(Action::Keep), Value::Bytes(vr, bytes)) if is_string(*vr) => {
+                    let is_code = is_public_code && (tags::CODE_VALUE..=tags::CODE_MEANING).contains(tag);
+                    *bytes = self.element(*tag, *vr, bytes, is_code).into_bytes();
+                }
+                (Some(Action::Keep), Value::Bytes(..)) => {}
+                (Some(Action::Dummy), Value::Bytes(_, bytes)) => *bytes = DUMMY.into(),
+                (_, Value::Bytes(_, bytes)) => bytes.clear(),
             }
-            (Some(Action::Keep), Value::Bytes(..)) => {}
-            (Some(Action::Dummy), Value::Bytes(_, bytes)) => *bytes = DUMMY.into(),
-            (_, Value::Bytes(_, bytes)) => bytes.clear(),
+        }
+    }
+
+    /// A malformed value empties its element.
+    fn element(&mut self, tag: Tag, vr: VR, bytes: &[u8], is_code: bool) -> String {
+        let (all, mut kept) = (self.charset.text(bytes, TextKind::Values), Vec::new());
+        for text in all.split('\\').map(|it| it.trim_matches([' ', '\0'])) {
+            let cleaned = match vr {
+                _ if text.is_empty() => Some(String::new()),
+                // A maker's malformed term must not take the standard ones of Image Type with it.
+                VR::CS => self.texts.term(tag, text, text.len() == all.len()),
+                _ if elements::is_text(vr) => Some(self.texts.text(tag, vr, text, is_code)),
+                _ => self.formatted(tag, vr, text),
+            };
+            let Some(cleaned) = cleaned else {
+                self.malformed += 1;
+                return String::new();
+            };
+            kept.push(cleaned);
+        }
+        kept.join("\\")
+    }
+
+    /// A UID, date, time, age or number. `None` if it is malformed.
+    fn formatted(&mut self, tag: Tag, vr: VR, text: &str) -> Option<String> {
+        let kept_if = |is_valid: bool| is_valid.then(|| text.to_owned());
+        match vr {
+            VR::UI if text.starts_with("1.2.840.10008.") && has_only(text, ".") && longest_number(text) == 5 => {
+                Some(text.to_owned())
+            }
+            VR::UI => Some((self.recipe.new_uid)(text)),
+            VR::DA => self.dates.date(tag, &text.replace(['.', '-'], "")),
+            VR::DT => {
+                let (date, rest) = text.split(['+', '-']).next()?.split_at_checked(8)?;
+                let clock = time(rest)?;
+                Some([self.dates.date(tag, date)?, clock].concat())
+            }
+            VR::TM => time(text),
+            VR::AS => match text.split_at_checked(3).filter(|(count, _)| has_only(count, ""))? {
+                (count, "Y") if count > "090" => Some("090Y".into()),
+                (_, unit) => kept_if(matches!(unit, "D" | "W" | "M" | "Y")),
+            },
+            _ => {
+                let is_known = text.len() >= 6 && self.recipe.known.reveal().any(|it| it == text);
+                let number = kept_if(has_only(text, "+-.,eE") && !is_known)?;
+                Some(if COUNTERS.contains(&tag) { self.dates.counter(text).unwrap_or(number) } else { number })
+            }
         }
     }
 }
@@ -88,60 +148,6 @@ fn longest_number(text: &str) -> usize {
 
 fn has_only(text: &str, others: &str) -> bool {
     text.chars().all(|it| it.is_ascii_digit() || others.contains(it))
-}
-
-/// `None` if the value is invalid, which empties the element.
-fn clean(vr: VR, text: &str, is_code: bool, recipe: &Recipe<'_>) -> Option<String> {
-    let kept_if = |is_valid: bool| is_valid.then(|| text.to_owned());
-    match vr {
-        _ if text.is_empty() => Some(String::new()),
-        VR::UI if text.starts_with("1.2.840.10008.") && has_only(text, ".") && longest_number(text) == 5 => {
-            Some(text.to_owned())
-        }
-        VR::UI => Some((recipe.new_uid)(text)),
-        VR::DA => shifted(&text.replace(['.', '-'], ""), recipe),
-        VR::DT => {
-            let (date, rest) = text.split(['+', '-']).next()?.split_at_checked(8)?;
-            Some([shifted(date, recipe)?, time(rest)?].concat())
-        }
-        VR::TM => time(text),
-        VR::AS => match text.split_at_checked(3).filter(|(count, _)| has_only(count, ""))? {
-            (count, "Y") if count > "090" => Some("090Y".into()),
-            (_, unit) => kept_if(matches!(unit, "D" | "W" | "M" | "Y")),
-        },
-        VR::DS | VR::IS => {
-            let is_known = text.len() >= 6 && recipe.known.reveal().any(|it| it == text);
-            kept_if(has_only(text, "+-.,eE") && !is_known)
-        }
-        VR::CS => {
-            let is_valid = text.bytes().all(|it| it.is_ascii_alphanumeric() || b" _-/".contains(&it));
-            // An unlisted term is replaced, because its element may require a value.
-            kept_if(is_valid && longest_number(text) < 6 && !recipe.known.occur_in(text))
-                .map(|term| if is_standard_term(&term) { term } else { DUMMY.into() })
-        }
-        _ => {
-            let is_listed = is_code && (PUBLIC_SCHEMES.contains(&text) || is_standard_code(text));
-            let is_standard = is_listed && !has_mobile_number(text) && !recipe.known.occur_in(text);
-            let left = if is_standard { text.to_owned() } else { clean_description(text) };
-            Some(if left.is_empty() || recipe.known.occur_in(&left) { DUMMY.into() } else { left })
-        }
-    }
-}
-
-fn shifted(date: &str, recipe: &Recipe<'_>) -> Option<String> {
-    Some(Day::parse(date)?.plus(recipe.shift_days).compact())
-}
-
-/// `None` unless the number starts with a date.
-fn shifted_counter(number: &str, recipe: &Recipe<'_>) -> Option<String> {
-    let (date, rest) = number.split_at_checked(8).filter(|it| it.0.starts_with("19") || it.0.starts_with("20"))?;
-    Some(format!("{}{rest}", shifted(date, recipe)?))
-}
-
-/// SNOMED's identifiers of this length have a 0 or a 1 in second place.
-fn has_mobile_number(text: &str) -> bool {
-    text.split(|it: char| !it.is_ascii_digit())
-        .any(|it| it.len() == 11 && matches!(it.as_bytes(), [b'1', b'3'..=b'9', ..]))
 }
 
 fn time(text: &str) -> Option<String> {

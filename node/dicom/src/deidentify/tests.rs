@@ -54,7 +54,7 @@ fn dates_shift_together_and_references_follow_in_every_encoding() {
 #[test]
 fn terms_codes_and_counters_lose_only_what_may_identify() {
     let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 32], |it| {
-        it.sequence(8, 0x2218, |it| {
+        it.text(8, 0x20, "DA", b"20240301").sequence(8, 0x2218, |it| {
             it.text(8, 0x100, "SH", b"39607008").text(8, 0x102, "SH", b"SCT").text(8, 0x104, "LO", b"Lung 13800138000");
         });
         it.text(8, 0x9007, "CS", b"ORIGINAL\\PRIMARY\\T2*\\NONE");
@@ -62,7 +62,7 @@ fn terms_codes_and_counters_lose_only_what_may_identify() {
     });
     let out = run(&bytes, EXPLICIT_LITTLE, &[]).expect("de-identified");
     let text = String::from_utf8_lossy(&out);
-    for kept in ["39607008", "Lung", "ORIGINAL\\PRIMARY\\REMOVED\\NONE", "2024013005", "10010101"] {
+    for kept in ["39607008", "Lung", "ORIGINAL\\PRIMARY\\REMOVED_", "\\NONE", "2024013005", "10010101"] {
         assert!(text.contains(kept), "{kept}");
     }
     assert!(!text.contains("13800138000"));
@@ -80,10 +80,10 @@ fn a_strangers_name_leaves_code_strings_and_codes() {
     });
     let out = run(&bytes, EXPLICIT_LITTLE, &[]).expect("de-identified");
     let text = String::from_utf8_lossy(&out);
-    for kept in ["T-D4AB1", "SNM3", "Common bile duct", "ABDOMENPELVIS", "REMOVED\\REMOVED\\HELICAL_CT", "PFL\\HR"] {
+    for kept in ["T-D4AB1", "SNM3", "Common bile duct", "ABDOMENPELVIS", "\\HELICAL_CT", "PFL\\HR"] {
         assert!(text.contains(kept), "{kept}");
     }
-    assert!(!text.contains("Zhuge"));
+    assert!(!["Zhuge", "ZHANG", "LISI"].into_iter().any(|it| text.contains(it)));
 }
 
 #[test]

@@ -33,6 +33,12 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
         "recall",
         "recalled",
         "closure",
+        "left_out_documents",
+        "left_out_unsupported",
+        "left_out_withheld",
+        "left_out_excluded",
+        "removed_values",
+        "dropped_elements",
     ];
     let rows = studies.into_iter().map(|it| {
         [
@@ -50,6 +56,12 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
             it.recall.map(|it| it.to_string()).unwrap_or_default(),
             it.recalled.unwrap_or_default(),
             it.closure.map(|it| it.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.documents.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.unsupported.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.withheld.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.excluded.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.values.to_string()).unwrap_or_default(),
+            it.omitted.map(|it| it.elements.to_string()).unwrap_or_default(),
         ]
     });
     csv::download("manifest", head, rows)

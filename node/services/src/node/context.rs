@@ -87,6 +87,7 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::recognition::IndicatorApi>::operations(),
         <Operations as api::referrals::ReferralApi>::operations(),
         <Operations as api::research::ResearchApi>::operations(),
+        <Operations as api::research_texts::ResearchTextsApi>::operations(),
         <Operations as api::teaching::TeachingApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
         <Operations as api::sensitivity::SensitivityApi>::operations(),

@@ -1,7 +1,7 @@
 //! Research projects.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tessera_api::Result;
 use tessera_api::deidentified::DeidentifiedState;
@@ -9,10 +9,11 @@ use tessera_api::research::{
     NewResearchProject, ResearchApi, ResearchCount, ResearchCountState, ResearchCriteria, ResearchDecision,
     ResearchHolder, ResearchProject, ResearchRecalls, ResearchStudy,
 };
+use tessera_api::research_texts::{ResearchTextDecisions, ResearchTexts, ResearchTextsApi};
 use tessera_base::time::rfc3339;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::SiteError;
-use tessera_site::features::deidentified::{Cause, DeidentifiedCopy, State};
+use tessera_site::features::deidentified::{Cause, DeidentifiedCopy, Omitted, State};
 use tessera_site::features::research::{Count, Criteria, NewProject, Project, Research, ResearchError};
 
 use super::{Operations, parse_field, time_text};
@@ -26,7 +27,7 @@ fn criteria_of(given: ResearchCriteria) -> Criteria {
     Criteria { modality, region: region.map(Into::into), sex, age_from, age_until, year_from, year_until }
 }
 
-fn study_shown(copy: DeidentifiedCopy) -> ResearchStudy {
+fn study_shown(omitted: Option<Omitted>, copy: DeidentifiedCopy) -> ResearchStudy {
     let (it, modalities, images, bytes) =
         copy.study.map(|it| (it.description, it.modalities, it.objects, it.bytes)).unwrap_or_default();
     ResearchStudy {
@@ -44,6 +45,7 @@ fn study_shown(copy: DeidentifiedCopy) -> ResearchStudy {
         images,
         left_out: copy.left_out,
         bytes,
+        omitted: omitted.map(Into::into),
     }
 }
 
@@ -89,6 +91,23 @@ impl Operations {
             recalled: recalls.len() as u32,
             last_recall_ms: recalls.iter().max().map_or(0, |it| it.0),
         })
+    }
+}
+
+impl ResearchTextsApi for Operations {
+    async fn list_research_texts(&self, id: String) -> Result<ResearchTexts> {
+        Ok(self.research().texts(&self.caller(), &project_id(&id)?).await?.into())
+    }
+
+    async fn decide_research_texts(&self, id: String, body: ResearchTextDecisions) -> Result<()> {
+        let mut decisions = BTreeMap::new();
+        for (texts, is_approved) in [(body.approve, true), (body.withdraw, false)] {
+            for text in texts {
+                let text = u64::from_str_radix(&text, 16).map_err(|_| SiteError::from(ResearchError::UnknownText))?;
+                decisions.insert(text, is_approved);
+            }
+        }
+        Ok(self.research().decide_texts(&self.caller(), &project_id(&id)?, decisions).await?)
     }
 }
 
@@ -142,7 +161,7 @@ impl ResearchApi for Operations {
                 || matches!(self.site.exchange.copies.awaits_disclosure(it), Ok(false))
         });
         copies.sort_by_key(|it| Reverse((it.recall.map(|(time, _)| time), it.since)));
-        Ok(copies.into_iter().map(study_shown).collect())
+        copies.into_iter().map(|it| Ok(study_shown(self.site.exchange.copies.omitted(&it.key)?, it))).collect()
     }
 
     async fn acknowledge_research_recalls(&self, id: String, body: ResearchRecalls) -> Result<()> {

@@ -30,6 +30,11 @@ pub(super) enum Shape {
     Single,
 }
 
+/// Every word for a body part.
+pub(crate) fn part_words() -> impl Iterator<Item = &'static str> {
+    PARTS.iter().flat_map(|it| it.3.split_whitespace().chain([it.0]))
+}
+
 /// Name, shape, regions and other words. The first is the usual Chinese name. A word of several Latin
 /// words is written without blanks.
 pub(super) const PARTS: &[(&str, Shape, u16, &str)] = &[

@@ -95,10 +95,18 @@ impl Comparison<'_> {
             }
             _ if released == current || released == ANY || released == placeholder(current) => {}
             (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
+            (Value::String(old), Value::String(new))
+                if path.ends_with("/manifest/body") && has_more_columns(old, new) => {}
             _ if !by_value && !released.is_array() && discriminant(released) == discriminant(current) => {}
             _ => self.found.push(format!("{path} was {released} and is {current}")),
         }
     }
+}
+
+/// Whether a CSV file has only gained columns at its end.
+fn has_more_columns(old: &str, new: &str) -> bool {
+    old.lines().count() == new.lines().count()
+        && old.lines().zip(new.lines()).all(|(old, new)| new.strip_prefix(old).is_some_and(|it| it.starts_with(',')))
 }
 
 fn is_reworded(path: &str, old: &str, new: &str) -> bool {

@@ -67,16 +67,18 @@ impl CopyImages for NoImages {
         Ok(Outcome::Stored { is_capture: it.modality == "OT" })
     }
 
-    /// The original's series description says what its pixels show.
+    /// The original's series description says what its pixels show. Every image has one text that needs approval.
     fn deidentify_with(
         &self,
         original: &ObjectRecord,
         job: &Job,
         masks: &[Mask],
-        _: &Options,
+        options: &Options,
     ) -> Result<(Outcome, Findings), ImageError> {
         let (outcome, mut found) = (self.deidentify(original, job, masks)?, Findings::default());
         found.is_capture = matches!(outcome, Outcome::Stored { is_capture: true });
+        found.texts.insert(1, "坏死".into());
+        found.removed_values = u32::from(!options.approved_texts.contains(&1));
         match original.description.series_description.as_str() {
             "split screen" => found.appearance.layout.push(2),
             "text" => found.appearance.text.insert(40, 64, 0),

@@ -8,6 +8,7 @@ import { Loaded } from '../../components/feedback';
 import { FormDialog, TextField } from '../../components/form';
 import { useText } from '../../i18n';
 import { PAGE_POLL_MS, pathOf, type Project, ProjectCard } from './project';
+import { ProjectTexts } from './texts';
 
 type Verb = 'researchApprove' | 'researchDecline' | 'researchEnd';
 
@@ -32,13 +33,16 @@ export function ResearchApproval() {
 export function Application({ project, onDecided }: { project: Project; onDecided: () => void }) {
   const { t } = useText();
   const [verb, setVerb] = useState<Verb>();
+  const [showsTexts, setShowsTexts] = useState(false);
   const close = () => setVerb(undefined);
   const approve = verb === 'researchApprove';
   return (
     <ProjectCard project={project}>
       <div className="row">
         {VERBS[stageOf(project)]?.map(it => <Button key={it} danger={it !== 'researchApprove'} onClick={() => setVerb(it)}>{t(it)}</Button>)}
+        {stageOf(project) === 'approved' && <Button onClick={() => setShowsTexts(true)}>{t('researchTexts')}</Button>}
       </div>
+      {showsTexts && <ProjectTexts project={project} onClose={() => setShowsTexts(false)} />}
       {verb && (
         <FormDialog<{ note?: string }>
           title={`${t(verb)} · ${project.title}`} submit="confirm" danger={!approve} onCancel={close}

@@ -150,6 +150,7 @@ impl Copies {
     }
 
     async fn check(&self, key: &CopyKey) -> Result<()> {
+        self.follow_approvals(key)?;
         let Some((copy, origin)) = self.get(key)?.zip(self.origin(key)?) else { return Ok(()) };
         let was_in_doubt = self.outlasts_doubt(&copy, &origin)?;
         if let Err(cause) = self.decide(&copy, &origin, &copy.user).await? {

@@ -13,6 +13,7 @@ use tessera_federation::wire::Format;
 use tessera_policy::{Uid, UserAssertion};
 use tessera_storage::engine::Batch;
 
+use super::omissions::Omissions;
 use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, Loss, PIECE_BYTES, Question, Wanted};
 use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
 use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
@@ -118,10 +119,11 @@ impl Copies {
         keys.rotate_left(start);
         for key in keys {
             let Some(copy) = self.get(&key)?.filter(|it| failures < FAILURES_MAX && self.is_due(it)) else { continue };
-            let fetched = self.fetch(&copy).await;
+            let fetched = self.fetch_with_counts(&copy).await;
             let _updating = lock(&self.updating);
             if self.is_current(&copy)? {
-                let saved = fetched.and_then(|it| self.save(&it, None, Batch::new()));
+                let saved =
+                    fetched.and_then(|(it, lacks)| self.save(&it, None, self.with_omissions(&it, lacks.as_ref())));
                 failures += usize::from(retry_on_error(saved, "a de-identified copy's download")? == Round::Retry);
             }
         }
@@ -156,6 +158,17 @@ impl Copies {
 
     fn stored_hashes(&self, key: &CopyKey) -> Result<BTreeSet<[u8; 32]>> {
         Ok(deidentified::objects(self.holder.catalogue.view(), key, None, None)?.iter().map(|it| it.hash).collect())
+    }
+
+    /// Returns the copy's next record, and what it lacks if its holder can say so.
+    async fn fetch_with_counts(&self, copy: &DeidentifiedCopy) -> Result<(DeidentifiedCopy, Option<Omissions>)> {
+        let next = self.fetch(copy).await?;
+        let mut counts = self.omitted(&copy.key)?.filter(|_| copy.state == State::Ready);
+        if counts.is_none() && copy.set.usage == Usage::Research && self.holder.ledger.has_protocol_4()? {
+            let Answer::Omitted(told) = self.ask(copy, Wanted::Omitted).await? else { return Err(mismatch()) };
+            counts = told;
+        }
+        Ok((next, counts.map(|counts| Omissions { counts, ..Omissions::default() })))
     }
 
     /// Returns the copy's next record.

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use tessera_consensus::SiteId;
 use tessera_storage::engine::Batch;
 
+use super::omissions::COPY_OMISSIONS;
 use super::screening::COPY_SCREENINGS;
 use super::{Cause, Copies, CopyKey, DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, State, Usage};
 use crate::catalogue::deidentified;
@@ -24,7 +25,7 @@ tables! {
 }
 
 moves! {
-    find [DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, LOST_DELIVERIES] |packer, _: &Unfinished| {
+    find [COPY_OMISSIONS, DEIDENTIFIED_COPIES, DEIDENTIFIED_ORIGINS, LOST_DELIVERIES] |packer, _: &Unfinished| {
         packer.scan(&LOST_DELIVERIES, |(copy, to)| (&copy.holder, CopyKey::new(&copy.key.uid, to)))?;
         packer.each(&DEIDENTIFIED_COPIES, |packer, it| if it.key.site == *packer.site { leave(packer, it) } else { Ok(()) })?;
     }
@@ -43,6 +44,7 @@ fn leave(packer: &mut Packer<'_>, mut copy: DeidentifiedCopy) -> Result<()> {
     if copy.set.usage == Usage::Research {
         packer.give(&DEIDENTIFIED_COPIES, &key, &copy);
     }
+    COPY_OMISSIONS.delete(store, &mut packer.removal, &key);
     DEIDENTIFIED_COPIES.delete(store, &mut packer.removal, &key);
     COPY_SCREENINGS.delete(store, &mut packer.removal, &key);
     DEIDENTIFIED_ORIGINS.delete(store, &mut packer.removal, &key);

@@ -11,10 +11,11 @@ use tessera_consensus::wire::encode;
 use tessera_policy::UserAssertion;
 use tessera_storage::engine::Batch;
 
+use super::omissions::Omissions;
 use super::port::{CopyImages, Job, Outcome, Secret};
 use super::review::{DEVICE_MASKS, device_of};
 use super::screening::{COPY_SCREENINGS, Seen};
-use super::{Approval, Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Group, Origin, Set, State};
+use super::{Approval, Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Group, Origin, Set, State, Usage};
 use crate::catalogue::{self, ObjectRecord, StudyRecord, deidentified};
 use crate::features::validity::Viewer;
 use crate::ports::ImageError;
@@ -190,20 +191,22 @@ impl Copies {
         let mut options = Options::default();
         let patient = self.holder.authoriser.identities.particulars(&study)?;
         (options.sex, options.birth_date) = (Some(patient.sex), Some(patient.birth_date));
+        options.approved_texts = self.approved_texts(&copy.holder, copy.set)?;
         self.keep_only(&copy.key, &BTreeSet::new())?;
         let reviewed = std::mem::take(&mut origin.groups);
-        origin.withheld = 0;
-        let mut shown = Vec::new();
+        let (mut shown, mut omissions) = (Vec::new(), Omissions::default());
         for ((series, device), originals) in alike {
             let earlier = reviewed.iter().find(|it| it.series == series && it.device == device);
             let approval = earlier.and_then(|it| it.approval.clone());
             let mut group = Group { approval, ..Group::new(series, device, &originals[0].description) };
             group.may_show_face = earlier.is_some_and(|it| it.may_show_face);
             let mut seen = Seen::new();
-            origin.withheld += self.write_group(&job, &options, &originals, &mut group, &mut seen)?;
+            self.write_group(&job, &options, &originals, &mut group, &mut seen, &mut omissions)?;
             origin.groups.push(group);
             shown.push(seen);
         }
+        self.finish_omissions(&mut omissions, &origin.source, &job)?;
+        origin.withheld = omissions.counts.withheld;
         let screenings = self.screen(&mut origin.groups, &shown, &images)?;
         let summary = deidentified::summary(self.holder.catalogue.view(), &copy.key, &copy.holder)?;
         let state = match origin.groups.iter().any(Group::is_waiting) {
@@ -211,18 +214,19 @@ impl Copies {
             true => State::Held,
             false => State::Ready,
         };
-        let (left_out, since) = ((images.len() as u32).saturating_sub(summary.objects), self.holder.clock.now());
+        let documents = if copy.set.usage == Usage::Research { omissions.counts.documents } else { 0 };
+        let left_out = (images.len() as u32).saturating_sub(summary.objects) + documents;
+        let since = self.holder.clock.now();
         let _updating = lock(&self.updating);
         if self.is_current(copy)? {
             let made = DeidentifiedCopy { state, since, left_out, study: Some(summary), ..copy.clone() };
-            let mut batch = Batch::new();
+            let mut batch = self.with_omissions(&made, Some(&omissions));
             COPY_SCREENINGS.put(&self.store, &mut batch, &copy.key, &screenings);
             self.save(&made, Some(&origin), batch)?;
         }
         Ok(())
     }
 
-    /// Returns how many images were withheld.
     fn write_group<'a>(
         &self,
         job: &Job,
@@ -230,27 +234,28 @@ impl Copies {
         originals: &[&'a ObjectRecord],
         group: &mut Group,
         seen: &mut Seen<'a>,
-    ) -> Result<u32> {
-        let (remembered, mut withheld) = (self.released_device(&group.device)?.map(|it| it.masks), 0);
+        omissions: &mut Omissions,
+    ) -> Result<()> {
+        let remembered = self.released_device(&group.device)?.map(|it| it.masks);
         group.may_have_text = remembered.is_none() && group.modality != "SEG";
         group.masks = match &group.approval {
-            Some(Approval::Exclude) => return Ok(0),
+            Some(Approval::Exclude) => {
+                omissions.counts.excluded += originals.len() as u32;
+                return Ok(());
+            }
             Some(Approval::Release(masks)) => masks.clone(),
             None => remembered.unwrap_or_default(),
         };
         for &original in originals {
             let (outcome, findings) = self.pixels()?.deidentify_with(original, job, &group.masks, options)?;
-            match outcome {
-                Outcome::Stored { .. } => {
-                    group.is_capture |= findings.is_capture;
-                    seen.push((&original.description, findings.appearance.clone()));
-                    group.instances.push(job.secret.uid(&original.description.sop_instance));
-                }
-                Outcome::IdentifierFound => withheld += 1,
-                Outcome::Unsupported => {}
+            omissions.add_image(outcome, &findings, options);
+            if let Outcome::Stored { .. } = outcome {
+                group.is_capture |= findings.is_capture;
+                seen.push((&original.description, findings.appearance.clone()));
+                group.instances.push(job.secret.uid(&original.description.sop_instance));
             }
         }
-        Ok(withheld)
+        Ok(())
     }
 }
 

@@ -10,13 +10,16 @@ mod devices;
 mod fetching;
 mod lost;
 mod making;
+mod omissions;
 mod permission;
 mod reading;
 mod record;
 mod review;
 mod screening;
+mod scripts;
 mod serving;
 mod subjects;
+mod texts;
 pub(crate) mod wire;
 
 /// What de-identified copies need from the pixel store.
@@ -39,10 +42,13 @@ pub use crate::catalogue::deidentified::CopyKey;
 pub use advisories::Advisory;
 pub use devices::ReleasedDevice;
 pub use making::NewCopy;
+pub use omissions::Omitted;
 pub use record::{Cause, DeidentifiedCopy, Origin, Set, State, Usage};
 pub use review::{Approval, Group};
+pub(crate) use scripts::sounds_like_patient;
 #[cfg(test)]
 pub(crate) use subjects::RESEARCH_SUBJECTS;
+pub use texts::{ListedText, TextList};
 
 use crate::catalogue::deidentified;
 use crate::features::disclosure::Holder;
@@ -227,6 +233,7 @@ impl Copies {
             deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
             screening::COPY_SCREENINGS.delete(&self.store, &mut batch, &copy.key);
             DEIDENTIFIED_ORIGINS.delete(&self.store, &mut batch, &copy.key);
+            omissions::COPY_OMISSIONS.delete(&self.store, &mut batch, &copy.key);
         } else if let Some(origin) = origin {
             DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, origin);
         }

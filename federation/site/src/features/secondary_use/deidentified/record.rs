@@ -89,6 +89,7 @@ pub struct DeidentifiedCopy {
     /// The de-identified description. It stays after closing, if the copy was ever complete here.
     pub study: Option<StudyRecord>,
     /// Images that are unsupported, were withheld by the search for identifiers, or were excluded by the reviewer.
+    /// For research, also the objects without pixels.
     pub left_out: u32,
     /// When and why it was last closed after a delivery. It stays if the copy arrives again.
     pub recall: Option<(UnixMillis, Cause)>,

@@ -56,6 +56,7 @@ impl Copies {
                 }
                 Ok(Answer::List { objects, left_out: copy.left_out })
             }
+            Wanted::Omitted => Ok(Answer::Omitted(self.omitted(&copy.key)?)),
             Wanted::Piece { series, instance, offset } => {
                 let found = deidentified::objects(view, &copy.key, Some(series.as_str()), Some(instance.as_str()))?;
                 let object = found.first().filter(|it| offset < it.size).ok_or(CopyError::NotFound)?;
@@ -91,6 +92,9 @@ impl Copies {
         lock(&self.allowed).retain(|_, it| it.0 == access && now.since(it.1) < DECISION_MS);
         if lock(&self.allowed).contains_key(&recipient) {
             return Ok(None);
+        }
+        if self.follow_approvals(&copy.key)? {
+            return Err(CopyError::Undecided.into());
         }
         let origin = self.origin(&copy.key)?.ok_or(CopyError::Undecided)?;
         let was_in_doubt = self.outlasts_doubt(copy, &origin)?;

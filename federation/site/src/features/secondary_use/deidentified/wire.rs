@@ -9,7 +9,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::Topic;
 use tessera_policy::{Uid, UserAssertion};
 
-use super::{Cause, Set};
+use super::{Cause, Omitted, Set};
 
 /// A [`Question`], which is answered at once.
 pub const COPY_QUESTION: Topic = Topic(30);
@@ -37,6 +37,8 @@ pub enum Wanted {
         instance: Uid,
         offset: u64,
     },
+    /// Since protocol 4.
+    Omitted,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -58,6 +60,8 @@ pub enum Answer {
     Closed(Cause),
     /// The holder's link has no room for the piece now.
     Busy,
+    /// `None` if an earlier release made the copy.
+    Omitted(Option<Omitted>),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -8,6 +8,7 @@ mod criteria;
 mod holding;
 mod losses;
 mod projects;
+mod texts;
 pub(crate) mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,6 +70,8 @@ pub enum ResearchError {
     TooMany,
     #[error("each researcher needs an enabled account with that role at this hospital")]
     UnknownResearcher,
+    #[error("a text is no longer in the project's list; open the list again")]
+    UnknownText,
 }
 
 /// A project as one site knows it. It is stored as postcard.

@@ -16,7 +16,7 @@ use crate::catalogue::{self, StudyRecord, replaced, retired};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::wire::Source as StudySource;
 use crate::features::consultation::{Case, IssuedReport};
-use crate::features::deidentified::{Cause, CopyError, CopyKey, NewCopy, State};
+use crate::features::deidentified::{Cause, CopyError, CopyKey, NewCopy, State, sounds_like_patient};
 use crate::features::reports::is_from_algorithm;
 use crate::store::tables;
 use crate::text::Message;
@@ -289,7 +289,8 @@ impl Teaching {
             known.add(&format!("{year}年{month:02}月{day:02}"));
             known.add(&format!("{year}-{month}-{day}"));
         }
-        require(!known.occur_in(&content.text(true)), TeachingError::Identifying)?;
+        let text = content.text(true);
+        require(!known.occur_in(&text) && !sounds_like_patient(&known, &text), TeachingError::Identifying)?;
         let diagnosis = content.solution.diagnosis.trim().trim_end_matches(['。', '.']).to_lowercase();
         let is_revealed =
             original.modalities.contains("SEG") || content.text(false).to_lowercase().contains(&diagnosis);

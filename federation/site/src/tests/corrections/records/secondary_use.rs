@@ -61,9 +61,13 @@ fn research(scene: &mut Scene) -> Vec<Probe> {
     let trial = Trial::apply(scene, B, "hospital-b", "chen");
     trial.consent(scene, PERSON);
     trial.deliver(scene);
+    trial.decide_texts(scene, true);
     assert!(scene[A].exchange.research.admits_count(&scene[A].site_id(), &scene[B].site_id()).unwrap());
     ok(scene[A].exchange.research.tally());
-    vec![(&["DEIDENTIFIED_COPIES", "DEIDENTIFIED_ORIGINS"], Box::new(move |it| trial.readable(it) == 1))]
+    vec![(
+        &["DEIDENTIFIED_COPIES", "DEIDENTIFIED_ORIGINS", "COPY_OMISSIONS"],
+        Box::new(move |it| trial.readable(it) == 1),
+    )]
 }
 
 fn teaching(scene: &mut Scene) -> Vec<Probe> {
