@@ -154,6 +154,7 @@ small_tools() {
     have openssl || missing+=(openssl)
     have pdftotext || missing+=(poppler-utils)
     have dciodvfy || missing+=(dicom3tools)
+    have dcm2niix || missing+=(dcm2niix)
     have curl || missing+=(curl)
     have tinyproxy || missing+=(tinyproxy-bin)
     [ -x /usr/sbin/nginx ] || missing+=(nginx-light)

@@ -14,12 +14,14 @@ async function apply(page) {
   await driver.captureBoth(page, 'research-counts');
   await button(page, 'Apply').click();
   for (const [label, text] of [['Title', '肺结节'], ['Aim', '随访'], ['Ethics approval', '伦审第7号']]) await field(dialog(page), label).fill(text);
+  await dialog(page).getByRole('checkbox', { name: 'Keep the makers’ measurements' }).check();
   await submit(page, 'Confirm');
 }
 
 async function approve(page) {
   await go(page, 'Research approval');
   await button(page, 'Approve').click();
+  await see(page, /also gets listed scan parameters/);
   await submit(page, 'Confirm');
   await go(page, 'My work');
   const picture = page.waitForResponse(answer => answer.url().endsWith('/rendered'));

@@ -68,6 +68,17 @@ pub trait CopyImages: Send + Sync {
         Ok((outcome, findings))
     }
 
+    /// Does that for each of `originals`, and answers in their order. A store may work on several at once.
+    fn deidentify_all(
+        &self,
+        originals: &[&ObjectRecord],
+        job: &Job,
+        masks: &[Mask],
+        options: &Options,
+    ) -> Result<Vec<(Outcome, Findings)>, ImageError> {
+        originals.iter().map(|it| self.deidentify_with(it, job, masks, options)).collect()
+    }
+
     /// Receives an object of a site's evidence copy, which it lists with [`crate::catalogue::evidence::put`].
     fn receive_evidence(
         &self,

@@ -10,6 +10,13 @@ use crate::operation::operations;
 use crate::states::states;
 
 operations! {
+    /// Research that needs the makers' private measurements.
+    pub trait SafePrivateApi {
+        /// Apply for studies that keep b-values, mosaic geometry and SUV factors (the Retain Safe Private option).
+        #[http(Post "/research/safe-private-projects", Research)]
+        async fn create_safe_private_project(body: NewResearchProject) -> ResearchProject;
+    }
+
     /// Research, for researchers and for the holders' privacy officers.
     pub trait ResearchApi {
         /// Ask every hospital for a rounded count of its matching studies, without those of patients who opted out.
@@ -125,6 +132,9 @@ pub struct ResearchProject {
     pub ethics_approval: String,
     pub researchers: Vec<String>,
     pub criteria: ResearchCriteria,
+    /// Its copies keep the makers' listed measurements.
+    #[serde(default)]
+    pub retains_safe_private: bool,
     pub expires: String,
     pub is_running: bool,
     /// A holder sees only itself.

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use tessera_base::workers;
 use tessera_clinical::deidentification::Mask;
 use tessera_consensus::wire::encode;
 use tessera_dicom::dataset::DataSetError;
@@ -24,6 +25,12 @@ use crate::Archive;
 use crate::correction::PackWriter;
 use crate::ingest::charset_policy;
 
+/// Images that are de-identified at once. Each waits until it is durable, and they share the disk's syncs.
+const THREADS: usize = 8;
+/// Larger images are done one by one, which bounds the memory.
+const SLICE_BYTES_MAX: u64 = 3 << 20;
+const SLICE_PIXELS_MAX: u32 = 1 << 20;
+
 pub struct CopyStore(pub Arc<Archive>);
 
 struct NewObject {
@@ -37,6 +44,13 @@ struct NewObject {
 
 fn failed(error: impl std::fmt::Display) -> ImageError {
     ImageError(format!("{error:#}"))
+}
+
+fn is_slice(object: &ObjectRecord) -> bool {
+    let it = &object.description;
+    let pixels = it.rows.saturating_mul(it.columns).saturating_mul(it.frames.max(1));
+    let is_deflated = Uid::parse(&object.receipt.transfer_syntax).is_ok_and(|it| TransferSyntax::of(&it).is_deflated());
+    object.size <= SLICE_BYTES_MAX && pixels <= SLICE_PIXELS_MAX && !is_deflated
 }
 
 impl NewObject {
@@ -119,6 +133,22 @@ impl CopyImages for CopyStore {
             Err(DeidentifyError::IdentifierFound) => Ok((Outcome::IdentifierFound, Findings::default())),
             Err(DeidentifyError::Io(error)) => Err(failed(error)),
         }
+    }
+
+    fn deidentify_all(
+        &self,
+        originals: &[&ObjectRecord],
+        job: &Job,
+        masks: &[Mask],
+        options: &Options,
+    ) -> Result<Vec<(Outcome, Findings)>, ImageError> {
+        let threads = if originals.iter().copied().all(is_slice) { THREADS.min(originals.len()) } else { 1 };
+        let mut results = vec![(Outcome::Unsupported, Findings::default()); originals.len()];
+        let done = workers::for_each_on(threads, originals.iter().zip(&mut results), |(original, result), _| {
+            *result = self.deidentify_with(original, job, masks, options)?;
+            Ok(())
+        });
+        done.map(|()| results).map_err(|error| error.downcast::<ImageError>().unwrap_or_else(failed))
     }
 
     fn read(&self, object: &ObjectRecord, offset: u64, bytes: u64) -> Result<Vec<u8>, ImageError> {

@@ -25,6 +25,7 @@ pub mod time;
 pub mod tls;
 pub mod trust;
 pub mod warnings;
+pub mod workers;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -115,7 +115,7 @@ const API: &[(&str, &str)] = &[
         "researcher",
         "POST /research/counts, GET /research/projects, POST /research/projects, DELETE /research/projects/{id}, \
          GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
-         POST /research/projects/{id}/acknowledgement",
+         POST /research/projects/{id}/acknowledgement, POST /research/safe-private-projects",
     ),
     (AUDIT, "GET /flagged-uses"),
     ("privacy-officer", "GET /research/applications/{id}/texts, POST /research/applications/{id}/texts"),

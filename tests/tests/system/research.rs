@@ -19,10 +19,14 @@ const REVIEWS: &str = "/api/v1/deidentified/reviews";
 
 /// The hospitals have a contract, and A has the files of a consenting patient: all, or one. Also returns A's desk.
 pub fn alliance(only: Option<&str>) -> (Federation, Client, PathBuf) {
+    alliance_with("deidentified.py", only)
+}
+
+fn alliance_with(script: &str, only: Option<&str>) -> (Federation, Client, PathBuf) {
     let federation = Federation::found(&SEATS[..2], &[]);
     let (a, b, sent) = (&federation.nodes[A], &federation.nodes[B], federation.scratch.folder("sent"));
     a.run(&["contract", "propose", "--with", "hospital-b", "--purpose", "research", "--hours", "24"]).success();
-    python("deidentified.py", &[OsStr::new("make"), sent.as_os_str()]).success();
+    python(script, &[OsStr::new("make"), sent.as_os_str()]).success();
     let row = federation.scratch.file("crosswalk.csv", format!("SITEA,77340912,resident,{RESIDENT}\n"));
     a.run(&["crosswalk", &row.display().to_string()]).success();
     a.run(&["import", &only.map_or_else(|| sent.clone(), |it| sent.join(it)).display().to_string()]).success();
@@ -105,6 +109,29 @@ fn planted_identifiers_reach_no_researcher_and_an_opt_out_closes_the_copies() {
     await_value("the recall", || chen.get(PROJECTS).json(), |it: &Value| it[0]["recalled"] == 2);
     assert_eq!(chen.get(&format!("/dicom-web/studies/{}/metadata", uids[0])).status, 403);
     check_disk(&mut federation.nodes[B]);
+}
+
+#[test]
+fn dcm2niix_and_suv_agree_before_and_after_for_every_maker() {
+    let (federation, _, sent) = alliance_with("measurements.py", None);
+    let mut chen = Client::new_user(&federation.nodes[B], "chen", &["--role", "researcher"]);
+    let officer = Client::new_user(&federation.nodes[A], "privacy", &["--role", "privacy-officer"]);
+    let new = json!({"title": "弥散", "aim": "定量", "ethics_approval": "7", "criteria": {}, "holders": ["hospital-a"], "days": 30});
+    let id = text(&chen.post("/api/v1/research/safe-private-projects", &new).json()["id"]).to_owned();
+    let applications = "/api/v1/research/applications";
+    await_value("the application", || officer.get(applications).json(), |it| it[0]["retains_safe_private"] == true);
+    assert_eq!(officer.post(&format!("{applications}/{id}/decision"), &json!({"approve": true})).status, 204);
+    let review = || {
+        release_all(&officer);
+        chen.get(PROJECTS).json()
+    };
+    await_value("the study", review, |it| it[0]["holders"][0]["ready"] == 1);
+
+    let (found, file) = (chen.get("/dicom-web/studies").json(), federation.scratch.path().join("copy.zip"));
+    let uid = text(&found[0]["0020000D"]["Value"][0]);
+    chen.options.extend(["--output".to_owned(), file.display().to_string()]);
+    assert_eq!(chen.get(&format!("/dicom-web/studies/{uid}?accept=application/zip")).status, 200);
+    python("measurements.py", &[OsStr::new("check"), sent.as_os_str(), file.as_os_str()]).success();
 }
 
 #[test]

@@ -315,6 +315,7 @@ const CODES: &[&str] = &[
     "research.too_many",
     "research.unknown_researcher",
     "research.unknown_text",
+    "research.unsupported_option",
     "retention.held",
     "retention.invalid_period",
     "retention.not_found",

@@ -57,6 +57,14 @@ impl Trial {
         Self { at, researcher, id }
     }
 
+    /// Protocol 4 must be active.
+    pub fn apply_with_safe_private(world: &World, at: usize, site: &str, name: &str) -> Self {
+        let researcher = world[at].new_user_at(site, name, Role::Researcher);
+        let id = ok(world[at].exchange.research.apply_with_safe_private(&researcher, application())).terms.id;
+        ok(world[at].exchange.research.ask_holders());
+        Self { at, researcher, id }
+    }
+
     pub fn consent(&self, world: &World, patient: &str) -> ConsentId {
         let scope =
             GrantScope { to_site: self.researcher.site.clone(), purpose: Purpose::Research, study: None, days: 300 };
@@ -133,6 +141,23 @@ pub(super) fn delivered() -> (World, Trial) {
 
 fn objects_at_b(world: &World, copy: &DeidentifiedCopy) -> usize {
     deidentified::objects(world[B].base.catalogue.view(), &copy.key, None, None).unwrap().len()
+}
+
+#[test]
+fn the_holder_sees_which_project_asks_for_private_measurements() {
+    let (world, plain) = applied();
+    let early = ready(world[B].exchange.research.apply_with_safe_private(&plain.researcher, application()));
+    assert_eq!(error_code(early), Some("research.unsupported_option"));
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    let (trial, research) =
+        (Trial::apply_with_safe_private(&world, B, "hospital-b", "zhou"), &world[A].exchange.research);
+    assert_eq!(trial.stage(&world), Stage::Pending);
+    for it in research.applications(&officer(&world)).unwrap() {
+        assert_eq!(research.retains_safe_private(&it).unwrap(), it.terms.id == trial.id);
+    }
+    trial.deliver(&world);
+    assert_eq!((trial.readable(&world), plain.readable(&world)), (1, 0));
 }
 
 #[test]

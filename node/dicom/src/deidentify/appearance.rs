@@ -88,7 +88,7 @@ pub fn read(top: &Item, class: &str, charset: &CharacterSets) -> Appearance {
         || matches!(class, "6.2" | "13.1.1")
         || kind.contains("RECON")
         || (placed.is_some() && class != "13.1.3");
-    if kind.contains("MOSAIC") {
+    if kind.contains("MOSAIC") || kind.contains("VFRAME") {
         // Its position is not that of its tiles.
         it.slices = VOLUME_SLICES_MIN;
     } else if is_sectional && !(family(class) == "2" && kind.contains("LOCALIZER")) {

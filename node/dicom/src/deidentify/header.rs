@@ -7,6 +7,7 @@ use tessera_clinical::deidentification::KnownValues;
 
 use super::DeidentifyError::{self, Unsupported};
 use super::pixels::Search;
+use super::private::{self, Retention};
 use super::profile;
 use crate::elements::{self, PIXEL_DATA};
 use crate::walk::{Element, Token, Walker};
@@ -46,8 +47,23 @@ pub fn write_header(out: &mut Vec<u8>, tag: Tag, vr: VR, length: usize) -> Resul
 
 impl Item {
     /// Leaves the walker before the pixels, and also returns their length. Counts the `dropped` elements.
-    pub fn read_to_pixels(walker: &mut Walker<'_>, dropped: &mut u32) -> Result<(Self, usize), DeidentifyError> {
-        let (mut current, mut room) = (Self::default(), TREE_BYTES_MAX);
+    pub fn read_to_pixels(
+        walker: &mut Walker<'_>,
+        retention: Option<&mut Retention<'_>>,
+        dropped: &mut u32,
+    ) -> Result<(Self, usize), DeidentifyError> {
+        let mut room = TREE_BYTES_MAX;
+        Self::read_within(walker, retention, &mut room, dropped)
+    }
+
+    /// The same, and subtracts the tree's memory from `room`.
+    pub fn read_within(
+        walker: &mut Walker<'_>,
+        mut retention: Option<&mut Retention<'_>>,
+        room: &mut usize,
+        dropped: &mut u32,
+    ) -> Result<(Self, usize), DeidentifyError> {
+        let mut current = Self::default();
         let mut open: Vec<(Self, Tag, Vec<Self>)> = Vec::new();
         loop {
             let token = walker.next()?.ok_or(Unsupported)?;
@@ -57,22 +73,30 @@ impl Item {
                 }
                 Token::Element(it) => {
                     if let Some(vr) = profile::action(it.tag).and_then(|_| checked_vr(&it)) {
-                        let value = walker.value(room)?;
-                        room = room.checked_sub(value.len() + ELEMENT_BYTES).ok_or(Unsupported)?;
+                        let value = walker.value(*room)?;
+                        *room = room.checked_sub(value.len() + ELEMENT_BYTES).ok_or(Unsupported)?;
                         current.0.insert(it.tag, Value::Bytes(vr, value));
+                    } else if let Some(retention) = retention.as_deref_mut()
+                        && let Some(value) = retention.read(&current, &it, walker, room, dropped)?
+                    {
+                        current.0.insert(it.tag, value);
+                        *room = room.checked_sub(current.bytes(it.tag).len() + ELEMENT_BYTES).ok_or(Unsupported)?;
                     } else {
                         *dropped = dropped.saturating_add(1);
                     }
                 }
-                Token::SequenceStart(it) if profile::action(it.tag).and(checked_vr(&it)).is_some() => {
-                    room = room.checked_sub(ELEMENT_BYTES).ok_or(Unsupported)?;
+                Token::SequenceStart(it)
+                    if profile::action(it.tag).and(checked_vr(&it)).is_some()
+                        || private::is_listed_sequence(&current, it.tag) =>
+                {
+                    *room = room.checked_sub(ELEMENT_BYTES).ok_or(Unsupported)?;
                     open.push((std::mem::take(&mut current), it.tag, Vec::new()));
                 }
                 Token::SequenceStart(_) | Token::FragmentsStart(_) => {
                     *dropped = dropped.saturating_add(1);
                     walker.skip_attribute(&token)?;
                 }
-                Token::ItemStart => room = room.checked_sub(ITEM_BYTES).ok_or(Unsupported)?,
+                Token::ItemStart => *room = room.checked_sub(ITEM_BYTES).ok_or(Unsupported)?,
                 Token::ItemEnd => open.last_mut().ok_or(Unsupported)?.2.push(std::mem::take(&mut current)),
                 Token::SequenceEnd => {
                     let (parent, tag, items) = open.pop().ok_or(Unsupported)?;
@@ -105,8 +129,9 @@ impl Item {
 
     /// Whether a known value is left. Numbers, dates and new UIDs contain short ones by chance.
     pub fn reveals(&self, known: &KnownValues, search: &Search) -> bool {
-        self.0.values().any(|value| match value {
+        self.0.iter().any(|(tag, value)| match value {
             Value::Items(items) => items.iter().any(|it| it.reveals(known, search)),
+            Value::Bytes(_, bytes) if private::is_private(*tag) => search.finds(bytes),
             Value::Bytes(vr, bytes) if elements::is_text(*vr) || *vr == VR::CS => {
                 known.occur_in(&String::from_utf8_lossy(bytes))
             }

@@ -1,6 +1,7 @@
 //! De-identifies an image by the Basic Application Level Confidentiality Profile (PS3.15 annex E).
 //!
 //! Only elements of the allow-list are written, at any depth, and only values that are valid for their dictionary VR.
+//! A project may add the makers' listed measurements.
 //! The output is uncompressed Explicit VR Little Endian in UTF-8, so no comment inside a codestream survives. The same
 //! input gives the same bytes. Memory is the attributes and one piece of the pixels.
 
@@ -9,6 +10,7 @@ mod content;
 mod dates;
 mod header;
 mod pixels;
+mod private;
 mod profile;
 #[cfg(test)]
 mod screening_tests;
@@ -107,7 +109,8 @@ pub fn deidentify_with<'a>(
         _ => Box::new(ReadSource::inflating(Transcoded::open(open, syntax, Target::ExplicitLittle)?, 1 << 33)),
     };
     let mut walker = Walker::new(source, Encoding::EXPLICIT_LITTLE);
-    let (mut top, pixel_bytes) = Item::read_to_pixels(&mut walker, &mut findings.dropped_elements)?;
+    let mut retention = options.retain_safe_private.then(|| private::Retention::new(recipe.known));
+    let (mut top, pixel_bytes) = Item::read_to_pixels(&mut walker, retention.as_mut(), &mut findings.dropped_elements)?;
     options.sex.iter().for_each(|it| top.set(tags::PATIENT_SEX, it));
     options.birth_date.iter().for_each(|it| top.set(tags::PATIENT_BIRTH_DATE, it));
     let class = top.text(tags::SOP_CLASS_UID).strip_prefix(STORAGE_ROOT).unwrap_or_default();
@@ -117,12 +120,18 @@ pub fn deidentify_with<'a>(
     findings.is_capture = appearance::is_capture(&top, class, charset);
     findings.appearance = appearance::read(&top, class, charset);
     let (mut scanner, spare) = (content::Scanner::new(&top, class), spare_bits::SpareBits::of(&top, syntax.as_str()));
+    if let Some(retention) = &mut retention {
+        retention.set_aside(&mut top);
+    }
     profile::apply(&mut top, charset, recipe, options, &mut findings);
     let (layout, search) = (pixels::Layout::of(&top, pixel_bytes, recipe.masks)?, pixels::Search::new(recipe.known));
     if top.reveals(recipe.known, &search) {
         return Err(DeidentifyError::IdentifierFound);
     }
     profile::label(&mut top, recipe);
+    if let Some(retention) = retention {
+        retention.finish(&mut top);
+    }
     let mut bytes = Vec::new();
     top.write(&mut bytes)?;
     out.write_all(&bytes)?;

@@ -38,8 +38,13 @@ impl Search {
         Self(patterns.iter().map(|it| Finder::new(it).into_owned()).collect())
     }
 
+    /// Every second byte of a match is a word's high byte. Those of CT and MR pixels are too small for text, so one
+    /// pass rules out most patterns.
     pub fn finds(&self, bytes: &[u8]) -> bool {
-        self.0.iter().any(|it| it.find(bytes).is_some())
+        let words = || bytes.as_chunks::<2>().0.iter().map(|it| i16::from_le_bytes(*it));
+        let high = (words().fold(i16::MAX, i16::min) >> 8)..=(words().fold(i16::MIN, i16::max) >> 8);
+        let fits = |pattern: &[u8]| pattern.iter().step_by(2).all(|it| high.contains(&i16::from(it.cast_signed())));
+        self.0.iter().any(|it| (fits(it.needle()) || fits(&it.needle()[1..])) && it.find(bytes).is_some())
     }
 }
 

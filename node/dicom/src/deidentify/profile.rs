@@ -8,6 +8,7 @@ use dicom_dictionary_std::tags;
 
 use super::dates::Dates;
 use super::header::{Item, Value};
+use super::private;
 use super::texts::{PUBLIC_SCHEMES, Texts};
 use super::{Findings, Options, Recipe};
 use crate::charset::{CharacterSets, TextKind};
@@ -76,7 +77,10 @@ impl Cleaner<'_> {
     fn item(&mut self, item: &mut Item) {
         let is_public_code = PUBLIC_SCHEMES.contains(&item.text(tags::CODING_SCHEME_DESIGNATOR));
         for (tag, value) in &mut item.0 {
-            match (action(*tag), value) {
+            if private::is_checked(*tag, value) {
+                continue;
+            }
+            match (if private::is_private(*tag) { Some(Action::Keep) } else { action(*tag) }, value) {
                 (Some(Action::Keep), Value::Items(items)) => items.iter_mut().for_each(|it| self.item(it)),
                 (_, Value::Items(items)) => items.clear(),
                 (Some(Action::Keep), Value::Bytes(vr, bytes)) if is_string(*vr) => {

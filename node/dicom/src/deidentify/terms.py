@@ -12,7 +12,7 @@ from pathlib import Path
 
 # Terms of later editions, and makers' terms that converters and viewers rely on.
 EXTRA = """LABELMAP DCMR MOSAIC ND NORM DIS MOCO TRACEW FFE GEMS CSA SOM SPI HELIX HELICAL MIP REFORMATTED SCREEN SAVE
-DWI BOLD FLAIR RCBF RCBV SAT RID"""
+DWI BOLD FLAIR RCBF RCBV SAT RID VFRAME"""
 
 
 def write(kind: str, texts: list[str]) -> None:

@@ -103,6 +103,19 @@ fn a_known_value_among_the_pixels_withholds_the_object() {
 }
 
 #[test]
+fn the_search_finds_a_value_at_any_offset_among_any_pixels() {
+    let mut known = KnownValues::default();
+    ["王建国", RESIDENT].iter().for_each(|it| known.add(it));
+    let search = pixels::Search::new(&known);
+    let wide = Vec::from_iter("王建国".encode_utf16().flat_map(u16::to_le_bytes));
+    for planted in [RESIDENT.as_bytes(), "王建国".as_bytes(), wide.as_slice()] {
+        for (before, after, grey) in [(0, 0, 0), (1, 0, 0), (64, 65, 3), (65, 64, 0xFC)] {
+            assert!(search.finds(&[vec![grey; before], planted.to_vec(), vec![grey; after]].concat()));
+        }
+    }
+}
+
+#[test]
 fn a_truncated_object_is_refused() {
     let bytes = image(Encoding::EXPLICIT_LITTLE, &[7; 32], |_| ());
     for length in 0..bytes.len() {

@@ -14,6 +14,7 @@ use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::Home;
 use tessera_base::shares::{self, LONG};
 use tessera_base::time::now_ms;
+use tessera_base::workers;
 use tessera_storage::pixels::{Inventory, OBJECTS, PixelStore, SiteKey};
 use tessera_storage::rocks::ReadOnlyTable;
 
@@ -21,7 +22,7 @@ use super::packs::{self, Checked, Earlier};
 use super::repository::{Passphrase, Repository};
 use super::snapshot::{Chunk, ChunkId, File, Snapshot};
 use super::source::{self, Checkpointing, SourceFile};
-use super::{keys, pruning, workers};
+use super::{keys, pruning};
 use crate::founding::installed;
 
 const TAIL_BYTES: u64 = 64 * 1024;

@@ -14,13 +14,14 @@ use anyhow::{Context, ensure};
 use indicatif::ProgressBar;
 use rustix::io::Errno;
 use tessera_base::home::Home;
+use tessera_base::workers;
 use tessera_base::{locked, say};
 use tessera_consensus::wire::encode;
 use tessera_site::message;
 
 use super::repository::{Damaged, Repository};
 use super::snapshot::{CHUNK_BYTES_MAX, Chunk, File};
-use super::{target, workers};
+use super::target;
 
 /// With pauses that double, a restore outlasts an outage of a quarter of an hour.
 const RETRIES: u32 = 10;

@@ -6,9 +6,9 @@ use std::sync::Mutex;
 use anyhow::Context;
 use tessera_base::home::{Home, replace};
 use tessera_base::locked;
+use tessera_base::workers;
 
 use super::repository::{Repository, names_in, unless_damaged};
-use super::workers;
 
 /// The folder's name, in the node's directory and in the copy.
 pub(crate) const JOURNAL: &str = crate::restrictions::FOLDER;

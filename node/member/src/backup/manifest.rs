@@ -13,12 +13,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tessera_base::locked;
 use tessera_base::time::rfc3339;
+use tessera_base::workers;
 use tessera_consensus::wire::{decode, encode};
 
 use super::repository::{Repository, SNAPSHOTS};
 use super::snapshot::{Chunk, File, Snapshot};
 use super::source::PACKS;
-use super::workers;
 pub use crate::copy_progress::Position;
 
 /// How many consecutive pack numbers share a page.

@@ -27,4 +27,3 @@ pub(crate) mod target;
 #[cfg(test)]
 mod tests;
 pub mod upgrade;
-pub(crate) mod workers;

@@ -7,6 +7,7 @@ use std::sync::Mutex;
 use anyhow::Context;
 use indicatif::ProgressBar;
 use tessera_archive::Archive;
+use tessera_base::workers;
 use tessera_base::{locked, say};
 use tessera_consensus::SiteId;
 use tessera_site::catalogue::{self, Description};
@@ -20,7 +21,6 @@ use super::manifest::{self, Counts, Manifest};
 use super::sweep::Sweep;
 use super::{Export, layout};
 use crate::backup::repository::names_in;
-use crate::backup::workers;
 
 const PAGE_STUDIES: usize = 256;
 /// Files that are written at once, so that they share the disk's syncs.

@@ -9,13 +9,13 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::{Context, ensure};
 use tessera_base::home::{Home, sync_entry_of};
 use tessera_base::say;
+use tessera_base::workers;
 use tessera_site::message;
 
 use crate::backup::manifest::{Entry, pack_path};
 use crate::backup::repository::{Damaged, Repository, names_in, unless_damaged};
 use crate::backup::snapshot::{Chunk, spans};
 use crate::backup::source::PACKS;
-use crate::backup::workers;
 
 /// Chunks in memory at a time.
 const BATCH_CHUNKS: usize = 9;

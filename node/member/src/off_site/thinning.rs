@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
 use tessera_base::locked;
+use tessera_base::workers;
 
 use super::capture::Source;
 use super::expiry::Expiry;
 use crate::backup::manifest::{self, Chunks, Entry, Manifest, Shelf};
 use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
 use crate::backup::snapshot::{Chunk, ChunkId};
-use crate::backup::workers;
 
 const SNAPSHOTS_PER_PASS_MAX: usize = 4096;
 /// Snapshots that are no longer listed, and whose chunks may remain.

@@ -11,13 +11,13 @@ use anyhow::ensure;
 use tessera_base::config::OffSiteConfig;
 use tessera_base::home::Home;
 use tessera_base::locked;
+use tessera_base::workers;
 
 use super::state::{Folder, State};
 use crate::backup::manifest::{Chunks, Entry, pack_path};
 use crate::backup::repository::Repository;
 use crate::backup::snapshot::Chunk;
 use crate::backup::source::SourceFile;
-use crate::backup::workers;
 use crate::copy_progress::Shared;
 
 /// Small enough to fetch for one cold image.

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use anyhow::ensure;
+use tessera_base::workers;
 use tessera_consensus::wire::encode;
 
 use super::upload::{Target, Uploader};
 use crate::backup::manifest::{self, Chunks, Entry, Manifest, Mark, Position, SHELF_PACKS, Shelf};
 use crate::backup::repository::{Repository, SNAPSHOTS, unless_damaged};
-use crate::backup::workers;
 
 const INLINE_CHUNKS_MAX: usize = 2;
 const CACHED_SHELVES_MAX: usize = 16;

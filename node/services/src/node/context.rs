@@ -41,8 +41,6 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::meetings::MeetingApi>::operations(),
         <Operations as api::namesakes::NamesakeApi>::operations(),
         <Operations as api::consultation::ConsultationFigureApi>::operations(),
-        <Operations as api::deidentified::CopyAdvisoryApi>::operations(),
-        <Operations as api::deidentified::CopyReviewApi>::operations(),
         <Operations as api::delivery::DeliveryApi>::operations(),
         <Context as api::devices::DeviceApi>::operations(),
         <Operations as api::displays::DisplaysApi>::operations(),
@@ -86,9 +84,6 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Operations as api::recognition::MappingApi>::operations(),
         <Operations as api::recognition::IndicatorApi>::operations(),
         <Operations as api::referrals::ReferralApi>::operations(),
-        <Operations as api::research::ResearchApi>::operations(),
-        <Operations as api::research_texts::ResearchTextsApi>::operations(),
-        <Operations as api::teaching::TeachingApi>::operations(),
         <Operations as api::results::ResultApi>::operations(),
         <Operations as api::sensitivity::SensitivityApi>::operations(),
         <Context as api::statistics::StatisticsApi>::operations(),
@@ -98,7 +93,19 @@ pub fn operations() -> Vec<Operation<Context>> {
         <Context as api::transfers::ViewerFetchApi>::operations(),
         <Operations as api::users::UserApi>::operations(),
     ];
-    features.into_iter().chain(upkeep_operations()).flatten().collect()
+    features.into_iter().chain(copy_operations()).chain(upkeep_operations()).flatten().collect()
+}
+
+/// Those of research, teaching and their de-identified copies.
+fn copy_operations() -> Vec<Vec<Operation<Context>>> {
+    vec![
+        <Operations as api::deidentified::CopyAdvisoryApi>::operations(),
+        <Operations as api::deidentified::CopyReviewApi>::operations(),
+        <Operations as api::research::SafePrivateApi>::operations(),
+        <Operations as api::research::ResearchApi>::operations(),
+        <Operations as api::research_texts::ResearchTextsApi>::operations(),
+        <Operations as api::teaching::TeachingApi>::operations(),
+    ]
 }
 
 /// Those that set the node up and keep it running.

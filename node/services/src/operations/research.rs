@@ -7,7 +7,7 @@ use tessera_api::Result;
 use tessera_api::deidentified::DeidentifiedState;
 use tessera_api::research::{
     NewResearchProject, ResearchApi, ResearchCount, ResearchCountState, ResearchCriteria, ResearchDecision,
-    ResearchHolder, ResearchProject, ResearchRecalls, ResearchStudy,
+    ResearchHolder, ResearchProject, ResearchRecalls, ResearchStudy, SafePrivateApi,
 };
 use tessera_api::research_texts::{ResearchTextDecisions, ResearchTexts, ResearchTextsApi};
 use tessera_base::time::rfc3339;
@@ -20,6 +20,12 @@ use super::{Operations, parse_field, time_text};
 
 fn project_id(text: &str) -> Result<[u8; 16]> {
     Ok(u128::from_str_radix(text, 16).map_err(|_| SiteError::from(ResearchError::NotFound))?.to_be_bytes())
+}
+
+fn new_project(body: NewResearchProject) -> Result<NewProject> {
+    let NewResearchProject { title, aim, ethics_approval, researchers, criteria, holders, days } = body;
+    let holders = holders.iter().map(|it| parse_field::<SiteId>("holders", it)).collect::<Result<BTreeSet<_>, _>>()?;
+    Ok(NewProject { title, aim, ethics_approval, researchers, criteria: criteria_of(criteria), holders, days })
 }
 
 fn criteria_of(given: ResearchCriteria) -> Criteria {
@@ -74,6 +80,7 @@ impl Operations {
         let recalls = Vec::from_iter(
             copies.iter().filter_map(|it| it.recall).map(|it| it.0).filter(|it| *it > project.acknowledged),
         );
+        let retains_safe_private = research.retains_safe_private(&project)?;
         let (site_name, terms) = (self.site_name(&project.terms.site()), project.terms);
         let Criteria { modality, region, sex, age_from, age_until, year_from, year_until } = terms.criteria;
         let region = region.map(Into::into);
@@ -85,6 +92,7 @@ impl Operations {
             ethics_approval: terms.ethics_approval,
             researchers: terms.researchers,
             criteria: ResearchCriteria { modality, region, sex, age_from, age_until, year_from, year_until },
+            retains_safe_private,
             expires: rfc3339(terms.expires.0),
             is_running,
             holders,
@@ -108,6 +116,13 @@ impl ResearchTextsApi for Operations {
             }
         }
         Ok(self.research().decide_texts(&self.caller(), &project_id(&id)?, decisions).await?)
+    }
+}
+
+impl SafePrivateApi for Operations {
+    async fn create_safe_private_project(&self, body: NewResearchProject) -> Result<ResearchProject> {
+        let new = new_project(body)?;
+        self.project_shown(self.research().apply_with_safe_private(&self.caller(), new).await?)
     }
 }
 
@@ -141,11 +156,7 @@ impl ResearchApi for Operations {
     }
 
     async fn create_research_project(&self, body: NewResearchProject) -> Result<ResearchProject> {
-        let NewResearchProject { title, aim, ethics_approval, researchers, criteria, holders, days } = body;
-        let holders =
-            holders.iter().map(|it| parse_field::<SiteId>("holders", it)).collect::<Result<BTreeSet<_>, _>>()?;
-        let new =
-            NewProject { title, aim, ethics_approval, researchers, criteria: criteria_of(criteria), holders, days };
+        let new = new_project(body)?;
         self.project_shown(self.research().apply(&self.caller(), new).await?)
     }
 

@@ -1,13 +1,14 @@
 //! `tessera bench research`: de-identification beside `gdcmanon`, and the holders' work for a count.
 
 use std::fs::{self, File};
-use std::io::Write;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
 use rand::{Rng, SeedableRng};
+use tessera_base::workers;
 use tessera_clinical::deidentification::KnownValues;
 use tessera_consensus::wire::encode;
 use tessera_dicom::charset::CharsetPolicy;
@@ -25,6 +26,8 @@ use super::spread::Spread;
 use super::{machine, scratch, study};
 
 const SLICES: u32 = 500;
+/// As many as a node uses for slices.
+const THREADS: usize = 8;
 const ROUNDS: usize = 5;
 const HOSPITALS: usize = 20;
 const STUDIES: u32 = 1_000_000;
@@ -50,18 +53,20 @@ pub fn run() -> anyhow::Result<()> {
     let root = scratch()?;
     let (files, out) = (study::write(root.path(), 1, SLICES, 1)?.files, root.path().join("out"));
     command(root.path(), "openssl", "req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -keyout key.pem -out cert.pem")?;
-    let (mut ours, mut theirs, mut copies) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut ours, mut serial, mut theirs, mut copies) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        ours.push(images_per_second(&out, || deidentify_files(&files, &out))?);
+        ours.push(images_per_second(&out, || deidentify_files(&files, &out, THREADS))?);
+        serial.push(images_per_second(&out, || deidentify_files(&files, &out, 1))?);
         copies.push(images_per_second(&out, || copy_files(&files, &out))?);
         theirs.push(images_per_second(&out, || command(root.path(), "gdcmanon", "-e -c cert.pem -i 0 -o out"))?);
     }
     let (ours, theirs) = (Spread::of(&ours), Spread::of(&theirs));
     let peak = peak_megabytes(std::process::id()).context("cannot read the peak memory")?;
-    println!("{SLICES} CT slices from file to file, on one thread (load {})", machine::load());
-    println!("  tessera   {ours:.0} images/s, peak memory {peak:.0} MB");
-    println!("  gdcmanon  {theirs:.0} images/s");
+    println!("{SLICES} CT slices from file to file (load {})", machine::load());
+    println!("  tessera   {ours:.0} images/s on {THREADS} threads, peak memory {peak:.0} MB");
+    println!("  gdcmanon  {theirs:.0} images/s on its one thread");
     println!("  ratio     {:.1}", ours.median / theirs.median);
+    println!("  tessera on one thread      {:.0} images/s", Spread::of(&serial));
     println!("  reading and writing alone  {:.0} images/s", Spread::of(&copies));
     measure_counts()
 }
@@ -73,24 +78,25 @@ fn copy_files(files: &[PathBuf], out: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn deidentify_files(files: &[PathBuf], out: &Path) -> anyhow::Result<()> {
+fn deidentify_files(files: &[PathBuf], out: &Path, threads: usize) -> anyhow::Result<()> {
     let (secret, mut known) = (Secret([7; 32]), KnownValues::default());
     for value in ["王建国", "建国王", "wangjianguo", "jianguowang", "guowangjian", "77340912", "000000198001010021"]
     {
         known.add(value);
     }
     let new_uid = |uid: &str| secret.uid(uid);
-    let recipe = Recipe { new_uid: &new_uid, pseudonym: "P1", shift_days: -100, known: &known, masks: &[] };
-    for (number, path) in files.iter().enumerate() {
-        let bytes = fs::read(path)?;
+    workers::for_each_on(threads, files.iter().enumerate(), |(number, path), bytes| {
+        let recipe = Recipe { new_uid: &new_uid, pseudonym: "P1", shift_days: -100, known: &known, masks: &[] };
+        bytes.clear();
+        File::open(path)?.read_to_end(bytes)?;
         let Part10 { transfer_syntax, data_set_offset, .. } = Part10::locate(&bytes[..HEAD_BYTES])?;
         let (data_set, syntax) = (&bytes[data_set_offset as usize..], TransferSyntax::of(&transfer_syntax));
         let facts = ObjectFacts::read(in_memory(data_set, &syntax), &syntax, &CharsetPolicy::Detect)?;
-        let mut file = File::create(out.join(format!("{number}.dcm")))?;
-        file.write_all(&file_head(&facts.sop_class, &new_uid(facts.sop_instance.as_str()), &transfer_syntax, None))?;
+        let mut file = file_head(&facts.sop_class, &new_uid(facts.sop_instance.as_str()), &transfer_syntax, None);
+        file.reserve(bytes.len() + HEAD_BYTES);
         deidentify(&|| Ok(in_memory(data_set, &syntax)), &transfer_syntax, facts.charset.used(), &recipe, &mut file)?;
-    }
-    Ok(())
+        Ok(fs::write(out.join(format!("{number}.dcm")), file)?)
+    })
 }
 
 fn random_study(random: &mut impl Rng) -> StudyRecord {

@@ -1,5 +1,5 @@
 // Counts by hospital, and the application that follows from them.
-import { Button, Input, Select } from 'antd';
+import { Button, Checkbox, Input, Select } from 'antd';
 import { useState } from 'react';
 import { api, call, type Schema } from '../../api/client';
 import { ActionForm, Checkboxes, Field, FormDialog, TextField } from '../../components/form';
@@ -12,7 +12,7 @@ import { CriteriaText } from './project';
 
 type Criteria = Schema['ResearchCriteria'];
 type Counted = { criteria: Criteria; counts: Schema['ResearchCount'][] };
-type Values = Omit<Schema['NewResearchProject'], 'criteria' | 'researchers'> & { researchers?: string[] };
+type Values = Omit<Schema['NewResearchProject'], 'criteria' | 'researchers'> & { researchers?: string[]; measurements?: boolean };
 
 const MODALITIES = 'CT MR DX CR MG US PT NM XA RF ES'.split(' ').map(value => ({ value }));
 const ages = (first: number) => Array.from({ length: 9 }, (_, index) => ({ value: first + 10 * index }));
@@ -62,17 +62,18 @@ export function Counts({ onApplied }: { onApplied: () => void }) {
 
 function Application({ criteria, counts, onApplied, onCancel }: Counted & { onApplied: () => void; onCancel: () => void }) {
   const { t } = useText();
-  const apply = ({ researchers = [], ...rest }: Values) =>
-    call(api.POST('/research/projects', { body: { ...rest, criteria, researchers } })).then(onApplied);
+  const apply = ({ researchers = [], measurements, ...rest }: Values) =>
+    call(api.POST(measurements ? '/research/safe-private-projects' : '/research/projects', { body: { ...rest, criteria, researchers } })).then(onApplied);
   const holders = counts.filter(it => it.state !== 'no-contract').map(it => it.site);
   return (
-    <FormDialog<Values> title={t('researchApply')} submit="confirm" initial={{ holders, days: 365 }} action={apply} onCancel={onCancel}>
+    <FormDialog<Values> title={t('researchApply')} submit="confirm" initial={{ holders, days: 365, measurements: ['MR', 'PT'].includes(criteria.modality ?? '') }} action={apply} onCancel={onCancel}>
       <p className="muted">{t('researchCriteria')} · <CriteriaText of={criteria} /></p>
       <Field name="title" label="researchTitle" required><Input /></Field>
       <TextField name="aim" label="researchAim" charsMax={2000} required />
       <Field name="ethics_approval" label="researchEthics" extra={t('researchEthicsHelp')} required><Input /></Field>
       <Field name="researchers" label="researchPeople" extra={t('researchPeopleHelp')}><PeoplePicker mode="multiple" roles={['researcher']} /></Field>
       <Field name="holders" label="site" required><Checkboxes options={counts.map(it => ({ value: it.site, label: it.site_name }))} /></Field>
+      <Field name="measurements" valuePropName="checked" extra={t('researchKeepHelp')}><Checkbox>{t('researchKeep')}</Checkbox></Field>
       <Field name="days" label="days" required><NumberInput min={1} max={1830} precision={0} /></Field>
     </FormDialog>
   );

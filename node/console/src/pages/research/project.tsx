@@ -33,6 +33,7 @@ export function ProjectCard({ project, children }: { project: Project; children:
     ['researchAim', project.aim],
     ['researchEthics', project.ethics_approval],
     ['researchCriteria', <CriteriaText of={project.criteria} />],
+    ['researchMeasurements', t(project.retains_safe_private ? 'researchMeasurementsKept' : 'researchMeasurementsDropped')],
     ['until', formatMinute(project.expires)],
   ];
   return (

@@ -2,10 +2,11 @@
 
 use std::collections::VecDeque;
 
+use tessera_base::workers;
+
 use super::segment::{self, Segment};
 use super::{Mark, Position};
 use crate::backup::repository::{Repository, unless_damaged};
-use crate::backup::workers;
 
 const READ_AHEAD_MAX: usize = 16;
 

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use tessera_base::workers;
+
 use super::segment::{self, Group};
 use super::{End, Mark, Reader, end_of, is_last_of_lineage};
 use crate::backup::repository::Repository;
-use crate::backup::workers;
 use crate::off_site::state::{BASE_REQUEST, Folder};
 
 /// Keeps each lineage from its oldest base on. A preserved snapshot, which may stay for years, keeps only its own part.

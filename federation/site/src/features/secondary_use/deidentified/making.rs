@@ -24,6 +24,8 @@ use crate::{Result, SiteError, lock};
 
 /// Combinations of a name's readings that are searched for.
 const SPELLINGS_MAX: usize = 16;
+/// Bounds the findings that are in memory.
+const IMAGES_AT_ONCE: usize = 64;
 
 pub struct NewCopy {
     pub set: Set,
@@ -192,6 +194,8 @@ impl Copies {
         let patient = self.holder.authoriser.identities.particulars(&study)?;
         (options.sex, options.birth_date) = (Some(patient.sex), Some(patient.birth_date));
         options.approved_texts = self.approved_texts(&copy.holder, copy.set)?;
+        options.retain_safe_private =
+            self.owner(copy.set.usage).ok_or(CopyError::Undecided)?.wants_safe_private(copy)?;
         self.keep_only(&copy.key, &BTreeSet::new())?;
         let reviewed = std::mem::take(&mut origin.groups);
         let (mut shown, mut omissions) = (Vec::new(), Omissions::default());
@@ -246,13 +250,15 @@ impl Copies {
             Some(Approval::Release(masks)) => masks.clone(),
             None => remembered.unwrap_or_default(),
         };
-        for &original in originals {
-            let (outcome, findings) = self.pixels()?.deidentify_with(original, job, &group.masks, options)?;
-            omissions.add_image(outcome, &findings, options);
-            if let Outcome::Stored { .. } = outcome {
-                group.is_capture |= findings.is_capture;
-                seen.push((&original.description, findings.appearance.clone()));
-                group.instances.push(job.secret.uid(&original.description.sop_instance));
+        for some in originals.chunks(IMAGES_AT_ONCE) {
+            let made = self.pixels()?.deidentify_all(some, job, &group.masks, options)?;
+            for (&original, (outcome, findings)) in some.iter().zip(made) {
+                omissions.add_image(outcome, &findings, options);
+                if let Outcome::Stored { .. } = outcome {
+                    group.is_capture |= findings.is_capture;
+                    seen.push((&original.description, findings.appearance.clone()));
+                    group.instances.push(job.secret.uid(&original.description.sop_instance));
+                }
             }
         }
         Ok(())

@@ -104,6 +104,11 @@ pub trait Owner: Send + Sync + 'static {
     fn may_read(&self, caller: &Caller, copy: &DeidentifiedCopy) -> Result<bool>;
     /// At the holder: whether another site may have the copy for this user.
     fn may_send(&self, user: &UserAssertion, copy: &DeidentifiedCopy) -> Result<bool>;
+
+    /// At the holder: whether the copy keeps the makers' measurements.
+    fn wants_safe_private(&self, _copy: &DeidentifiedCopy) -> Result<bool> {
+        Ok(false)
+    }
 }
 
 pub struct Copies {

@@ -52,16 +52,23 @@ impl Research {
         self.copies.sync().await
     }
 
-    pub(super) fn report(&self, own: &SiteId, asker: &SiteId, terms: Terms, is_ended: bool) -> Result<Answer> {
+    pub(super) fn report(
+        &self,
+        own: &SiteId,
+        asker: &SiteId,
+        terms: Terms,
+        retains_private: bool,
+        is_ended: bool,
+    ) -> Result<Answer> {
         let only = |stage| Ok(Answer::Project { standing: Standing::at(stage), ready: Vec::new() });
         let mut project = match self.get(&terms.id, own)? {
             _ if terms.site() != *asker => return only(Stage::Declined),
             Some(known) => known,
             None if is_ended || terms.expires <= self.holder.clock.now() => return only(Stage::Ended),
             None if !self.has_contract(own, asker)? => return only(Stage::NoContract),
-            None => self.add(own, terms.clone(), &BTreeSet::from([own.clone()]), Batch::new())?,
+            None => self.add(own, terms.clone(), retains_private, &BTreeSet::from([own.clone()]), Batch::new())?,
         };
-        if project.terms != terms {
+        if project.terms != terms || self.retains_safe_private(&project)? != retains_private {
             return only(Stage::Declined);
         }
         if is_ended {

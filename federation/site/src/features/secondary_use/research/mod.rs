@@ -46,11 +46,18 @@ tables! {
         indexes: [], owner: Node, restore: Recovered,
         correction: Impersonal, deletion: Never("it is the basis of its disclosures"),
     }
+    /// A research project's ID and a site: the same, if its terms include the Retain Safe Private option.
+    SAFE_PRIVATE_PROJECTS: Table<([u8; 16], SiteId), ([u8; 16], SiteId)> {
+        number: 690, scope: Node, key: By(|(id, site)| name_of(id, site)), format: Frozen,
+        indexes: [], owner: Node, restore: Recovered,
+        correction: Impersonal, deletion: Never("it is part of its project's terms"),
+    }
 }
 
 moves! {
-    find [RESEARCH_PROJECTS] |packer, _: &Unfinished| {
+    find [RESEARCH_PROJECTS, SAFE_PRIVATE_PROJECTS] |packer, _: &Unfinished| {
         packer.scan(&RESEARCH_PROJECTS, |it| (&it.site, (it.terms.id, it.site.clone())))?;
+        packer.scan(&SAFE_PRIVATE_PROJECTS, |it| (&it.1, it.clone()))?;
     }
 }
 
@@ -72,6 +79,8 @@ pub enum ResearchError {
     UnknownResearcher,
     #[error("a text is no longer in the project's list; open the list again")]
     UnknownText,
+    #[error("keeping the makers' measurements needs protocol 4; activate it, or apply without them")]
+    UnsupportedOption,
 }
 
 /// A project as one site knows it. It is stored as postcard.
@@ -167,10 +176,12 @@ impl Research {
 
     pub(crate) async fn answer(&self, message: &Message) -> Result<Answer> {
         let (from, to) = (&message.from, &message.to);
-        Ok(match Question::from_bytes(&message.body)? {
+        let question = Question::from_bytes(&message.body)?;
+        let retains_private = matches!(question, Question::SafePrivateProject { .. });
+        Ok(match question {
             Question::Count(criteria) => Answer::Count(self.count_here(to, from, &criteria).await?),
-            Question::Project { terms, is_ended } => {
-                let answer = self.report(to, from, *terms, is_ended)?;
+            Question::Project { terms, is_ended } | Question::SafePrivateProject { terms, is_ended } => {
+                let answer = self.report(to, from, *terms, retains_private, is_ended)?;
                 self.holder.store.sync().await?;
                 answer
             }
@@ -195,6 +206,20 @@ impl Research {
         Ok(self.get(&advisory.set.id, &advisory.holder)?.map(|it| it.terms.title))
     }
 
+    /// Whether the project's copies keep the makers' measurements. Like its other terms, this never changes.
+    pub fn retains_safe_private(&self, project: &Project) -> Result<bool> {
+        SAFE_PRIVATE_PROJECTS.contains(&self.holder.store, &(project.terms.id, project.site.clone()))
+    }
+
+    /// Has a restore bring the project back, with its option.
+    fn journal(&self, project: &Project, retains_private: bool, batch: &mut Batch) {
+        let (store, key) = (&self.holder.store, (project.terms.id, project.site.clone()));
+        if retains_private {
+            SAFE_PRIVATE_PROJECTS.journal_as(store, batch, &key, &key);
+        }
+        RESEARCH_PROJECTS.journal_as(store, batch, &key, project);
+    }
+
     /// Newest first.
     pub(crate) fn all(&self) -> Result<Vec<Project>> {
         let mut all = RESEARCH_PROJECTS.all(&self.holder.store)?;
@@ -203,7 +228,14 @@ impl Research {
     }
 
     /// Stores a project, unless the site has one with its ID.
-    fn add(&self, site: &SiteId, terms: Terms, holders: &BTreeSet<SiteId>, mut batch: Batch) -> Result<Project> {
+    fn add(
+        &self,
+        site: &SiteId,
+        terms: Terms,
+        retains_private: bool,
+        holders: &BTreeSet<SiteId>,
+        mut batch: Batch,
+    ) -> Result<Project> {
         let _updating = lock(&self.updating);
         if let Some(known) = self.get(&terms.id, site)? {
             return Ok(known);
@@ -218,7 +250,10 @@ impl Research {
         let (store, key) = (&self.holder.store, (project.terms.id, site.clone()));
         // Its researchers must hear of recalls after a restore too. The holders repeat everything else.
         if !project.is_at_holder() {
-            RESEARCH_PROJECTS.journal_as(store, &mut batch, &key, &project);
+            self.journal(&project, retains_private, &mut batch);
+        }
+        if retains_private {
+            SAFE_PRIVATE_PROJECTS.put(store, &mut batch, &key, &key);
         }
         RESEARCH_PROJECTS.put(store, &mut batch, &key, &project);
         store.submit(batch)?;
@@ -237,7 +272,7 @@ impl Research {
         // A restore must not resume what this site has ended.
         let is_over = present.is_ended || present.holders.get(site).is_some_and(|it| it.stage.is_final());
         if is_over && decisions(&present) != before {
-            RESEARCH_PROJECTS.journal_as(store, &mut batch, &key, &present);
+            self.journal(&present, self.retains_safe_private(&present)?, &mut batch);
         }
         RESEARCH_PROJECTS.put(store, &mut batch, &key, &present);
         store.submit(batch)?;
@@ -310,5 +345,9 @@ impl Owner for Research {
 
     fn may_send(&self, user: &UserAssertion, copy: &DeidentifiedCopy) -> Result<bool> {
         Ok(self.approved(copy)?.is_some_and(|it| it.terms.lead == *user))
+    }
+
+    fn wants_safe_private(&self, copy: &DeidentifiedCopy) -> Result<bool> {
+        SAFE_PRIVATE_PROJECTS.contains(&self.holder.store, &(copy.set.id, copy.holder.clone()))
     }
 }

@@ -32,6 +32,18 @@ impl Research {
     }
 
     pub async fn apply(&self, caller: &Caller, new: NewProject) -> Result<Project> {
+        self.submit(caller, new, false).await
+    }
+
+    /// Applies for copies that keep the makers' measurements. A holder approves that with the project.
+    pub async fn apply_with_safe_private(&self, caller: &Caller, new: NewProject) -> Result<Project> {
+        if !self.holder.ledger.has_protocol_4()? {
+            return Err(ResearchError::UnsupportedOption.into());
+        }
+        self.submit(caller, new, true).await
+    }
+
+    async fn submit(&self, caller: &Caller, new: NewProject, retains_private: bool) -> Result<Project> {
         let NewProject { title, aim, ethics_approval, mut researchers, criteria, holders, days } = new;
         researchers.push(caller.user.clone());
         researchers.sort();
@@ -50,7 +62,7 @@ impl Research {
             }
         }
         let batch = self.audited(caller, message!("applied for the research project {}", hex::encode(id)))?;
-        let project = self.add(&caller.site, terms, &holders, batch)?;
+        let project = self.add(&caller.site, terms, retains_private, &holders, batch)?;
         self.copies.sync().await?;
         self.to_ask.fire();
         Ok(project)
@@ -121,7 +133,11 @@ impl Research {
         if self.has_expired(project) || project.holders.get(holder).is_some_and(|it| it.stage.is_final()) {
             return self.ask_losses(project, holder).await;
         }
-        let question = Question::Project { terms: Box::new(project.terms.clone()), is_ended: project.is_ended };
+        let (terms, is_ended) = (Box::new(project.terms.clone()), project.is_ended);
+        let question = match self.retains_safe_private(project)? {
+            true => Question::SafePrivateProject { terms, is_ended },
+            false => Question::Project { terms, is_ended },
+        };
         let lane = (project.site.clone(), holder.clone(), RESEARCH);
         let (standing, ready) = match self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await {
             Ok(Answer::Project { standing, ready }) => (standing, ready),

@@ -117,6 +117,11 @@ pub enum Question {
         id: [u8; 16],
         page: u32,
     },
+    /// Protocol 4: like `Project`, for one with the Retain Safe Private option.
+    SafePrivateProject {
+        terms: Box<Terms>,
+        is_ended: bool,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -140,7 +145,7 @@ impl Format for Question {
     fn validate(&self) -> Result<(), DecodeError> {
         let field = match self {
             Self::Count(criteria) => criteria.invalid_field(),
-            Self::Project { terms, .. } => terms.invalid_field(),
+            Self::Project { terms, .. } | Self::SafePrivateProject { terms, .. } => terms.invalid_field(),
             Self::Prompt(_) | Self::Losses { .. } => None,
         };
         field.map_or(Ok(()), Self::invalid)

@@ -27,9 +27,17 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample { early: add_image, settle, ..Sample::new("secondary_use: research", research) },
         Sample { early: add_image, settle, ..Sample::new("secondary_use: teaching", teaching) },
         Sample { at: REGULATOR, ..Sample::new("secondary_use: monthly report", monthly_report) },
+        Sample::new("secondary_use: safe private", safe_private),
         Sample::new("secondary_use: retention", retention),
         Sample { at: REGULATOR, settle: count_entries, ..Sample::new("secondary_use: register", next_month) },
     ]
+}
+
+fn safe_private(scene: &mut Scene) -> Vec<Probe> {
+    scene.activate_protocol(3);
+    scene.activate_protocol(4);
+    Trial::apply_with_safe_private(scene, A, "hospital-a", "zhou");
+    Vec::new()
 }
 
 fn monthly_report(scene: &mut Scene) -> Vec<Probe> {

@@ -1,4 +1,4 @@
-//! Runs file copies on a few threads, so that hashing and encryption overlap with waiting for the disk.
+//! Runs blocking work on a few threads, so that hashing and encryption overlap with waiting for the disk.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 const THREADS: usize = 3;
 
 /// Calls `work` for every item, with a buffer that its thread reuses. Stops at the first error.
-pub(crate) fn for_each<T>(
+pub fn for_each<T>(
     items: impl Iterator<Item = T> + Send,
     work: impl Fn(T, &mut Vec<u8>) -> anyhow::Result<()> + Sync,
 ) -> anyhow::Result<()> {
@@ -14,7 +14,7 @@ pub(crate) fn for_each<T>(
 }
 
 /// The same on so many threads, for requests whose latency counts.
-pub(crate) fn for_each_on<T>(
+pub fn for_each_on<T>(
     threads: usize,
     items: impl Iterator<Item = T> + Send,
     work: impl Fn(T, &mut Vec<u8>) -> anyhow::Result<()> + Sync,
