@@ -22,6 +22,7 @@ async function approve(page) {
   await go(page, 'Research approval');
   await button(page, 'Approve').click();
   await see(page, /also gets listed scan parameters/);
+  await see(page, /cannot hide dates completely/);
   await submit(page, 'Confirm');
   await go(page, 'My work');
   const picture = page.waitForResponse(answer => answer.url().endsWith('/rendered'));

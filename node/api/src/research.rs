@@ -180,6 +180,8 @@ pub struct ResearchStudy {
     pub bytes: u64,
     /// Absent for a closed copy, and if the holder has not told it.
     pub omitted: Option<ResearchOmissions>,
+    /// If the project has this person under several pseudonyms, the lowest of them. Their date shifts may differ.
+    pub same_person: Option<String>,
 }
 
 /// What a copy lacks. The first four add up to `left_out`.

@@ -1,9 +1,11 @@
 //! One person under several patient IDs at hospital A: their research subject, sex and age.
 
-use super::harness::{A, B, World};
+use super::harness::{A, B, START, World, study_of};
 use super::research::{Trial, agree_on_research, slice};
-use crate::catalogue::{self, Description};
+use crate::DAY_MS;
+use crate::catalogue::{self, Description, StudyRecord};
 use crate::features::deidentified::{RESEARCH_SUBJECTS, State};
+use crate::features::research::awaits_batch;
 
 /// A generated number of a woman who was born on 1 January 1980.
 const RESIDENT: &str = "000000198001010021";
@@ -58,6 +60,48 @@ fn a_linked_id_joins_the_delivered_subject_until_either_row_is_removed() {
         world.publish(A);
         assert_ne!(subject(&world, &trial, "1.2.61"), first, "{removed}");
         assert_eq!(subject(&world, &trial, "1.2.60"), first, "{removed}");
+        let shifts = Vec::from_iter(trial.copies(&world).into_iter().map(|it| it.study.unwrap().description.accession));
+        assert!(shifts[0].starts_with('-') && shifts[0] == shifts[1], "{shifts:?}");
+    }
+}
+
+#[test]
+fn the_manifest_follows_later_links_and_documents_without_a_recall() {
+    let (world, trial) = applied();
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    examine(&world, "1.2.61", "Y");
+    let lowest = ["1.2.60", "1.2.61"].map(|it| subject(&world, &trial, it)).into_iter().min();
+    link(&world);
+    world[A].store_quiet(Description { patient_id: "X".into(), rows: 0, ..slice("1.2.60", 2) });
+    world.publish(A);
+    let copies = &world[B].exchange.copies;
+    // This makes the daily confirmation due.
+    trial.copies(&world).iter().for_each(|it| copies.suspend(&it.key).unwrap());
+    trial.run(&world);
+    for it in trial.copies(&world) {
+        assert_eq!((copies.same_person(&it.key).unwrap(), it.recall), (lowest.clone(), None));
+        assert_eq!(copies.omitted(&it.key).unwrap().unwrap().documents, it.left_out);
+    }
+    assert_eq!(trial.copies(&world).iter().map(|it| it.left_out).sum::<u32>(), 1);
+}
+
+#[test]
+fn the_new_studies_of_one_period_are_due_on_the_same_day() {
+    // In days after an application on 28 May 2026.
+    let at = |day: u64| START.0 + day * DAY_MS;
+    for (date, received, due) in [
+        ("20200101", 5, 5),
+        ("20260528", 0, 0),
+        ("20260529", 1, 31),
+        ("20260627", 30, 31),
+        ("20260628", 31, 61),
+        ("20360101", 5, 31),
+        ("", 5, 31),
+    ] {
+        let study = study_of(Description { study_date: date.into(), ..slice("1.2.60", 1) });
+        let study = StudyRecord { first_received_ms: at(received), ..study };
+        assert_eq!((received..99).find(|day| !awaits_batch(&study, START.0, at(*day))), Some(due), "{date}");
     }
 }
 

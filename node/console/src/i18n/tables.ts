@@ -27,6 +27,7 @@ export const COLUMNS: Record<string, string> = {
   description: '检查描述',
   images: '图像数',
   left_out: '未提供文件数',
+  same_person: '同一人的统一代号',
   left_out_documents: '未提供的报告等文档数',
   left_out_unsupported: '不支持的图像数',
   left_out_withheld: '含身份信息的图像数',

@@ -39,6 +39,7 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
         "left_out_excluded",
         "removed_values",
         "dropped_elements",
+        "same_person",
     ];
     let rows = studies.into_iter().map(|it| {
         [
@@ -62,6 +63,7 @@ pub async fn export_manifest(context: Context, path: Segment) -> Result<Response
             it.omitted.map(|it| it.excluded.to_string()).unwrap_or_default(),
             it.omitted.map(|it| it.values.to_string()).unwrap_or_default(),
             it.omitted.map(|it| it.elements.to_string()).unwrap_or_default(),
+            it.same_person.unwrap_or_default(),
         ]
     });
     csv::download("manifest", head, rows)

@@ -33,7 +33,7 @@ fn criteria_of(given: ResearchCriteria) -> Criteria {
     Criteria { modality, region: region.map(Into::into), sex, age_from, age_until, year_from, year_until }
 }
 
-fn study_shown(omitted: Option<Omitted>, copy: DeidentifiedCopy) -> ResearchStudy {
+fn study_shown(omitted: Option<Omitted>, same_person: Option<String>, copy: DeidentifiedCopy) -> ResearchStudy {
     let (it, modalities, images, bytes) =
         copy.study.map(|it| (it.description, it.modalities, it.objects, it.bytes)).unwrap_or_default();
     ResearchStudy {
@@ -52,6 +52,7 @@ fn study_shown(omitted: Option<Omitted>, copy: DeidentifiedCopy) -> ResearchStud
         left_out: copy.left_out,
         bytes,
         omitted: omitted.map(Into::into),
+        same_person,
     }
 }
 
@@ -172,7 +173,8 @@ impl ResearchApi for Operations {
                 || matches!(self.site.exchange.copies.awaits_disclosure(it), Ok(false))
         });
         copies.sort_by_key(|it| Reverse((it.recall.map(|(time, _)| time), it.since)));
-        copies.into_iter().map(|it| Ok(study_shown(self.site.exchange.copies.omitted(&it.key)?, it))).collect()
+        let notes = &self.site.exchange.copies;
+        copies.into_iter().map(|it| Ok(study_shown(notes.omitted(&it.key)?, notes.same_person(&it.key)?, it))).collect()
     }
 
     async fn acknowledge_research_recalls(&self, id: String, body: ResearchRecalls) -> Result<()> {

@@ -105,8 +105,9 @@ impl Comparison<'_> {
 
 /// Whether a CSV file has only gained columns at its end.
 fn has_more_columns(old: &str, new: &str) -> bool {
-    old.lines().count() == new.lines().count()
-        && old.lines().zip(new.lines()).all(|(old, new)| new.strip_prefix(old).is_some_and(|it| it.starts_with(',')))
+    let (old, new) = (old.split("\r\n"), new.split("\r\n"));
+    old.clone().count() == new.clone().count()
+        && old.zip(new).all(|(old, new)| new.strip_prefix(old).is_some_and(|it| it.starts_with(',')))
 }
 
 fn is_reworded(path: &str, old: &str, new: &str) -> bool {

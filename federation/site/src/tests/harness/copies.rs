@@ -50,7 +50,7 @@ impl Incoming for Returning {
     }
 }
 
-/// The modality `OT` is a capture, and a copy's series description counts its masks.
+/// The modality `OT` is a capture, and a copy's series description counts its masks. Its accession number is its shift.
 impl CopyImages for NoImages {
     fn deidentify(&self, original: &ObjectRecord, job: &Job, masks: &[Mask]) -> Result<Outcome, ImageError> {
         let it = &original.description;
@@ -59,6 +59,7 @@ impl CopyImages for NoImages {
             series: job.secret.uid(&it.series),
             sop_instance: job.secret.uid(&it.sop_instance),
             patient_id: job.pseudonym.clone(),
+            accession: job.shift_days.to_string(),
             modality: it.modality.clone(),
             series_description: masks.len().to_string(),
             ..Description::default()

@@ -48,6 +48,7 @@ export function Application({ project, onDecided }: { project: Project; onDecide
           title={`${t(verb)} · ${project.title}`} submit="confirm" danger={!approve} onCancel={close}
           action={({ note }) => call(api.POST('/research/applications/{id}/decision', { ...pathOf(project), body: { approve, note } })).then(close).then(onDecided)}
         >
+          {approve && <p>{t('researchDateRisk')}</p>}
           {approve && project.retains_safe_private && <p>{t('researchKeepApproval')}</p>}
           {verb === 'researchEnd' && <p>{t('researchEndHelp')}</p>}
           <TextField name="note" label="note" charsMax={500} />

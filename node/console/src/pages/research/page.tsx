@@ -93,7 +93,13 @@ function Studies({ project: { id, holders } }: { project: Project }) {
         pages={pages}
         keyOf={row => `${row.holder}/${row.study}`}
         columns={[
-          ['researchPseudonym', row => <><code>{row.pseudonym}</code><p className="muted">{holders.find(it => it.site === row.holder)?.site_name}</p></>],
+          ['researchPseudonym', row => (
+            <>
+              <code>{row.pseudonym}</code>
+              <p className="muted">{holders.find(it => it.site === row.holder)?.site_name}</p>
+              {row.same_person && <p className="prose">{t('researchSamePerson', { pseudonym: row.same_person })}</p>}
+            </>
+          )],
           ['researchDate', row => formatDate(row.date)],
           ['study', ({ modalities, images, left_out, bytes }) => (
             <>{formatModalities(modalities)} · {formatBytes(bytes)}<p className="muted">{t('researchImages', { images, left_out })}</p></>

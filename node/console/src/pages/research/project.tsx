@@ -34,6 +34,7 @@ export function ProjectCard({ project, children }: { project: Project; children:
     ['researchEthics', project.ethics_approval],
     ['researchCriteria', <CriteriaText of={project.criteria} />],
     ['researchMeasurements', t(project.retains_safe_private ? 'researchMeasurementsKept' : 'researchMeasurementsDropped')],
+    ['researchLater', t('researchBatches')],
     ['until', formatMinute(project.expires)],
   ];
   return (

@@ -167,7 +167,7 @@ impl Copies {
                 self.recall(key, site, cause)?;
             }
         }
-        Ok(())
+        self.update_manifest(key)
     }
 }
 

@@ -26,6 +26,7 @@ const BUSY_PAUSE: Duration = Duration::from_millis(200);
 /// Some are stored while another arrives.
 const OBJECTS_AT_ONCE: usize = 3;
 const OBJECT_BYTES_MAX: u64 = 5 << 30;
+const PSEUDONYM_BYTES_MAX: usize = 64;
 /// After so many failures in a round, a holder's other copies wait for the next.
 const FAILURES_MAX: usize = 8;
 
@@ -163,12 +164,17 @@ impl Copies {
     /// Returns the copy's next record, and what it lacks if its holder can say so.
     async fn fetch_with_counts(&self, copy: &DeidentifiedCopy) -> Result<(DeidentifiedCopy, Option<Omissions>)> {
         let next = self.fetch(copy).await?;
-        let mut counts = self.omitted(&copy.key)?.filter(|_| copy.state == State::Ready);
-        if counts.is_none() && copy.set.usage == Usage::Research && self.holder.ledger.has_protocol_4()? {
-            let Answer::Omitted(told) = self.ask(copy, Wanted::Omitted).await? else { return Err(mismatch()) };
-            counts = told;
+        if copy.set.usage != Usage::Research || !self.holder.ledger.has_protocol_4()? {
+            return Ok((next, None));
         }
-        Ok((next, counts.map(|counts| Omissions { counts, ..Omissions::default() })))
+        let Answer::Omitted { counts, same_person } = self.ask(copy, Wanted::Omitted).await? else {
+            return Err(mismatch());
+        };
+        if same_person.as_ref().is_some_and(|it| it.len() > PSEUDONYM_BYTES_MAX) {
+            return Err(mismatch());
+        }
+        let (is_counted, counts) = (counts.is_some(), counts.unwrap_or_default());
+        Ok((next, Some(Omissions { counts, is_counted, same_person, ..Omissions::default() })))
     }
 
     /// Returns the copy's next record.

@@ -166,12 +166,11 @@ impl Copies {
 
     fn job(&self, copy: &DeidentifiedCopy, study: &StudyRecord, origin: &mut Origin) -> Result<Job> {
         let anchor = self.anchor(copy, study, origin)?;
-        let patient = anchor.patient.reveal_command_form();
         let secret = self.secret(&copy.holder, copy.set);
         Ok(Job {
             copy: copy.key.clone(),
             pseudonym: anchor.pseudonym,
-            shift_days: -30 - (secret.number(&["shift", &patient]) % 700) as i32,
+            shift_days: anchor.shift_days,
             known: self.known_values(study)?,
             secret,
         })

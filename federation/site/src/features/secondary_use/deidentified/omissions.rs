@@ -1,4 +1,4 @@
-//! Counts what a research copy lacks of its original, for the project's manifest.
+//! What a project's manifest says of a copy: what it lacks, and whether its patient has other pseudonyms.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,9 @@ use tessera_clinical::copy_options::{Findings, Options};
 use tessera_storage::engine::Batch;
 
 use super::port::{Job, Outcome};
-use super::{Copies, CopyKey, DeidentifiedCopy, Usage, sounds_like_patient};
+use super::{Copies, CopyKey, DeidentifiedCopy, State, Usage, sounds_like_patient};
 use crate::store::tables;
-use crate::{Result, catalogue};
+use crate::{Result, catalogue, lock};
 
 tables! {
     /// A research copy's UID and site: what it lacks and, at its holder, its texts that need approval.
@@ -43,6 +43,9 @@ pub struct Omitted {
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Omissions {
     pub counts: Omitted,
+    /// False if release 0.3 made the copy.
+    pub is_counted: bool,
+    pub same_person: Option<String>,
     /// By ID: the text, and whether the copy has it.
     pub texts: BTreeMap<u64, (String, bool)>,
 }
@@ -66,13 +69,41 @@ impl Omissions {
 impl Copies {
     /// `None` for a closed copy, and for one whose holder has not counted.
     pub fn omitted(&self, key: &CopyKey) -> Result<Option<Omitted>> {
-        Ok(COPY_OMISSIONS.get(&self.store, key)?.map(|it| it.counts))
+        Ok(COPY_OMISSIONS.get(&self.store, key)?.filter(|it| it.is_counted).map(|it| it.counts))
+    }
+
+    /// If the project has the copy's patient under several pseudonyms, the lowest of them.
+    pub fn same_person(&self, key: &CopyKey) -> Result<Option<String>> {
+        Ok(COPY_OMISSIONS.get(&self.store, key)?.and_then(|it| it.same_person))
+    }
+
+    fn count_documents(&self, study: &str) -> Result<u32> {
+        let objects = catalogue::objects_of(self.holder.catalogue.view(), study, None)?;
+        Ok(objects.iter().filter(|it| it.description.rows == 0).count() as u32)
+    }
+
+    /// At the holder: follows the documents and links that have come or gone since the copy was made.
+    pub(super) fn update_manifest(&self, key: &CopyKey) -> Result<()> {
+        let _updating = lock(&self.updating);
+        let copy = self.get(key)?.filter(|it| it.state == State::Ready && it.set.usage == Usage::Research);
+        let Some((mut copy, origin)) = copy.zip(self.origin(key)?) else { return Ok(()) };
+        let Some(study) = self.source(&origin.source)? else { return Ok(()) };
+        let mut noted = COPY_OMISSIONS.get(&self.store, key)?.unwrap_or_default();
+        let (same_person, before) = (self.shared_pseudonym(&copy, &study)?, noted.counts.documents);
+        if noted.is_counted && study.objects != origin.images.len() as u32 + before {
+            noted.counts.documents = self.count_documents(&origin.source)?;
+        }
+        if noted.counts.documents == before && noted.same_person == same_person {
+            return Ok(());
+        }
+        noted.same_person = same_person;
+        copy.left_out = copy.left_out.saturating_sub(before) + noted.counts.documents;
+        self.save(&copy, None, self.with_omissions(&copy, Some(&noted)))
     }
 
     /// Completes what was counted while a study's images were written.
     pub(super) fn finish_omissions(&self, omissions: &mut Omissions, study: &str, job: &Job) -> Result<()> {
-        let objects = catalogue::objects_of(self.holder.catalogue.view(), study, None)?;
-        omissions.counts.documents = objects.iter().filter(|it| it.description.rows == 0).count() as u32;
+        (omissions.counts.documents, omissions.is_counted) = (self.count_documents(study)?, true);
         omissions.texts.retain(|_, (text, is_kept)| *is_kept || !sounds_like_patient(&job.known, text));
         Ok(())
     }

@@ -56,7 +56,10 @@ impl Copies {
                 }
                 Ok(Answer::List { objects, left_out: copy.left_out })
             }
-            Wanted::Omitted => Ok(Answer::Omitted(self.omitted(&copy.key)?)),
+            Wanted::Omitted => {
+                self.update_manifest(&copy.key)?;
+                Ok(Answer::Omitted { counts: self.omitted(&copy.key)?, same_person: self.same_person(&copy.key)? })
+            }
             Wanted::Piece { series, instance, offset } => {
                 let found = deidentified::objects(view, &copy.key, Some(series.as_str()), Some(instance.as_str()))?;
                 let object = found.first().filter(|it| offset < it.size).ok_or(CopyError::NotFound)?;

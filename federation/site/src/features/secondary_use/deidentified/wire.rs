@@ -60,8 +60,11 @@ pub enum Answer {
     Closed(Cause),
     /// The holder's link has no room for the piece now.
     Busy,
-    /// `None` if an earlier release made the copy.
-    Omitted(Option<Omitted>),
+    Omitted {
+        /// `None` if an earlier release made the copy.
+        counts: Option<Omitted>,
+        same_person: Option<String>,
+    },
 }
 
 #[derive(Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_clinical::Day;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_federation::wire::Format;
@@ -15,13 +16,25 @@ use tessera_storage::engine::Batch;
 
 use super::wire::{Answer, NOTE_CHARS_MAX, Question, RESEARCH, STUDIES_MAX};
 use super::{Project, Research, ResearchError, Stage, Standing, Terms, name_of};
-use crate::catalogue::Phase;
+use crate::catalogue::{Phase, StudyRecord};
 use crate::features::consent::RESEARCH_PATIENTS;
 use crate::features::deidentified::{Cause, CopyKey, NewCopy, State};
 use crate::retry::{Round, retry_on_error, run_checks};
 use crate::{Caller, Result, lock, message};
 
 const CERTIFICATE_WAIT: Duration = Duration::from_secs(5);
+const BATCH_DAYS: i32 = 30;
+const BEIJING_HOURS: i8 = 8;
+
+/// Whether a study of a later day than the application still waits for the end of its period. If it were delivered at
+/// once, the day of its arrival would give its subject's date shift away.
+pub(crate) fn awaits_batch(study: &StudyRecord, applied_ms: u64, now_ms: u64) -> bool {
+    let [applied, received, today] = [applied_ms, study.first_received_ms, now_ms].map(|it| Day::at(it, BEIJING_HOURS));
+    // A device's clock may be years ahead.
+    let examined = Day::parse(&study.description.study_date).map_or(received, |it| it.min(received));
+    let period = |day: Day| (day.since(applied) - 1).div_euclid(BATCH_DAYS);
+    examined > applied && period(today) <= period(examined)
+}
 
 impl Research {
     /// The projects that ask for the caller's site's studies, newest first.
@@ -170,7 +183,8 @@ impl Research {
                 let is_wanted =
                     match self.copies.get(&CopyKey::new(&secret.uid(&study.description.study), &project.site))? {
                         Some(it) if it.state == State::Closed(Cause::Empty) => it.since.0 < study.last_received_ms,
-                        earlier => earlier.is_none_or(|it| it.is_closed()),
+                        Some(it) => it.is_closed(),
+                        None => !awaits_batch(&study, project.terms.created.0, self.holder.clock.now().0),
                     };
                 found.extend(is_wanted.then_some(study.description.study));
             }

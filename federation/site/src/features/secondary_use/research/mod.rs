@@ -25,6 +25,8 @@ use tessera_storage::engine::Batch;
 
 pub use counts::{Count, Tally};
 pub use criteria::{Criteria, Region};
+#[cfg(test)]
+pub(crate) use holding::awaits_batch;
 pub use projects::NewProject;
 pub use wire::{Stage, Standing, Terms};
 
