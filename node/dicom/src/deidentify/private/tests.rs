@@ -47,6 +47,10 @@ fn a_private_value_stays_only_if_chosen_listed_and_well_formed() {
         ("SIEMENS MR SDI 02", 0x21, 0x11FE, "UN", "Dr Zhuge", false),
         ("SIEMENS CSA HEADER", 0x29, 0x1010, "OB", "SV10 of Dr Zhuge's patient", false),
         ("GEMS_PARM_01", 0x43, 0x1039, "IS", "1000001500\\8\\0\\0", true),
+        ("GEMS_PARM_01", 0x43, 0x106F, "DS", "0\\1\\2.5", true),
+        ("ELSCINT1", 0xE1, 0x1021, "DS", "412.7", true),
+        ("Philips Imaging DD 001", 0x2001, 0x1083, "DS", "127.76", true),
+        ("SIEMENS Ultrasound SC2000", 0x119, 0x1013, "IS", "47", true),
         ("GEMS_PETD_01", 9, 0x100D, "DT", "20240301", false),
     ] {
         for (is_explicit, retains) in [(true, true), (false, true), (true, false)] {
