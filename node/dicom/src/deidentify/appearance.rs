@@ -52,6 +52,12 @@ fn image_type(top: &Item) -> String {
     String::from_utf8_lossy(top.bytes(tags::IMAGE_TYPE)).to_ascii_uppercase()
 }
 
+/// Whether a volume's slices are the tiles of one frame.
+pub fn is_mosaic(top: &Item) -> bool {
+    let kind = image_type(top);
+    kind.contains("MOSAIC") || kind.contains("VFRAME")
+}
+
 /// Whether the image's text is in no fixed place, so that no device's masks cover it.
 pub fn is_capture(top: &Item, class: &str, charset: &CharacterSets) -> bool {
     let kind = image_type(top);
@@ -88,7 +94,7 @@ pub fn read(top: &Item, class: &str, charset: &CharacterSets) -> Appearance {
         || matches!(class, "6.2" | "13.1.1")
         || kind.contains("RECON")
         || (placed.is_some() && class != "13.1.3");
-    if kind.contains("MOSAIC") || kind.contains("VFRAME") {
+    if is_mosaic(top) {
         // Its position is not that of its tiles.
         it.slices = VOLUME_SLICES_MIN;
     } else if is_sectional && !(family(class) == "2" && kind.contains("LOCALIZER")) {

@@ -123,6 +123,7 @@ pub fn deidentify_with<'a>(
     if let Some(retention) = &mut retention {
         retention.set_aside(&mut top);
     }
+    let is_unplaced = appearance::is_mosaic(&top) && retention.as_ref().is_none_or(|it| it.has_lost_geometry);
     profile::apply(&mut top, charset, recipe, options, &mut findings);
     let (layout, search) = (pixels::Layout::of(&top, pixel_bytes, recipe.masks)?, pixels::Search::new(recipe.known));
     if top.reveals(recipe.known, &search) {
@@ -131,6 +132,9 @@ pub fn deidentify_with<'a>(
     profile::label(&mut top, recipe);
     if let Some(retention) = retention {
         retention.finish(&mut top);
+    }
+    if is_unplaced {
+        findings.removed_values += profile::remove_geometry(&mut top);
     }
     let mut bytes = Vec::new();
     top.write(&mut bytes)?;

@@ -159,6 +159,14 @@ fn time(text: &str) -> Option<String> {
     (has_only(&text, ".") && text.len() <= 13 && longest_number(&text) <= 6).then_some(text)
 }
 
+/// Without its private elements, a mosaic's position would misplace or mirror its slices. Counts the removals.
+pub fn remove_geometry(top: &mut Item) -> u32 {
+    // Converters show this comment.
+    top.set(tags::IMAGE_COMMENTS, "NO GEOMETRY: the slice positions of this mosaic were removed");
+    let placing = [tags::IMAGE_POSITION_PATIENT, tags::IMAGE_ORIENTATION_PATIENT, tags::SLICE_LOCATION];
+    placing.iter().filter_map(|tag| top.0.remove(tag)).count() as u32
+}
+
 /// Adds the pseudonym, and records what was done.
 pub fn label(top: &mut Item, recipe: &Recipe<'_>) {
     top.set(tags::SPECIFIC_CHARACTER_SET, "ISO_IR 192");

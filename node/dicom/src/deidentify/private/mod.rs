@@ -20,6 +20,7 @@ use crate::source::SliceSource;
 use crate::syntax::Encoding;
 use crate::walk::{Element, Walker};
 
+const CSA_IMAGE_HEADER: u16 = 0x10;
 const CREATOR_BYTES_MAX: usize = 64;
 const VALUE_BYTES_MAX: usize = 4 << 20;
 /// Of sequences that were sent as bytes, inside each other.
@@ -31,6 +32,8 @@ pub struct Retention<'a> {
     known: &'a KnownValues,
     depth: usize,
     standard: Vec<(Tag, Value)>,
+    /// A CSA image header or a sequence could not be read.
+    pub has_lost_geometry: bool,
 }
 
 pub fn is_private(tag: Tag) -> bool {
@@ -65,7 +68,7 @@ fn as_sent(rule: Rule, vr: VR) -> Option<Rule> {
 
 impl<'a> Retention<'a> {
     pub fn new(known: &'a KnownValues) -> Self {
-        Self { known, depth: 0, standard: Vec::new() }
+        Self { known, depth: 0, standard: Vec::new(), has_lost_geometry: false }
     }
 
     /// What stays of an element that is not in the allow-list. `room` is what the tree may still take.
@@ -90,11 +93,14 @@ impl<'a> Retention<'a> {
             return Ok(creator.map(|it| Value::Bytes(VR::LO, it.into())));
         }
         let Some(rule) = rule_of(item, tag) else { return Ok(None) };
-        Ok(match as_sent(rule, element.vr).filter(|_| length <= VALUE_BYTES_MAX) {
+        let value = match as_sent(rule, element.vr).filter(|_| length <= VALUE_BYTES_MAX) {
             Some(rule) if rule.vr == VR::SQ => self.sequence(&walker.value(length)?, room, dropped),
             Some(rule) => checks::checked(rule, &walker.value(length)?, self.known).map(|it| Value::Bytes(rule.vr, it)),
             None => None,
-        })
+        };
+        let has_geometry = rule.vr == VR::SQ || (rule.kind == Kind::Csa && (tag.1 & 0xFF) == CSA_IMAGE_HEADER);
+        self.has_lost_geometry |= has_geometry && value.is_none();
+        Ok(value)
     }
 
     /// A sequence whose VR was lost is in Implicit VR (PS3.5 6.2.2). It is read as the only one of an empty image.

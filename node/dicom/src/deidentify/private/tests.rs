@@ -87,3 +87,20 @@ fn a_csa_header_loses_its_padding_wherever_it_is_cut() {
         assert_eq!((text.contains("1500"), text.contains("Zhuge")), (length == header.len(), false));
     }
 }
+
+#[test]
+fn a_mosaic_that_lost_its_private_geometry_claims_none() {
+    for (kind, retains, header, is_placed) in [
+        ("MOSAIC", false, "", false),
+        ("VFRAME", false, "", false),
+        ("MOSAIC", true, "an older format", false),
+        ("MOSAIC", true, "", true),
+        ("ORIGINAL", false, "", true),
+    ] {
+        let out = copy(true, retains, |it| {
+            it.text(8, 8, "CS", kind.as_bytes()).text(0x20, 0x32, "DS", b"-712.5\\2\\3");
+            it.text(0x29, 0x10, "LO", b"SIEMENS CSA HEADER").text(0x29, 0x1010, "OB", header.as_bytes());
+        });
+        assert_eq!((out.contains("-712.5"), out.contains("NO GEOMETRY")), (is_placed, !is_placed), "{kind} {header}");
+    }
+}
