@@ -21,7 +21,7 @@ pub struct Findings {
     pub appearance: crate::screening::Appearance,
     /// The texts that stay only with approval, by IDs that hold for one project.
     pub texts: BTreeMap<u64, String>,
-    /// Texts and dates that were replaced, and malformed values that were emptied.
+    /// Texts and dates that were replaced, and values that were emptied.
     pub removed_values: u32,
     /// Elements before the pixels that are outside the allow-list. A sequence counts once.
     pub dropped_elements: u32,

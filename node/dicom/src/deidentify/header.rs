@@ -22,6 +22,15 @@ pub enum Value {
     Items(Vec<Item>),
 }
 
+impl Value {
+    pub fn is_empty(&self) -> bool {
+        match self {
+            Self::Bytes(_, bytes) => bytes.is_empty(),
+            Self::Items(items) => items.is_empty(),
+        }
+    }
+}
+
 #[derive(Default)]
 pub struct Item(pub BTreeMap<Tag, Value>);
 

@@ -59,9 +59,9 @@ pub fn apply(
         item.set(tags::PATIENT_AGE, &age);
     }
     let (dates, texts) = (Dates::of(item, recipe), Texts::new(recipe, options));
-    let mut cleaner = Cleaner { charset, recipe, dates, texts, malformed: 0 };
+    let mut cleaner = Cleaner { charset, recipe, dates, texts, emptied: 0 };
     cleaner.item(item);
-    findings.removed_values = cleaner.dates.removed + cleaner.texts.removed + cleaner.malformed;
+    findings.removed_values = cleaner.dates.removed + cleaner.texts.removed + cleaner.emptied;
     findings.texts = cleaner.texts.offered;
 }
 
@@ -70,7 +70,7 @@ struct Cleaner<'a> {
     recipe: &'a Recipe<'a>,
     dates: Dates<'a>,
     texts: Texts<'a>,
-    malformed: u32,
+    emptied: u32,
 }
 
 impl Cleaner<'_> {
@@ -80,7 +80,9 @@ impl Cleaner<'_> {
             if private::is_checked(*tag, value) {
                 continue;
             }
-            match (if private::is_private(*tag) { Some(Action::Keep) } else { action(*tag) }, value) {
+            let treatment = if private::is_private(*tag) { Some(Action::Keep) } else { action(*tag) };
+            self.emptied += u32::from(treatment != Some(Action::Keep) && !value.is_empty());
+            match (treatment, value) {
                 (Some(Action::Keep), Value::Items(items)) => items.iter_mut().for_each(|it| self.item(it)),
                 (_, Value::Items(items)) => items.clear(),
                 (Some(Action::Keep), Value::Bytes(vr, bytes)) if is_string(*vr) => {
@@ -106,7 +108,7 @@ impl Cleaner<'_> {
                 _ => self.formatted(tag, vr, text),
             };
             let Some(cleaned) = cleaned else {
-                self.malformed += 1;
+                self.emptied += 1;
                 return String::new();
             };
             kept.push(cleaned);

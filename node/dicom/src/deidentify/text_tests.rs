@@ -70,6 +70,12 @@ fn an_approved_text_stays_and_a_personal_one_cannot_be_approved() {
 }
 
 #[test]
+fn an_emptied_value_is_counted() {
+    let values = [(tags::ACCESSION_NUMBER, "A1"), (tags::STUDY_ID, ""), (tags::MODALITY, "CT")];
+    assert_eq!(copy_of(&values, "P", -100, &Options::default()).1.removed_values, 1);
+}
+
+#[test]
 fn a_version_stays_and_a_tracer_keeps_its_interval_under_any_clock() {
     assert_eq!(cleaned(tags::CONTEXT_GROUP_VERSION, "20070625", "P"), "20070625");
     let start = tags::RADIOPHARMACEUTICAL_START_DATE_TIME;

@@ -18,8 +18,9 @@ const JOINERS: [char; 6] = ['+', '-', '/', '&', '*', '、'];
 /// They refer to the next word.
 const QUALIFIERS: &str = "with without wo no non not and of in pre post left right lt rt bilateral upper lower middle \
     low whole soft fat water 左 右 双 左侧 右侧 双侧 及";
-/// They may take back the words before them.
-const REVERSALS: &str = "no non not none without wo free off of first except excluded cancel canceled cancelled";
+/// They may take back the words before them, or make another of them: `T2 star`.
+const REVERSALS: &str =
+    "no non not none without wo free off of first except excluded cancel canceled cancelled star rho";
 const REVERSING_CHARACTERS: &str = "不未无非没免否除消停拒改外";
 
 fn folded(text: &str) -> String {
@@ -209,6 +210,8 @@ mod tests {
             ("平扫+强化", ""),
             ("head of radius", ""),
             ("L4-5", ""),
+            ("t2_star_tra", ""),
+            ("T1 rho", ""),
         ] {
             assert_eq!(clean_description(text), expected, "{text}");
         }
