@@ -27,7 +27,7 @@ use super::{machine, scratch, study};
 
 const SLICES: u32 = 500;
 /// As many as a node uses for slices.
-const THREADS: usize = 8;
+const THREADS_MAX: usize = 8;
 const ROUNDS: usize = 5;
 const HOSPITALS: usize = 20;
 const STUDIES: u32 = 1_000_000;
@@ -53,22 +53,44 @@ pub fn run() -> anyhow::Result<()> {
     let root = scratch()?;
     let (files, out) = (study::write(root.path(), 1, SLICES, 1)?.files, root.path().join("out"));
     command(root.path(), "openssl", "req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -keyout key.pem -out cert.pem")?;
-    let (mut ours, mut serial, mut theirs, mut copies) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    println!("{SLICES} CT slices from file to file (load {})", machine::load());
+    compare(root.path(), &files, 1)?;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
+    if cores > 1 {
+        compare(root.path(), &files, cores)?;
+    }
+    let mut copies = Vec::new();
     for _ in 0..ROUNDS {
-        ours.push(images_per_second(&out, || deidentify_files(&files, &out, THREADS))?);
-        serial.push(images_per_second(&out, || deidentify_files(&files, &out, 1))?);
         copies.push(images_per_second(&out, || copy_files(&files, &out))?);
-        theirs.push(images_per_second(&out, || command(root.path(), "gdcmanon", "-e -c cert.pem -i 0 -o out"))?);
+    }
+    let peak = peak_megabytes(std::process::id()).context("cannot read the peak memory")?;
+    println!("  reading and writing alone, on one core  {:.0} images/s", Spread::of(&copies));
+    println!("  tessera's peak memory  {peak:.0} MB");
+    measure_counts()
+}
+
+/// `gdcmanon` has one thread, so each core gets a process with its share of the files.
+fn compare(root: &Path, files: &[PathBuf], cores: usize) -> anyhow::Result<()> {
+    for (number, file) in files.iter().enumerate() {
+        let share = root.join(format!("{}-of-{cores}", number % cores));
+        fs::create_dir_all(&share)?;
+        fs::hard_link(file, share.join(format!("{number}.dcm")))?;
+    }
+    let (out, mut ours, mut theirs) = (root.join("out"), Vec::new(), Vec::new());
+    for _ in 0..ROUNDS {
+        ours.push(images_per_second(&out, || deidentify_files(files, &out, cores))?);
+        theirs.push(images_per_second(&out, || {
+            workers::for_each_on(cores, 0..cores, |share, _| {
+                command(root, "gdcmanon", &format!("-e -c cert.pem -i {share}-of-{cores} -o out"))
+            })
+        })?);
     }
     let (ours, theirs) = (Spread::of(&ours), Spread::of(&theirs));
-    let peak = peak_megabytes(std::process::id()).context("cannot read the peak memory")?;
-    println!("{SLICES} CT slices from file to file (load {})", machine::load());
-    println!("  tessera   {ours:.0} images/s on {THREADS} threads, peak memory {peak:.0} MB");
-    println!("  gdcmanon  {theirs:.0} images/s on its one thread");
-    println!("  ratio     {:.1}", ours.median / theirs.median);
-    println!("  tessera on one thread      {:.0} images/s", Spread::of(&serial));
-    println!("  reading and writing alone  {:.0} images/s", Spread::of(&copies));
-    measure_counts()
+    println!("  cores for each: {cores}");
+    println!("    tessera   {ours:.0} images/s");
+    println!("    gdcmanon  {theirs:.0} images/s");
+    println!("    ratio     {:.1}", ours.median / theirs.median);
+    Ok(())
 }
 
 fn copy_files(files: &[PathBuf], out: &Path) -> anyhow::Result<()> {
