@@ -1,4 +1,4 @@
-"""A cloud's gateway on loopback, which wants a client certificate and a token: `cloud_gateway.py PORT ORTHANC_PORT FOLDER`.
+"""A cloud's gateway that wants a client certificate and a token: `cloud_gateway.py PORT ORTHANC_PORT FOLDER`.
 
 It creates `cloud.pem` and `cloud.key` in FOLDER, which serve both sides, and passes GET requests on to Orthanc.
 """

@@ -206,6 +206,8 @@ def character_sets_and_records() -> None:
     files, root = samples.misdeclared_objects(), FOLDER / "classes"
     upload(files)
     zipfile.ZipFile(io.BytesIO(ask(f"/api/v1/media/{samples.STUDY}").content)).extractall(root)
+    # pydicom's table of folder names lacks this record type of PS3.3 F.5.
+    pydicom.fileset._PREFIXES.setdefault("ANNOTATION", "AN")
     names = [it.load().PatientName for it in FileSet(root / "DICOMDIR")]
     assert names == [NAME] * len(files), names
     dump = subprocess.check_output(["dcmdump", "+U8", "+sd", "+r", "+P", "PatientName", root / "DICOM"])

@@ -111,7 +111,7 @@ fn two_spellings_of_a_group_are_refused_and_stored_ones_are_one_group() {
     assert_eq!(world.ruling(Claim::Encounter), FORBIDDEN);
     assert_eq!([B, C].map(|at| obstacles(&world, at)), ["not-shared", ""]);
     world.regroup(["甲(a)", "甲(a)", "甲(a)", ""]);
-    assert_eq!(world.ruling(Claim::Encounter), OPEN);
+    assert_eq!(world.ruling(Claim::Encounter), "allowed: agreed", "the province's permit is listed first");
 }
 
 #[test]
