@@ -53,6 +53,11 @@ impl<'a> Dates<'a> {
         Self { recipe, study, series: SERIES_DATES.into_iter().find_map(day), removed: 0 }
     }
 
+    /// The true days of the study and the series.
+    pub fn days(&self) -> Vec<Day> {
+        self.study.into_iter().chain(self.series.filter(|it| !is_placeholder(*it))).collect()
+    }
+
     /// A series that is dated apart from its study moves to 1900 as a whole, so that a tracer's decay stays right.
     fn moved(&self, day: Day) -> Option<Day> {
         match self.series.filter(|it| is_near(day, Some(*it))) {

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use dicom_core::header::{Tag, VR};
 use dicom_dictionary_std::tags;
+use tessera_clinical::deidentification::Clues;
 
 use super::dates::Dates;
 use super::header::{Item, Value};
@@ -58,7 +59,9 @@ pub fn apply(
     if let Some(age) = age_at(item.text(tags::PATIENT_BIRTH_DATE), item.text(tags::STUDY_DATE)) {
         item.set(tags::PATIENT_AGE, &age);
     }
-    let (dates, texts) = (Dates::of(item, recipe), Texts::new(recipe, options));
+    let dates = Dates::of(item, recipe);
+    let age_years = item.text(tags::PATIENT_AGE).strip_suffix('Y').and_then(|it| it.parse::<u32>().ok());
+    let texts = Texts::new(recipe, options, Clues::new(recipe.known, dates.days(), age_years));
     let mut cleaner = Cleaner { charset, recipe, dates, texts, emptied: 0 };
     cleaner.item(item);
     findings.removed_values = cleaner.dates.removed + cleaner.texts.removed + cleaner.emptied;

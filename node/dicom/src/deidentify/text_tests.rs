@@ -18,6 +18,7 @@ fn copy_of(values: &[(Tag, &str)], pseudonym: &str, shift_days: i32, options: &O
     let (mut top, mut known, mut findings) = (Item::default(), KnownValues::default(), Findings::default());
     values.iter().for_each(|(tag, text)| top.set(*tag, text));
     known.add("王建国");
+    known.add_initials("wang jian guo");
     let new_uid = |uid: &str| {
         let mut hasher = DefaultHasher::new();
         uid.hash(&mut hasher);
@@ -67,6 +68,17 @@ fn an_approved_text_stays_and_a_personal_one_cannot_be_approved() {
     let (copy, again) = copy_of(&values, "Q", -100, &options);
     assert_eq!((copy.text(tags::SEGMENT_LABEL), found.removed_values, again.removed_values), ("坏死", 4, 3));
     assert!(copy.text(tags::STUDY_DESCRIPTION).starts_with("胸部CT REMOVED_"));
+}
+
+#[test]
+fn a_clue_to_the_patient_is_neither_kept_nor_offered() {
+    for tag in [tags::SERIES_DESCRIPTION, tags::SEQUENCE_NAME, tags::CONVOLUTION_KERNEL] {
+        for text in ["chest 17May24", "138-1234-5678", "CT 517", "CT 5.17", "chest 64", "t1_vibe_wjg1"] {
+            let values = [(tags::STUDY_DATE, "20240517"), (tags::PATIENT_AGE, "064Y"), (tag, text)];
+            let (copy, found) = copy_of(&values, "P", -100, &Options::default());
+            assert!(copy.text(tag).contains("REMOVED_") && found.texts.is_empty(), "{tag} {text}");
+        }
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use dicom_core::header::{Tag, VR};
 use dicom_dictionary_std::tags;
-use tessera_clinical::deidentification::{clean_description, has_personal_number, is_technical_name};
+use tessera_clinical::deidentification::{Clues, clean_description, has_personal_number, is_technical_name};
 
 use super::terms::{is_standard_code, is_standard_term};
 use super::{Options, Recipe};
@@ -12,23 +12,26 @@ use super::{Options, Recipe};
 /// Their codes and meanings are the standard's, not a hospital's.
 pub const PUBLIC_SCHEMES: [&str; 9] = ["DCM", "SCT", "SRT", "SNM3", "UCUM", "LN", "RADLEX", "FMA", "NCIt"];
 /// Nobody types these, so their short words and numbers are no initials or ages.
-const WRITTEN_BY_DEVICE: [Tag; 17] = [
+const WRITTEN_BY_DEVICE: [Tag; 11] = [
     tags::MANUFACTURER,
     tags::MANUFACTURER_MODEL_NAME,
     tags::SOFTWARE_VERSIONS,
     tags::CODING_SCHEME_DESIGNATOR,
-    tags::SEQUENCE_NAME,
-    tags::PULSE_SEQUENCE_NAME,
     tags::IMAGED_NUCLEUS,
-    tags::FILTER_TYPE,
-    tags::CONVOLUTION_KERNEL,
     tags::RECEIVE_COIL_NAME,
     tags::TRANSMIT_COIL_NAME,
     tags::MULTI_COIL_ELEMENT_NAME,
-    tags::RECONSTRUCTION_METHOD,
     tags::STACK_ID,
     tags::RESCALE_TYPE,
     tags::MODALITY_LUT_TYPE,
+];
+/// Devices write these too, but an operator may have renamed them.
+const SETTING_NAMES: [Tag; 6] = [
+    tags::SEQUENCE_NAME,
+    tags::PULSE_SEQUENCE_NAME,
+    tags::FILTER_TYPE,
+    tags::CONVOLUTION_KERNEL,
+    tags::RECONSTRUCTION_METHOD,
     tags::WINDOW_CENTER_WIDTH_EXPLANATION,
 ];
 /// Without vowels and digits, a label spells no name or number.
@@ -40,6 +43,7 @@ const OFFERED_MAX: usize = 500;
 pub struct Texts<'a> {
     recipe: &'a Recipe<'a>,
     options: &'a Options,
+    clues: Clues<'a>,
     /// Those that need approval, by their IDs.
     pub offered: BTreeMap<u64, String>,
     pub removed: u32,
@@ -62,15 +66,16 @@ fn has_digit(text: &str) -> bool {
 }
 
 impl<'a> Texts<'a> {
-    pub fn new(recipe: &'a Recipe<'a>, options: &'a Options) -> Self {
-        Self { recipe, options, offered: BTreeMap::new(), removed: 0 }
+    pub fn new(recipe: &'a Recipe<'a>, options: &'a Options, clues: Clues<'a>) -> Self {
+        Self { recipe, options, clues, offered: BTreeMap::new(), removed: 0 }
     }
 
     /// A code string. `None` if it is malformed and its element's only value.
     pub fn term(&mut self, tag: Tag, text: &str, is_alone: bool) -> Option<String> {
         let is_valid = text.bytes().all(|it| it.is_ascii_alphanumeric() || b" _-/".contains(&it));
         let has_number = has_digit(text) && (tag == tags::BODY_PART_EXAMINED || has_personal_number(text));
-        if is_valid && !has_number && is_standard_term(text) && !self.recipe.known.occur_in(text) {
+        let has_clue = tag == tags::BODY_PART_EXAMINED && text.len() <= OFFERED_BYTES_MAX && self.clues.occur_in(text);
+        if is_valid && !has_number && !has_clue && is_standard_term(text) && !self.recipe.known.occur_in(text) {
             return Some(text.to_owned());
         }
         (is_valid || !is_alone).then(|| self.replace(tag, text, ""))
@@ -81,6 +86,8 @@ impl<'a> Texts<'a> {
         let is_plain = if is_code {
             let has_number = has_mobile_number(text) || (tag == tags::CODE_MEANING && has_personal_number(text));
             !has_number && (PUBLIC_SCHEMES.contains(&text) || is_standard_code(text))
+        } else if SETTING_NAMES.contains(&tag) {
+            is_technical_name(text) && !self.clues.occur_in_name(text)
         } else {
             WRITTEN_BY_DEVICE.contains(&tag) && is_technical_name(text)
         };
@@ -99,8 +106,10 @@ impl<'a> Texts<'a> {
     /// The text if it is approved, otherwise `start` and its label.
     fn replace(&mut self, tag: Tag, text: &str, start: &str) -> String {
         let id = keyed_number(self.recipe, "", text);
-        let is_personal =
-            text.len() > OFFERED_BYTES_MAX || has_personal_number(text) || self.recipe.known.occur_in(text);
+        let is_personal = text.len() > OFFERED_BYTES_MAX
+            || has_personal_number(text)
+            || self.recipe.known.occur_in(text)
+            || (!WRITTEN_BY_DEVICE.contains(&tag) && self.clues.occur_in(text));
         if !is_personal && !text.contains(char::is_control) {
             let is_approved = self.options.approved_texts.contains(&id);
             if is_approved || self.offered.len() < OFFERED_MAX {
@@ -112,7 +121,8 @@ impl<'a> Texts<'a> {
         }
         self.removed += 1;
         // One label for a typed date would show which subjects came on the same day, and so relate their shifts.
-        let is_per_subject = is_personal || (has_digit(text) && !WRITTEN_BY_DEVICE.contains(&tag));
+        let is_typed = !WRITTEN_BY_DEVICE.contains(&tag) && !SETTING_NAMES.contains(&tag);
+        let is_per_subject = is_personal || (has_digit(text) && is_typed);
         let number = if is_per_subject { keyed_number(self.recipe, self.recipe.pseudonym, text) } else { id };
         let letter = |place: u32| char::from(LABEL_LETTERS[(number / 20_u64.pow(place) % 20) as usize]);
         format!("{start} REMOVED_{}", String::from_iter((0..8).map(letter))).trim_start().to_owned()

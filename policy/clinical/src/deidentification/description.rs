@@ -38,7 +38,7 @@ fn around_number(word: &str) -> (&str, &str, &str) {
     (before, number, after)
 }
 
-fn is_kernel(word: &str) -> bool {
+pub(super) fn is_kernel(word: &str) -> bool {
     let (family, number, mode) = around_number(word);
     let has_mode = is_in("f s h d", mode);
     number.len() == 2

@@ -44,6 +44,7 @@ pub(super) fn short_hash(object: &ObjectRecord) -> [u8; 8] {
 fn add_name(known: &mut KnownValues, name: &str) {
     for group in name.split('=') {
         known.add(group);
+        known.add_initials(group);
         known.add(&group.rsplit(['^', ' ']).collect::<String>());
         known.add(&group.replace(|it: char| it.is_ascii(), ""));
         let mut spellings: Vec<Vec<&str>> = vec![Vec::new()];
@@ -56,6 +57,7 @@ fn add_name(known: &mut KnownValues, name: &str) {
             spellings = longer;
         }
         for mut syllables in spellings.into_iter().filter(|it| it.len() > 1) {
+            known.add_initials(&syllables.join(" "));
             // A family name has one or two characters.
             for _ in 0..3 {
                 ["v", "u", "yu"].into_iter().for_each(|it| known.add(&syllables.concat().replace('ü', it)));
