@@ -28,6 +28,9 @@ async function approve(page) {
   const picture = page.waitForResponse(answer => answer.url().endsWith('/rendered'));
   await handleOnArrival(page, 'Check a de-identified series');
   assert((await picture).ok());
+  await see(dialog(page), /Copy …\d{6}, series/);
+  assert.equal(await dialog(page).getByRole('radio', { checked: true }).count(), 0);
+  await dialog(page).getByText('Release', { exact: true }).click();
   const image = dialog(page).getByRole('img', { name: 'Series' });
   await image.dragTo(image, { sourcePosition: { x: 5, y: 5 }, targetPosition: { x: 150, y: 40 } });
   await image.locator('rect').waitFor();

@@ -42,6 +42,11 @@ async function publish(page) {
   await open();
   await page.getByRole('main').getByRole('link', { name: 'De-identification' }).click();
   await button(page, 'Review').click();
+  await dialog(page).getByText('Release', { exact: true }).click();
+  await button(dialog(page), 'Confirm').click();
+  await see(page, 'Mask the text, confirm that there is none');
+  await dialog(page).getByText('I have checked every frame').click();
+  await page.getByText('Mask the text, confirm that there is none').waitFor({ state: 'hidden' });
   await submit(page, 'Confirm');
   await open();
   await field(page, 'Basis for teaching use').fill('教学知情同意书');

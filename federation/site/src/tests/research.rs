@@ -8,7 +8,7 @@ use super::harness::{A, B, C, World, error_code, examined, ok, patient, ready, s
 use crate::catalogue::{self, Description, deidentified};
 use crate::features::consent::GrantScope;
 use crate::features::contracts::ProposeContract;
-use crate::features::deidentified::{Approval, Cause, DeidentifiedCopy, State, Usage};
+use crate::features::deidentified::{Approval, Cause, CopyKey, DeidentifiedCopy, State, Usage};
 use crate::features::research::{Count, Criteria, NewProject, Region, Stage};
 use crate::store::Prefix;
 use crate::{Caller, DAY_MS, lock};
@@ -547,6 +547,15 @@ fn a_study_without_a_released_image_is_listed_for_the_researcher() {
     trial.run(&world);
     let copy = trial.copies(&world).remove(0);
     assert_eq!((copy.state, copy.left_out, copy.recall), (State::Closed(Cause::Empty), 1, None));
+    let excluded = |at: usize| {
+        let key = CopyKey::new(&copy.key.uid, &world[at].site_id());
+        world[at].exchange.copies.omitted(&key).unwrap().map(|it| it.excluded)
+    };
+    assert_eq!([A, B].map(excluded), [Some(1), None]);
+    world.activate_protocol(3);
+    world.activate_protocol(4);
+    trial.run(&world);
+    assert_eq!([A, B].map(excluded), [Some(1), Some(1)]);
 }
 
 #[test]

@@ -150,8 +150,8 @@ export const TERMS = {
       '该检查未关联到证件号。请更正或转移该检查，或导入正确的对照记录。',
     ],
     newborn: [
-      "The name or age is a newborn's, so the number may be the mother's. Register the child's own details. For an adult, check the document and use Confirm a real name.",
-      '从姓名或年龄看是新生儿，证件号可能是母亲的。请登记患儿本人的信息；如受检者实为成人，请核对本人证件后点击“确认本名”。',
+      "The name is a newborn's, or the images give an infant's age (003D means 3 days), even under an adult's name. The number may be the mother's. Register the child's own details. For an adult, check the images and the document, and use Confirm a real name.",
+      '姓名像新生儿，或图像中记录的是婴儿年龄（如 003D 表示出生 3 天；此时姓名可能仍是母亲的），证件号可能是母亲的。请登记患儿本人的信息；如受检者实为成人，请核对图像和本人证件后点击“确认本名”。',
     ],
     'invalid-identifier': [
       'The number links nothing. Load the right one, or confirm it if the document has it.',

@@ -30,8 +30,8 @@ export function CopyAdvisories() {
         pages={pages}
         keyOf={row => `${row.usage}/${row.id}`}
         columns={[
-          ['purpose', row => <>{term('copyUsage', row.usage)} · {row.title || t('advisoryUntitled')}<p className="muted">{formatTime(row.latest)}</p></>],
-          ['researchStudies', row => <Reach advisory={row} />],
+          ['purpose', row => <div className="slim">{term('copyUsage', row.usage)} · {row.title || t('advisoryUntitled')}<p className="muted">{formatTime(row.latest)}</p></div>],
+          ['researchStudies', row => <div className="prose"><Reach advisory={row} /></div>],
           ['state', row => (row.decided_by ? <>{t(row.is_recalled ? 'advisoryRecalled' : 'advisoryNoted')} · <Person login={row.decided_by} /></> : t('advisoryOpen'))],
           ['actions', row => !row.is_recalled && <Button size="small" onClick={() => setShown(row)}>{t('advisoryDecide')}</Button>],
         ]}

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Button, Checkbox, Form, Radio, Slider } from 'antd';
 import { type PointerEvent, useEffect, useState } from 'react';
 import { api, BACKGROUND, call, type Schema } from '../api/client';
+import { seriesOf } from '../api/qido';
 import { Failure, Notice } from '../components/feedback';
 import { Field, FormDialog } from '../components/form';
 import { Person } from '../components/people';
@@ -16,6 +17,7 @@ type Series = Schema['HeldSeries'];
 type Mask = Schema['PixelMask'];
 
 const POLL_MS = 3000;
+const UID_DIGITS = 6;
 
 export function CopyReview() {
   const { t, term } = useText();
@@ -40,16 +42,27 @@ export function CopyReview() {
         columns={[
           ['time', row => formatTime(row.since)],
           ['purpose', row => term('copyUsage', row.usage)],
-          ['heldSeries', ({ modality, device, instances, rows, columns }) => (
-            <>{modality} <code>{device}</code><p className="muted">{t('heldImages', { count: instances.length, rows, columns })}</p></>
-          )],
-          ['reason', row => <Reasons series={row} />],
+          ['heldSeries', row => <SeriesLabel series={row} />],
+          ['reason', row => <div className="prose"><Reasons series={row} /></div>],
           ['actions', row => <Button size="small" onClick={() => setShown(row)}>{t('heldReview')}</Button>],
         ]}
       />
       {shown && <SeriesReview series={shown} onClose={close} />}
       <ReleasedDevices />
       {permissions.includes('research-approval') && <CopyAdvisories />}
+    </div>
+  );
+}
+
+/** The ends of the UIDs tell rows apart. Reading the number and description is audited as a view, so it waits for `isOpen`. */
+function SeriesLabel({ series: { study, series, modality, device, instances, rows, columns }, isOpen = false }: { series: Series; isOpen?: boolean }) {
+  const { t } = useText();
+  const query = useQuery({ queryKey: ['held-labels', study], queryFn: () => seriesOf(study), enabled: isOpen, staleTime: Infinity });
+  const label = query.data?.find(it => it.uid === series);
+  return (
+    <div className="prose">
+      <p>{t('heldLabel', { study: study.slice(-UID_DIGITS), series: label?.number || `…${series.slice(-UID_DIGITS)}` })} · <code>{label?.name || modality}</code></p>
+      <p className="muted"><code>{device}</code> {t('heldImages', { count: instances.length, rows, columns })}</p>
     </div>
   );
 }
@@ -102,22 +115,26 @@ export function SeriesReview({ series, onClose }: { series: Series; onClose: () 
   const decide = ({ release, remember = false }: { release: boolean; remember?: boolean }) =>
     call(api.POST('/deidentified/reviews', { body: { study: series.study, group: series.group, release, remember, masks } })).then(onClose);
   return (
-    <FormDialog title={t('copy-review')} width={760} submit="confirm" initial={{ release: true }} action={decide} onCancel={onClose}>
+    <FormDialog title={t('copy-review')} width={760} submit="confirm" action={decide} onCancel={onClose}>
+      <SeriesLabel series={series} isOpen />
       <Reasons series={series} />
       <MaskEditor series={series} masks={masks} onChange={setMasks} />
-      <Field name="release"><Radio.Group options={[{ value: true, label: t('maskRelease') }, { value: false, label: t('maskExclude') }]} /></Field>
-      <ReleaseFields series={series} />
+      <Field name="release" label="maskDecision" required><Radio.Group options={[{ value: true, label: t('maskRelease') }, { value: false, label: t('maskExclude') }]} /></Field>
+      <ReleaseFields series={series} hasMasks={masks.length > 0} />
     </FormDialog>
   );
 }
 
-function ReleaseFields({ series }: { series: Series }) {
+function ReleaseFields({ series, hasMasks }: { series: Series; hasMasks: boolean }) {
   const { t } = useText();
-  const validator = (_: unknown, isChecked: unknown) => (isChecked ? Promise.resolve() : Promise.reject(new Error(t('maskFaceRequired'))));
+  const mustCheck = (message: string) => [{ validator: (_: unknown, isChecked: unknown) => (isChecked ? Promise.resolve() : Promise.reject(new Error(message))) }];
   if (Form.useWatch<boolean | undefined>('release') === false) return null;
   return (
     <>
-      {series.may_show_face && <Field name="face" valuePropName="checked" rules={[{ validator }]}><Checkbox>{t('maskFace')}</Checkbox></Field>}
+      {series.may_have_text && !hasMasks && (
+        <Field name="no_text" valuePropName="checked" preserve={false} rules={mustCheck(t('maskNoTextRequired'))}><Checkbox>{t('maskNoText')}</Checkbox></Field>
+      )}
+      {series.may_show_face && <Field name="face" valuePropName="checked" rules={mustCheck(t('maskFaceRequired'))}><Checkbox>{t('maskFace')}</Checkbox></Field>}
       {series.can_remember && <Field name="remember" valuePropName="checked"><Checkbox>{t('maskRemember')}</Checkbox></Field>}
     </>
   );

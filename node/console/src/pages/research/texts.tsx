@@ -33,7 +33,7 @@ export function ProjectTexts({ project, onClose }: { project: Project; onClose: 
           <DataTable
             rows={texts} keyOf={row => row.id} pagination={PAGINATION}
             rowSelection={{ selectedRowKeys: [...selected], onChange: keys => setChosen(keys) }}
-            columns={[['researchText', row => <code>{row.text}</code>], ['researchTextStudies', row => row.studies]]}
+            columns={[['researchText', row => <div className="prose"><code>{row.text}</code></div>], ['researchTextStudies', row => row.studies]]}
           />
         )}
       </Loaded>

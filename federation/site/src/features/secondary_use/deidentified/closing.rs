@@ -11,6 +11,7 @@ use tessera_policy::{Uid, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use super::making::short_hash;
+use super::omissions::COPY_OMISSIONS;
 use super::wire::{COPY_CLOSED, Closure};
 use super::{Cause, Copies, CopyKey, DEIDENTIFIED_ORIGINS, DeidentifiedCopy, Origin, State, Usage};
 use crate::catalogue::StudyRecord;
@@ -42,6 +43,8 @@ impl Copies {
         }
         let since = self.holder.clock.now();
         let recall = was_delivered.then_some((since, cause)).or(copy.recall);
+        // Also if the holder says that it is empty now: these counts are of the copy that had images.
+        COPY_OMISSIONS.delete(&self.store, &mut batch, key);
         self.save(&DeidentifiedCopy { state: State::Closed(cause), since, recall, ..copy }, None, batch)
     }
 

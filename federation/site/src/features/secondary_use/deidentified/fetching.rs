@@ -15,7 +15,7 @@ use tessera_storage::engine::Batch;
 
 use super::omissions::Omissions;
 use super::wire::{Answer, COPY_QUESTION, LISTED_MAX, Listed, Loss, PIECE_BYTES, Question, Wanted};
-use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Set, State, Usage};
+use super::{Cause, Copies, CopyError, CopyKey, DeidentifiedCopy, Omitted, Set, State, Usage};
 use crate::catalogue::{STUDY_OBJECTS_MAX, deidentified};
 use crate::ports::Direction;
 use crate::retry::{Round, retry_on_error};
@@ -46,13 +46,20 @@ impl Copies {
             closed => {
                 let (study, recall) = closed.map(|it| (it.study, it.recall)).unwrap_or_default();
                 let copy = DeidentifiedCopy { study, recall, ..self.new_record(key, holder, set, user.clone()) };
-                self.save(&copy, None, Batch::new()).map(|()| copy)
+                self.save(&copy, None, self.with_omissions(&copy, None)).map(|()| copy)
             }
         }
     }
 
     /// Records an empty copy, or a recall that a restore has lost. It closes no open copy.
-    pub(crate) fn note_loss(&self, user: &UserAssertion, holder: &SiteId, set: Set, loss: &Loss) -> Result<()> {
+    pub(crate) fn note_loss(
+        &self,
+        user: &UserAssertion,
+        holder: &SiteId,
+        set: Set,
+        loss: &Loss,
+        counts: Option<Omitted>,
+    ) -> Result<()> {
         let (_updating, key) = (lock(&self.updating), CopyKey::new(loss.uid.as_str(), &ledger_site(user.site())));
         let state = State::Closed(loss.recall.map_or(Cause::Ended, |it| it.1));
         let known = match self.get(&key)? {
@@ -60,9 +67,12 @@ impl Copies {
             Some(known) => known,
             None => DeidentifiedCopy { state, ..self.new_record(key, holder, set, user.clone()) },
         };
-        let mut copy = known.clone();
+        let (mut copy, mut batch) = (known.clone(), Batch::new());
         if loss.is_empty && copy.is_closed() {
             (copy.state, copy.left_out) = (State::Closed(Cause::Empty), loss.left_out);
+            if self.omitted(&copy.key)? != counts {
+                batch = self.with_omissions(&copy, counts.map(Omissions::of_empty).as_ref());
+            }
         }
         if let Some((at, cause)) = loss.recall
             && self.store.restored().is_some()
@@ -71,7 +81,7 @@ impl Copies {
             // With the present time, so that no earlier acknowledgement covers it.
             copy.recall = Some((self.holder.clock.now(), cause));
         }
-        if copy == known { Ok(()) } else { self.save(&copy, None, Batch::new()) }
+        if copy == known && batch.is_empty() { Ok(()) } else { self.save(&copy, None, batch) }
     }
 
     /// Hides a received copy until its holder has confirmed or closed it.

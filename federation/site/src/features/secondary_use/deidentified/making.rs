@@ -9,7 +9,6 @@ use tessera_clinical::deidentification::KnownValues;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
 use tessera_policy::UserAssertion;
-use tessera_storage::engine::Batch;
 
 use super::omissions::Omissions;
 use super::port::{CopyImages, Job, Outcome, Secret};
@@ -134,7 +133,7 @@ impl Copies {
             earlier.iter().try_for_each(|it| self.keep_subject(it, &record))?;
             let recall = earlier.and_then(|it| it.recall);
             let copy = DeidentifiedCopy { recall, ..self.new_record(key.clone(), &holder, set, user) };
-            self.save(&copy, Some(&origin), Batch::new())?;
+            self.save(&copy, Some(&origin), self.with_omissions(&copy, None))?;
         }
         Ok(key)
     }
@@ -225,6 +224,7 @@ impl Copies {
         let _updating = lock(&self.updating);
         if self.is_current(copy)? {
             let made = DeidentifiedCopy { state, since, left_out, study: Some(summary), ..copy.clone() };
+            let omissions = if made.is_closed() { Omissions::of_empty(omissions.counts) } else { omissions };
             let mut batch = self.with_omissions(&made, Some(&omissions));
             COPY_SCREENINGS.put(&self.store, &mut batch, &copy.key, &screenings);
             self.save(&made, Some(&origin), batch)?;

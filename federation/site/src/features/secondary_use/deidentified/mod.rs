@@ -238,7 +238,9 @@ impl Copies {
             deidentified::delete(self.holder.catalogue.view(), &copy.key, &BTreeSet::new(), &mut batch)?;
             screening::COPY_SCREENINGS.delete(&self.store, &mut batch, &copy.key);
             DEIDENTIFIED_ORIGINS.delete(&self.store, &mut batch, &copy.key);
-            omissions::COPY_OMISSIONS.delete(&self.store, &mut batch, &copy.key);
+            if copy.state != State::Closed(Cause::Empty) {
+                omissions::COPY_OMISSIONS.delete(&self.store, &mut batch, &copy.key);
+            }
         } else if let Some(origin) = origin {
             DEIDENTIFIED_ORIGINS.put(&self.store, &mut batch, &copy.key, origin);
         }

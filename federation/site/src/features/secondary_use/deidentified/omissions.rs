@@ -15,7 +15,7 @@ tables! {
     /// A research copy's UID and site: what it lacks and, at its holder, its texts that need approval.
     pub(super) COPY_OMISSIONS: Table<CopyKey, Omissions> {
         number: 698, scope: Node, key: By(CopyKey::bytes), format: Frozen, indexes: [],
-        owner: Copy, restore: Backup, correction: Checked, deletion: When("its copy closes"),
+        owner: Copy, restore: Backup, correction: Checked, deletion: When("its copy closes, unless that is empty"),
     }
 }
 
@@ -51,6 +51,11 @@ pub(super) struct Omissions {
 }
 
 impl Omissions {
+    /// What is kept of an empty copy. No erasure reaches it, so it has no texts.
+    pub fn of_empty(counts: Omitted) -> Self {
+        Self { counts, is_counted: true, ..Self::default() }
+    }
+
     pub fn add_image(&mut self, outcome: Outcome, findings: &Findings, options: &Options) {
         let counts = &mut self.counts;
         counts.unsupported += u32::from(outcome == Outcome::Unsupported);
@@ -67,7 +72,7 @@ impl Omissions {
 }
 
 impl Copies {
-    /// `None` for a closed copy, and for one whose holder has not counted.
+    /// `None` for a closed copy that is not empty, and for one whose holder has not counted.
     pub fn omitted(&self, key: &CopyKey) -> Result<Option<Omitted>> {
         Ok(COPY_OMISSIONS.get(&self.store, key)?.filter(|it| it.is_counted).map(|it| it.counts))
     }
@@ -111,7 +116,7 @@ impl Copies {
     /// A batch to save the copy with.
     pub(super) fn with_omissions(&self, copy: &DeidentifiedCopy, omissions: Option<&Omissions>) -> Batch {
         let mut batch = Batch::new();
-        if copy.set.usage == Usage::Research && !copy.is_closed() {
+        if copy.set.usage == Usage::Research {
             COPY_OMISSIONS.set(&self.store, &mut batch, &copy.key, omissions);
         }
         batch

@@ -8,7 +8,7 @@ use tessera_policy::Uid;
 use super::wire::{Answer, LOSSES_MAX, Question, RESEARCH};
 use super::{Project, Research, Stage, name_of};
 use crate::features::deidentified::wire::Loss;
-use crate::features::deidentified::{Cause, CopyError, Set, State, Usage};
+use crate::features::deidentified::{Cause, CopyError, CopyKey, Omitted, Set, State, Usage};
 use crate::features::messages::Unanswered;
 use crate::retry::Round;
 use crate::{Result, lock};
@@ -41,6 +41,16 @@ impl Research {
         Ok(all.skip(LOSSES_MAX.saturating_mul(page as usize)).take(LOSSES_MAX).collect())
     }
 
+    /// Adds what each empty copy lacks.
+    pub(super) fn with_counts(&self, own: &SiteId, losses: Vec<Loss>) -> Result<Vec<(Loss, Option<Omitted>)>> {
+        let mut all = Vec::new();
+        for loss in losses {
+            let counts = if loss.is_empty { self.copies.omitted(&CopyKey::new(loss.uid.as_str(), own))? } else { None };
+            all.push((loss, counts));
+        }
+        Ok(all)
+    }
+
     /// A restored site also asks about a project that is over, once after each start.
     pub(super) async fn ask_losses(&self, project: &Project, holder: &SiteId) -> Result<Round> {
         let (terms, stage) = (&project.terms, self.stage(project, holder));
@@ -51,13 +61,19 @@ impl Research {
         }
         for page in 0..PAGES_MAX {
             let lane = (project.site.clone(), holder.clone(), RESEARCH);
-            let question = Question::Losses { id: terms.id, page };
+            let question = match self.holder.ledger.has_protocol_4()? {
+                true => Question::CountedLosses { id: terms.id, page },
+                false => Question::Losses { id: terms.id, page },
+            };
             let losses = match self.copies.messages.ask::<Answer>(lane, question.to_bytes()).await {
-                Ok(Answer::Losses(losses)) => losses,
+                Ok(Answer::CountedLosses(losses)) => losses,
+                Ok(Answer::Losses(losses)) => losses.into_iter().map(|it| (it, None)).collect(),
                 Err(Unanswered::OldRelease) => break,
                 _ => return Ok(Round::Retry),
             };
-            losses.iter().try_for_each(|it| self.copies.note_loss(&terms.lead, holder, terms.set(), it))?;
+            for (loss, counts) in &losses {
+                self.copies.note_loss(&terms.lead, holder, terms.set(), loss, *counts)?;
+            }
             if losses.len() < LOSSES_MAX {
                 break;
             }

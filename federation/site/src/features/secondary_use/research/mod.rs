@@ -188,6 +188,9 @@ impl Research {
                 answer
             }
             Question::Losses { id, page } => Answer::Losses(self.losses(to, from, &id, page)?),
+            Question::CountedLosses { id, page } => {
+                Answer::CountedLosses(self.with_counts(to, self.losses(to, from, &id, page)?)?)
+            }
             // The journal may yet bring the project back, so the holder must not end it.
             Question::Prompt(id) if self.holder.store.may_lack_restrictions() && self.get(&id, to)?.is_none() => {
                 return Err(CopyError::Undecided.into());

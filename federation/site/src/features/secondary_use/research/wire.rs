@@ -12,7 +12,7 @@ use tessera_policy::{Uid, UserAssertion, UserId};
 use super::{Count, Criteria};
 use crate::DAY_MS;
 use crate::features::deidentified::wire::Loss;
-use crate::features::deidentified::{Set, Usage};
+use crate::features::deidentified::{Omitted, Set, Usage};
 
 /// A [`Question`], which is answered at once.
 pub const RESEARCH: Topic = Topic(32);
@@ -122,6 +122,11 @@ pub enum Question {
         terms: Box<Terms>,
         is_ended: bool,
     },
+    /// Protocol 4: like `Losses`, with what each empty copy lacks.
+    CountedLosses {
+        id: [u8; 16],
+        page: u32,
+    },
 }
 
 #[derive(Serialize, Deserialize)]
@@ -136,6 +141,7 @@ pub enum Answer {
         is_ended: bool,
     },
     Losses(#[serde(deserialize_with = "at_most::<_, _, LOSSES_MAX>")] Vec<Loss>),
+    CountedLosses(#[serde(deserialize_with = "at_most::<_, _, LOSSES_MAX>")] Vec<(Loss, Option<Omitted>)>),
 }
 
 impl Format for Question {
@@ -146,7 +152,7 @@ impl Format for Question {
         let field = match self {
             Self::Count(criteria) => criteria.invalid_field(),
             Self::Project { terms, .. } | Self::SafePrivateProject { terms, .. } => terms.invalid_field(),
-            Self::Prompt(_) | Self::Losses { .. } => None,
+            Self::Prompt(_) | Self::Losses { .. } | Self::CountedLosses { .. } => None,
         };
         field.map_or(Ok(()), Self::invalid)
     }
