@@ -178,7 +178,7 @@ pub struct ResearchStudy {
     /// Files that the holder could not or would not release.
     pub left_out: u32,
     pub bytes: u64,
-    /// Absent for a closed copy, and if the holder has not told it.
+    /// Absent for a recalled copy, and if the holder has not told it.
     pub omitted: Option<ResearchOmissions>,
     /// If the project has this person under several pseudonyms, the lowest of them. Their date shifts may differ.
     pub same_person: Option<String>,
