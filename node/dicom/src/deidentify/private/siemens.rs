@@ -1,4 +1,4 @@
-//! Writes Siemens's CSA headers and protocols anew, from their listed values.
+//! Rebuilds Siemens's CSA headers and protocols from their listed values.
 //!
 //! The originals hold dates, UIDs and typed names, and their padding is whatever the scanner's memory held.
 

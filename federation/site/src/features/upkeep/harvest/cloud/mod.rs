@@ -1,7 +1,7 @@
 //! Harvests a cloud, which is an archive with the studies of many hospitals.
 //!
 //! A study is indexed only under the site and issuer that the cloud's table or a person gives it, and only while no
-//! other node represents that site. One whose assignment changes is withdrawn, emptied, and indexed anew.
+//! other node represents that site. One whose assignment changes is withdrawn, emptied, and indexed again.
 
 mod listing;
 mod review;
@@ -163,7 +163,7 @@ impl Harvests {
         Ok(placed)
     }
 
-    /// Whether indexing a study anew would lose something, or take it for another site's copy.
+    /// Whether indexing a study again would lose something, or take it for another site's copy.
     fn is_in_use(&self, study: &StudyRecord, entry: &Entry) -> Result<bool> {
         let (view, uid) = (self.catalogue.view(), study.description.study.as_str());
         Ok(study.patient != entry.patient
