@@ -25,6 +25,8 @@ pub(crate) enum Hash {
 pub struct Algorithm(pub(crate) Hash);
 
 impl Hash {
+    pub const ALL: [Self; 4] = [Self::Sha256, Self::Sha384, Self::Sha512, Self::Sm3];
+
     pub const fn oid(self) -> Arcs {
         match self {
             Self::Sha256 => &[2, 16, 840, 1, 101, 3, 4, 2, 1],
@@ -38,8 +40,7 @@ impl Hash {
         if identifier.algorithm == *SM3_WITHOUT_KEY {
             return Ok(Self::Sm3);
         }
-        let all = [Self::Sha256, Self::Sha384, Self::Sha512, Self::Sm3];
-        all.into_iter().find(|it| identifier.algorithm == *it.oid()).ok_or(Fault::Unsupported)
+        Self::ALL.into_iter().find(|it| identifier.algorithm == *it.oid()).ok_or(Fault::Unsupported)
     }
 
     pub fn of(self, bytes: &[u8]) -> Vec<u8> {

@@ -10,9 +10,9 @@ use crate::asn1::{Arcs, Extensions, Signed, decode, is_among, unix_seconds, whol
 use crate::{Algorithm, Fault, Result, require};
 
 const USAGE: Arcs = &[2, 5, 29, 15];
-const ALTERNATIVE_NAMES: Arcs = &[2, 5, 29, 17];
+pub const ALTERNATIVE_NAMES: Arcs = &[2, 5, 29, 17];
 const BASIC_CONSTRAINTS: Arcs = &[2, 5, 29, 19];
-const POLICIES: Arcs = &[2, 5, 29, 32];
+pub const POLICIES: Arcs = &[2, 5, 29, 32];
 const EXTENDED_USAGE: Arcs = &[2, 5, 29, 37];
 const COMMON_NAME: Arcs = &[2, 5, 4, 3];
 /// Any other critical extension, such as a name constraint, makes a certificate unusable.
@@ -116,6 +116,7 @@ impl Certificate {
             chain.push(last.clone());
         }
         require(chain.iter().all(|it| it.extensions.are_understood(&UNDERSTOOD)), Fault::Unsupported)?;
+        crate::constraints::check(&chain)?;
         require(chain.iter().all(|it| it.validity.contains(&at)), Fault::Expired).map(|()| chain)
     }
 }
@@ -123,14 +124,18 @@ impl Certificate {
 /// For display only, so it tolerates characters that the string's type forbids.
 pub fn common_name(Name::RdnSequence(parts): &Name) -> Option<String> {
     let value = parts.iter().flat_map(|it| it.iter()).find(|it| it.r#type == *COMMON_NAME)?.value.as_bytes();
-    let text = if let Ok(wide) = decode::<BmpString>(value) {
+    Some(text_of(value)?.chars().filter(|it| !it.is_control()).take(NAME_CHARS_MAX).collect())
+}
+
+/// Decodes a string of any type.
+pub fn text_of(value: &[u8]) -> Option<String> {
+    Some(if let Ok(wide) = decode::<BmpString>(value) {
         String::from_utf16_lossy(&wide.into_vec())
     } else {
         let mut decoder = Decoder::new(value, DecoderOptions::ber());
         let tag = decoder.peek_tag().ok()?;
         String::from_utf8_lossy(&OctetString::decode_with_tag(&mut decoder, tag).ok()?).into_owned()
-    };
-    Some(text.chars().filter(|it| !it.is_control()).take(NAME_CHARS_MAX).collect())
+    })
 }
 
 /// A certificate's common name and SHA-256 fingerprint.

@@ -3,6 +3,7 @@
 use rasn::prelude::*;
 use rasn_cms::{CONTENT_TYPE, ContentInfo, EncapsulatedContentInfo, MESSAGE_DIGEST, SignerIdentifier, SignerInfo};
 use rasn_pkix::Attribute;
+use ring::digest::SHA1_FOR_LEGACY_USE_ONLY;
 
 use crate::algorithm::Hash;
 use crate::asn1::{self, Arcs, decode, is_among};
@@ -12,6 +13,8 @@ use crate::{Algorithm, Fault, Result, require};
 const DATA: [Arcs; 2] = [&[1, 2, 840, 113_549, 1, 7, 1], &[1, 2, 156, 10197, 6, 1, 4, 2, 1]];
 const SIGNED_DATA: [Arcs; 2] = [&[1, 2, 840, 113_549, 1, 7, 2], &[1, 2, 156, 10197, 6, 1, 4, 2, 2]];
 const KEY_ID: Arcs = &[2, 5, 29, 14];
+/// The two versions of the attribute (RFC 2634 and 5035).
+const SIGNING_CERTIFICATE: [Arcs; 2] = [&[1, 2, 840, 113_549, 1, 9, 16, 2, 12], &[1, 2, 840, 113_549, 1, 9, 16, 2, 47]];
 const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 /// In `SignerInfo`.
@@ -95,6 +98,21 @@ impl SignedData {
         decode(value.as_bytes())
     }
 
+    /// If the signer has named its certificate, no other one for the same key may take its place.
+    fn require_named_certificate(&self) -> Result<()> {
+        let own = &self.signer.encoded;
+        for it in self.attributes.iter().filter(|it| is_among(&it.r#type, &SIGNING_CERTIFICATE)) {
+            let value: Any = self.attribute(&it.r#type)?;
+            let id = asn1::field(&asn1::field(value.as_bytes(), 0)?, 0)?;
+            // Only version 2 can begin with its algorithm, so each one is tried.
+            let position = usize::from(asn1::field(&id, 0)?.starts_with(&[SEQUENCE]));
+            let named = decode::<OctetString>(&asn1::field(&id, position)?)?.to_vec();
+            let sha1 = ring::digest::digest(&SHA1_FOR_LEGACY_USE_ONLY, own).as_ref().to_vec();
+            require(named == sha1 || Hash::ALL.iter().any(|hash| hash.of(own) == named), Fault::Mismatch)?;
+        }
+        Ok(())
+    }
+
     /// A valid SM2 signature's value in DER, however the container encodes it.
     pub fn sm2_value(&self, content: &[u8]) -> Option<Vec<u8>> {
         let message = self.signed_attributes.as_deref().unwrap_or(content);
@@ -109,6 +127,7 @@ impl SignedData {
             require(signed == self.content_type || (self.is_data() && is_among(&signed, &DATA)), Fault::Mismatch)?;
             let digest: OctetString = self.attribute(MESSAGE_DIGEST)?;
             require(digest[..] == self.algorithm.0.of(content), Fault::Mismatch)?;
+            self.require_named_certificate()?;
         }
         let message = self.signed_attributes.as_deref().unwrap_or(content);
         self.algorithm.verify(&self.signer.body.subject_public_key_info, message, &self.signature)

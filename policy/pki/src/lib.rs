@@ -5,6 +5,7 @@ mod algorithm;
 mod asn1;
 mod certificate;
 mod cms;
+mod constraints;
 mod export;
 mod revocation;
 mod sm2_value;

@@ -69,6 +69,45 @@ fn every_link_of_a_path_is_held_to_its_constraints() {
 }
 
 #[test]
+fn constraints_bind_although_they_are_not_critical() {
+    const NEEDS_POLICY: &str = "policyConstraints=requireExplicitPolicy:1\ncertificatePolicies=1.2.3";
+    let authority = Authority::new("rsa");
+    for (constraint, signer, expected) in [
+        ("nameConstraints=permitted;dirName:base\n[base]\nCN=STAMP", SIGNER, None),
+        ("nameConstraints=permitted;dirName:base\n[base]\nCN=other", SIGNER, Some(WrongUsage)),
+        ("nameConstraints=excluded;dirName:base\n[base]\nCN=stamp", SIGNER, Some(WrongUsage)),
+        ("nameConstraints=permitted;DNS:a.test", "subjectAltName=DNS:b.a.test,email:li@b.test", None),
+        ("nameConstraints=permitted;DNS:a.test", "subjectAltName=DNS:ba.test", Some(WrongUsage)),
+        ("nameConstraints=permitted;email:a.test", "subjectAltName=email:li@b.a.test", Some(WrongUsage)),
+        ("nameConstraints=permitted;RID:1.2.3", "subjectAltName=RID:1.2.4", Some(Unsupported)),
+        (NEEDS_POLICY, "certificatePolicies=1.2.3", None),
+        (NEEDS_POLICY, "certificatePolicies=1.2.4", Some(WrongUsage)),
+        ("policyConstraints=requireExplicitPolicy:2", SIGNER, None),
+    ] {
+        authority.issue_path(&[(format!("{CA}\n{constraint}").as_str(), ""), (signer, "")]);
+        assert_eq!(authority.fault(&authority.sign(BY_LAST)), expected, "{constraint} {signer}");
+    }
+}
+
+#[test]
+fn a_time_stamp_needs_the_certificate_that_it_names() {
+    let authority = Authority::new("rsa");
+    let signed = authority.complete_signature();
+    let info = SignedData::parse(signed.timestamp.as_ref().unwrap()).unwrap().content.unwrap();
+    for name in ["twin", "named"] {
+        authority.issue_path(&[("extendedKeyUsage=critical,timeStamping\nsubjectKeyIdentifier=hash", "")]);
+        authority.run(&format!("cp last.pem {name}"), b"");
+    }
+    for (enclosed, options, expected) in
+        [("named", "-cades -md sha512", None), ("twin", "-cades", Some(BadTimestamp)), ("twin", "", None)]
+    {
+        let token = "-nodetach -econtent_type id-smime-ct-TSTInfo -keyid -nocerts";
+        let timestamp = Some(authority.run(&format!("cp {enclosed} others; {BY_LAST} {token} {options}"), &info));
+        assert_eq!(authority.fault(&Signature { timestamp, ..signed.clone() }), expected, "{enclosed} {options}");
+    }
+}
+
+#[test]
 fn only_an_unrevoked_certificate_for_time_stamps_makes_them() {
     let authority = Authority::new("rsa");
     let signed = authority.complete_signature();
