@@ -7,6 +7,7 @@ use tessera_consensus::kernel::membership;
 use tessera_consensus::kernel::rewinds;
 use tessera_federation::machine;
 use tessera_federation::wire::v1::{AMENDMENT, CONSENT, ERASURE, REVOCATION};
+use tessera_federation::wire::v2::BREAK_GLASS_REVIEW;
 
 use super::Ledger;
 use crate::lock;
@@ -65,7 +66,8 @@ impl AccessChanges {
         let documents = enacted.map_or(0, |(count, last)| 2 * count - u64::from(!self.ledger.is_certified(last)));
         let changed = membership::changed_at(self.ledger.state()).unwrap_or_default();
         let members = changed.map_or(0, |last| 2 * last.0 + 1 + u64::from(self.ledger.is_certified(last)));
-        let in_ledger = documents + members + [CONSENT, REVOCATION, AMENDMENT, ERASURE].map(count).iter().sum::<u64>();
+        let kinds = [CONSENT, REVOCATION, AMENDMENT, ERASURE, BREAK_GLASS_REVIEW];
+        let in_ledger = documents + members + kinds.map(count).iter().sum::<u64>();
         // A rewind ends grants.
         let in_ledger = in_ledger + rewinds::all(self.ledger.state()).map_or(0, |all| all.len() as u64);
         counts.local += local;

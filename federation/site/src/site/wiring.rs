@@ -109,7 +109,7 @@ impl Base {
             shares: keys.shares.clone(),
             dealer: KeyDealer::new(ledger.clone(), commands.clone(), setup.sealing.clone(), ports.runtime.clone()),
             encounters: Arc::new(EncounterBook::open(store.clone(), clock.clone())?),
-            cases: Arc::new(Cases::new(config.clone(), store.clone(), clock.clone())),
+            cases: Arc::new(Cases::new(config.clone(), store.clone(), clock.clone(), ledger.clone())),
             assignments: Arc::new(Assignments {
                 config: config.clone(),
                 store: store.clone(),

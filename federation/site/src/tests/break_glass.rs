@@ -118,6 +118,20 @@ fn the_holder_counts_every_lookup_until_it_has_reviewed_it() {
 }
 
 #[test]
+fn the_holders_verdict_ends_only_an_unjustified_case_at_the_requester() {
+    let world = World::with_study();
+    world.enact(AccessSettings, "break_glass_budget = 2");
+    let (officer, requester) = (world[A].signed_in("officer", Role::LegalOfficer), &world[B].access.break_glass);
+    for (is_justified, expected) in [(false, Some("break_glass.ended")), (true, None)] {
+        let (id, before) = (open(&world, B, 1).id().to_string(), world[B].base.changes.current().access);
+        ok(world[A].access.break_glass.review(&officer, &id, is_justified, "已核对"));
+        world.commit_times(2);
+        assert_eq!(error_code(requester.active_case(&world[B].physician(), &id)), expected);
+        assert!(world[B].base.changes.current().access > before, "open viewers are checked again");
+    }
+}
+
+#[test]
 fn a_siblings_cases_do_not_fill_the_pages_of_a_review_queue() {
     let (world, mut own) = (World::with_study(), Vec::new());
     let service = &world[A].access.break_glass;

@@ -154,8 +154,8 @@ export const ACCESS_TEXT = {
   answer: ['Answer', '调阅结果'],
   verdict: ['Verdict', '复核结论'],
   incomingVerdictHelp: [
-    'A review is final. "Unjustified" stops further fetches; copies already fetched stay open until the case expires.',
-    '复核结论提交后不可修改。结论为不合理时，对方不能再调取影像；已调取的副本在到期前仍可查看。',
+    'A review is final. "Unjustified" stops further fetches, and closes the fetched copies. If that hospital is offline or not upgraded, they can stay open until the case expires.',
+    '复核结论提交后不可修改。结论为不合理时，对方不能再调取影像，已调取的副本随之关闭。对方断网或尚未升级的，副本最迟在到期时关闭。',
   ],
   outgoingVerdictHelp: [
     'A review is final. "Unjustified" ends the case and closes its copies.',

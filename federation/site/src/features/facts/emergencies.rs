@@ -5,12 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use strum::{IntoStaticStr, VariantNames};
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::BreakGlassId;
-use tessera_federation::wire::v2::{Emergency, OfferedStudy};
+use tessera_federation::wire::Format;
+use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, Emergency, OfferedStudy};
+use tessera_federation::{BreakGlassId, machine};
 use tessera_policy::{BreakGlassReasonError, Identifier, ReasonCode, UserAssertion};
 use tessera_storage::engine::Batch;
 
 use crate::clock::Clock;
+use crate::ledger::Ledger;
 use crate::store::moving::{self, Regrouped, Sided, Unfinished, moves};
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Cursor, Ordered, Page, Paging, Store, side_name, tables};
@@ -126,6 +128,19 @@ impl Case {
         !self.is_incoming && self.requester == caller.site && self.user.user().as_str() == caller.user
     }
 
+    /// What the ledger records of one party's review.
+    pub(crate) fn verdict(&self, is_by_holder: bool, is_justified: bool) -> BreakGlassReviewPublic {
+        BreakGlassReviewPublic {
+            version: v2::VERSION,
+            break_glass: self.id(),
+            requester: self.requester.clone(),
+            holder: self.holder.clone(),
+            opened: self.opened,
+            is_by_holder,
+            is_justified,
+        }
+    }
+
     pub fn offered(&self) -> &[OfferedStudy] {
         match &self.answer {
             Answer::Offered { studies, .. } => studies,
@@ -138,12 +153,13 @@ pub struct Cases {
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) store: Arc<Store>,
     pub(crate) clock: Arc<Clock>,
+    pub(crate) ledger: Arc<Ledger>,
     pub(crate) updating: Mutex<()>,
 }
 
 impl Cases {
-    pub(crate) fn new(config: Arc<SiteConfig>, store: Arc<Store>, clock: Arc<Clock>) -> Self {
-        Self { config, store, clock, updating: Mutex::default() }
+    pub(crate) fn new(config: Arc<SiteConfig>, store: Arc<Store>, clock: Arc<Clock>, ledger: Arc<Ledger>) -> Self {
+        Self { config, store, clock, ledger, updating: Mutex::default() }
     }
 
     /// Held from reading a case or the budget until the change is submitted.
@@ -177,10 +193,25 @@ impl Cases {
         }
     }
 
-    /// A case opens images until it expires or a review finds it unjustified.
+    /// A case opens images until it expires or a review finds it unjustified. A verdict that cannot be read ends it too.
     pub fn is_active(&self, case: &Case) -> bool {
         let now = self.clock.wall().max(self.clock.lower_bound());
-        now < case.expires() && case.review.as_ref().is_none_or(|review| review.is_justified)
+        now < case.expires()
+            && case.review.as_ref().is_none_or(|review| review.is_justified)
+            && matches!(self.is_rejected_by_holder(case), Ok(false))
+    }
+
+    /// Like a revocation, the holder's verdict counts as soon as this node knows of it.
+    fn is_rejected_by_holder(&self, case: &Case) -> Result<bool> {
+        let here = self.at_holder(&case.id(), &case.requester)?.filter(|it| it.is_incoming);
+        if let Some(review) = here.and_then(|it| it.review) {
+            return Ok(!review.is_justified);
+        }
+        // The ledger takes one review from each party, so this finds either verdict.
+        let (ledger, public) = (&self.ledger, case.verdict(true, false).to_bytes());
+        let found = machine::applied_at(ledger.state(), &ledger.node(), v2::BREAK_GLASS_REVIEW, &public)?;
+        let Some(index) = found else { return Ok(false) };
+        Ok(!BreakGlassReviewPublic::from_bytes(&ledger.leaf(index)?.command.body.public)?.is_justified)
     }
 
     /// Dates back the cases of a false time, so that they have expired and their review falls due. Returns their number.

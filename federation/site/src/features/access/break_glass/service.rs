@@ -9,7 +9,7 @@ use tessera_federation::BreakGlassId;
 use tessera_federation::retrieve::wire::v1::RefusalCode;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::{self, BreakGlassPublic};
-use tessera_federation::wire::v2::{self, BreakGlassReviewPublic, Emergency};
+use tessera_federation::wire::v2::{self, Emergency};
 use tessera_policy::{BreakGlassReason, Confirmation, Purpose, ReasonCode, Role};
 use tessera_storage::engine::Batch;
 
@@ -214,16 +214,10 @@ impl BreakGlass {
             };
             let reviewer = Caller { site: case.own_site().clone(), ..caller.clone() };
             self.audit.stage(&mut batch, &reviewer, Action::BreakGlassReviewed, &about(&case), detail)?;
-            let public = BreakGlassReviewPublic {
-                version: v2::VERSION,
-                break_glass: case.id(),
-                requester: case.requester.clone(),
-                holder: case.holder.clone(),
-                opened: case.opened,
-                is_by_holder: case.is_incoming,
-                is_justified,
-            };
-            let draft = CommandContext::None.draft(Lane::Bulk, v2::BREAK_GLASS_REVIEW, public.to_bytes(), None);
+            let public = case.verdict(case.is_incoming, is_justified);
+            // This verdict closes the requester's copies, so it must not wait behind a backlog.
+            let lane = if case.is_incoming && !is_justified { Lane::Urgent } else { Lane::Bulk };
+            let draft = CommandContext::None.draft(lane, v2::BREAK_GLASS_REVIEW, public.to_bytes(), None);
             let mut drafts = Vec::from_iter(self.ledger.has_protocol_2()?.then_some(draft));
             if !case.is_incoming && !matches!(case.answer, Answer::Offered { .. }) && self.ledger.has_protocol_4()? {
                 // In the notice's lane, so that it follows the notice.
