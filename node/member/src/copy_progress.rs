@@ -169,6 +169,12 @@ impl Copies {
         }
     }
 
+    /// The latest moment up to which one copy has both the images and the records.
+    pub(crate) fn complete_at(&self) -> Option<Instant> {
+        let usable = self.0.values().map(|it| it.get()).filter(Progress::has_base);
+        usable.filter_map(|it| it.images_at.min(it.records_at)).max()
+    }
+
     /// The newest segment that was shipped.
     pub fn position(&self, name: &str) -> Option<Position> {
         self.of(name).get().position

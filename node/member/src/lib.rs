@@ -2,6 +2,7 @@
 
 pub mod arguments;
 pub mod backup;
+mod backup_state;
 mod conversion_state;
 mod copy_progress;
 pub mod databases;

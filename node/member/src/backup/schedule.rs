@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use indicatif::ProgressBar;
-use serde::{Deserialize, Serialize};
 use tessera_archive::pin::Pin;
 use tessera_base::config::{BackupConfig, Config};
 use tessera_base::home::{Home, replace};
@@ -19,27 +18,11 @@ use tessera_site::{in_english, message};
 use super::create::{self, Created, Target};
 use super::repository::Repository;
 use super::source;
+pub use crate::backup_state::{BackupState, state};
 use crate::member::Member;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_secs(15 * 60);
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct BackupState {
-    /// When the last successful backup began, in Unix seconds.
-    pub last_success: Option<u64>,
-    /// When the last backup began that was written, even if it found damage. Repeating it would not help.
-    pub last_written: Option<u64>,
-    /// Where it went.
-    pub directory: Option<PathBuf>,
-    /// Why the last attempt failed, if it did.
-    pub failure: Option<String>,
-}
-
-pub fn state(home: &Home) -> BackupState {
-    std::fs::read(home.backup_state()).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
-}
 
 fn absolute(path: &Path) -> PathBuf {
     std::path::absolute(path).unwrap_or_else(|_| path.to_owned())

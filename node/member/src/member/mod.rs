@@ -183,6 +183,8 @@ impl Member {
         if !config.off_site.is_empty() {
             site.base.store.attach_copy(copies.clone());
         }
+        let (folder, progress) = (home.clone(), copies.clone());
+        site.pinned_evidence().attach_backups(move || crate::backup_state::protected_until(&folder, &progress));
         Ok(Arc::new(Self {
             copies,
             voters: voters::Voters::default(),

@@ -62,6 +62,8 @@ fn pass_eight_days(federation: &mut Federation) {
         node.confirm_clock(EIGHT_DAYS_S);
     }
     federation.settle();
+    let backup = federation.scratch.path().join("backup").display().to_string();
+    federation.nodes[TOWNSHIP].run(&["backup", "--to", &backup]).success();
     // The workers would notice the new time only within a minute.
     federation.nodes[COUNTY].kill();
     federation.nodes[COUNTY].start();

@@ -132,6 +132,18 @@ impl Scene {
 }
 
 #[test]
+fn the_reader_keeps_the_images_until_the_holder_has_a_backup_from_after_the_pin() {
+    let (scene, backup) = (Scene::reported(), std::sync::Arc::new(std::sync::Mutex::new(UnixMillis(0))));
+    let shared = backup.clone();
+    scene.world[A].pinned_evidence().attach_backups(move || *lock(&shared));
+    assert_eq!([0, 8].map(|days| scene.after(days)), [(Here, 3); 2]);
+    for (later_ms, expected) in [(0, (Here, 3)), (1, (AtHolder, 1))] {
+        *lock(&backup) = scene.promise().since.plus_ms(later_ms);
+        assert_eq!(scene.after(1), expected);
+    }
+}
+
+#[test]
 fn the_option_needs_protocol_4_and_both_parties() {
     let world = with_chest();
     assert_eq!(error_code(propose(&world, Purpose::Consultation)), Some("contract.cannot_pin"));

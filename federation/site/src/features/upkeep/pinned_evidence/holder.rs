@@ -106,7 +106,9 @@ impl PinnedEvidence {
         if !is_allowed {
             return Ok(Answer::Refused);
         }
-        if occasion == Occasion::Dropping && (case.state.is_open || self.retention.may_hold(case)?) {
+        // A pin that is made only now has the reader wait and ask again.
+        let awaits_backup = known.is_some_and(|it| self.awaits_backup(it.promise.since));
+        if occasion == Occasion::Dropping && (case.state.is_open || awaits_backup || self.retention.may_hold(case)?) {
             return Ok(Answer::Later);
         }
         let objects = match self.gather(reading, hashes).await? {

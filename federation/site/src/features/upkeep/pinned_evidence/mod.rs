@@ -3,7 +3,7 @@
 //!
 //! Invariants:
 //! 1. A holder signs a pin only after it has read every object back, and the pin is durable.
-//! 2. A reader drops images only after two verified pins a week apart, so that the holder's backups have them too.
+//! 2. A reader drops images only after two verified pins a week apart. The second waits for the holder's backup.
 //! 3. Nothing is dropped under a hold at either site, or of a case that is open or disputed.
 //! 4. A pinned version returns only to the site that read it, whatever has become of the contract or the consent.
 //! 5. A returned object is stored only if it has the manifest's hash.
@@ -39,6 +39,15 @@ pub struct PinnedEvidence {
 }
 
 impl PinnedEvidence {
+    /// Call it before the site starts. `until` gives the time up to which a backup or a copy has all of the node's data.
+    pub fn attach_backups(&self, until: impl Fn() -> UnixMillis + Send + Sync + 'static) {
+        self.cases.book.pins.backed_up.get_or_init(|| Box::new(until));
+    }
+
+    fn awaits_backup(&self, pinned: UnixMillis) -> bool {
+        self.cases.book.pins.backed_up.get().is_some_and(|until| until() <= pinned)
+    }
+
     fn now(&self) -> UnixMillis {
         self.cases.writer.clock.now()
     }

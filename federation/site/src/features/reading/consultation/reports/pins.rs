@@ -4,7 +4,7 @@
 //! takes nothing from another case, a recognition or earlier evidence. The order of fields and variants is frozen.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
@@ -205,6 +205,8 @@ pub(crate) struct PinWork {
     pub triggers: [Trigger; 2],
     /// How many objects of each content were read back, while that takes more than one answer.
     pub verified: Mutex<VecDeque<([u8; 32], usize)>>,
+    /// Unset at a simulated site, which has no backups to wait for.
+    pub backed_up: OnceLock<Box<dyn Fn() -> UnixMillis + Send + Sync>>,
 }
 
 impl CaseBook {
