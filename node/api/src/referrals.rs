@@ -261,6 +261,8 @@ pub struct ReferralBooking {
     pub preparation: String,
     /// The SMS gateway has taken the reminder.
     pub reminded: bool,
+    /// At the performing site: one of its own orders has this device and time too.
+    pub double_booked: bool,
     pub may_request: bool,
     pub may_mark_no_show: bool,
 }

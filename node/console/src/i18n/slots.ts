@@ -32,6 +32,7 @@ export const SLOT_TEXT = {
   slotUnchecked: ['The check for recognisable studies is incomplete. Ask the patient about recent examinations.', '互认查询结果不完整，请询问患者近期是否做过该检查。'],
   slotRequested: ['Not confirmed yet: {slot}. Do not send the patient for this time until it is.', '尚未确认：{slot}。确认前请勿让患者按此时间前往。'],
   slotKept: ['The present appointment stands.', '原预约仍然有效。'],
+  slotDoubleBooked: ['This slot is double-booked: an order of this hospital has the same device and time. Move that order, or reschedule this patient.', '时段冲突：本院另有申请单安排在同一设备的这一时段。请调整该申请单，或为本患者改约。'],
   slotLapsed: ['The day has passed, and no images have arrived. Ask the patient, then book again or cancel.', '预约日已过，尚未收到影像。请联系患者核实，再改约或撤销转诊。'],
   slotFollowUpDue: ['Due on {date}', '应复查日期：{date}'],
   slotChoose: ['Choose a slot', '选择时段'],

@@ -15,7 +15,7 @@ use crate::features::consultation::findings::NewFinding;
 use crate::features::consultation::referrals::appointments::wire::{Appointment, Booking, Cause, News, Request, Slot};
 use crate::features::consultation::referrals::appointments::{Choice, Device, Preparation, Stage, Timetable};
 use crate::features::consultation::referrals::wire::Event;
-use crate::features::consultation::referrals::{NewReferral, Step as Act};
+use crate::features::consultation::referrals::{NewReferral, Side, Step as Act};
 use crate::features::identity::PatientRecord;
 use crate::features::orders::{BOOKED_STUDIES, NewBooking, OrderChange, OrderDetails, OrderRequest, StatedPatient};
 use crate::tests::harness::{error_code, image_of};
@@ -39,6 +39,10 @@ fn letter_for(patient: &str) -> NewReferral {
     let mut new = letter("hospital-b", &[]);
     new.enclosure.patient = patient.into();
     new
+}
+
+fn own_patient() -> PatientRecord {
+    PatientRecord { issuer: "HOSPITAL-B".into(), patient_id: "B7".into(), ..PatientRecord::default() }
 }
 
 impl Alliance {
@@ -86,6 +90,20 @@ impl Alliance {
     fn free_on(&self, day: &str) -> Vec<u16> {
         let offer = ok(self[CLINIC].appointments().free_slots(&self.party(CLINIC), &self[B].site_id(), ITEM, day));
         offer.devices[0].starts.clone()
+    }
+
+    fn own_order(&self, change: OrderChange, station: &str, time: &str, patient: PatientRecord) {
+        let details = OrderDetails {
+            patient,
+            placer_number: time.into(),
+            procedure_text: "胸部CT平扫".into(),
+            station_ae: station.into(),
+            scheduled_date: DAY.into(),
+            scheduled_time: time.into(),
+            ..OrderDetails::default()
+        };
+        let request = OrderRequest { change, details, study_uid: String::new(), sent: String::new(), prefetch_max: 0 };
+        ok(self[B].orders.apply(&self[B].caller(), &[request]));
     }
 
     fn cancel_at_desk(&self) {
@@ -195,25 +213,34 @@ fn an_own_order_for_a_device_and_time_takes_its_slots() {
     let (world, mut offered) = (Alliance::with_slots(), timetable(20));
     offered.devices[0].station_ae = "CT1".into();
     world.open_slots(offered).unwrap();
-    for (station, time) in [("CT1", "091000"), ("CT2", "094000")] {
-        let patient =
-            PatientRecord { issuer: "HOSPITAL-B".into(), patient_id: "B7".into(), ..PatientRecord::default() };
-        let details = OrderDetails {
-            patient,
-            placer_number: time.into(),
-            procedure_text: "胸部CT平扫".into(),
-            station_ae: station.into(),
-            scheduled_date: DAY.into(),
-            scheduled_time: time.into(),
-            ..OrderDetails::default()
-        };
-        let (change, study_uid, sent) = (OrderChange::New, String::new(), String::new());
-        ok(world[B]
-            .orders
-            .apply(&world[B].caller(), &[OrderRequest { change, details, study_uid, sent, prefetch_max: 0 }]));
-    }
+    world.own_order(OrderChange::New, "CT1", "091000", own_patient());
+    world.own_order(OrderChange::New, "CT2", "094000", own_patient());
     assert_eq!(world.free_on(DAY), [580]);
     assert_eq!(world.slot_stage(&world.book_slot(21, "09:20")), TAKEN);
+}
+
+#[test]
+fn a_later_order_for_another_patient_in_a_booked_slot_warns_the_performing_site() {
+    let (world, mut offered) = (Alliance::with_slots(), timetable(20));
+    offered.devices[0].station_ae = "CT1".into();
+    world.open_slots(offered).unwrap();
+    let id = world.book_slot(21, "09:00");
+    let booked = world[B].orders.scheduled(&world[B].site_id())[0].details.patient.clone();
+    let [sender, receiver] = Side::BOTH.map(|side| world.referral_at(B, &id).steps_for(side));
+    for (change, station, time, patient, is_double, news) in [
+        (OrderChange::New, "CT2", "090500", own_patient(), false, 0),
+        (OrderChange::New, "CT1", "092000", own_patient(), false, 0),
+        (OrderChange::New, "CT1", "090000", PatientRecord { patient_id: "B8".into(), ..booked }, false, 0),
+        (OrderChange::New, "CT1", "091000", own_patient(), true, 1),
+        (OrderChange::Cancel, "CT1", "091000", own_patient(), false, 1),
+    ] {
+        world.own_order(change, station, time, patient);
+        world.pass(2);
+        world.settle_slots();
+        let referral = world.referral_at(B, &id);
+        assert_eq!((referral.is_double_booked(), world.slot_stage(&id)), (is_double, CONFIRMED), "{change:?} {time}");
+        assert_eq!(Side::BOTH.map(|side| referral.steps_for(side)), [sender, receiver + news]);
+    }
 }
 
 #[test]
@@ -350,6 +377,7 @@ fn booking_steps_keep_their_bytes() {
         (Booking::Reminded, vec![5, 7]),
         (Booking::Justified { is_exempt: true }, vec![5, 8, 1]),
         (Booking::Told([0; 32], vec![News::Reported]), [vec![5, 9], vec![0; 32], vec![1, 8]].concat()),
+        (Booking::DoubleBooked(true), vec![5, 10, 1]),
     ] {
         assert_eq!(encode(&Event::Booking(step)), bytes);
     }

@@ -32,6 +32,7 @@ export function Booking({ of }: { of: Referral }) {
     <>
       {booking.requested && <Notice type="warning" title={t('slotRequested', { slot: appointmentOf(booking.requested) })} />}
       {booking.refusal && <Notice type="error" title={term('slotRefusal', booking.refusal)} lines={isConfirmed ? [t('slotKept')] : []} />}
+      {booking.double_booked && <Notice type="warning" title={t('slotDoubleBooked')} />}
       {summary.slot === 'lapsed' && <Notice type="warning" title={t('slotLapsed')} />}
       <div className="row">
         {isConfirmed && <Button type="primary" onClick={() => setDialog('sheet')}>{t('slotSheet')}</Button>}

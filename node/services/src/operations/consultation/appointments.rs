@@ -103,6 +103,7 @@ impl Operations {
             _ => SlotRefusal::Withdrawn,
         });
         shown.reminded = status.is_reminded;
+        shown.double_booked = side == Side::Receiver && it.is_double_booked();
         shown.may_request = it.may_request_slot(side)
             && (side == Side::Sender || !self.answer(service.timetable(it.site(side)))?.devices.is_empty());
         shown.may_mark_no_show = self.answer(service.may_mark_missed(it, side))?;

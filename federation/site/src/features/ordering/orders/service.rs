@@ -1,6 +1,7 @@
 //! Places, changes and closes orders, and says who is treating a patient.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tessera_clinical::Day;
@@ -36,6 +37,14 @@ pub struct OrderRequest {
     pub sent: String,
     /// How many prior studies may be prefetched.
     pub prefetch_max: u8,
+}
+
+/// A booked patient may get an order from the HIS too, under another ID. This links no records.
+fn seem_same(one: &PatientRecord, other: &PatientRecord) -> bool {
+    let is_letter = |it: &char| it.is_alphanumeric();
+    (&one.issuer, &one.patient_id) == (&other.issuer, &other.patient_id)
+        || (one.name.chars().filter(is_letter).eq(other.name.chars().filter(is_letter))
+            && one.demographics().disagreements(&other.demographics()).is_empty())
 }
 
 /// What was not done for a valid request.
@@ -99,13 +108,36 @@ impl Orders {
         let is_wanted =
             |it: &Order| !it.is_referred() && it.details.scheduled_date == date && it.details.station_ae == station_ae;
         for order in self.book.listed(&List::Open(site.clone()), is_wanted) {
-            let (time, (placed_on, placed_at)) = (&order.details.scheduled_time, self.local_time(order.placed)?);
-            let Ok(hhmm) = format!("{time:0<4.4}").parse::<u16>() else { continue };
-            // An order without a time has that of its arrival. On a later day, a round one may be meant.
-            let is_default = *time == placed_at && (placed_on == day || !hhmm.is_multiple_of(5));
-            minutes.extend((hhmm > 0 && !is_default).then_some(hhmm / 100 * 60 + hhmm % 100));
+            minutes.extend(self.appointed_minute(&order)?);
         }
         Ok(minutes)
+    }
+
+    fn appointed_minute(&self, order: &Order) -> Result<Option<u16>> {
+        let (time, (placed_on, placed_at)) = (&order.details.scheduled_time, self.local_time(order.placed)?);
+        let Ok(hhmm) = format!("{time:0<4.4}").parse::<u16>() else { return Ok(None) };
+        // An order without a time has that of its arrival. On a later day, a round one may be meant.
+        let is_default =
+            *time == placed_at && (placed_on.compact() == order.details.scheduled_date || !hhmm.is_multiple_of(5));
+        Ok((hhmm > 0 && !is_default).then_some(hhmm / 100 * 60 + hhmm % 100))
+    }
+
+    /// For each referred order's accession number, the appointed minutes of other patients on its device and day.
+    pub(crate) fn appointed_beside_referred(&self, site: &SiteId) -> Result<BTreeMap<String, Vec<u16>>> {
+        let open = self.book.listed(&List::Open(site.clone()), |it| !it.details.station_ae.is_empty());
+        let (mut referred, mut found) = (BTreeMap::<_, Vec<&OrderDetails>>::new(), BTreeMap::<_, Vec<u16>>::new());
+        for it in open.iter().filter(|it| it.is_referred()).map(|it| &it.details) {
+            referred.entry((&it.station_ae, &it.scheduled_date)).or_default().push(it);
+        }
+        for order in open.iter().filter(|it| !it.is_referred()) {
+            let own = &order.details;
+            let Some(booked) = referred.get(&(&own.station_ae, &own.scheduled_date)) else { continue };
+            let Some(minute) = self.appointed_minute(order)? else { continue };
+            for it in booked.iter().filter(|it| !seem_same(&it.patient, &own.patient)) {
+                found.entry(it.accession.clone()).or_default().push(minute);
+            }
+        }
+        Ok(found)
     }
 
     /// The time zone in which orders and reports must state their times.

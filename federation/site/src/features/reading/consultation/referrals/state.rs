@@ -154,6 +154,7 @@ impl Referral {
             Event::Seen | Event::OptOutUnchecked | Event::Booking(Booking::Reminded | Booking::Justified { .. }) => {
                 false
             }
+            Event::Booking(Booking::DoubleBooked(is_double)) => is_double && side == Side::Receiver,
             // The performing site finds these on its worklists, so they are no task for each of its doctors.
             Event::Booking(Booking::Told(..) | Booking::Attended) => side == Side::Sender,
             Event::Booking(Booking::Requested(_) | Booking::Confirmed(..) | Booking::Refused(..)) => {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
+use tessera_clinical::Day;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
 use tessera_policy::Role;
@@ -20,6 +21,8 @@ use crate::{Caller, DAY_MS, Result, lock};
 
 /// An order outlasts its day by a week.
 const WATCHED_DAYS: i32 = 8;
+/// A referral must fit into a message. Beyond this many entries, its warning of a double booking stays.
+const CLEARED_ENTRIES_MAX: usize = 100;
 
 #[derive(Default)]
 pub(crate) struct Progress {
@@ -52,6 +55,16 @@ fn visit(it: &Appointment) -> Visit<'_> {
     Visit { accession, item, day: slot.day, minute: slot.minute, station_ae, patient_phone: phone }
 }
 
+/// The step that begins or ends the warning of a double booking. An own order is taken to last one slot.
+fn double_booking(referral: &Referral, ordered: &BTreeMap<String, Vec<u16>>, now: (Day, u16)) -> Option<Booking> {
+    let held = referral.held()?;
+    let (slot, mut others) = (&held.request.slot, ordered.get(&held.accession).into_iter().flatten());
+    let is_double =
+        (slot.day, slot.minute + held.minutes) > now && others.any(|it| it.abs_diff(slot.minute) < held.minutes);
+    let may_change = is_double || referral.entries(Side::Receiver).count() < CLEARED_ENTRIES_MAX;
+    (may_change && is_double != referral.is_double_booked()).then_some(Booking::DoubleBooked(is_double))
+}
+
 impl Appointments {
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
         run_checks(&*self.referrals.runtime, |_| vec![self.referrals.changed.listen()], || self.settle_due()).await
@@ -80,7 +93,7 @@ impl Appointments {
         let (swept, mut due) = (*lock(&progress.swept), BTreeMap::new());
         if swept.is_none_or(|at| now.since(at) >= MINUTE_MS) {
             let this = self.clone();
-            due = self.referrals.runtime.offload(move || this.current()).await?;
+            due = self.referrals.runtime.offload(move || this.sweep()).await?;
             *lock(&progress.swept) = (!due.is_empty()).then_some(now);
         }
         let changed = std::mem::take(&mut *lock(&progress.changed));
@@ -96,20 +109,36 @@ impl Appointments {
     }
 
     /// The current bookings, and whether each overlaps another. Only a former partner can bring that about, by returning
-    /// a lost appointment late.
-    fn current(&self) -> Result<BTreeMap<ConsultationId, bool>> {
-        let mut all = BTreeMap::new();
+    /// a lost appointment late. It also marks those whose slot an own order has taken since.
+    fn sweep(&self) -> Result<BTreeMap<ConsultationId, bool>> {
+        let (mut all, now) = (BTreeMap::new(), self.local_now()?);
         for site in self.referrals.cases.config.site_ids() {
+            let (ordered, mut news) = (self.reception.orders.appointed_beside_referred(&site)?, Vec::new());
             let mut held = Vec::<(Appointment, UnixMillis, ConsultationId)>::new();
-            self.for_each_booked(&site, self.local_now()?.0.plus(-WATCHED_DAYS), |referral| {
+            self.for_each_booked(&site, now.0.plus(-WATCHED_DAYS), |referral| {
                 all.insert(referral.id(), false);
+                news.extend(double_booking(referral, &ordered, now).map(|step| (referral.clone(), step)));
                 held.extend(referral.held().map(|it| (it.clone(), referral.letter().at, referral.id())));
             })?;
+            news.into_iter().try_for_each(|(referral, step)| self.append_if_unchanged(referral, step))?;
             held.sort_by_cached_key(|it| (it.0.request.slot.clone(), it.1));
             let clashes = held.windows(2).filter(|it| it[0].0.overlaps(&it[1].0.request.slot, it[1].0.minutes));
             all.extend(clashes.map(|it| (it[1].2, true)));
         }
         Ok(all)
+    }
+
+    fn append_if_unchanged(&self, mut referral: Referral, step: Booking) -> Result<()> {
+        let (cases, site) = (&self.referrals.cases, &referral.letter().to);
+        if self.is_paused(site)? || cases.store.is_moving(&cases.ledger, site)? {
+            return Ok(());
+        }
+        let _updating = lock(&self.referrals.updating);
+        if cases.book.referral(&referral.id())?.as_ref() == Some(&referral) {
+            self.referrals.append(&mut referral, Side::Receiver, None, step);
+            self.referrals.commit(Batch::new(), &referral)?;
+        }
+        Ok(())
     }
 
     pub(super) async fn settle(&self, id: &ConsultationId, may_clash: bool) -> Result<()> {

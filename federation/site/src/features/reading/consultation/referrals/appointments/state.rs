@@ -132,6 +132,13 @@ impl Referral {
         })
     }
 
+    /// Whether the performing site has also given the slot to one of its own patients.
+    pub fn is_double_booked(&self) -> bool {
+        let mut steps = self.booking_steps(Side::Receiver).map(|it| it.1);
+        let last = steps.rfind(|it| matches!(it, Booking::Confirmed(..) | Booking::DoubleBooked(_)));
+        matches!(last, Some(Booking::DoubleBooked(true))) && self.held().is_some()
+    }
+
     /// The request that was last confirmed, even if its slot was released.
     pub fn last_confirmed(&self) -> Option<&Request> {
         self.booking_steps(Side::Receiver).rev().find_map(|(_, step)| match step {

@@ -75,6 +75,8 @@ pub enum Booking {
     },
     /// Replaces what was said about the study with this hash.
     Told([u8; 32], Vec<News>),
+    /// Whether one of the performing site's own orders now has the slot too.
+    DoubleBooked(bool),
 }
 
 /// What has come of a booked study, the most pressing first. The days are follow-ups' due dates.
