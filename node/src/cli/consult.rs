@@ -36,7 +36,8 @@ pub struct Requesting {
     /// History, clinical diagnosis and laboratory results
     #[arg(long, required_unless_present = "confirm_patient")]
     pub history: Option<String>,
-    /// How the patient agreed: verbal or signed-form
+    /// How the patient agreed: verbal or signed-form. It must cover any contracted hospital that is asked, and that
+    /// other members can infer that the consultation took place
     #[arg(long, required_unless_present = "confirm_patient")]
     pub agreement: Option<String>,
     /// routine, urgent or emergency [default: routine]

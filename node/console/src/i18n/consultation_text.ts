@@ -93,6 +93,10 @@ export const CONSULTATION_TEXT = {
   requestingPhysician: ['Requesting physician', '申请医师'],
   criticalPhone: ['Phone for critical findings', '危急值联系电话'],
   agreement: ["Patient's agreement", '患者知情同意'],
+  consultationAgreementHelp: [
+    'It must cover any contracted hospital that is asked, even if that declines, and that other members can infer that the consultation took place. A sensitive study needs a signed form.',
+    '须告知患者：资料可能发给任一签约医院（含随后不承接的），联盟其他成员也可能推知有过此次会诊。敏感检查须签署书面同意书。',
+  ],
   agreementHelp: ['A sensitive study needs a signed form.', '敏感检查须签署书面同意书。'],
 
   // Routing

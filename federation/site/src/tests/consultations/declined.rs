@@ -44,6 +44,17 @@ fn a_declined_case_is_concealed_at_once_and_deleted_after_a_month_unless_it_is_h
 }
 
 #[test]
+fn a_hospital_that_the_patient_has_excluded_is_never_asked() {
+    let (alliance, number) = (Alliance::new(), crate::tests::harness::patient(2).reveal_command_form());
+    let (clinic, excluded) = (&alliance[CLINIC], Some(alliance[B].site_id()));
+    clinic.store_quiet(Description { patient_id: "2".into(), ..scan("1.2.7", 1, "胸部CT平扫") });
+    alliance.register(CLINIC);
+    alliance.while_committing(clinic.consent.consents.opt_out(&clinic.caller(), &number, excluded)).unwrap();
+    let id = alliance.request(new_case("1.2.7", Service::Hosted)).unwrap();
+    assert_eq!([B, C].map(|node| alliance.at(node).book.get(&id.parse().unwrap()).unwrap().is_some()), [false, true]);
+}
+
+#[test]
 fn a_declined_referral_loses_its_patient_for_good() {
     let alliance = Alliance::new();
     forget_after(&alliance, 0);

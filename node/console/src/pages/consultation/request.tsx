@@ -9,7 +9,7 @@ import { Dialog, Field, FormDialog, TextField } from '../../components/form';
 import { NumberInput } from '../../components/number_input';
 import { ResultsField } from '../../components/laboratory';
 import { formatDate, formatModalities, formatName } from '../../format';
-import { useText } from '../../i18n';
+import { type TextKey, useText } from '../../i18n';
 import { AttachmentPicker, type Picked, uploadsOf } from './attachments';
 import { Doubt } from './identity';
 import { Assignments, Vacancies } from './routing';
@@ -74,7 +74,7 @@ export function RequestDialog({ study, history, question, onSent, onClose }: Pro
         <Field name="physician" label="requestingPhysician"><Input maxLength={LABEL_CHARS_MAX} placeholder={t('authorDefault')} /></Field>
         <Field name="phone" label="criticalPhone"><Input type="tel" maxLength={LABEL_CHARS_MAX} /></Field>
       </div>
-      <AgreementField />
+      <AgreementField help="consultationAgreementHelp" />
     </FormDialog>
   );
 }
@@ -150,10 +150,10 @@ function ExpertFields() {
   );
 }
 
-export function AgreementField() {
+export function AgreementField({ help = 'agreementHelp' }: { help?: TextKey }) {
   const { t, options } = useText();
   return (
-    <Field name="agreement" label="agreement" extra={t('agreementHelp')} required>
+    <Field name="agreement" label="agreement" extra={t(help)} required>
       <Radio.Group options={options('agreement', ['verbal', 'signed-form'])} />
     </Field>
   );
