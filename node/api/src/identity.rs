@@ -151,7 +151,7 @@ impl RealName {
     }
 }
 
-/// New patient attributes; `None` keeps one.
+/// New patient attributes; `None` keeps one, but a move under another name empties it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Attributes {
     pub name: Option<String>,

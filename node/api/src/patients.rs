@@ -112,4 +112,6 @@ pub struct HistoryChanges {
     pub removed: Vec<String>,
     /// The records with a newer revision, which the stamp does not follow.
     pub revised: Vec<String>,
+    /// The history is too long for the stamp, so changes of its older studies are missing.
+    pub partial: bool,
 }

@@ -607,14 +607,15 @@ pub struct RecognitionCounts {
     pub modality: String,
     pub prompted: u64,
     pub viewed: u64,
-    /// Also the number of examinations avoided.
+    /// In the scope `federation`, first decisions, including those that were corrected or performed anyway.
     pub accepted: u64,
     pub repeated: u64,
     /// Of the repeats, those whose reason does not count as a refusal.
     pub exempt: u64,
     /// Repeats by the reason's code.
     pub reasons: std::collections::BTreeMap<String, u64>,
-    /// The catalogue prices of the accepted orders, in fen.
+    /// The catalogue prices of the accepted orders, in fen. In the scope `federation` this is no saving: the overview's
+    /// `saved` is.
     pub cost_avoided_fen: u64,
 }
 

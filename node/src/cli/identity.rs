@@ -44,7 +44,8 @@ pub enum IdentityCommand {
     ///
     /// The images are copied with the new patient data and the originals are kept. The study's ledger record is
     /// withdrawn, which closes working copies at other hospitals, and a new one is registered. Name, sex and birth date
-    /// are taken from the options, else from a resend under the new patient ID, else they stay.
+    /// are taken from the options, else from a resend under the new patient ID, else they stay. With another
+    /// person's name, an omitted sex or birth date is emptied instead.
     Move {
         /// Study Instance UID
         study: String,

@@ -69,7 +69,9 @@ fn a_resend_under_another_patient_pauses_the_study_until_the_operator_moves_it()
     // The device sends an original once more, and the study is moved back and then erased with all its records.
     pair.send(A, &[wrong]);
     assert_eq!(pair.issues(), NONE);
-    pair.decide(&["move", "2.25.1", "--patient-id", "WRONG1", "--name", ONE[0], "--birth-date", "1980/1/1"]).success();
+    pair.decide(&["move", "2.25.1", "--patient-id", "WRONG1", "--name", ONE[0], "--birth-date", "1980/1/1"])
+        .success()
+        .says(", -, 19800101)");
     assert_eq!((pair.studies(B, SECOND), pair.studies(B, FIRST)), (vec![], vec!["2.25.1".to_owned()]));
     pair.fetch("2.25.1", FIRST).success();
     a.run(&["erase", "2.25.1", "--reason", "test"]).success().says("6 ");

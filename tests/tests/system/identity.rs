@@ -158,7 +158,7 @@ fn contradicting_studies_under_one_number_are_not_covered_until_the_operator_res
     for study in ["2.25.21", "2.25.23"] {
         pair.fetch(study, id).exits_with(1).says("a patient-wide consent does not cover it");
     }
-    pair.decide(&["move", "2.25.23", "--patient-id", "101"]).success();
+    pair.decide(&["move", "2.25.23", "--patient-id", "101"]).success().says("has kept its name");
     pair.fetch("2.25.24", id).exits_with(1).says("does not cover it");
     pair.decide(&["accept", "2.25.21", "2.25.24"]).success();
     assert_eq!((pair.issues(), pair.studies(B, id).len()), (vec![], 3));

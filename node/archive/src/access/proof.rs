@@ -173,7 +173,7 @@ impl Access {
     }
 
     /// Whether an own study was deleted in its PACS, which may have purged it or refiled it as another patient's.
-    pub(super) fn is_deleted_in_pacs(&self, proof: &StudyAccess) -> Result<bool, AccessError> {
+    pub fn is_deleted_in_pacs(&self, proof: &StudyAccess) -> Result<bool, AccessError> {
         Ok(matches!(proof.source, Source::Own(_)) && catalogue::declared::is_deleted(self.view(), &proof.study_uid)?)
     }
 

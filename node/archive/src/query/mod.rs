@@ -76,6 +76,7 @@ pub async fn study(access: &Arc<Access>, proof: &StudyAccess) -> Result<LocalStu
     let (access, proof) = (access.clone(), proof.clone());
     let read = move |_: &cancellation::Cancellation| {
         let hit = Hit::opened(access.view(), &proof)?.ok_or(AccessError::ObjectNotFound)?;
+        let hit = if access.is_deleted_in_pacs(&proof)? { Hit::deleted(hit.study) } else { hit };
         Ok(LocalStudy::new(&access, hit.study))
     };
     cancellation::run(read).await

@@ -31,7 +31,7 @@ pub(super) struct Hit {
 
 impl Hit {
     /// Marks the description, which other viewers show too. It stays within the 64 characters of an LO.
-    fn deleted(mut study: StudyRecord) -> Self {
+    pub fn deleted(mut study: StudyRecord) -> Self {
         let text = &mut study.description.study_description;
         *text = format!("[PACS已删除 DELETED] {text}").chars().take(64).collect();
         Self::own(study)

@@ -5,6 +5,7 @@ export const CAPTURE_TEXT = {
   captures: ['Photos and paper', '图文归档'],
   captureFindPatient: ['Find the patient and choose the kind of file. You then see it before it is filed.', '请查找患者并选择资料类型，预览核对后再归档。'],
   capturesHelp: ['Find the patient first. Then add JPEG, PNG, BMP, PDF or MP4 files.', '请先查找患者，再添加 JPEG、PNG、BMP、PDF 或 MP4 文件。'],
+  captureHiddenData: ['A PDF can keep hidden data, such as where a photograph was taken. If you have the photograph, add that instead.', 'PDF 可能保留拍摄地点等隐藏信息；如有原照片，请直接添加照片。'],
   captureNoPatient: ['This hospital has no patient with this ID. Check it, or register the patient first.', '本院没有此编号的患者。请核对编号，或先登记患者。'],
   captureKind: ['What do the files show?', '资料类型'],
   'capture-photograph': ['Clinical photograph', '临床照片'],

@@ -19,6 +19,7 @@ export const PATIENT_TEXT = {
   previewShown: ['Shown', '正在查看'],
   studiesMoved: ['Removed from this history after a withdrawal or a correction of patient identity:', '检查已撤回或患者身份已更正，以下检查已从本列表移除：'],
   historyRevised: ['A study has changed since this history was read.', '查询之后，部分检查已有更新。'],
+  historyPartlyWatched: ['This history is so long that corrections of its older studies appear only when you refresh it.', '该患者检查较多，较早检查的更正须刷新后才会显示。'],
   refreshHistory: ['Refresh the history', '刷新检查列表'],
   previewAgain: ['Open it again', '重新调阅'],
   previewNextSteps: ['Continue to open', '继续调阅'],

@@ -4,8 +4,8 @@ import type { Entry } from '.';
 export const REPEAT_TEXT = {
   'repeated-examinations': ['Repeats', '重复检查'],
   examsHelp: [
-    'A repeat is an examination for which another hospital already had a recognisable study, whether or not anybody checked. Corrections revise these figures. A scanner whose clock is slow can make the count too low.',
-    '检查时外院已有可互认结果的，无论开单时是否查询，均计为重复检查。信息更正后，统计结果随之更新。设备时钟偏慢可能导致少计。',
+    'A repeat is an examination for which another hospital already had a recognisable study, whether or not anybody checked. Corrections revise these figures. A slow scanner clock, a deletion in another hospital’s PACS, or a patient who is linked only in the next year can make the count too low.',
+    '检查时外院已有可互认结果的，无论开单时是否查询，均计为重复检查。信息更正后，统计结果随之更新。设备时钟偏慢、外院 PACS 删除既往检查，或患者身份跨年才关联，都可能导致少计。',
   ],
   examsRateHelp: [
     'The rate is the repeats without an exempt reason, over all determined examinations. Undetermined ones are, for example, unmapped, of a patient without an ID number, or still waiting for their lookup.',

@@ -2,6 +2,7 @@
 //!
 //! A file is recognised by its content. Nothing of a picture's or a video's metadata is kept, and no pixel spacing is invented.
 
+mod pdf;
 mod picture;
 mod video;
 
@@ -75,7 +76,7 @@ pub struct Instance {
     pub time: String,
 }
 
-fn document(file: Vec<u8>) -> Result<Content, WrapError> {
+fn document(mut file: Vec<u8>) -> Result<Content, WrapError> {
     // Some scanners pad the file to a whole block.
     let is_whole = file
         .windows(5)
@@ -83,7 +84,11 @@ fn document(file: Vec<u8>) -> Result<Content, WrapError> {
         .skip_while(|it| it[4] == 0 || it[4].is_ascii_whitespace())
         .take(2048)
         .any(|it| it == b"%%EOF");
-    if is_whole && file.len() <= DOCUMENT_BYTES_MAX { Ok(Content::Pdf(file)) } else { Err(WrapError::Document) }
+    if !is_whole || file.len() > DOCUMENT_BYTES_MAX {
+        return Err(WrapError::Document);
+    }
+    pdf::blank_picture_metadata(&mut file);
+    Ok(Content::Pdf(file))
 }
 
 impl Capture {

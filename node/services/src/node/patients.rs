@@ -65,6 +65,7 @@ impl HistoryWatchApi for Context {
                 _ => changes.removed.push(record.to_string()),
             }
         }
+        changes.partial = tessera_site::features::history::History::is_partly_watched(&body.stamp);
         Ok(changes)
     }
 }

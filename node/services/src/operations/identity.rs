@@ -134,6 +134,12 @@ impl IdentityApi for Operations {
         if let IdentityAction::Correct { study, .. } | IdentityAction::Move { study, .. } = &call.action {
             self.pin_to_correct(&self.caller_named(&call.by), study).await?;
         }
+        let former = match &call.action {
+            IdentityAction::Move { study, attributes: Attributes { name: None, .. }, .. } => {
+                tessera_site::catalogue::study(self.archive.catalogue().view(), study.trim())?
+            }
+            _ => None,
+        };
         let decision = site::IdentityDecision { action: typed(call.action), reason: call.reason };
         let progress = self.on_progress();
         let decided = self
@@ -143,7 +149,18 @@ impl IdentityApi for Operations {
             .decide_keeping(&self.caller_named(&call.by), decision, call.keep_reports, progress)
             .await;
         let (decided, moved) = decided.map_err(|error| self.failed(error))?;
-        self.identity_decided(decided, moved).await
+        let name = former.map(|it| it.description.patient_name).filter(|it| !it.is_empty());
+        let is_kept =
+            matches!(&decided, Decided::Corrected { study, .. } if Some(&study.patient_name) == name.as_ref());
+        let mut done = self.identity_decided(decided, moved).await?;
+        if is_kept {
+            let note = Message::from(
+                "the study has kept its name; if that is the wrong patient's, correct the name, sex and birth date",
+            );
+            done.notes.push(note.to_string());
+            done.coded_notes.push(note);
+        }
+        Ok(done)
     }
 }
 

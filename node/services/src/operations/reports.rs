@@ -80,6 +80,12 @@ fn doctors_reports(archive: &Archive, mut objects: Vec<ObjectRecord>) -> Vec<Rep
     reports.map(|it| Report { person: persons.remove(&it.sop_instance_uid), ..it }).collect()
 }
 
+/// Whatever shows or quotes a report of a study that its PACS has deleted then shows the warning too.
+fn marked_deleted(report: Report) -> Report {
+    let text = report.text.map(|it| format!("【该检查已在 PACS 中删除，可能已改归其他患者，使用前请核实】\n{it}"));
+    Report { title: format!("[PACS已删除 DELETED] {}", report.title), text, ..report }
+}
+
 fn stamped(reports: Vec<Report>, stamp: Option<&str>) -> Vec<Report> {
     reports.into_iter().map(|it| Report { stamp: stamp.map(str::to_owned), ..it }).collect()
 }
@@ -180,13 +186,15 @@ impl Operations {
     /// The reports of a study that [`Access::open_current`] has opened.
     pub async fn read_reports(access: &Arc<Access>, proof: StudyAccess) -> Result<Vec<Report>, AccessError> {
         let (access, arrived) = (access.clone(), access.await_reports(&proof).await?);
+        let is_deleted = access.is_deleted_in_pacs(&proof)?;
         let read = move || match arrived.map_or_else(|| access.objects(&proof, None, None), Ok) {
             // All of its objects are in the PACS.
             Err(AccessError::ObjectNotFound) if proof.copy().is_none() => Ok(Vec::new()),
             objects => objects.map(|mut objects| {
                 // What this site saved into a copy is not its holder's report.
                 objects.retain(|it| proof.copy().is_none() || it.receipt.fetched_from.is_some());
-                doctors_reports(access.archive(), objects)
+                let reports = doctors_reports(access.archive(), objects);
+                if is_deleted { Vec::from_iter(reports.into_iter().map(marked_deleted)) } else { reports }
             }),
         };
         spawn_blocking(read).await.map_err(|error| AccessError::Internal(error.to_string()))?

@@ -96,7 +96,8 @@ impl Comparison<'_> {
             _ if released == current || released == ANY || released == placeholder(current) => {}
             (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
             (Value::String(old), Value::String(new))
-                if path.ends_with("/manifest/body") && has_more_columns(old, new) => {}
+                if (path.ends_with("/manifest/body") || path.ends_with("/recognition.csv/body"))
+                    && has_more_columns(old, new) => {}
             // Release 35aa1ad went on counting a study of this month after it was hidden.
             (Value::Number(old), Value::Number(new))
                 if path.contains("GET statistics/body/volumes/2/") && new.as_u64() < old.as_u64() => {}

@@ -19,7 +19,7 @@ pub enum Measure {
     Undetermined = 6,
     /// The part of `RepeatedWithReason` whose reason is exempt.
     RepeatedExempt = 7,
-    /// The month's other studies, which get no outcome: the backlog, and those that were performed elsewhere.
+    /// The month's other studies, which get no outcome: the backlog, outside ones, and further parts of one order.
     OtherStudies = 8,
     /// Acceptances that stand, and whose examination was not performed.
     Avoided = 9,

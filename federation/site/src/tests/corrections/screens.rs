@@ -55,6 +55,7 @@ fn a_stamp_is_outdated_by_each_correction_at_both_hospitals() {
 fn an_open_history_learns_of_a_move_without_a_lookup() {
     let scene = Scene::linked();
     let stamps = [A, B].map(|at| ok(scene[at].history.stamped(&scene[at].caller(), PERSON)).1);
+    assert!(!crate::features::history::History::is_partly_watched(&stamps[0]));
     let poll = |at: usize, stamp: &str| {
         let changes = scene[at].history.changes_since(&scene[at].caller(), stamp).unwrap();
         changes.map(|all| all.iter().any(|it| it.1 != Closed::Revised))

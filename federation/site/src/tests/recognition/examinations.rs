@@ -195,6 +195,18 @@ fn of_two_examinations_only_the_later_can_be_a_repeat_and_an_empty_check_is_not_
 }
 
 #[test]
+fn two_studies_of_one_order_and_item_are_one_repeat() {
+    let world = World::with_assessed_study();
+    for (uid, accession) in [(SCAN, "A1"), ("1.5.2", "A1"), ("1.5.3", "A2")] {
+        perform(&world, B, Description { accession: accession.into(), ..chest(&world, uid) });
+    }
+    let counts = counted(&world, B);
+    assert!(counts.contains("never_checked 2") && counts.contains("other_studies 1"), "{counts}");
+    move_away(&world, B, SCAN);
+    assert_eq!(counted(&world, B), "none_existed 1, never_checked 2");
+}
+
+#[test]
 fn a_correction_revises_the_outcome_and_the_saving() {
     let world = World::with_assessed_study();
     let accepted = accept(&world);

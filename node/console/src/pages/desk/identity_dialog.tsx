@@ -103,7 +103,7 @@ export function IdentityDialog({ task, onDecided, onClose }: Props) {
         <>
           <Field name="name" label="patientName"><Input placeholder={t('unchanged')} /></Field>
           <div className="tiles">
-            <Field name="sex" label="sex"><Select allowClear placeholder={t('unchanged')} options={options('sex')} /></Field>
+            <Field name="sex" label="sex"><Select allowClear placeholder={kind === 'correct' ? t('unchanged') : undefined} options={options('sex')} /></Field>
             <Field name="birth_date" label="birthDate"><Input placeholder="YYYY-MM-DD" /></Field>
           </div>
         </>

@@ -31,10 +31,10 @@ export function useMovedStudies(listed: Study[], readAt: number, removed: string
   return listed.filter(it => (movedAt[it.study_uid] ?? 0) > readAt || removed.includes(it.record));
 }
 
-export function MovedStudies({ studies, isRevised, onRefresh }: { studies: Study[]; isRevised: boolean; onRefresh: () => unknown }) {
+export function MovedStudies({ studies, isRevised, isPartlyWatched, onRefresh }: { studies: Study[]; isRevised: boolean; isPartlyWatched: boolean; onRefresh: () => unknown }) {
   const [{ t }, targetOf] = [useText(), useTargets()];
   const names = studies.map(it => <p key={it.record}>{targetOf(it).title} · {it.site_name}</p>);
   const action = <Button size="small" onClick={() => onRefresh()}>{t('refreshHistory')}</Button>;
-  if (!studies.length) return isRevised ? <Alert type="info" showIcon title={t('historyRevised')} action={action} /> : null;
+  if (!studies.length) return isRevised || isPartlyWatched ? <Alert type="info" showIcon title={t(isRevised ? 'historyRevised' : 'historyPartlyWatched')} action={action} /> : null;
   return <Alert type="error" showIcon title={t('studiesMoved')} description={names} action={action} />;
 }

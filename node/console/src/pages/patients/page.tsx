@@ -81,7 +81,7 @@ function CareProvider(props: Props) {
   usePreloadedViewer();
   return (
     <CareContext value={care}>
-      <Workbench {...props} query={query} moved={moved} isRevised={!!changes?.revised.length} onEncounterClosed={() => client.resetQueries({ queryKey })} />
+      <Workbench {...props} query={query} moved={moved} isRevised={!!changes?.revised.length} isPartlyWatched={!!changes?.partial} onEncounterClosed={() => client.resetQueries({ queryKey })} />
       {emergency && <BreakGlassDialog first={emergency} onClose={() => setEmergency(undefined)} />}
     </CareContext>
   );
@@ -110,7 +110,7 @@ function useShownStudy(studies: Study[], { prompts, answers, isLoading, setPromp
   };
 }
 
-function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study[]; isRevised: boolean; onEncounterClosed: () => unknown }) {
+function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study[]; isRevised: boolean; isPartlyWatched: boolean; onEncounterClosed: () => unknown }) {
   const { patient, orders: given = [], prompts: linked = [], query, onEncounterClosed } = props;
   const { may } = useAbilities();
   const history = query.data;
@@ -140,7 +140,7 @@ function Workbench(props: Props & { query: UseQueryResult<History>; moved: Study
         <div className="stack">
           {query.error ? <LookupFailure error={query.error} retry={query.refetch} /> : !history && <Waiting />}
           {study && <StudyPreview key={study.record} study={study} preview={showing.preview} onShow={choose} />}
-          <MovedStudies studies={props.moved} isRevised={props.isRevised} onRefresh={query.refetch} />
+          <MovedStudies studies={props.moved} isRevised={props.isRevised} isPartlyWatched={props.isPartlyWatched} onRefresh={query.refetch} />
           {history && <Timeline history={{ ...history, studies }} />}
           <Decisions decisions={[...decided, ...listed].sort((one, other) => other.time.localeCompare(one.time))} />
         </div>

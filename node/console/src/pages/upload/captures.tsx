@@ -126,6 +126,7 @@ function Confirmation({ source: { id, name, file }, kind, patient, who, study, d
       <div className="stack">
         {isTooLarge ? <Notice type="error" title={t('captureTooLarge', { limit: MEBIBYTES_MAX })} /> : <Loaded query={preview}>{shown => <Preview shown={shown} name={name} />}</Loaded>}
         {preview.isSuccess && /\.jpe?g$/i.test(name) && <span className="muted">{t('captureReduced')}</span>}
+        {preview.isSuccess && /\.pdf$/i.test(name) && <span className="muted">{t('captureHiddenData')}</span>}
         {preview.isSuccess && <strong>{t('captureQuestion', { who, kind: t(`capture-${kind}`) })}</strong>}
         <Failure error={store.error} />
         <div className="row">

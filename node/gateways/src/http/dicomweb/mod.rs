@@ -13,6 +13,7 @@ mod bulk_data;
 mod cache;
 #[cfg(test)]
 mod copies_tests;
+mod deleted;
 mod download;
 mod frames;
 mod items;
@@ -39,7 +40,7 @@ mod wado_uri;
 use axum::extract::{Extension, Query as Parameters, Request};
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::middleware::{from_fn, map_request};
-use axum::routing::{get, post};
+use axum::routing::{MethodRouter, get, post};
 use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
 use tessera_clinical::facts::is_report;
 use tessera_dicom::identifiers::Uid;
@@ -61,7 +62,7 @@ const INSTANCE: &str = "/studies/{study}/series/{series}/instances/{instance}";
 type Pairs = Parameters<Vec<(String, String)>>;
 
 pub fn routes(gate: &Gate) -> axum::Router {
-    let guarded = |route| gate.require(Permission::Images, route);
+    let guarded = |route: MethodRouter| gate.require(Permission::Images, route.route_layer(from_fn(deleted::warn)));
     let compressed = |route| guarded(route).route_layer(from_fn(compression::for_browsers));
     let attributes = || compressed(get(metadata::metadata));
     let upload = || gate.require(Permission::Upload, post(stow::store));

@@ -18,7 +18,7 @@ use tessera_storage::pixels::ObjectHash;
 use super::object::Object;
 use super::packaging::Packaging;
 use super::read_ahead::{ReadAhead, groups};
-use super::{Pairs, Target, download, jpeg_ls, open_complete, open_study, root};
+use super::{Pairs, Target, deleted, download, jpeg_ls, open_complete, open_study, root};
 use crate::http::error::HttpError;
 use crate::http::negotiation::{self, Offer, Packing, Range};
 use crate::http::stream::{Sink, StreamError};
@@ -46,6 +46,10 @@ pub async fn objects(
         true => open_complete(&service, &target, &headers, &pairs).await?,
         false => open_study(&service, &target, &headers, &pairs).await?,
     };
+    // Viewers ask for single objects. Anything else is a download, which would outlive the warning.
+    if (is_zip || target.instance.is_none()) && service.access.is_deleted_in_pacs(&proof)? {
+        return Err(HttpError::Refused(deleted::NO_DOWNLOAD.into()));
+    }
     service.access.record_export(&proof).await?;
     let turn = service.streams.turn().await?;
     let (shared, found, is_one) = (service.clone(), proof.clone(), target.instance.is_some());

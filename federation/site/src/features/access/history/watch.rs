@@ -22,6 +22,7 @@ type Listed = (RecordId, Vec<Ground>);
 #[derive(Serialize, Deserialize)]
 struct Stamp {
     listed: Vec<Listed>,
+    is_partial: bool,
     mac: u64,
 }
 
@@ -32,6 +33,10 @@ impl Format for Stamp {
     fn validate(&self) -> std::result::Result<(), DecodeError> {
         Ok(())
     }
+}
+
+fn read(stamp: &str) -> Option<Stamp> {
+    Stamp::from_bytes(&BASE64URL_NOPAD.decode(stamp.as_bytes()).ok()?).ok()
 }
 
 impl History {
@@ -53,7 +58,8 @@ impl History {
             }
             listed.push((entry.record, grounds));
         }
-        Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { mac: self.mac(caller, &listed), listed })))
+        let is_partial = listed.len() < studies.len();
+        Ok(BASE64URL_NOPAD.encode(&encode(&Stamp { mac: self.mac(caller, &listed), is_partial, listed })))
     }
 
     /// A crosswalk row names its identifiers, so this node's links in the ledger stand for it.
@@ -77,10 +83,14 @@ impl History {
         self.copies.store.vault().name_hash(&encode(&("history", &caller.site, listed)))
     }
 
+    /// Whether the history had more studies than its stamp covers.
+    pub fn is_partly_watched(stamp: &str) -> bool {
+        read(stamp).is_some_and(|it| it.is_partial)
+    }
+
     /// The listed records that have changed, and how. `None` if the stamp was not made for this site. It may block.
     pub fn changes_since(&self, caller: &Caller, stamp: &str) -> Result<Option<Vec<(RecordId, Closed)>>> {
-        let stamp = BASE64URL_NOPAD.decode(stamp.as_bytes()).ok().and_then(|it| Stamp::from_bytes(&it).ok());
-        let Some(stamp) = stamp.filter(|it| it.mac == self.mac(caller, &it.listed)) else { return Ok(None) };
+        let Some(stamp) = read(stamp).filter(|it| it.mac == self.mac(caller, &it.listed)) else { return Ok(None) };
         let mut changes = Vec::new();
         for (record, grounds) in stamp.listed {
             let Some(mut why) = self.copies.validity.check(Viewer::Node, &grounds)? else { continue };

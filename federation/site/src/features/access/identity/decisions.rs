@@ -318,7 +318,11 @@ impl IdentityReview {
             return Err(IdentityError::SamePatientId.into());
         }
         let is_explicit = given != Attributes::default();
-        let attributes = given.completed_from(resent.unwrap_or(&study.description));
+        let named = |name: &str| Demographics::read(name, "", "");
+        let is_other = |name: &str| !named(name).conflicts(&named(&study.description.patient_name)).is_empty();
+        // Under another name, the study's sex and birth date are the wrong person's.
+        let unknown = given.name.as_deref().is_some_and(is_other).then(Description::default);
+        let attributes = given.completed_from(resent.or(unknown.as_ref()).unwrap_or(&study.description));
         let [name, sex, born] = [&attributes.name, &attributes.sex, &attributes.birth_date]
             .map(|field| field.as_deref().unwrap_or_default());
         let moved = Demographics::read(name, sex, born);

@@ -1,11 +1,12 @@
 //! Derives a study's record from the catalogue, its order, its prompts and the last lookup. Everything here may block.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tessera_clinical::Day;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::wire::v2::DecisionStatistics;
-use tessera_policy::{Resolution, VisibilityClass};
+use tessera_policy::{Identifier, Resolution, VisibilityClass};
 
 use super::Examinations;
 use super::record::{EXAMINATIONS, Examination, Group, Lookup, Orderer, Origin, Outcome, Question};
@@ -24,9 +25,56 @@ const CHECK_AGE_MS_MAX: u64 = 30 * DAY_MS;
 const LOST_CHECKS_MS: u64 = 7 * DAY_MS;
 
 impl Examinations {
+    /// The other studies of its order follow, since one of them may count in its place.
     pub(super) fn update_study(&self, uid: &str) -> Result<()> {
-        let stored = EXAMINATIONS.get(&self.store, uid)?;
-        self.update_from(uid, stored.as_ref(), stored.clone())
+        let update = |uid: &str| -> Result<Option<Examination>> {
+            let stored = EXAMINATIONS.get(&self.store, uid)?;
+            self.update_from(uid, stored.as_ref(), stored.clone())?;
+            Ok(stored)
+        };
+        let records = [update(uid)?, EXAMINATIONS.get(&self.store, uid)?];
+        let Some(study) = catalogue::study(self.catalogue.view(), uid)? else { return Ok(()) };
+        for patient in BTreeSet::from_iter(records.into_iter().filter_map(|it| Some(it?.origin?.patient))) {
+            for other in self.of_same_order(&study, &patient)? {
+                update(&other.description.study)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The patient's other studies with this one's site, date and accession number.
+    fn of_same_order(&self, study: &StudyRecord, patient: &Identifier) -> Result<Vec<StudyRecord>> {
+        let own = &study.description;
+        if own.accession.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut all = self.assessor.identities.studies_of(patient)?;
+        all.retain(|StudyRecord { site, description: it, .. }| {
+            *site == study.site
+                && it.accession == own.accession
+                && it.study_date == own.study_date
+                && it.study != own.study
+        });
+        Ok(all)
+    }
+
+    /// Whether another study of the order counts for all these items: one with more items, or else an earlier one.
+    fn is_further_part(&self, study: &StudyRecord, patient: &Identifier, items: &[String]) -> Result<bool> {
+        for other in self.of_same_order(study, patient)? {
+            let uid = &other.description.study;
+            let Some(counted) = EXAMINATIONS.get(&self.store, uid)?.filter(|it| it.origin.is_some()) else { continue };
+            let theirs = match counted.lookup {
+                Some(it) if it.answer == Some(Existed::SameStudy) => continue,
+                Some(it) => it.question.items,
+                None => self.assessor.get(uid)?.map(|it| it.summary().items).unwrap_or_default(),
+            };
+            let is_first = (Reverse(theirs.len()), other.first_received_ms, uid)
+                < (Reverse(items.len()), study.first_received_ms, &study.description.study);
+            if is_first && !items.is_empty() && items.iter().all(|it| theirs.contains(it)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// `known` is the stored record with whatever was learnt since.
@@ -101,6 +149,7 @@ impl Examinations {
         let mapped = assessment.iter().flat_map(|it| it.summary().items);
         let items = Vec::from_iter(BTreeSet::from_iter(mapped.chain(prompts.iter().map(|it| it.item.code.clone()))));
         let origin = self.origin(&new.group.site, (study, &patient), &items, new.origin.take())?;
+        let is_further_part = self.is_further_part(study, &patient.local, &items)?;
         if let Some(question) = self.question((study, &patient), new.at, items, prompts)? {
             new.lookup = Some(self.lookup_for(&new.study, question, earlier)?);
         }
@@ -125,6 +174,9 @@ impl Examinations {
         };
         if matches!(answer, Some(Existed::For(_))) && was_advised(&self.store, &new.study)? {
             new.outcome = Outcome::Exempt;
+        }
+        if is_further_part {
+            new.outcome = Outcome::Other;
         }
         new.group.orderer = self.orderer(study, &origin, prompt)?;
         new.origin = Some(origin);

@@ -151,8 +151,9 @@ pub static FIGURES: &[Figure] = &[
         Count(&[OtherStudies]),
         words("Other studies", "其他检查"),
         words(
-            "Studies that get no outcome: the backlog, and those performed elsewhere.",
-            "补登的历史检查和外院完成的检查，不参与判定。",
+            "Studies that get no outcome: the backlog, those performed elsewhere, and further parts of \
+             one examination.",
+            "补登的历史检查、外院完成的检查，以及同一次检查被拆分出的其余部分，不参与判定。",
         ),
     )
     .detail(),
