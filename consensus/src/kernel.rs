@@ -353,6 +353,19 @@ pub fn incarnation(state: &(impl StateRead + ?Sized), id: &NodeId) -> Result<Opt
     state.value(&key(&[b"i", &node_bytes(id)]))
 }
 
+/// Whether a node has written in an incarnation between these two.
+pub fn has_incarnation_between(
+    state: &(impl StateRead + ?Sized),
+    id: &NodeId,
+    after: Incarnation,
+    before: Incarnation,
+) -> Result<bool, EngineError> {
+    let streams = state.read_prefix(&key(&[b"s", &node_bytes(id)]), usize::MAX)?;
+    // A stream's key ends with its incarnation and its lane.
+    let incarnation_of = |key: &[u8]| Some(u32::from_be_bytes(*key.split_last()?.1.last_chunk::<4>()?));
+    Ok(streams.iter().filter_map(|(key, _)| incarnation_of(key)).any(|it| after.0 < it && it < before.0))
+}
+
 /// The time of the newest entry; that of the founding before the first.
 pub fn time(state: &(impl StateRead + ?Sized)) -> Result<UnixMillis, EngineError> {
     Ok(state.value(&key(&[b"t"]))?.unwrap_or(UnixMillis(0)))

@@ -501,6 +501,7 @@ impl Outbox {
         batch.put(OUTBOX, places_key(self.federation), encode(&places));
         let ticket = self.engine.submit(batch)?;
         state.places = places;
+        state.watch.opened.get_or_insert(places.incarnation);
         state.signatures = Default::default();
         for lane in Lane::ALL {
             let progress = &mut state.progress[slot(lane)];

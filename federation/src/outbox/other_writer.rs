@@ -23,6 +23,8 @@ type Bases = (Incarnation, [u64; 2]);
 pub(super) struct Watch {
     /// The incarnation on the disk at opening, and how many numbers of each lane it can have used.
     previous: (Incarnation, [u64; 2]),
+    /// The first incarnation since the opening.
+    pub opened: Option<Incarnation>,
     has_written: bool,
     found: Option<OtherWriter>,
 }
@@ -44,7 +46,7 @@ impl Watch {
         // Earlier releases store none. Zero can only hide a rollback, never invent one.
         let [urgent, bulk] = stored.filter(|it| it.0 == places.incarnation).map_or([0; 2], |it| it.1);
         let used = [places.urgent.next.saturating_sub(urgent), places.bulk.next.saturating_sub(bulk)];
-        Ok(Self { previous: (places.incarnation, used), has_written: false, found: None })
+        Ok(Self { previous: (places.incarnation, used), opened: None, has_written: false, found: None })
     }
 }
 
@@ -64,12 +66,16 @@ impl Outbox {
         let (previous, used) = watch.previous;
         let newest = kernel::incarnation(replica.view(), &self.node)?.unwrap_or_default();
         watch.has_written = newest == state.places.incarnation && !is_overtaken;
-        let mut is_foreign = newest > previous && !watch.has_written;
-        for lane in Lane::ALL.into_iter().filter(|_| newest == previous) {
+        // An urgent command of this run may reach the replica together with the forgotten entries.
+        let mut is_foreign = match watch.opened.filter(|_| watch.has_written) {
+            Some(opened) => kernel::has_incarnation_between(replica.view(), &self.node, previous, opened)?,
+            None => newest > previous,
+        };
+        for lane in Lane::ALL.into_iter().filter(|_| previous != Incarnation(0)) {
             is_foreign |= kernel::next_sequence(replica.view(), &self.stream(previous, lane))?.0 > used[slot(lane)];
         }
-        // A new outbox, as in a rebuilt archive, has no past to compare.
-        if is_foreign && previous != Incarnation(0) {
+        // A new outbox counts too: the directory may be a copy from before the node's first start in this federation.
+        if is_foreign {
             watch.found = Some(OtherWriter::Earlier);
         }
         Ok(())

@@ -547,6 +547,28 @@ fn a_rollback_and_a_clone_are_noticed_but_a_restart_is_not() {
     assert_eq!(write(&mut scene, 8), Some(OtherWriter::Concurrent));
 }
 
+#[test]
+fn a_rollback_is_noticed_although_a_new_command_overtakes_the_catching_up() {
+    for (is_before_first_start, restarts) in [(false, false), (false, true), (true, false)] {
+        let mut scene = scene();
+        scene.disk.flush_all();
+        let snapshot = scene.disk.image();
+        if restarts {
+            scene.outbox = open(&scene.world, &scene.disk, 1);
+        }
+        scene.enqueue(consent(1));
+        scene.drain();
+        scene.live_on(if is_before_first_start { engine() } else { MemoryEngine::restore(&snapshot) });
+        scene.enqueue(urgent(2));
+        scene.disk.flush_all();
+        let sent = scene.hand_out(1);
+        scene.deliver(&sent);
+        scene.follow();
+        scene.certify_and_settle();
+        assert_eq!((scene.outbox.waiting(), scene.outbox.other_writer()), (0, Some(OtherWriter::Earlier)));
+    }
+}
+
 /// The numbers that lie in the outbox, read from its table without handing anything out.
 fn waiting(scene: &Scene) -> BTreeSet<u32> {
     use tessera_storage::engine::View;

@@ -135,7 +135,10 @@ const TEXT = {
     '{hospital} can then no longer open your examinations under this consent. If you gave it at another hospital, only the desk can restore it.',
   ],
   confirmWithdraw: ['确认撤回', 'Yes, withdraw'],
-  withdrawn: ['授权已撤回。', 'The consent is withdrawn.'],
+  withdrawn: [
+    '授权已撤回。如对方医院网络中断，已调阅的影像在到期前仍可打开；情况紧急请联系医院服务台。',
+    "The consent is withdrawn. A disconnected hospital can open images that it has already fetched until they expire. If it is urgent, ask at the hospital's desk.",
+  ],
   grant: ['授权其他医院', 'Give consent to a hospital'],
   chooseHospital: ['请选择医院', 'Choose a hospital'],
   noHospitals: ['目前没有可授权的其他医院。', 'There is no other hospital to give consent to.'],

@@ -41,6 +41,7 @@ pub async fn run(options: Consent) -> anyhow::Result<()> {
                 print_copies_remain();
             }
             undone(&done).iter().for_each(|warning| tell!("warning: {warning}"));
+            tell!("if the patient has used another identity document elsewhere, record it under that number too");
             for denial in [&done.consent].into_iter().chain(&done.other_denials) {
                 tell!("to lift it, run `tessera consent revoke {denial}` here");
             }

@@ -91,7 +91,7 @@ fn an_encounter_opens_a_study_to_its_clinician_once_the_federation_approves() {
     assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
     requester.run(&[&open[..], &["--notice-given"]].concat()).success();
     assert_eq!(fetch(&li), 204);
-    holder.run(&["consent", "opt-out", "--id", PATIENT]).success().says("certified");
+    holder.run(&["consent", "opt-out", "--id", PATIENT]).success().says("certified").says("another identity document");
     federation.settle();
     assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
 }

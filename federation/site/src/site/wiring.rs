@@ -103,7 +103,8 @@ impl Base {
         let classifier =
             Classifier { catalogue: catalogue.clone(), store: store.clone(), cached_rules: Default::default() };
         let deliveries = Deliveries::new(&clock);
-        let completeness = Completeness::new(commands.clone(), ledger.clone(), store.clone(), ports.runtime.clone());
+        let completeness =
+            Completeness::new(commands.clone(), ledger.clone(), store.clone(), &ports.runtime, &ports.peers);
         Ok(Self {
             completeness: Arc::new(completeness),
             shares: keys.shares.clone(),

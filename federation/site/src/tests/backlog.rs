@@ -367,6 +367,20 @@ fn a_silent_node_is_named_even_after_its_last_entry_is_pruned() {
 }
 
 #[test]
+fn a_node_whose_connection_ends_is_soon_silent_unless_it_writes() {
+    let world = World::with_study();
+    upgrade_all_but_c(&world);
+    world[B].base.completeness.liveness.note_connected(vec![world[CLINIC].id()], world.now()).unwrap();
+    for (minutes, sites) in [(10, 0), (15, 1)] {
+        pass_with(&world, &[A, B], minutes);
+        assert_eq!(told(&world).len(), sites);
+    }
+    world.grant(CLINIC, &patient(1));
+    pass_with(&world, &[A, B], 30);
+    assert!(told(&world).is_empty());
+}
+
+#[test]
 fn an_outage_of_the_core_makes_only_those_silent_that_do_not_return() {
     let world = World::with_study();
     upgrade_all_but_c(&world);

@@ -89,11 +89,16 @@ fn an_opt_out_under_a_third_hospitals_patient_id_counts_once_that_is_linked() {
     let study = HeldStudy { uid: STUDY.into(), site: world[A].site_id(), under: patient(1) };
     let authoriser = &world[A].disclosure.authoriser;
     let denials = |need| ok(authoriser.evidence(&study, need, &mut ConsentCache::new())).consents.judged.len();
-    let needs = [Need::SoleDecision, Need::Consultation { is_emergency: false }, Need::Survey { may_ask_core: true }];
-    assert_eq!(needs.map(denials), [0; 3]);
+    let needs = [
+        Need::Decision,
+        Need::SoleDecision,
+        Need::Consultation { is_emergency: false },
+        Need::Survey { may_ask_core: true },
+    ];
+    assert_eq!(needs.map(denials), [0; 4]);
     world[C].link(&identifier(local), &identifier(id));
     world.commit();
-    assert_eq!(needs.map(denials), [1; 3]);
+    assert_eq!(needs.map(denials), [1; 4]);
     let request = FetchStudy { patient: id.into(), study: STUDY.into(), purpose: Purpose::Treatment, holder: None };
     let lock = ready(world[B].base.catalogue.lock_study(STUDY));
     let fetched = ready(world[B].disclosure.retrieval.fetch(&world[B].physician(), &request, Arc::new(drop), &lock));

@@ -72,7 +72,8 @@ fn an_offer_names_a_newer_study_of_its_region_unless_that_is_concealed() {
 #[test]
 fn an_offer_says_when_another_study_may_be_newer() {
     for (study, is_known) in [
-        (("20260520", "CT", "胸部CT平扫"), true),
+        (("20260520", "CT", "胸部CT平扫"), false),
+        (("20260520", "DX", "胸片"), true),
         (("20260525", "CT", "方案甲"), false),
         (("20260525", "CT", "头颅CT平扫"), true),
     ] {

@@ -28,8 +28,8 @@ export const DEVICE_TEXT = {
   sendToPacs: ['Send to PACS', '发送到 PACS'],
   destination: ['Destination', '目标设备'],
   sendOutsideHelp: [
-    "The study is sent under this hospital's patient ID and marked GX. This is recorded as an export; if the patient later withdraws consent, it stays in the PACS.",
-    '该检查将以本院患者号发送，并带有 GX（共享）标识。此操作记为导出；患者此后撤销授权时，PACS 中的影像不会被删除。',
+    "The study is sent under this hospital's patient ID and marked GX. This is recorded as an export; if the patient later withdraws consent, it stays in the PACS. A PACS may match by accession number, so check that it files the study under this patient.",
+    '该检查将以本院患者号发送，并带有 GX（共享）标识。此操作记为导出；患者此后撤销授权时，PACS 中的影像不会被删除。PACS 可能按检查号归档，发送后请核对是否归在该患者名下。',
   ],
   sendingTo: ['Sending to {device}…', '正在发送到 {device}…'],
   sentSoFar: ['{done} of {total} objects', '已发送 {done} / {total} 个文件'],

@@ -25,7 +25,7 @@ use tessera_storage::rocks::RocksEngine;
 pub use self::finish::{Finished, Packs, restore_backup};
 pub use self::replay::Gap;
 use self::replay::{Engines, Extent};
-pub use self::sources::{Copies, Reach, Source, fewer_images, other_copies, unusable};
+pub use self::sources::{Copies, Reach, Source, fewer_images, other_copies, passed_over, unusable};
 use self::state::{Held, State};
 use crate::backup::download::{Download, Pace};
 use crate::backup::manifest::Manifest;
@@ -35,6 +35,8 @@ use crate::backup::{journal, target};
 const LISTING_INTERVAL: Duration = Duration::from_secs(5);
 /// The log carries the restrictions too, and the journal's listing grows for ever.
 const JOURNAL_INTERVAL: Duration = Duration::from_secs(60);
+/// Two copies that were both current end within this time.
+const SAME_END_MS: u64 = 300_000;
 
 /// How far a restore has come. In a copy without a change log, `lineage` and `segment` are 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +217,9 @@ impl Restoration {
                         held.copy,
                         before.copy
                     ));
+                    if gap.is_none() && until_ms + SAME_END_MS < reach.until_ms {
+                        self.notes.push(passed_over(&before.copy, until_ms));
+                    }
                     let (taken_ms, bytes) = (before.manifest.created_ms, sources::image_bytes(&before.manifest));
                     self.notes.extend(fewer_images(&held.manifest, &before.copy, taken_ms, bytes));
                     gap.into_iter().for_each(|gap| held.inherit(gap));
@@ -223,6 +228,8 @@ impl Restoration {
                 (None, Some(_)) => {}
             }
             read?;
+        } else if reach.until_ms + SAME_END_MS < until_ms {
+            self.notes.push(passed_over(&other.name, reach.until_ms));
         }
         self.read_journal(other)
     }

@@ -8,6 +8,7 @@ use indicatif::{HumanBytes, ProgressBar};
 use tessera_base::config::{Config, OffSiteConfig};
 use tessera_base::home::{Home, KeyFile};
 use tessera_base::say;
+use tessera_base::time::beijing;
 use tessera_site::message;
 use tessera_site::text::Message;
 
@@ -89,6 +90,15 @@ pub(super) fn extent_of(download: &Download, snapshot: &str) -> anyhow::Result<E
 
 pub fn unusable(copy: &str, error: &anyhow::Error) -> Message {
     message!("The copy {copy} may hold newer data, but cannot be used: {}", say::coded(error))
+}
+
+/// Only times can order sources that may belong to different histories of the node, so the operator must see them.
+pub fn passed_over(source: &str, until_ms: u64) -> Message {
+    message!(
+        "{source} ends earlier, at {}, by the old server's clock. If that clock was ever wrong, it may have later \
+         records: restore it with --only.",
+        beijing(until_ms)
+    )
 }
 
 pub(super) fn image_bytes(manifest: &Manifest) -> u64 {

@@ -118,6 +118,9 @@ fn newer_than(taken_ms: u64, copies: &mut Copies) -> Vec<Source> {
         let reach = copy.reach().inspect_err(|error| copies.failures.push(restoration::unusable(&copy.name, error)));
         reach.map(|it| reaches.push((it, copy.clone()))).is_ok()
     });
+    for (reach, copy) in reaches.iter().filter(|(reach, _)| reach.until_ms <= taken_ms) {
+        say!("{}", say::localised(&restoration::passed_over(&copy.name, reach.until_ms)));
+    }
     reaches.retain(|(reach, _)| reach.until_ms > taken_ms);
     // Among those that have the last change, the configuration's order decides.
     let changed_ms = reaches.iter().map(|(reach, _)| reach.changed_ms).max().unwrap_or(0);

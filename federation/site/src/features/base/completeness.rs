@@ -23,7 +23,7 @@ use crate::catalogue::backlog::Coverage;
 use crate::features::governance;
 use crate::features::liveness::Liveness;
 use crate::ledger::Ledger;
-use crate::ports::Runtime;
+use crate::ports::{Peers, Runtime};
 use crate::store::Store;
 use crate::submission::{CommandContext, Commands};
 use crate::text::Message;
@@ -202,10 +202,11 @@ impl Completeness {
         commands: Arc<Commands>,
         ledger: Arc<Ledger>,
         store: Arc<Store>,
-        runtime: Arc<dyn Runtime>,
+        runtime: &Arc<dyn Runtime>,
+        peers: &Arc<dyn Peers>,
     ) -> Self {
-        let liveness = Arc::new(Liveness::new(commands.clone(), ledger.clone(), store, runtime.clone()));
-        Self { liveness, commands, ledger, runtime, state: Mutex::default() }
+        let liveness = Arc::new(Liveness::new(commands.clone(), ledger.clone(), store, runtime.clone(), peers.clone()));
+        Self { liveness, commands, ledger, runtime: runtime.clone(), state: Mutex::default() }
     }
 
     /// The site that lacks most comes first. Call it before the lookup that it qualifies.

@@ -2,6 +2,7 @@
 //!
 //! An idle node writes a no-op as a sign of life. Every node compares the others' stream positions with those of its last
 //! round, and stores when they moved, because a light replica prunes the entries. All times are the ledger's.
+//! In a small federation, a lost connection shows a failure much sooner.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -14,7 +15,7 @@ use tessera_federation::wire::v4;
 use tessera_storage::engine::Batch;
 
 use crate::ledger::Ledger;
-use crate::ports::Runtime;
+use crate::ports::{Peers, Runtime};
 use crate::store::{Store, tables};
 use crate::submission::{CommandContext, Commands};
 use crate::{Result, lock};
@@ -28,6 +29,8 @@ const ROUND_EVERY_MS: u64 = 300_000;
 /// A longer time between two rounds may be an outage of the core. The nodes then get as long to write again.
 pub(crate) const GRACE_MS: u64 = 900_000;
 pub(crate) const SIGN_MISSED_AFTER_MS: u64 = SIGN_AFTER_MS + GRACE_MS;
+/// Up to this many nodes stay connected with each other. Among more, a closed connection means nothing.
+const CONNECTED_NODES_MAX: usize = 32;
 
 tables! {
     /// Node: when it last wrote to the ledger, and whether it is silent.
@@ -58,14 +61,32 @@ pub(crate) struct Liveness {
     ledger: Arc<Ledger>,
     store: Arc<Store>,
     runtime: Arc<dyn Runtime>,
+    peers: Arc<dyn Peers>,
+    /// The last round in which each node was connected.
+    connected_at: Mutex<BTreeMap<NodeId, UnixMillis>>,
     rounds: Mutex<Option<Rounds>>,
     /// Caches [`Self::silent`].
     silent: Mutex<Option<Vec<(NodeId, UnixMillis)>>>,
 }
 
 impl Liveness {
-    pub fn new(commands: Arc<Commands>, ledger: Arc<Ledger>, store: Arc<Store>, runtime: Arc<dyn Runtime>) -> Self {
-        Self { commands, ledger, store, runtime, rounds: Mutex::default(), silent: Mutex::default() }
+    pub fn new(
+        commands: Arc<Commands>,
+        ledger: Arc<Ledger>,
+        store: Arc<Store>,
+        runtime: Arc<dyn Runtime>,
+        peers: Arc<dyn Peers>,
+    ) -> Self {
+        Self {
+            commands,
+            ledger,
+            store,
+            runtime,
+            peers,
+            connected_at: Mutex::default(),
+            rounds: Mutex::default(),
+            silent: Mutex::default(),
+        }
     }
 
     /// The silent nodes and when each was last heard, the earliest first.
@@ -104,10 +125,11 @@ impl Liveness {
     fn round(&self, Rounds { first, last: now }: Rounds) -> Result<()> {
         let mut stored = BTreeMap::from_iter(LAST_HEARD.all(&self.store)?.into_iter().map(|it| (it.node, it)));
         let mut batch = Batch::new();
+        self.note_connected(self.peers.connected(), now)?;
         for node in self.watched_nodes()? {
             let before = stored.remove(&node);
             let mut heard = self.last_heard(node, before, now)?;
-            if now.since(heard.at) < SILENT_AFTER_MS {
+            if now.since(heard.at) < SILENT_AFTER_MS && !self.has_vanished(&heard, now) {
                 // A node that has just returned gets one more round to send its outbox, or to state what it lacks.
                 heard.silent_since.take_if(|since| before.is_some_and(|it| it.at != *since || it.at == heard.at));
             } else if now.since(first) >= GRACE_MS {
@@ -126,6 +148,21 @@ impl Liveness {
             *lock(&self.silent) = None;
         }
         Ok(())
+    }
+
+    pub fn note_connected(&self, nodes: Vec<NodeId>, now: UnixMillis) -> Result<()> {
+        if kernel::nodes(self.ledger.state())?.iter().filter(|it| it.is_active()).count() <= CONNECTED_NODES_MAX {
+            lock(&self.connected_at).extend(nodes.into_iter().map(|node| (node, now)));
+        } else {
+            lock(&self.connected_at).clear();
+        }
+        Ok(())
+    }
+
+    /// Whether a node has written nothing since its connection ended. One that writes has only lost its link to this one.
+    fn has_vanished(&self, heard: &Heard, now: UnixMillis) -> bool {
+        let connected_at = lock(&self.connected_at).get(&heard.node).copied();
+        connected_at.is_some_and(|at| heard.at < at.plus_ms(GRACE_MS) && now.since(at.max(heard.at)) >= GRACE_MS)
     }
 
     /// The nodes that write signs of life. Earlier releases write none, and nor does a node on its own.

@@ -69,8 +69,9 @@ impl Restore {
         if !self.is_waiting {
             return Some(later);
         }
-        let end = if self.is_rollback() { LogEnd::Gap } else { later.end };
-        self.log.map(|it| ReplayedLog::new(it.until.min(later.until), end))
+        let first = std::cmp::min_by_key(self.log?, later, |it| it.until);
+        let has_gap = self.is_rollback() || later.end == LogEnd::Gap;
+        Some(if has_gap { ReplayedLog::new(first.until, LogEnd::Gap) } else { first })
     }
 
     pub(super) fn load(store: &Store) -> Result<Option<Self>> {

@@ -58,6 +58,8 @@ pub(crate) enum Kind {
     AlgorithmInput,
     /// The tag of a ledger record that is to be erased: its place, and its study's UID.
     DueErasure,
+    /// Study UID: the UID of a study that contradicts it, and whether in name, sex and birth date, until that is resolved.
+    Conflict,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

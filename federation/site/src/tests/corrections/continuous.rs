@@ -11,7 +11,7 @@ use super::{PERSON, Scene};
 use crate::DAY_MS;
 use crate::features::encounters::OpenEncounter;
 use crate::features::registration::EraseStudy;
-use crate::store::{CopyLink, LogEnd};
+use crate::store::{CopyLink, LogEnd, ReplayedLog};
 use crate::tests::harness::{A, B, EXAMINED, HOUR_MS, Node, SECOND_MS, STUDY, ok, ready};
 
 async fn erase(node: &Node, study: &str) -> crate::Result<()> {
@@ -118,6 +118,18 @@ fn a_later_log_does_not_hide_an_earlier_loss() {
         let (store, restore) = (&scene[A].base.store, scene[A].base.store.restored().unwrap());
         let expected = if is_confirmed { (Some(LogEnd::Open), first) } else { (None, Some(restore.at)) };
         assert_eq!((restore.log.map(|it| it.end), store.last_rollback()), expected);
+    }
+}
+
+#[test]
+fn unconfirmed_restores_keep_the_first_end_with_its_cause() {
+    let scene = Scene::new();
+    let (store, first) = (&scene[A].base.store, scene.now());
+    for (after_ms, end, expected) in
+        [(0, LogEnd::Open, LogEnd::Open), (1, LogEnd::Closed, LogEnd::Open), (2, LogEnd::Gap, LogEnd::Gap)]
+    {
+        store.note_replay(ReplayedLog::new(first.plus_ms(after_ms), end)).unwrap();
+        assert_eq!(store.restored().unwrap().log, Some(ReplayedLog::new(first, expected)));
     }
 }
 

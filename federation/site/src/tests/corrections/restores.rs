@@ -223,6 +223,31 @@ fn forgotten_entries_pause_disclosure_once_unless_a_restore_explains_them() {
 }
 
 #[test]
+fn a_conflict_with_a_lost_study_stays_under_review() {
+    for is_resent in [true, false] {
+        let mut scene = Scene::linked();
+        let backup = scene.backup_of(A);
+        scene.misfile();
+        scene.replicate();
+        scene.journal(A);
+        scene.0.restore_from(A, &backup);
+        scene.resume();
+        let (review, operator) = (&scene[A].identity.review, scene[A].caller());
+        let issues = || ok(review.issues(&operator, 9)).items.len();
+        assert_eq!((scene.opens(), issues()), (false, 1));
+        if is_resent {
+            scene.misfile();
+            scene.move_away(super::MISFILED);
+        } else {
+            let action = IdentityAction::Accept { studies: vec![EXAMINED.into()] };
+            ok(review.decide(&operator, IdentityDecision { action, reason: "hers".into() }, Arc::new(drop)));
+        }
+        scene.replicate();
+        assert_eq!((scene.opens(), issues()), (true, 0), "{is_resent}");
+    }
+}
+
+#[test]
 fn a_lost_move_is_under_review_until_it_is_repeated_or_overruled() {
     for is_repeated in [true, false] {
         let mut scene = Scene::linked();
@@ -261,8 +286,15 @@ fn a_revocation_and_an_opt_out_that_were_lost_with_the_outbox_reach_the_ledger()
 
 #[test]
 fn a_revocation_and_an_opt_out_that_a_recovery_has_voided_reach_the_ledger_again() {
+    [true, false].into_iter().for_each(void_and_resubmit);
+}
+
+/// Either a shorter journal in the ledger shows the loss, or the recovery's entry does.
+fn void_and_resubmit(has_journal: bool) {
     let mut scene = Scene::linked();
-    scene.activate_protocol_3();
+    if has_journal {
+        scene.activate_protocol_3();
+    }
     let consent = scene.agree();
     scene.backup_of(A);
     let images =
@@ -289,6 +321,9 @@ fn a_revocation_and_an_opt_out_that_a_recovery_has_voided_reach_the_ledger_again
     }
     scene.commit_times(2);
     assert_eq!(revoked(&scene), [Some(false), None]);
+    if !has_journal {
+        scene.recover_core();
+    }
     (0..2).for_each(|_| scene.journal(A));
     assert_eq!(revoked(&scene), [Some(true), Some(false)]);
 }

@@ -15,7 +15,7 @@ const STAYING: &[(&str, &str)] = &[
     (
         "the new node journals what it imports",
         "JOURNAL_SEEDED KNOWN_FILES LAST_PIECE LATEST_RESTORE PIECES_READ RESTRICTIONS UNAPPLIED UNFILED \
-         UNPUBLISHED UNSUBMITTED AWAITED_MARK REPLAYED_LOG",
+         UNPUBLISHED UNSUBMITTED AWAITED_MARK REPLAYED_LOG CHECKED_RECOVERY",
     ),
     (
         "the evidence of what this node did",

@@ -49,6 +49,16 @@ impl World {
         }
     }
 
+    /// Begins a new epoch without changing the time.
+    pub fn recover_core(&self) {
+        let recovery = Recovery::new([A, B].map(|at| self.statement(at, false)).into());
+        let decision = Decision::new(recovery, Frontier::new(), Vec::new());
+        for node in &self.nodes {
+            node.replica().begin_epoch(&decision, |_| Batch::new()).unwrap();
+            node.ledger_advanced();
+        }
+    }
+
     pub fn repair_false_time(&self) {
         self.commit();
         self.nodes.iter().for_each(|node| ok(node.false_time().repair_if_due()));

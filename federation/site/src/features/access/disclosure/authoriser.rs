@@ -375,18 +375,31 @@ impl Authoriser {
         Ok(None)
     }
 
+    async fn keys_if_prompt(&self, identifier: &Identifier) -> Option<Vec<IdentifierKey>> {
+        let is_cut_off = self.clock.freshness_ms().is_none_or(|age_ms| age_ms > CUT_OFF_MS);
+        let wait = if is_cut_off { CUT_OFF_KEY_WAIT } else { EMERGENCY_KEY_WAIT };
+        self.runtime.timeout(wait, self.keys.for_reading(identifier, Caching::Store)).await?.ok()
+    }
+
     /// Every consent that concerns the patient with these identifiers, judged by the holding site's evidence.
     async fn consents_of(&self, own: Vec<Identifier>, held: &HeldStudy, need: Need) -> Result<PatientConsents> {
         let sites = self.config.site_ids();
         let mut visited: BTreeSet<Identifier> = own.iter().cloned().collect();
+        // The identifiers that this node reaches without another hospital's link.
+        let mut known_here: BTreeSet<Identifier> = own.iter().chain([&held.under]).cloned().collect();
         let (mut inquiry, mut pending) = (Inquiry::new(&sites, own, &held.under), Vec::new());
         let mut may_lack_keys = false;
         while let Some(identifier) = inquiry.next() {
             // A consultation does not wait again for each hospital that the patient has visited.
             let has_waited = may_lack_keys && matches!(need, Need::Consultation { .. });
-            let keys = match has_waited && !identifier.kind().is_person_wide() {
-                true => None,
-                false => self.keys_for(&identifier, need).await?,
+            // The requester checks these too, so a fetch goes on if the core supplies no keys.
+            let is_optional = matches!(need, Need::Decision | Need::Explanation) && !known_here.contains(&identifier);
+            let keys = if (has_waited && !identifier.kind().is_person_wide()) || (is_optional && may_lack_keys) {
+                None
+            } else if is_optional {
+                self.keys_if_prompt(&identifier).await
+            } else {
+                self.keys_for(&identifier, need).await?
             };
             may_lack_keys |= keys.is_none();
             let keys = keys.map_or_else(|| self.keys.all_cached(&identifier), Ok)?;
@@ -406,11 +419,14 @@ impl Authoriser {
             }
             let mut related = self.links.related(&identifier)?;
             related.extend(renumbered.into_iter().map(|it| (it, false)));
-            // Other hospitals' links lead to denials, and never to grants. In a fetch, the requester follows them.
-            if matches!(need, Need::SoleDecision | Need::Consultation { .. } | Need::Recheck | Need::Survey { .. })
-                && identifier.defect().is_none()
-            {
-                let in_force = history.links.iter().filter(|link| link.ended.is_none());
+            let in_force = history.links.iter().filter(|link| link.ended.is_none());
+            if known_here.contains(&identifier) {
+                let own_links = in_force.clone().filter(|link| sites.contains(&link.details.site));
+                known_here.extend(own_links.filter_map(|link| link.details.other.clone()));
+                known_here.extend(related.iter().map(|(other, _)| other.clone()));
+            }
+            // Other hospitals' links lead to denials, and never to grants.
+            if !matches!(need, Need::Emergency | Need::Cached) && identifier.defect().is_none() {
                 let others = in_force.filter_map(|link| link.details.other.clone());
                 related.extend(others.filter(|it| it.defect().is_none()).map(|it| (it, false)));
             }

@@ -399,7 +399,14 @@ impl IdentityReview {
         }
         let mut batch =
             by.record(&Concerning::Each(uids.iter().map(|it| Concerning::Study(it.trim().into())).collect()))?;
-        if !identities.accept_statements(&mut batch, &statements) {
+        let mut had_conflict = identities.accept_statements(&mut batch, &statements);
+        for uid in uids {
+            if identities.lost_conflict(uid.trim())?.is_some() {
+                identities.end_journalled_conflict(&mut batch, uid.trim())?;
+                had_conflict = true;
+            }
+        }
+        if !had_conflict {
             return Err(IdentityError::NoConflict.into());
         }
         let what = format!("accepted {} studies as one person's, among them {}", uids.len(), uids[0]);

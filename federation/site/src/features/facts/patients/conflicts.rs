@@ -134,7 +134,7 @@ impl Identities {
     }
 
     /// The first of these pairs in which the second statement casts doubt on the first, and that no operator has accepted.
-    fn first_conflict<'a>(
+    pub(super) fn first_conflict<'a>(
         &self,
         pairs: impl Iterator<Item = (&'a Statement, &'a Statement)>,
     ) -> Result<Option<Vec<Disagreement>>> {
@@ -149,7 +149,8 @@ impl Identities {
 
     /// The fields in which a study first casts doubt on another statement of its group, or the other way round.
     pub(crate) fn conflict_with(&self, study: &StudyRecord, group: &Group) -> Result<Option<Vec<Disagreement>>> {
-        self.first_conflict(group.pairs_with(study).flat_map(|(mine, other)| [(mine, other), (other, mine)]))
+        let pairs = group.pairs_with(study).flat_map(|(mine, other)| [(mine, other), (other, mine)]);
+        Ok(self.first_conflict(pairs)?.or(self.lost_conflict(&study.description.study)?))
     }
 
     pub(super) fn is_accepted(&self, one: &Statement, other: &Statement) -> Result<bool> {
@@ -176,7 +177,9 @@ impl Identities {
     }
 
     fn casts_doubt_on(&self, group: &Group, study: &StudyRecord) -> Result<bool> {
-        Ok(!group.competing_numbers().is_empty() || self.first_conflict(group.pairs_with(study))?.is_some())
+        Ok(!group.competing_numbers().is_empty()
+            || self.first_conflict(group.pairs_with(study))?.is_some()
+            || self.lost_conflict(&study.description.study)?.is_some())
     }
 
     /// Whether a study is in doubt, or casts doubt on another.
@@ -205,9 +208,10 @@ impl Identities {
         )?;
         if needs_review {
             let group = self.group_of(study, &resolution.local)?;
-            for (other, _) in &group.studies {
+            for (other, stated) in &group.studies {
                 if self.casts_doubt_on(&group, other)? {
                     self.note_doubt(&other.description.study, true)?;
+                    self.journal_conflict(&other.description.study, stated, &group)?;
                 }
             }
         }
@@ -232,6 +236,9 @@ impl Identities {
         }
         let (_writing, mut batch) = (self.catalogue.lock(), Batch::new());
         DOUBTS.set(&self.store, &mut batch, uid, is_in_doubt.then_some(&uid.to_owned()));
+        if !is_in_doubt {
+            self.end_journalled_conflict(&mut batch, uid)?;
+        }
         if let Some(mut study) = catalogue::study(self.catalogue.view(), uid)? {
             catalogue::reopen(&mut study, &mut batch);
         }

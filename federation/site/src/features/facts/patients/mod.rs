@@ -14,6 +14,7 @@ mod input;
 mod issuers;
 mod links;
 mod local_patients;
+mod lost_conflicts;
 mod particulars;
 mod resolve;
 mod respelling;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_clinical::Day;
-use tessera_clinical::priors::Coverage;
+use tessera_clinical::priors::{Coverage, share_modality};
 use tessera_federation::history::FoundStudy;
 use tessera_policy::VisibilityClass;
 
@@ -24,6 +24,8 @@ pub struct NewestStudy {
     is_known: bool,
     /// The last day of a study that may show the region.
     possible: Option<Day>,
+    /// The last day on which the region was examined at two sites, or twice with one modality.
+    repeated: Option<Day>,
 }
 
 impl NewestStudy {
@@ -38,11 +40,17 @@ impl NewestStudy {
     }
 
     /// The same for an offered study. Another of a later day may show its region, if that is unknown or in doubt.
-    /// Studies of one day count as one visit.
+    /// Two of one day have no known order, but different modalities at one site count as one visit.
     pub fn is_known_for(&self, day: Day) -> bool {
-        let may_be_followed = self.possible > Some(day);
+        let may_be_followed = self.possible > Some(day) || self.repeated == Some(day);
         self.is_known && (self.after(day).is_some() || !may_be_followed)
     }
+}
+
+fn may_repeat(one: &PriorStudy, other: &PriorStudy) -> bool {
+    one.date == other.date
+        && one.uid != other.uid
+        && (one.site != other.site || share_modality(&one.modalities, &other.modalities))
 }
 
 impl OrderChecks {
@@ -65,12 +73,12 @@ impl OrderChecks {
     pub(super) fn newest(&self, person: &Person, ordered: &[String]) -> Result<NewestStudy> {
         let (catalogue, tomorrow) = (self.standards.catalogue()?, self.standards.today()?.plus(1));
         let (region, mut newest) = (Coverage::of(&catalogue.value, ordered, "", ""), None::<PriorStudy>);
-        let mut possible = None::<Day>;
+        let (mut possible, mut repeated, mut of_region) = (None::<Day>, None::<Day>, Vec::<PriorStudy>::new());
         for found @ FoundStudy { details, .. } in person.found.current() {
             let is_open = details.visibility == VisibilityClass::Open;
             let Some(shown) = details.shown.as_ref().filter(|_| is_open) else { continue };
             let date = shown.study_date.and_then(|it| Day::parse(&it.to_string())).filter(|it| *it <= tomorrow);
-            if date <= newest.as_ref().and_then(|it| it.date) {
+            if date.is_none() || date < newest.as_ref().and_then(|it| it.date) {
                 continue;
             }
             let study = self.prior_study(found, shown)?;
@@ -82,12 +90,21 @@ impl OrderChecks {
             if is_of_region || (overlaps.is_none() && region.overlaps(&region).is_some() && items.is_empty()) {
                 possible = possible.max(date);
             }
-            if is_of_region && !details.is_in_doubt() {
+            if is_of_region {
+                repeated = repeated.max(date.filter(|_| of_region.iter().any(|it| may_repeat(it, &study))));
+                of_region.push(study.clone());
+            }
+            if is_of_region && !details.is_in_doubt() && date > newest.as_ref().and_then(|it| it.date) {
                 newest = Some(study);
             }
         }
         let next_day = newest.as_ref().and_then(|it| it.date).map(|day| day.plus(1));
         let is_complete = self.completeness.incomplete_sites()?.iter().all(|it| it.complete_from <= next_day);
-        Ok(NewestStudy { study: newest, is_known: is_complete && !person.is_partial() && self.is_fresh(), possible })
+        Ok(NewestStudy {
+            study: newest,
+            is_known: is_complete && !person.is_partial() && self.is_fresh(),
+            possible,
+            repeated,
+        })
     }
 }

@@ -115,6 +115,7 @@ impl Restrictions {
             Kind::SentReferral | Kind::DueErasure => Ok(()),
             Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
             Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true, Batch::new()).map(drop),
+            Kind::Conflict => self.reopen(&String::from_utf8_lossy(&entry.subject), Batch::new()),
             Kind::ReplacedRecord => self.reopen(&entry.read::<String>()?, Batch::new()),
         }
     }
@@ -171,7 +172,7 @@ impl Restrictions {
             Kind::DueErasure => self.erasure.resubmit_due(entry)?,
             Kind::Denial => self.recorder.resubmit_denial(entry.read()?)?,
             _ => {
-                let Record { name, .. } = entry.read()?;
+                let Record { name, content: Some(_) } = entry.read::<Record>()? else { return Ok(Round::Done) };
                 if is_record(entry, Prefix::Erasures) {
                     self.erasure.resubmit(&String::from_utf8_lossy(&name)).await?;
                 } else if let Ok(id) = name.try_into() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
-use tessera_consensus::{Lane, kernel};
+use tessera_consensus::{Epoch, Lane, kernel};
 use tessera_federation::machine::journal;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v3::{JOURNAL_ENTRY, JournalEntryPublic};
@@ -25,6 +25,11 @@ tables! {
     /// How many of the journal's pieces in the ledger have been read.
     PIECES_READ: Table<(), u64> {
         number: Prefix::RestrictionLedger, scope: Federation, key: Fixed(b"cursor"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The epoch of the last core recovery after which the restrictions were checked against the ledger.
+    CHECKED_RECOVERY: Table<(), Epoch> {
+        number: 758, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
     }
     /// The ID of the piece that was queued last.
@@ -105,6 +110,29 @@ impl Restrictions {
         let drafts = wire::seal(self.store.vault(), &entries).into_iter().map(draft).collect();
         self.commands.enqueue(drafts, batch)?;
         Ok(round)
+    }
+
+    /// A recovery of the core may have voided certified entries, so what the ledger lacks is submitted again after each.
+    pub(super) fn check_recoveries(&self) -> Result<Round> {
+        let (mut epoch, mut recovered) = (Epoch(0), Epoch(0));
+        while let Some(end) = kernel::epochs::end(self.ledger.state(), epoch)? {
+            epoch = end.next;
+            if !end.is_handover {
+                recovered = epoch;
+            }
+        }
+        if !self.ledger.progress().caught_up || CHECKED_RECOVERY.get(&self.store, &())? == Some(recovered) {
+            return Ok(Round::Done);
+        }
+        if recovered > Epoch(0) && !self.ledger.is_observer() {
+            // A waiting command would be taken for a voided one.
+            if self.commands.outbox().oldest(Lane::Urgent).is_some() {
+                return Ok(Round::Retry);
+            }
+            self.queue_all_commands()?;
+            PIECES_READ.remove(&self.store, &())?;
+        }
+        CHECKED_RECOVERY.write(&self.store, &(), &recovered).map(|_| Round::Done)
     }
 
     /// Merges this node's newly certified pieces.

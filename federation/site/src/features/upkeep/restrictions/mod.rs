@@ -243,14 +243,15 @@ impl Restrictions {
         let replay = move || {
             let is_held = this.commands.is_bulk_held.load(Ordering::SeqCst);
             let emptied = if is_held { this.empty_unredacted_pieces() } else { Ok(()) };
-            this.replay().and(emptied)
+            let checked = this.check_recoveries();
+            this.replay().and(emptied).and(checked)
         };
-        self.runtime.offload(replay).await?;
+        let checked = self.runtime.offload(replay).await?;
         drop(replaying);
         if !self.ledger.progress().caught_up {
             return Ok(Round::Done);
         }
-        Ok(self.resubmit_queued().await?.and(self.publish()?))
+        Ok(self.resubmit_queued().await?.and(self.publish()?).and(checked))
     }
 
     pub(crate) async fn run(self: Arc<Self>) -> Result<()> {
