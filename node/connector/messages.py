@@ -14,6 +14,8 @@ MEANINGS = {
     "no physician or radiologist account": "开单医生没有账号，不会收到互认提醒",
     "no encounter was opened": "接诊医生未填写或没有账号，未建立就诊关系",
     "another patient's": "该编号属于另一位患者",
+    "in force under another": "该编号在另一个患者号下仍然有效；如系更换了患者，请让视图将原记录标为结束或撤回",
+    "is still linked": "证件号已清空，但原号码仍与该患者关联，请在“HL7 接口”页面核查",
     "disagree on": "患者信息不一致",
     "date or item does not fit": "已有同号检查，但日期或项目对不上，报告暂未归档，请核对检查日期",
     "has not arrived": "影像尚未到达，到达后自动处理",

@@ -9,10 +9,13 @@ import json
 import sqlite3
 import time
 from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import replace
 from datetime import datetime, timedelta
 
 import views
 from insurance_cloud import RECORD, TARGET
+from messages import Problem
 from settings import Settings, View
 from views import Row
 
@@ -30,6 +33,8 @@ CREATE TABLE IF NOT EXISTS records (
 CREATE INDEX IF NOT EXISTS queue ON records (kind, due, changed) WHERE unsent IS NOT NULL;
 -- Each key's row as the view last showed it: before value maps, and with its own timestamp.
 CREATE TABLE IF NOT EXISTS sources (kind TEXT, key TEXT, changed TEXT, layout TEXT, raw TEXT, PRIMARY KEY (kind, key));
+-- The columns that each layout stands for.
+CREATE TABLE IF NOT EXISTS layouts (layout TEXT PRIMARY KEY, columns TEXT);
 -- The keys of each of the preset's records, with the rows that would cancel or withdraw them.
 CREATE TABLE IF NOT EXISTS targets (kind TEXT, record TEXT, key TEXT, closing TEXT, PRIMARY KEY (kind, record, key));
 -- The active visits, scheduled orders and final reports, and whether each has left its view.
@@ -45,6 +50,16 @@ def default_start() -> datetime:
 
 def digest_of(value: object) -> str:
     return hashlib.sha256(json.dumps(value).encode()).hexdigest()
+
+
+def status_of(view: View, row: Row) -> str:
+    stored = row.get("status", "")
+    return view.values.get("status", {}).get(stored, stored).lower()
+
+
+def is_lapsed(view: View, row: Row) -> bool:
+    """Whether an old row is an order that nobody closed. Sent again, it would return to the worklist."""
+    return status_of(view, row) == "scheduled" and row.get("scheduled", "") < str(datetime.now().date())
 
 
 def closing_of(view: View, row: Row) -> Row:
@@ -82,6 +97,8 @@ class State:
             latest = max(self.db.execute(query, [str(datetime.now())]).fetchone()[0] or "", str(position))
             self.db.execute("UPDATE positions SET position = ? WHERE kind = ?", [latest, view.kind])
             if is_rescan:
+                layout = [digest_of(view.columns), json.dumps(view.columns)]
+                self.db.execute("INSERT OR IGNORE INTO layouts VALUES (?, ?)", layout)
                 self.note_vanished(view, datetime.max)
             self.queue_scanned(view, is_rescan)
 
@@ -101,7 +118,7 @@ class State:
         with self.db:
             self.scan(view, views.read(self.settings, view, since, with_undated=False, until=until))
             self.note_vanished(view, until.replace(microsecond=0))
-            self.drop_unedited(view)
+            self.drop_unedited(view, since, until)
             self.queue_scanned(view, is_rescan=True)
 
     def note_vanished(self, view: View, until: datetime) -> None:
@@ -111,8 +128,7 @@ class State:
         self.db.execute(query, [view.kind, str(until)])
 
     def note_live(self, view: View, key: str, row: Row) -> None:
-        status = view.values.get("status", {}).get(row["status"], row["status"])
-        if status.lower() not in LIVE_STATUSES:
+        if status_of(view, row) not in LIVE_STATUSES:
             self.db.execute("DELETE FROM live WHERE kind = ? AND key = ?", [view.kind, key])
             return
         live = (view.kind, key, row["changed"], 0)
@@ -129,15 +145,35 @@ class State:
         with self.db:
             return self.db.execute(query, [kind, key]).rowcount > 0
 
-    def drop_unedited(self, view: View) -> None:
+    def read_as_before(self, view: View, layout: str, since: datetime, until: datetime) -> set[str] | None:
+        """The digests of a period's rows under an earlier layout, unless that is unknown or no longer readable."""
+        if found := self.db.execute("SELECT columns FROM layouts WHERE layout = ?", [layout]).fetchone():
+            earlier = replace(view, columns=json.loads(found[0]))
+            with suppress(Problem):
+                return set(map(digest_of, views.read(self.settings, earlier, since, with_undated=False, until=until)))
+        return None
+
+    def drop_unedited(self, view: View, since: datetime, until: datetime) -> None:
         """An old row must not undo a newer one with its key, and a new mapping must not send years of rows again."""
         query = """DELETE FROM scan WHERE changed < coalesce(
             (SELECT changed FROM sources WHERE kind = :kind AND key = scan.key),
             (SELECT changed FROM records WHERE kind = :kind AND key = scan.key))"""
         self.db.execute(query, {"kind": view.kind})
-        query = """SELECT key, scan.changed, scan.raw FROM scan JOIN sources USING (key) WHERE kind = ? GROUP BY key
+        query = """SELECT key, scan.changed, scan.raw, layout, sources.raw FROM scan JOIN sources USING (key)
+            WHERE kind = ? GROUP BY key
             HAVING min(scan.changed = sources.changed AND (scan.raw = sources.raw OR layout != ?))"""
-        for key, changed, raw in self.db.execute(query, [view.kind, digest_of(view.columns)]).fetchall():
+        before = dict[str, set[str] | None]()
+        for key, changed, raw, layout, known in self.db.execute(query, [view.kind, digest_of(view.columns)]).fetchall():
+            row = json.loads(self.db.execute("SELECT fields FROM scan WHERE key = ?", [key]).fetchone()[0])
+            if raw != known:
+                if layout not in before:
+                    before[layout] = self.read_as_before(view, layout, since, until)
+                # A row that cannot be compared may have been edited.
+                is_unedited = is_lapsed(view, row) if (digests := before[layout]) is None else known in digests
+                if not is_unedited:
+                    continue
+            if "status" in row:
+                self.note_live(view, key, row)
             self.note_source(view, key, changed, raw)
             self.db.execute("DELETE FROM scan WHERE key = ?", [key])
 
@@ -199,6 +235,8 @@ class State:
         copies = copies if is_rescan else max(copies, known_copies)
         if (digest, copies) == (known, known_copies):
             return
+        if known:
+            row[views.EDITED] = "1"
         if "" < row["changed"] <= changed:
             # What the view shows now is the later state, whatever its timestamp says.
             step = timedelta(microseconds=1)

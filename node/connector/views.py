@@ -33,6 +33,13 @@ KEYS = {"visits": ["visit_id"], "orders": ["order_id"], "reports": ["order_id", 
 IDENTIFIERS = {"patient_id", "resident_id", "passport", "clinician", "procedure_code"}.union(*KEYS.values())
 # Entries of a row that is refused: the driver's error, and the column whose identifier may be altered.
 UNREADABLE, INEXACT = "!unreadable", "!inexact"
+# The entry of a row that had an earlier state, and the fields that such a row clears at the node if they are empty.
+EDITED = "!edited"
+CLEARED = {
+    "patients": ["sex", "birth_date", "resident_id", "passport"],
+    "visits": ["clinician"],
+    "orders": ["modality", "station", "scheduled", "reason", "clinician", "visit_id", "location"],
+}
 # The SQLSTATEs of failures that no row causes: connection, login, deadlock, syntax, resources, timeout and driver.
 VIEW_STATES = ("08", "28", "40", "42", "53", "57", "HYT", "IM")
 KEYS_PER_QUERY = 200
@@ -247,5 +254,8 @@ def body_of(view: View, row: Row) -> dict[str, object]:
             "RIS_PACS and SERIES_INFO have no study for this report; it is sent once they do",
             "RIS_PACS 和 SERIES_INFO 中没有该报告对应的影像，补齐后自动发送",
         )
+    # The preset's patient is one examination's row, which may lack what an earlier one had.
+    if EDITED in row and not (view.preset and view.kind == "patients"):
+        values |= {field: "" for field in CLEARED.get(view.kind, []) if field in row and field not in values}
     patient = {field.removeprefix("patient_"): values.pop(field) for field in PATIENT_FIELDS if field in values}
     return {"patient": patient, **values}

@@ -3,6 +3,7 @@
 import json
 import os
 import queue
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -112,6 +113,30 @@ class Cases(unittest.TestCase):
             before, last = last, self.sends(["a"])[0]
             self.assertEqual((last["status"], last["changed"] > before["changed"]), (status, True))
         self.sends([])
+
+    def test_old_rows_are_compared_and_watched_across_new_columns(self):
+        text = self.text.replace("[orders]", f"[orders]\nstart = {date.today() - timedelta(days=13)}")
+        self.file.write_text(text)
+        self.order("new")
+        for number, status in [("a", "已开立"), ("b", "已开立"), ("c", "已完成")]:
+            self.order(number, "current_date - 10", status)
+        self.sends(["a", "b", "c", "new"])
+        self.db.execute("UPDATE 检查申请 SET 状态 = '已作废' WHERE 申请单号 = 'a'")
+        self.file.write_text(text.replace('"项目名称"', '"left(项目名称, 4)"'))
+        self.sends(["a", "new"])
+        # As release 0.3 left it.
+        with sqlite3.connect(self.file.with_suffix(".state")) as state:
+            state.executescript("DROP TABLE layouts; DROP TABLE live")
+        self.file.write_text(text.replace('"项目名称"', '"left(项目名称, 3)"'))
+        self.sends(["a", "c", "new"])
+        self.db.execute("DELETE FROM 检查申请 WHERE 申请单号 = 'b'")
+        self.sends([], 0, "withdrawn: P1/b\n")
+
+    def test_an_emptied_column_is_cleared(self):
+        self.db.execute("INSERT INTO 患者 VALUES ('P1', '测试', NULL, '1980-01-01')")
+        self.assertNotIn("sex", self.sends(["测试"])[0]["patient"])
+        self.db.execute("UPDATE 患者 SET 出生日期 = NULL")
+        self.assertEqual(self.sends(["测试"])[0]["patient"]["birth_date"], "")
 
     def test_a_row_that_vanishes_is_named_unless_closed_or_aged_out(self):
         for age, number in enumerate(["lost", "closed", "kept", "aged"]):

@@ -128,8 +128,13 @@ pub(crate) fn read(
         }
     };
     let mut patient = patient::read(body, profile, warnings)?;
-    if body.marks_nulls && matches!(event, "A08" | "A31") && patient::removes_resident_id(body, &patient, profile) {
-        patient.documents.push(REMOVED.to_owned());
+    if body.marks_nulls && matches!(event, "A08" | "A31") {
+        if patient::removes_resident_id(body, &patient, profile) {
+            patient.documents.push(REMOVED.to_owned());
+        }
+        if patient::removes_passport(body, &patient) {
+            patient.documents.push(format!("passport:{REMOVED}"));
+        }
     }
     let change = change.filter(|it| body.has("PV1") || *it == VisitChange::Ended);
     Ok(Event::Patient(patient, change.map(|change| visit(body, change, profile)).transpose()?))

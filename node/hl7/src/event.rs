@@ -61,7 +61,7 @@ pub fn read(message: &Message, profile: &Profile) -> Result<Reading, Fault> {
 }
 
 /// Like [`read`], but a value that the message removes from a patient, a visit or an order is [`crate::REMOVED`]. Among
-/// the documents of a patient update, that stands for the resident ID number.
+/// the documents of a patient update, that stands for the resident ID number, or after `passport:` for the passport.
 pub fn read_update(message: &Message, profile: &Profile) -> Result<Reading, Fault> {
     let mut body = message.body();
     // A result only names its patient.

@@ -191,6 +191,12 @@ pub(crate) fn read(group: &Group<'_>, profile: &Profile, warnings: &mut Vec<Faul
     Ok(Patient { id, documents, name, sex, birth_date })
 }
 
+/// Whether a null stands in the place of the passport's number.
+pub(crate) fn removes_passport(group: &Group<'_>, patient: &Patient) -> bool {
+    let is_listed = group.field("PID", 3).repetitions().any(|it| it.is_null(1) && number(it, 1).kind == "PPN");
+    is_listed && !patient.documents.iter().any(|it| it.starts_with("passport:"))
+}
+
 /// Whether a null stands in the place of the resident ID number.
 pub(crate) fn removes_resident_id(group: &Group<'_>, patient: &Patient, profile: &Profile) -> bool {
     let (field, component) = match &profile.resident_id {

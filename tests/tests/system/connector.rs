@@ -85,6 +85,7 @@ fn an_order_in_a_database_view_raises_a_prompt() {
     database.end();
     let clients = tokens.map(|it| Client::anonymous(node).with_header(&format!("Authorization: Bearer {}", it.trim())));
     image_rows_are_of_the_patients_own_study(&clients);
+    a_visit_that_changes_its_patient_is_pointed_out(&clients[0]);
     the_latest_row_counts(&mut federation.nodes[B], &clients);
 }
 
@@ -108,6 +109,19 @@ fn image_rows_are_of_the_patients_own_study([his, unlisted]: &[Client; 2]) {
         (his, "P1", "", "request.invalid_field"),
     ] {
         assert_eq!(ask(client, patient, "study_uid", study).code(), code);
+    }
+}
+
+fn a_visit_that_changes_its_patient_is_pointed_out(his: &Client) {
+    for (patient, status, warns) in
+        [("P3", "active", false), ("P3", "ended", false), ("P4", "active", false), ("P5", "active", true)]
+    {
+        let row = json!({
+            "changed": "2026-01-05", "patient": {"id": patient}, "visit_id": "V0009", "status": status,
+            "started": "2026-01-05", "clinician": "D001",
+        });
+        let answer = his.post("/api/v1/intake/visits", &row).json().to_string();
+        assert_eq!(answer.contains("under another patient ID"), warns, "{answer}");
     }
 }
 

@@ -174,13 +174,19 @@ fn a_named_algorithms_pdf_is_no_report(federation: &Federation, image: &str) {
     let keys = ["--key", "0010,0021=SITEA", "--key", "0008,1090=LungView 2"];
     dcmtk("pdf2dcm", &[&["--study-from", image], &keys[..], &[&plain, &result]].concat()).success();
     a.send(&[result]);
+    federation.allow(A, B, PATIENT);
+    federation.settle();
     for (change, is_report) in
         [(&[][..], true), (&["--add", " lungview 2"], false), (&["--remove", "LungView 2"], true)]
     {
         a.run(&[&["report", "algorithms"], change].concat()).success();
-        await_study(&federation.nodes[B], OTHER.uid, |it| it["assessment"]["has_report"] == is_report);
+        await_study(&federation.nodes[B], OTHER.uid, |it| {
+            it["objects"] == SLICES + 1 && it["assessment"]["has_report"] == is_report
+        });
         let counts = [STUDY, OTHER].map(|it| list(&a.ask(&["report", "show", "--study", it.uid])).len() as u32);
         assert_eq!(counts, [REPORTS, u32::from(is_report)]);
+        let fetched = federation.nodes[B].ask(&["report", "show", "--study", OTHER.uid, "--id", PATIENT]);
+        assert_eq!(list(&fetched).len(), usize::from(is_report), "{change:?}");
     }
     a.run(&["report", "algorithms", "--add", " "]).exits_with(1).says("1 to 64");
 }

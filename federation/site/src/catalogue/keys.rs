@@ -19,7 +19,7 @@
 //! | `D<study>`, `E<device>`, `F<study>` | Harvested studies: [`super::declared`] |
 //! | `X`, `Y` | Retired objects: [`super::retired`]; reports that a move keeps: [`super::moves`] |
 //! | `M`, `N` | Studies that were fetched, and objects saved into them: [`super::annotations`] |
-//! | `Z` | Emptied studies: [`super::removal`]; senders that are algorithms; studies that may be annotations |
+//! | `Z` | Emptied studies: [`super::removal`]; algorithms' names and documents; studies that may be annotations |
 //! | `ZA` | Algorithms, their jobs and results: [`super::algorithms`] |
 //! | `H` | The harvests' settings and progress, what each PACS last said of a study, [`super::cache`], the backlog |
 //! | `I`, `n`, `u` | The node's search index; totals; quarantined bytes from unlisted senders |

@@ -45,6 +45,11 @@ tables! {
         number: Prefix::Hl7KeptMessages, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Kept, deletion: When("it is applied, discarded or evicted"),
     }
+    /// How many HL7 messages were deleted unreviewed to make room.
+    pub HL7_EVICTED: Table<(), u64> {
+        number: 765, scope: Node, key: Fixed(b"count"), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: When("no message awaits review"),
+    }
     /// An HL7 message's digest: that it was applied.
     pub HL7_RECEIPTS: Table<[u8; 32], ()> {
         number: Prefix::Hl7Receipts, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],

@@ -393,6 +393,11 @@ pub struct Reading {
 }
 
 impl Reading {
+    /// Marks a document as an algorithm's. It covers no object, so earlier releases ignore it.
+    pub fn algorithm_mark(object: u32) -> Self {
+        Self { first: object, count: 0, character_set: "ALGORITHM".into() }
+    }
+
     pub fn covers(&self, object: u32) -> bool {
         object.checked_sub(self.first).is_some_and(|place| place < self.count)
     }

@@ -113,7 +113,8 @@ impl Admission {
         // Setting the wall clock back does not revive a JWT.
         let clock = &self.site.base.clock;
         let now_s = clock.wall().max(clock.lower_bound()).0 / 1_000;
-        Moment { now_s, started_s: now_s.saturating_sub(self.started.elapsed().as_secs()) }
+        let restored_s = self.site.base.store.restored().map_or(0, |it| it.at.0 / 1_000);
+        Moment { now_s, started_s: now_s.saturating_sub(self.started.elapsed().as_secs()), restored_s }
     }
 }
 

@@ -39,7 +39,7 @@ pub enum JwtError {
     Early,
     #[error("the JWT's exp is more than {LIFETIME_S_MAX} seconds after its iat; use 300 or fewer")]
     LongLived,
-    #[error("the JWT was issued before this node started; sign a new one")]
+    #[error("the JWT was issued before this node started, or in its first minute after a restore; sign a new one")]
     BeforeStart,
     #[error("the JWT's jti has been used; sign a new JWT for every request")]
     Replayed,
@@ -53,6 +53,8 @@ pub struct Moment {
     pub now_s: u64,
     /// JWTs that were used before this time are not remembered.
     pub started_s: u64,
+    /// The last restore or takeover, or 0. Not even the latest `iat` before it is known.
+    pub restored_s: u64,
 }
 
 #[derive(Default)]
@@ -93,7 +95,7 @@ impl Latest {
     /// Writes about once a second at most.
     fn advance(&mut self, issued_s: u64, moment: Moment) -> Result<(), JwtError> {
         // A time from a clock that was far ahead must not lock the issuer out.
-        if issued_s <= self.before_start_s.min(moment.started_s + SKEW_S) {
+        if issued_s <= self.before_start_s.max(moment.restored_s + SKEW_S).min(moment.started_s + SKEW_S) {
             return Err(JwtError::BeforeStart);
         }
         if let Some(file) = self.file.as_ref().filter(|_| issued_s > self.written_s) {
@@ -235,7 +237,7 @@ mod tests {
     use super::*;
 
     const AUDIENCE: &str = "https://pacs.example/cds-services";
-    const MOMENT: Moment = Moment { now_s: 10_000, started_s: 9_000 };
+    const MOMENT: Moment = Moment { now_s: 10_000, started_s: 9_000, restored_s: 0 };
 
     fn key_pair() -> EcdsaKeyPair {
         let random = SystemRandom::new();
@@ -321,6 +323,15 @@ mod tests {
             assert_eq!(restarted.verify(&jwt, AUDIENCE, moment).err(), expected);
             restarted.sync();
             assert_eq!(*tessera_base::locked(&restarted.issuers[0].synced_s) > 0, expected.is_none());
+        }
+    }
+
+    #[test]
+    fn a_standby_refuses_every_jwt_that_its_predecessor_may_have_accepted() {
+        let (pair, moment) = (key_pair(), Moment { started_s: 9_950, restored_s: 9_950, ..MOMENT });
+        for (issued_s, expected) in [(10_010, Some(JwtError::BeforeStart)), (10_011, None)] {
+            let jwt = sign(&pair, &json!({"iat": issued_s}));
+            assert_eq!(verifier(&pair).verify(&jwt, AUDIENCE, moment).err(), expected);
         }
     }
 

@@ -16,6 +16,8 @@ const DICOM_CODES: &str = "http://dicom.nema.org/resources/ontology/DCM";
 const OBSERVATION_VALUES: &str = "http://terminology.hl7.org/CodeSystem/v3-ObservationValue";
 const LOCATION_SYSTEM: &str = "urn:tessera:location";
 const NOTICE_SYSTEM: &str = "urn:tessera:report-notice";
+/// A longer report is only in the resource's own URL.
+const CONCLUSION_BYTES_MAX: usize = 64 << 10;
 
 pub struct Study {
     pub description: Description,
@@ -87,24 +89,25 @@ impl Study {
 
     /// All of the study's reports as one resource.
     pub fn diagnostic_report(&self, reports: &[Report]) -> Value {
-        let mut resource = self.report(conclusion(reports).as_deref(), reports.iter().map(attachment).collect());
-        if let Some(tags) = resource["meta"]["tag"].as_array_mut() {
-            tags.extend(notices(reports));
-        }
-        resource
+        self.report(reports, conclusion(reports).as_deref(), reports.iter().map(attachment).collect())
     }
 
     /// The same without the documents.
-    pub fn report_summary(&self, conclusion: Option<&str>) -> Value {
-        self.report(conclusion, Vec::new())
+    pub fn report_summary(&self, reports: &[Report]) -> Value {
+        let conclusion = conclusion(reports).filter(|text| text.len() <= CONCLUSION_BYTES_MAX);
+        self.report(reports, conclusion.as_deref(), Vec::new())
     }
 
-    fn report(&self, conclusion: Option<&str>, documents: Vec<Value>) -> Value {
+    fn report(&self, reports: &[Report], conclusion: Option<&str>, documents: Vec<Value>) -> Value {
+        let mut meta = self.meta(documents.is_empty());
+        if let Some(tags) = meta["tag"].as_array_mut() {
+            tags.extend(notices(reports));
+        }
         let it = &self.description;
         json!({
             "resourceType": "DiagnosticReport",
             "id": it.study,
-            "meta": self.meta(documents.is_empty()),
+            "meta": meta,
             "basedOn": [self.accession().map(|identifier| json!({"type": "ServiceRequest", "identifier": identifier}))],
             // A stored document need not say whether it is final.
             "status": "unknown",
@@ -141,7 +144,7 @@ impl Study {
 }
 
 /// The current reports' texts, oldest first. `None` if the newest is only a PDF, which older texts would misrepresent.
-pub fn conclusion(reports: &[Report]) -> Option<String> {
+fn conclusion(reports: &[Report]) -> Option<String> {
     let current = || reports.iter().filter(|it| it.standing == Some(ReportStanding::Current));
     let is_text = |it: &Report| it.format == ReportFormat::Text;
     let has_text = |file: &Report| {
@@ -228,11 +231,16 @@ mod tests {
 
     #[test]
     fn only_authorless_and_several_reports_have_a_notice() {
+        let (description, modalities, series, objects, holders) = Default::default();
+        let [is_remote, collides, is_unavailable] = [false; 3];
+        let study = Study { description, modalities, series, objects, holders, is_remote, collides, is_unavailable };
         let signed = |time: &str| Report { author: "A".into(), ..report(time, Some("a")) };
         for (other, expected) in
             [(signed("1"), json!([])), (signed("2"), json!(["several"])), (report("1", None), json!(["no-author"]))]
         {
-            let codes = Value::from_iter(notices(&[signed("1"), other]).iter().map(|it| it["code"].clone()));
+            let summary = study.report_summary(&[signed("1"), other]);
+            let tags = summary["meta"]["tag"].as_array().expect("tags").iter();
+            let codes = Value::from_iter(tags.filter(|it| it["system"] == NOTICE_SYSTEM).map(|it| it["code"].clone()));
             assert_eq!(codes, expected);
         }
     }

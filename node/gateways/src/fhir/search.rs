@@ -2,6 +2,7 @@
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
+use tessera_api::quality::Report;
 use tessera_archive::access::{AccessError, RequestContext};
 use tessera_archive::query::attributes::{
     ISSUER_OF_PATIENT_ID, MODALITIES_IN_STUDY, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID, TagNumber,
@@ -9,14 +10,12 @@ use tessera_archive::query::attributes::{
 use tessera_archive::query::{self, Query, Warning};
 use tessera_services::operations::Operations;
 
-use super::resources::{self, Study};
+use super::resources::Study;
 use super::{Kind, Request, Resource, Result, dates, identifier, outcome};
 use crate::http::problem::Problem;
 
 const COUNT_DEFAULT: usize = 50;
 const COUNT_MAX: usize = 200;
-/// A longer report is only in the resource's own URL.
-const CONCLUSION_BYTES_MAX: usize = 64 << 10;
 const ANY_DATE: &str = "00010101-";
 
 struct Search {
@@ -153,7 +152,7 @@ pub async fn run(kind: Kind, request: Request) -> Result<Resource> {
     for study in found.matches.into_iter().map(Study::from) {
         let resource = match kind {
             Kind::ImagingStudy => study.imaging_study(&[], &[]),
-            Kind::DiagnosticReport => study.report_summary(conclusion(&request, &study, &context).await?.as_deref()),
+            Kind::DiagnosticReport => study.report_summary(&open_reports(&request, &study, &context).await?),
         };
         let full_url = (!study.collides).then(|| format!("{url}/{}", study.description.study));
         entries.push(json!({"fullUrl": full_url, "resource": resource, "search": {"mode": "match"}}));
@@ -166,10 +165,10 @@ pub async fn run(kind: Kind, request: Request) -> Result<Resource> {
     ))
 }
 
-/// The text of a study that is open here. A search never asks a holder for one.
-async fn conclusion(request: &Request, study: &Study, context: &RequestContext) -> Result<Option<String>> {
+/// The reports of a study that is open here. A search never asks a holder for one.
+async fn open_reports(request: &Request, study: &Study, context: &RequestContext) -> Result<Vec<Report>> {
     if study.is_remote {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let read = async {
         let Some(proof) = request.access.open_current(&study.description.study, context).await? else {
@@ -177,12 +176,11 @@ async fn conclusion(request: &Request, study: &Study, context: &RequestContext) 
         };
         Operations::read_reports(&request.access, proof).await
     };
-    let reports = match read.await {
-        Err(error @ AccessError::Internal(_)) => return Err(error.into()),
+    match read.await {
+        Err(error @ AccessError::Internal(_)) => Err(error.into()),
         // The summary is still right, and reading the resource explains the refusal.
-        reports => reports.unwrap_or_default(),
-    };
-    Ok(resources::conclusion(&reports).filter(|text| text.len() <= CONCLUSION_BYTES_MAX))
+        reports => Ok(reports.unwrap_or_default()),
+    }
 }
 
 /// Finds a study of the request's patient, who is named as `KIND:ID` or `KIND:ISSUER/ID`.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use tessera_base::locked;
 use tessera_hl7::Fault;
 use tessera_site::Result;
 use tessera_site::features::orders::ReportSubject;
-use tessera_site::store::node_tables::{self, HL7_KEPT_MESSAGES};
+use tessera_site::store::node_tables::{self, HL7_EVICTED, HL7_KEPT_MESSAGES};
 use tessera_site::store::{Store, Table};
 use tessera_storage::engine::Batch;
 use tokio::sync::Notify;
@@ -80,8 +80,8 @@ pub fn split_cause(cause: &str) -> Option<(&str, u16)> {
 pub struct KeptMessages {
     store: Arc<Store>,
     summaries: Mutex<BTreeMap<KeptId, Arc<Kept>>>,
-    /// Messages for review that have made room since the node started.
-    pub(super) evicted: AtomicUsize,
+    /// Messages for review that have made room since none last awaited review.
+    pub(super) evicted: AtomicU64,
     /// Notified when a message is kept.
     pub added: Notify,
 }
@@ -89,7 +89,8 @@ pub struct KeptMessages {
 impl KeptMessages {
     pub fn open(store: Arc<Store>) -> Result<Self> {
         let summaries = HL7_KEPT.all(&store)?.into_iter().map(|kept| (kept.id, Arc::new(kept))).collect();
-        Ok(Self { store, summaries: Mutex::new(summaries), evicted: AtomicUsize::new(0), added: Notify::new() })
+        let evicted = AtomicU64::new(HL7_EVICTED.get(&store, &())?.unwrap_or(0));
+        Ok(Self { store, summaries: Mutex::new(summaries), evicted, added: Notify::new() })
     }
 
     /// In the order of their arrival.
@@ -140,6 +141,10 @@ impl KeptMessages {
             return Ok(false);
         }
         evicted.iter().for_each(|id| self.delete(&mut batch, id));
+        let lost = self.evicted.load(Ordering::Relaxed) + evicted.len() as u64;
+        if !evicted.is_empty() {
+            HL7_EVICTED.put(&self.store, &mut batch, &(), &lost);
+        }
         HL7_KEPT.put(&self.store, &mut batch, &kept.id, &kept);
         HL7_KEPT_MESSAGES.put(&self.store, &mut batch, &kept.id, &ByteBuf::from(message));
         if is_waiting {
@@ -147,7 +152,7 @@ impl KeptMessages {
         }
         self.store.submit(batch)?;
         evicted.iter().for_each(|id| drop(summaries.remove(id)));
-        self.evicted.fetch_add(evicted.len(), Ordering::Relaxed);
+        self.evicted.store(lost, Ordering::Relaxed);
         summaries.insert(kept.id, Arc::new(kept));
         self.added.notify_one();
         Ok(true)
@@ -157,8 +162,16 @@ impl KeptMessages {
         let (mut summaries, mut batch) = (locked(&self.summaries), Batch::new());
         if summaries.contains_key(id) {
             self.delete(&mut batch, id);
+            let is_settled = self.evicted.load(Ordering::Relaxed) > 0
+                && summaries.values().all(|it| it.id == *id || it.state == State::Waiting);
+            if is_settled {
+                HL7_EVICTED.delete(&self.store, &mut batch, &());
+            }
             self.store.submit(batch)?;
             summaries.remove(id);
+            if is_settled {
+                self.evicted.store(0, Ordering::Relaxed);
+            }
         }
         Ok(())
     }
@@ -207,6 +220,10 @@ mod tests {
             assert!(messages.put(sibling, &[]).expect("stored"), "another sender has its own room");
         }
         assert_eq!(messages.evicted.load(Ordering::Relaxed), 1);
+        for (id, lost) in [(4, 1), (5, 0)] {
+            reopened.remove(&[id; 8]).expect("removed");
+            assert_eq!(reopened.evicted.load(Ordering::Relaxed), lost);
+        }
     }
 
     #[test]

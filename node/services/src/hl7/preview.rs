@@ -58,7 +58,7 @@ impl Trial<'_> {
         if let Some(id) = prior.0 {
             self.audit(id)?;
         }
-        for document in patient.documents.iter().filter(|it| *it != REMOVED) {
+        for document in patient.documents.iter().filter(|it| super::translate::removal(it).is_none()) {
             if !Identifier::parse(document).is_ok_and(|it| it.unified().defect().is_none()) {
                 self.add(Hl7Action::InvalidDocument, &[("documents", document)]);
             }

@@ -5,6 +5,7 @@ use tessera_hl7::{
     Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, REMOVED, Reading, Report, ReportContent,
     ReportStatus, VisitChange,
 };
+use tessera_policy::IdentifierKind;
 use tessera_site::SiteError;
 use tessera_site::catalogue::{ObjectRecord, StudyRecord};
 use tessera_site::features::audit::{Action, Concerning};
@@ -23,6 +24,10 @@ use crate::operations::settle;
 /// Why a report is kept although a study has its number.
 pub const WAITING_UNFITTING: &str = "the report's study has not arrived, or its date or item does not fit: \
     this patient has a study with the number. If that is meant, send its date and item code, or its UID";
+
+const RESIDENT_ID_LINKED: &str =
+    "the removed resident ID number is still linked: send A47, or use `tessera crosswalk --remove`";
+const PASSPORT_LINKED: &str = "the removed passport is still linked: send A47, or use `tessera crosswalk --remove`";
 
 /// Ends the title of an addendum.
 const ADDENDUM: &str = "（补充）";
@@ -62,6 +67,15 @@ fn minute(time: &str) -> String {
     let parts = [0..4, 4..6, 6..8, 8..10, 10..12].map(|range| time.get(range).unwrap_or_default());
     let [year, month, day, hour, minute] = parts;
     if time.is_empty() { String::new() } else { format!("{year}-{month}-{day} {hour}:{minute}") }
+}
+
+/// If a null stands in a document's place: its kind, and the warning that it is still linked.
+pub fn removal(document: &str) -> Option<(IdentifierKind, &'static str)> {
+    match document.strip_suffix(REMOVED)? {
+        "" => Some((IdentifierKind::Resident, RESIDENT_ID_LINKED)),
+        "passport:" => Some((IdentifierKind::Passport, PASSPORT_LINKED)),
+        _ => None,
+    }
 }
 
 /// `None` for a report that is not final.
@@ -185,13 +199,14 @@ impl<'a> Translation<'a> {
 
     async fn patient(&mut self, patient: &Patient, visit: Option<tessera_hl7::Visit>) -> tessera_site::Result<()> {
         let (site, sender, record) = (&self.gateway.site, self.sender, self.record(patient));
-        let documents = Vec::from_iter(patient.documents.iter().filter(|it| *it != REMOVED).cloned());
+        let documents = Vec::from_iter(patient.documents.iter().filter(|it| removal(it).is_none()).cloned());
         let named = (&record, documents.as_slice());
         let outcome = site.feeds.identity.report_patient(&sender.caller, named, &self.header.time).await?;
-        if documents != patient.documents && site.feeds.identity.has_given_resident_id(&sender.caller, &record)? {
-            let text = "the removed resident ID number is still linked: send A47, or use `tessera crosswalk --remove`";
-            self.warn("PID", text);
-            self.applied.dispute = Some(text.to_owned());
+        for (kind, text) in patient.documents.iter().map(String::as_str).filter_map(removal) {
+            if site.feeds.identity.has_given(&sender.caller, &record, kind)? {
+                self.warn("PID", text);
+                self.applied.dispute = Some(text.to_owned());
+            }
         }
         self.note_link(&record, outcome)?;
         let Some(stated) = visit else { return Ok(()) };

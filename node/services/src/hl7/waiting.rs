@@ -1,4 +1,4 @@
-//! Attaches waiting reports when their studies arrive, and expires kept messages.
+//! Attaches waiting reports when their studies arrive, and lists for review those that have waited too long.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use super::Gateway;
 use super::intake::{self, Outcome};
 use super::kept::{Kept, State};
 
-/// How long a report waits, and how long a message is kept for review.
+/// How long a report waits.
 const LIFETIME_DAYS: u64 = 30;
 const IDLE: Duration = Duration::from_secs(3600);
 const RETRY: Duration = Duration::from_secs(60);
@@ -35,7 +35,6 @@ fn scan(gateway: &Gateway) -> tessera_site::Result<Vec<Arc<Kept>>> {
                 messages.put(Kept { state: State::Rejected, cause, since_ms: now_ms, ..(*kept).clone() }, &message)?;
             }
             State::Waiting if kept.subjects.iter().any(&mut is_ready) => ready.push(kept),
-            _ if is_expired => messages.remove(&kept.id)?,
             _ => {}
         }
     }

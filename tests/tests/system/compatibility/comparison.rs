@@ -84,10 +84,11 @@ impl Comparison<'_> {
             // A role gains the permissions of new features, and loses none.
             (Value::Array(released), Value::Array(current))
                 if path.ends_with("/permissions") && released.iter().all(|it| current.contains(it)) => {}
-            // New types of governed documents are appended to their list.
+            // New types of governed documents are appended to their list, and new FHIR tags to theirs.
             (Value::Array(released), Value::Array(current))
                 if released.len() == current.len()
-                    || (path.ends_with("/documents") && released.len() < current.len()) =>
+                    || ((path.ends_with("/documents") || path.ends_with("/meta/tag"))
+                        && released.len() < current.len()) =>
             {
                 for (index, (old, new)) in released.iter().zip(current).enumerate() {
                     self.compare(&format!("{path}/{index}"), old, new, by_value);

@@ -7,6 +7,7 @@ use crate::features::identity::PatientRecord;
 use crate::features::laboratory::Status::{Corrected, Final, Preliminary, Withdrawn};
 use crate::features::laboratory::{Kind, LabResult, Reported, Status, Verdict};
 use crate::features::registration::EraseStudy;
+use crate::features::retention::Target;
 use crate::store::Prefix;
 use crate::tests::harness::{error_code, identifier};
 
@@ -166,10 +167,13 @@ fn results_and_reviews_follow_a_merge_and_its_undo_and_results_expire() {
     assert_eq!(values(&alliance.offered_results()), "");
     assert!(!alliance.experts_results(&id).contains("腺癌") && is_outdated());
     let store = &node.base.store;
-    for (days, is_kept) in [(89, true), (3, false)] {
+    for (days, held, is_kept) in [(89, "P4Z", true), (3, "P4Y", true), (1, "P4Z", false)] {
         alliance.executor.advance(days * crate::DAY_MS);
         alliance.commit_times(2);
+        let (operator, target) = (node.caller(), Target::Patient(format!("hospital:TRIAL/{held}")));
+        let hold = alliance.while_committing(node.retention.place_hold(&operator, target, "纠纷")).unwrap();
         laboratory.delete_expired().unwrap();
+        ok(node.retention.release_hold(&operator, &hold.id, "结案"));
         let charts = store.engine().scan_prefix(crate::store::VAULT, &[Prefix::LabResults as u8], 1).unwrap();
         assert_eq!(charts.len(), usize::from(is_kept));
     }

@@ -260,13 +260,15 @@ fn a_correction_names_a_parent_whose_delivery_a_restore_has_lost() {
 
 #[test]
 fn a_later_restriction_reaches_the_platform_once() {
-    for (event, is_later, expected) in [("mark", true, "NR"), ("rule", true, "NR"), ("mark", false, "R")] {
+    for (event, is_later, expected) in
+        [("mark", true, "NR"), ("rule", true, "NR"), ("erasure", true, "NR"), ("mark", false, "R")]
+    {
         let (scene, his, case) = reported("HOSPITAL-A");
         *lock(&his.levels) = Some(String::new());
         if is_later {
             deliver(&scene, A, &his);
         }
-        for _ in 0..2 {
+        for event in [event, if event == "erasure" { "mark" } else { event }] {
             happen(&scene, event, &case.0);
             deliver(&scene, A, &his);
             assert_eq!(lock(&his.levels).as_deref(), Some(expected), "{event}");
@@ -454,7 +456,7 @@ fn a_decisions_addressee_is_kept_only_while_it_may_be_needed() {
             assert!(is_kept(), "age alone deletes nothing");
             node.add_approvers();
             node.carry_out(&node.preview(15));
-            assert!(!is_kept());
+            assert!(is_kept(), "the HIS still has the acceptance");
         }
     }
 }

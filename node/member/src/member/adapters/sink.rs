@@ -18,6 +18,7 @@ use tessera_federation::retrieve::{Have, ObjectPlace};
 use tessera_federation::wire::v1::{Manifest, ManifestObject};
 use tessera_site::catalogue::copies::{self, CopyId};
 use tessera_site::catalogue::{self, ObjectRecord};
+use tessera_site::features::reports::keep_algorithm_marks;
 use tessera_site::ports::{OnProgress, Progress, Stage, Transfer};
 use tessera_storage::pixels::{ObjectHash, Partial, group_bytes, group_count};
 
@@ -74,12 +75,13 @@ impl CopySink {
         self.arrival.manifest().context("received an object before the offer")
     }
 
-    fn offer(&self, manifest: &Manifest) -> anyhow::Result<()> {
+    fn offer(&self, manifest: &Manifest, readings: &[Reading]) -> anyhow::Result<()> {
         let (record, revision) = (self.copy.record, self.copy.revision);
         ensure!(
             (manifest.record, manifest.revision) == (record, revision),
             "the manifest's record or revision does not match the ledger; notify the holder's operator"
         );
+        keep_algorithm_marks(self.archive.catalogue(), manifest, readings)?;
         if self.scope != Scope::Decision {
             return self.archive.begin_copy(&self.copy, manifest);
         }
@@ -156,7 +158,7 @@ impl ObjectSink for CopySink {
     }
 
     fn offered(&self, disclosure: DisclosureId, manifest: &Manifest, readings: Vec<Reading>) -> Result<(), String> {
-        self.offer(manifest).map_err(|error| format!("{error:#}"))?;
+        self.offer(manifest, &readings).map_err(|error| format!("{error:#}"))?;
         self.arrival.set_offer(manifest.clone(), readings);
         (self.on_offer)(disclosure);
         let (objects, bytes) = (manifest.objects.len() as u64, manifest.bytes());

@@ -15,7 +15,9 @@ use crate::hl7::receipts::Digest;
 
 /// Few systems ever end an outpatient's visit, so it is over this long after its start.
 const OUTPATIENT_VISIT_MS: u64 = 24 * 3_600_000;
+const VISIT_COUNT_DIGITS_MAX: usize = 3;
 const TIME_BYTES_MAX: usize = 64;
+const NULL: &str = "\"\"";
 const ESCAPED_QUOTES: &str = r"\X2222\";
 
 /// What the next row of a record must know. The order of variants is part of the disk format.
@@ -36,6 +38,10 @@ pub trait Row: Serialize + Send + Sync + 'static {
     /// The kind of record, and what identifies it.
     fn key(&self) -> [&str; 3];
     fn changed(&self) -> &str;
+    /// What suggests the same record under another patient, and whether this row leaves it in force.
+    fn likeness(&self) -> Option<([&str; 3], bool)> {
+        None
+    }
     /// Writes the segments after MSH. Returns the message's type and the record's new stage.
     fn write(&self, out: &mut Writer<'_>, last: Stage) -> Result<(&'static str, Stage)>;
 }
@@ -59,7 +65,7 @@ pub fn escape_text(text: &str) -> String {
             _ => out.push(letter),
         }
     }
-    if out.trim() == "\"\"" { ESCAPED_QUOTES.to_owned() } else { out }
+    if out.trim() == NULL { ESCAPED_QUOTES.to_owned() } else { out }
 }
 
 pub(super) fn stated(value: &Option<String>) -> Option<&str> {
@@ -72,6 +78,15 @@ fn optional(value: &Option<String>) -> String {
 
 fn optional_text(value: &Option<String>) -> String {
     stated(value).map(escape_text).unwrap_or_default()
+}
+
+/// An empty string removes the earlier value, which an absent field keeps.
+fn is_cleared(value: &Option<String>) -> bool {
+    value.as_deref().is_some_and(|it| it.trim().is_empty())
+}
+
+fn or_null(value: &Option<String>, write: impl FnOnce(&Option<String>) -> String) -> String {
+    if is_cleared(value) { NULL.to_owned() } else { write(value) }
 }
 
 pub(super) fn missing(field: &'static str) -> Error {
@@ -125,14 +140,23 @@ impl<'a> Writer<'a> {
     }
 
     pub(super) fn patient(&mut self, patient: &IntakePatient) -> Result<()> {
+        self.identification(patient, false)
+    }
+
+    /// Only the patient's own row `clears`: other records often lack these values.
+    fn identification(&mut self, patient: &IntakePatient, clears: bool) -> Result<()> {
         let mut numbers = vec![required("patient.id", &patient.id)? + "^^^^MR"];
         numbers.extend(stated(&patient.resident_id).map(|it| escape(it) + "^^^^NNCHN"));
         if let Some(passport) = stated(&patient.passport) {
             let (country, number) = passport.split_once('/').unwrap_or(("", passport));
             numbers.push(format!("{}^^^{}^PPN", escape(number), escape(country)));
         }
+        for (number, kind) in [(&patient.resident_id, "NNCHN"), (&patient.passport, "PPN")] {
+            numbers.extend((clears && is_cleared(number)).then(|| format!("{NULL}^^^^{kind}")));
+        }
         let name = Vec::from_iter(stated(&patient.name).unwrap_or_default().splitn(3, '^').map(escape_text)).join("^");
-        let (born, sex) = (optional(&patient.birth_date), optional(&patient.sex));
+        let [born, sex] =
+            [&patient.birth_date, &patient.sex].map(|it| if clears { or_null(it, optional) } else { optional(it) });
         self.segment("PID", [(3, numbers.join("~")), (5, name), (7, born), (8, sex)]);
         Ok(())
     }
@@ -153,13 +177,19 @@ impl Row for PatientRow {
     }
 
     fn write(&self, out: &mut Writer<'_>, _: Stage) -> Result<(&'static str, Stage)> {
-        out.patient(&self.patient).map(|()| ("ADT^A31", Stage::Other))
+        out.identification(&self.patient, true).map(|()| ("ADT^A31", Stage::Other))
     }
 }
 
 impl Row for VisitRow {
     fn key(&self) -> [&str; 3] {
         ["visit", &self.patient.id, &self.visit_id]
+    }
+
+    /// Some systems count each patient's visits from 1.
+    fn likeness(&self) -> Option<([&str; 3], bool)> {
+        let parts = [self.visit_id.as_str(), self.started.as_str(), stated(&self.clinician)?];
+        (self.visit_id.trim().len() > VISIT_COUNT_DIGITS_MAX).then_some((parts, self.status == VisitRowStatus::Active))
     }
 
     fn changed(&self) -> &str {
@@ -171,7 +201,10 @@ impl Row for VisitRow {
         let is_current = out.local_time("started", &self.started)? >= earliest || self.inpatient == Some(true);
         let number = required("visit_id", &self.visit_id)?;
         out.patient(&self.patient)?;
-        out.segment("PV1", [(2, flag(self.inpatient, "I", "O")), (7, optional(&self.clinician)), (19, number)]);
+        out.segment(
+            "PV1",
+            [(2, flag(self.inpatient, "I", "O")), (7, or_null(&self.clinician, optional)), (19, number)],
+        );
         out.segment("ZNO", [(1, flag(self.notice_given, "Y", "N"))]);
         // Unlike A01, A13 also follows a discharge of the same second.
         Ok((if self.status == VisitRowStatus::Active && is_current { "ADT^A13" } else { "ADT^A03" }, Stage::Other))
@@ -195,9 +228,9 @@ impl Row for OrderRow {
             OrderRowStatus::Completed => ("SC", "CM", Stage::Other),
         };
         let number = required("order_id", &self.order_id)?;
-        let doctor = format!("{}^{}", optional(&self.clinician), optional_text(&self.clinician_name));
+        let doctor = format!("{}^{}", or_null(&self.clinician, optional), optional_text(&self.clinician_name));
         out.patient(&self.patient)?;
-        out.segment("PV1", [(3, optional_text(&self.location)), (19, optional(&self.visit_id))]);
+        out.segment("PV1", [(3, or_null(&self.location, optional_text)), (19, or_null(&self.visit_id, optional))]);
         out.segment("ORC", [(1, control.to_owned()), (2, number), (5, status.to_owned()), (12, doctor)]);
         // Without a procedure, the order is closed whatever it was for.
         if stage == Stage::Scheduled {
@@ -205,11 +238,11 @@ impl Row for OrderRow {
             let request = [
                 (4, format!("{}^{}", optional(&self.procedure_code), optional_text(&self.procedure))),
                 (5, flag(self.urgent, "S", "R")),
-                (13, optional_text(&self.reason)),
+                (13, or_null(&self.reason, optional_text)),
                 (18, optional(&self.accession)),
-                (21, optional(&self.station)),
-                (24, optional(&self.modality)),
-                (36, out.time("scheduled", &self.scheduled)?),
+                (21, or_null(&self.station, optional)),
+                (24, or_null(&self.modality, optional)),
+                (36, out.time("scheduled", &self.scheduled).map(|time| or_null(&self.scheduled, |_| time))?),
             ];
             out.segment("OBR", request);
             out.segment("ZDS", [(1, optional(&self.study_uid))]);
@@ -244,6 +277,10 @@ impl Row for ReportRow {
     fn key(&self) -> [&str; 3] {
         let number = [&self.order_id, &self.accession, &self.study_uid].into_iter().find_map(stated);
         ["report", &self.patient.id, number.unwrap_or_default()]
+    }
+
+    fn likeness(&self) -> Option<([&str; 3], bool)> {
+        Some(([self.key()[2], stated(&self.examined).unwrap_or_default(), ""], self.status == ReportRowStatus::Final))
     }
 
     fn changed(&self) -> &str {

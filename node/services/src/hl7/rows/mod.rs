@@ -24,10 +24,13 @@ use tessera_site::{Caller, message};
 pub use self::messages::Row;
 use self::messages::{Stage, Writer, missing, stated};
 use super::intake::{self, Arrival, MESSAGE_BYTES_MAX, Outcome, digest};
+use super::receipts::Digest;
 use super::{Gateway, Sender};
 
 const UNFITTING_STUDY: &str = "this patient has a study with the number, but its date or item does not fit; if it is \
     meant, send its date in examined, or study_uid";
+const MAY_HAVE_MOVED: &str = "this number is still in force under another patient ID; if the record has moved, send it \
+    as ended or withdrawn under that ID";
 /// Advice that does not apply to a row.
 const HL7_REMEDY: &str = ", or set resident_id_field or resident_id_type";
 
@@ -59,13 +62,31 @@ fn error_of(fault: &Fault) -> Error {
     Error::invalid(field, &fault.text)
 }
 
+fn key_of(sender: &Sender, parts: &[&str]) -> Digest {
+    let source = [sender.caller.site.as_str(), sender.config.application.as_str()];
+    digest(source.into_iter().chain(sender.numbering()).chain(parts.iter().copied()).map(|it| it.trim().as_bytes()))
+}
+
+/// Whether a record's like is in force under another patient ID. Its entry among the versions is `Final` with that key.
+/// It is not closed, because a merge of two IDs and a reused number look the same as a move.
+fn may_have_moved(gateway: &Gateway, sender: &Sender, row: &impl Row, key: Digest) -> Result<bool> {
+    let Some(([number, time, doctor], is_in_force)) = row.likeness() else { return Ok(false) };
+    let like = key_of(sender, &["like", row.key()[0], number, time, doctor]);
+    let last = gateway.row_versions.get(&like)?.map_or(Stage::Other, |it| it.stage);
+    let is_own = last == Stage::Final(key);
+    if is_own != is_in_force {
+        let stage = if is_in_force { Stage::Final(key) } else { Stage::Other };
+        gateway.row_versions.put(&sender.caller.site, &like, &Version { changed: String::new(), stage })?;
+    }
+    Ok(is_in_force && !is_own && last != Stage::Other)
+}
+
 async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<IntakeResult> {
     let mut profile = sender.profile.clone();
     profile.local_zone = Some(Zone::from_hours(gateway.site.orders.utc_offset_hours()?));
     let mut writer = Writer::new(&profile, now_ms());
     let changed = writer.sortable_time(row.changed())?;
-    let source = [sender.caller.site.as_str(), sender.config.application.as_str()];
-    let key = digest(source.into_iter().chain(sender.numbering()).chain(row.key()).map(|it| it.trim().as_bytes()));
+    let key = key_of(sender, &row.key());
     let receipt = digest([key.as_slice(), serde_json::to_vec(row).map_err(Error::internal)?.as_slice()]);
 
     let (_row_turn, versions) = (gateway.row_turn.lock().await, &gateway.row_versions);
@@ -91,7 +112,8 @@ async fn apply(gateway: &Gateway, sender: &Sender, row: &impl Row) -> Result<Int
     }
     versions.put(&sender.caller.site, &key, &Version { changed, stage })?;
     gateway.receipts.add(&sender.caller.site, &receipt)?;
-    let warnings = received.faults.iter().map(|it| it.text.replace(HL7_REMEDY, "")).collect();
+    let mut warnings = Vec::from_iter(received.faults.iter().map(|it| it.text.replace(HL7_REMEDY, "")));
+    warnings.extend(may_have_moved(gateway, sender, row, key)?.then(|| MAY_HAVE_MOVED.to_owned()));
     Ok(IntakeResult { outcome: IntakeOutcome::Applied, warnings })
 }
 

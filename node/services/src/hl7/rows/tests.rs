@@ -2,8 +2,8 @@
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tessera_api::intake::{OrderRow, ReportRow, VisitRow};
-use tessera_hl7::{Event, Message, OrderAction, Profile, ReportContent, ReportStatus, VisitChange, Zone};
+use tessera_api::intake::{OrderRow, PatientRow, ReportRow, VisitRow};
+use tessera_hl7::{Event, Message, OrderAction, Profile, REMOVED, ReportContent, ReportStatus, VisitChange, Zone};
 
 use super::messages::{Row, Stage, Writer};
 
@@ -88,6 +88,20 @@ fn an_edited_report_is_a_correction_and_an_unsigned_one_is_withdrawn() {
         assert_eq!(reports[0].issued == "20260105080000", expected == ReportStatus::Corrected);
         assert_eq!(reports[0].contents == [ReportContent::Text(format!("诊断意见:\n{text}"))], status == "final");
     }
+}
+
+#[test]
+fn an_empty_string_clears_a_value_of_the_rows_own_record() {
+    let mut row = json!({"patient": {"id": "P1", "name": "", "sex": "", "resident_id": "", "passport": " "}});
+    let Event::Patient(it, _) = read::<PatientRow>(row.clone(), &mut Stage::Other) else { panic!("not a patient") };
+    assert_eq!([it.id, it.name, it.sex, it.birth_date], ["P1", "", REMOVED, ""]);
+    assert_eq!(it.documents.join(",").replace(REMOVED, "∅"), "∅,passport:∅");
+    for (field, value) in [("order_id", "R1"), ("status", "scheduled"), ("procedure", "CT"), ("reason", "")] {
+        row[field] = json!(value);
+    }
+    let Event::Orders(patient, mut orders) = read::<OrderRow>(row, &mut Stage::Other) else { panic!("not an order") };
+    let it = orders.remove(0);
+    assert_eq!([patient.sex, patient.documents.concat(), it.reason, it.location], ["", "", REMOVED, ""]);
 }
 
 #[test]

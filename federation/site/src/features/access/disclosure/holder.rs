@@ -27,9 +27,11 @@ use super::{AccessRequest, Authoriser, Claim, HeldStudy, PinStage, Review, Verdi
 use crate::catalogue::{self, Catalogue, StudyRecord, declared};
 use crate::clock::Clock;
 use crate::features::audit::{Audit, DISCLOSURE_GROUNDS, Grounds};
+use crate::features::classification::Class;
 use crate::features::emergencies::Cases;
 use crate::features::provenance::{Ground, Position};
 use crate::features::registration::Registrations;
+use crate::features::reports::algorithm_marks;
 use crate::features::validity::{CaseAssignments, ReviewAssignments, Validity, Viewer};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
@@ -180,8 +182,14 @@ impl Holder {
         }
         then.iter_mut().for_each(|it| it.is_unconfirmed = self.pacs_checks.is_unconfirmed(request));
         self.remember(request, (Grounds { basis, versions }, then));
-        let (readings, until) = (self.character_sets(&manifest)?, until.into_iter().chain(case_ends).min());
+        let (readings, until) = (self.readings(&manifest)?, until.into_iter().chain(case_ends).min());
         Ok(Ruling::Allow(Box::new(Allowed { manifest, salt, readings, until })))
+    }
+
+    /// Whether a study is sensitive, restricted or erased, so that a platform must not share its report.
+    pub(crate) fn is_confidential(&self, study: &StudyRecord) -> Result<bool> {
+        Ok(self.validity.classifier.classify(study)?.class != Class::default()
+            || self.registrations.has_erasure_decision(&study.description.study)?)
     }
 
     /// Whether a reference still names a study and a manifest here.
@@ -310,7 +318,8 @@ impl Holder {
     }
 
     /// The character sets that the operator configured for the objects' senders, as runs in the manifest's order.
-    fn character_sets(&self, manifest: &Manifest) -> Result<Vec<Reading>> {
+    /// The marks of algorithms' documents follow them.
+    fn readings(&self, manifest: &Manifest) -> Result<Vec<Reading>> {
         let objects = catalogue::objects_of(self.catalogue.view(), manifest.study_uid.as_str(), None)?.into_iter();
         let configured: BTreeMap<String, String> =
             objects.filter_map(|it| Some((it.description.sop_instance, it.receipt.character_set?))).collect();
@@ -326,6 +335,8 @@ impl Holder {
                 _ => runs.push(Reading { first: number, count: 1, character_set: character_set.clone() }),
             }
         }
+        runs.extend(algorithm_marks(self.catalogue.view(), manifest)?);
+        runs.truncate(READINGS_MAX);
         Ok(runs)
     }
 

@@ -161,12 +161,12 @@ impl IdentityFeed {
         self.merges.orders.on_patient_changed(program, id, &survivor).await
     }
 
-    /// Whether the patient is still linked to a resident ID number that this program gave.
-    pub fn has_given_resident_id(&self, program: &Caller, patient: &PatientRecord) -> Result<bool> {
+    /// Whether the patient is still linked to a document of this kind that this program gave.
+    pub fn has_given(&self, program: &Caller, patient: &PatientRecord, kind: IdentifierKind) -> Result<bool> {
         let local = self.local(program, &patient.issuer, &patient.patient_id)?;
         let (said, rows) = (self.said(program, &local)?, self.input.identities.rows.of(&local)?);
         let is_linked = |number: &Identifier| rows.iter().any(|row| row.parsed.identifier().unified() == *number);
-        Ok(said.documents.iter().any(|it| it.2 && it.1.kind() == IdentifierKind::Resident && is_linked(&it.1)))
+        Ok(said.documents.iter().any(|it| it.2 && it.1.kind() == kind && is_linked(&it.1)))
     }
 
     /// Like [`Self::update`], in the order of `sent`. Open orders get the patient's data.

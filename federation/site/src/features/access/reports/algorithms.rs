@@ -4,15 +4,19 @@ use std::collections::BTreeSet;
 
 use tessera_clinical::Day;
 use tessera_clinical::facts::is_report;
+use tessera_federation::retrieve::wire::v1::Reading;
+use tessera_federation::wire::v1::{Manifest, ObjectContent};
 use tessera_storage::engine::{Batch, View};
 
 use super::{ReportError, Reports};
-use crate::catalogue::{self, Catalogue, ObjectRecord};
+use crate::catalogue::{self, CATALOGUE, Catalogue, ObjectRecord};
 use crate::features::audit::{Action, Concerning};
 use crate::{Caller, Result, message};
 
 /// In the catalogue, where the archive reads it.
 const KEY: &[u8] = b"Z\x01";
+/// Before the hash and the holder of a fetched document that its holder has marked. Evidence copies need it too.
+const MARK_PREFIX: &[u8] = b"Z\x03";
 const NAMES_MAX: usize = 100;
 const NAME_CHARS_MAX: usize = 64;
 /// After a change, the studies of this many days are assessed again before the rest.
@@ -28,9 +32,46 @@ fn normalised(name: &str) -> String {
     name.trim().to_uppercase()
 }
 
-/// Whether an object's sender, manufacturer or model is a named algorithm.
+/// Whether an object's sender, manufacturer or model is a named algorithm, here or at its holder.
 pub fn is_from_algorithm(view: &dyn View, object: &ObjectRecord) -> Result<bool> {
-    Ok(is_named(&names(view)?, object))
+    let is_marked = match &object.receipt.fetched_from {
+        Some(holder) => catalogue::read::<bool>(view, &mark_key(&object.hash, holder))?.is_some(),
+        None => false,
+    };
+    Ok(is_marked || is_named(&names(view)?, object))
+}
+
+fn mark_key(hash: &[u8], holder: &str) -> Vec<u8> {
+    [MARK_PREFIX, hash, holder.as_bytes()].concat()
+}
+
+/// For the offer of an own study: a mark for each document of a named algorithm.
+pub(crate) fn algorithm_marks(view: &dyn View, manifest: &Manifest) -> Result<Vec<Reading>> {
+    let (names, mut marks) = (names(view)?, Vec::new());
+    for (listed, place) in manifest.objects.iter().zip(0u32..).filter(|(it, _)| is_report(it.sop_class.as_str())) {
+        if catalogue::object(view, listed.sop_instance.as_str())?.is_some_and(|it| is_named(&names, &it)) {
+            marks.push(Reading::algorithm_mark(place));
+        }
+    }
+    Ok(marks)
+}
+
+/// Stores an offer's marks in place of earlier ones. Call it before the copy gets its objects.
+pub fn keep_algorithm_marks(catalogue: &Catalogue, manifest: &Manifest, readings: &[Reading]) -> Result<()> {
+    let mut batch = Batch::new();
+    for (listed, place) in manifest.objects.iter().zip(0u32..).filter(|(it, _)| is_report(it.sop_class.as_str())) {
+        let ObjectContent::Verified { hash, .. } = &listed.content else { continue };
+        let key = mark_key(hash.as_bytes(), manifest.site.as_str());
+        if readings.contains(&Reading::algorithm_mark(place)) {
+            catalogue::store(&mut batch, key, &true);
+        } else if catalogue::read::<bool>(catalogue.view(), &key)?.is_some() {
+            batch.delete(CATALOGUE, key);
+        }
+    }
+    if !batch.is_empty() {
+        catalogue.submit(batch)?;
+    }
+    Ok(())
 }
 
 fn is_named(names: &BTreeSet<String>, ObjectRecord { description, receipt, .. }: &ObjectRecord) -> bool {

@@ -11,7 +11,8 @@ use tessera_clinical::facts::is_report;
 use tessera_policy::Uid;
 use tessera_storage::engine::Batch;
 
-pub use algorithms::is_from_algorithm;
+pub(crate) use algorithms::algorithm_marks;
+pub use algorithms::{is_from_algorithm, keep_algorithm_marks};
 pub use captures::CaptureRefusal;
 pub use feed::{Admission, DEFAULT_TITLE, FeedKind, FeedMessage};
 

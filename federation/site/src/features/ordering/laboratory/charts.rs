@@ -1,7 +1,7 @@
 //! Stores the results of each patient ID, finds those of a person, and deletes the expired ones.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,8 @@ tables! {
     /// Site and patient ID: the laboratory results that were sent under it.
     LAB_RESULTS: Table<[u8], Chart> {
         number: Prefix::LabResults, scope: Node, key: By(<[u8]>::to_vec), format: Frozen, indexes: [],
-        owner: Patient, restore: Backup, correction: Checked, deletion: When("its last result is 90 days old"),
+        owner: Patient, restore: Backup, correction: Checked,
+        deletion: When("its last result is 90 days old and no legal hold concerns the patient"),
     }
 }
 
@@ -238,13 +239,18 @@ impl Laboratory {
         Ok(Known { results: all.iter().map(standing).collect(), is_cut, charts, conclusions })
     }
 
-    /// Deletes what has expired even if the wall clock is ahead.
+    /// Deletes what has expired even if the wall clock is ahead, unless it is under a legal hold.
     pub(crate) fn delete_expired(&self) -> Result<()> {
+        let Some(holds) = self.holds.get().and_then(Weak::upgrade) else { return Ok(()) };
         let now_ms = self.clock.lower_bound().0;
         let is_kept = |it: &Stored| now_ms.saturating_sub(it.received_ms) <= KEPT_DAYS as u64 * DAY_MS;
         for found in LAB_RESULTS.scan(&self.store).filter(|it| !it.as_ref().is_ok_and(|it| it.1.iter().all(is_kept))) {
             let (name, _) = found?;
             let (_updating, mut chart) = (lock(&self.updating), self.chart(&name)?);
+            let (_, patient): (SiteId, Identifier) = decode("chart", &name, name.len())?;
+            if holds.may_hold_patient(patient)? {
+                continue;
+            }
             // A withdrawal stays as long as a result that it may cover.
             let covering = BTreeSet::from_iter(chart.iter().filter(|&it| is_kept(it)).flat_map(|it| it.within));
             chart.retain(|it| is_kept(it) || covering.contains(&it.result.id));

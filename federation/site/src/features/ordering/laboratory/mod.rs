@@ -9,7 +9,7 @@ mod pathology;
 mod result;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use tessera_clinical::catalogue::Contrast;
 use tessera_clinical::mapping::normalise;
@@ -33,7 +33,14 @@ use crate::{Caller, Result};
 pub const KEPT_DAYS: i32 = 90;
 const AUDIT_DETAIL: &str = "laboratory results";
 
+/// The legal holds, which a higher layer keeps.
+pub(crate) trait PatientHolds: Send + Sync {
+    /// Whether one concerns this patient, or a restore may have lost one that does.
+    fn may_hold_patient(&self, patient: Identifier) -> Result<bool>;
+}
+
 pub struct Laboratory {
+    pub(crate) holds: OnceLock<Weak<dyn PatientHolds>>,
     pub(crate) orders: Arc<Orders>,
     validity: Arc<Validity>,
     store: Arc<Store>,
@@ -49,7 +56,8 @@ impl Laboratory {
         clock: &Arc<Clock>,
     ) -> Arc<Self> {
         let (orders, validity, store) = (orders.clone(), validity.clone(), store.clone());
-        Arc::new(Self { orders, validity, store, clock: clock.clone(), updating: Mutex::default() })
+        let (holds, updating) = (OnceLock::new(), Mutex::default());
+        Arc::new(Self { holds, orders, validity, store, clock: clock.clone(), updating })
     }
 
     /// One of the studies of the caller's site.

@@ -9,7 +9,6 @@ use tessera_policy::Identifier;
 use super::Results;
 use crate::Result;
 use crate::catalogue::{self, LocalPatient, StudyRecord, retired};
-use crate::features::classification::Class;
 use crate::features::consultation::findings::FindingChange;
 use crate::features::consultation::result_queue::{
     Addressee, Cause, Destination, Outgoing, Queued, Restatement, ResultKind, Section, Subject, ids_of, is_void,
@@ -87,7 +86,7 @@ impl Results {
 
     fn may_be_sensitive(&self, uid: &str) -> Result<bool> {
         let Some(study) = catalogue::study(self.cases.catalogue.view(), uid)? else { return Ok(true) };
-        Ok(self.cases.holder.validity.classifier.classify(&study)?.class != Class::default())
+        self.cases.holder.is_confidential(&study)
     }
 
     /// After a change log, care goes on. Only what was queued before a long tail, in which it may have been corrected,

@@ -8,8 +8,6 @@ use std::time::Duration;
 use tessera_federation::RecognitionId;
 
 use super::Results;
-use crate::catalogue::evidence;
-use crate::features::deletions::{Item, was_deleted};
 use crate::features::recognition::{PROMPTS, Prompt};
 use crate::{DAY_MS, Result};
 
@@ -56,12 +54,9 @@ impl Results {
         Ok(found)
     }
 
-    /// Only an acceptance is withdrawn, and only until a retention plan has deleted its evidence.
+    /// Only an acceptance is withdrawn, also after a retention plan has deleted its evidence.
     fn may_be_withdrawn(&self, prompt: &RecognitionId) -> Result<bool> {
         let decision = self.alerts.book.get(prompt)?.and_then(|it| it.decision);
-        let Some(acceptance) = decision.filter(|it| it.reason.is_none()) else { return Ok(false) };
-        let (uid, copy) = (acceptance.study.uid.as_str(), acceptance.study.copy());
-        Ok(!was_deleted(&self.queue.store, &Item::Evidence(uid.to_owned(), acceptance.study.copy()), 0)?
-            || !evidence::objects(self.cases.catalogue.view(), uid, &copy)?.is_empty())
+        Ok(decision.is_some_and(|it| it.reason.is_none()))
     }
 }

@@ -15,6 +15,7 @@ use crate::catalogue::quarantine::{self, ItemId, Justification, Selection};
 use crate::catalogue::{self, evidence};
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::{Case, DISPUTES, Dispute};
+use crate::features::laboratory::PatientHolds;
 use crate::store::moving::moves;
 use crate::store::tables;
 use crate::text::Message;
@@ -75,6 +76,14 @@ impl Hold {
             Target::Study(uid) => message!("{verb} {} on study {uid}: {reason}", self.id),
             Target::Case(id) => message!("{verb} {} on consultation {id}: {reason}", self.id),
         }
+    }
+}
+
+impl PatientHolds for Retention {
+    /// A hold on a study or a case counts too, because the patient's laboratory results are its context.
+    fn may_hold_patient(&self, patient: Identifier) -> Result<bool> {
+        let (person, holds) = (self.person([patient])?, LEGAL_HOLDS.all(&self.store)?);
+        Ok(self.store.may_lack_restrictions() || holds.iter().any(|it| !it.identifiers.is_disjoint(&person)))
     }
 }
 

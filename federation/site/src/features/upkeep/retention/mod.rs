@@ -10,7 +10,7 @@ mod holds;
 mod plans;
 mod survey;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 pub use self::holds::{Hold, Target};
 pub(crate) use self::plans::DELETION_PLANS;
@@ -80,7 +80,7 @@ impl Retention {
     pub(crate) fn new(cases: &Cases, referrals: &Arc<Referrals>, orders: &Arc<Orders>) -> Arc<Self> {
         let Cases { accounts, audit, book, catalogue, store, ledger, .. } = cases;
         let (clock, runtime) = (&cases.writer.clock, &cases.writer.runtime);
-        Arc::new(Self {
+        let this = Arc::new(Self {
             accounts: accounts.clone(),
             audit: audit.clone(),
             cases: book.clone(),
@@ -96,7 +96,10 @@ impl Retention {
             changing: Default::default(),
             approved: Trigger::default(),
             restored: Trigger::default(),
-        })
+        });
+        let holds: Weak<Self> = Arc::downgrade(&this);
+        _ = cases.laboratory.holds.set(holds);
+        this
     }
 
     /// Whether a plan has deleted the study, unless it is back and this image came after the deletion.

@@ -87,6 +87,7 @@ fn node_records(scene: &mut Scene) {
     node_tables::DEVICES.put(store, &mut batch, "CT1", &NodeValue);
     node_tables::HL7_KEPT.put(store, &mut batch, &[1; 8], &NodeValue);
     node_tables::HL7_KEPT_MESSAGES.put(store, &mut batch, &[1; 8], &ByteBuf::from("PID|||X||Phantom^One"));
+    node_tables::HL7_EVICTED.put(store, &mut batch, &(), &1);
     node_tables::HL7_RECEIPTS.put(store, &mut batch, &digest, &());
     node_tables::HL7_RECEIPT_RING.put(store, &mut batch, &0, &digest);
     node_tables::HL7_RECEIPT_COUNT.put(store, &mut batch, &(), &1);

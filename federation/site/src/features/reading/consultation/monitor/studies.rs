@@ -11,7 +11,6 @@ use super::Monitor;
 use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::{self, Phase, StudyRecord, declared};
-use crate::features::classification::Class;
 use crate::features::consultation::log::writer::Change;
 use crate::features::consultation::result_queue::Restatement;
 use crate::features::consultation::wire::{Event, StudyChange};
@@ -152,8 +151,7 @@ impl Monitor {
     }
 
     fn is_sensitive(&self, study: Option<&StudyRecord>) -> Result<bool> {
-        let found = study.map(|it| self.holder.validity.classifier.classify(it)).transpose()?;
-        Ok(found.is_some_and(|it| it.class != Class::default()))
+        study.map_or(Ok(false), |it| self.holder.is_confidential(it))
     }
 
     /// Tells a case of a new version of one of its studies.
