@@ -1,4 +1,5 @@
-//! Notifies workers of catalogue changes. The engine is wrapped, so that no writer can forget to notify.
+//! Notifies workers of catalogue changes, and invalidates cached scans. The engine is wrapped, so that no writer can
+//! forget either.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,6 +9,7 @@ use tessera_storage::engine::{Batch, DurableCallback, Engine, EngineError, Opera
 
 use super::CATALOGUE;
 use super::feed::Feed;
+use super::scan_cache::{ROWS_EACH_MAX, ScanCache};
 
 #[derive(Default)]
 pub(super) struct Events {
@@ -28,6 +30,28 @@ pub(super) struct NotifyingEngine {
     pub engine: Arc<dyn Engine>,
     pub events: Arc<Events>,
     pub feed: Arc<Feed>,
+    /// By prefix, which ends with a separator.
+    pub scans: ScanCache<(Vec<u8>, Vec<u8>)>,
+}
+
+/// A patient's studies and a study's algorithm jobs, which lists need for each of their rows.
+fn is_cached(table: Table, key: &[u8]) -> bool {
+    table == CATALOGUE && (key.starts_with(b"p") || key.starts_with(b"ZAj"))
+}
+
+/// The cached prefixes under which a batch writes. `None` if it may be any.
+fn changed_prefixes(batch: &Batch) -> Option<Vec<Vec<u8>>> {
+    let mut prefixes = Vec::new();
+    for operation in batch.operations() {
+        match operation {
+            Operation::Put { table, key, .. } | Operation::Delete { table, key } if is_cached(table, key) => {
+                prefixes.extend((0..key.len()).filter(|at| key[*at] == 0).map(|at| key[..=at].to_vec()));
+            }
+            Operation::DeleteRange { table: CATALOGUE, .. } => return None,
+            _ => {}
+        }
+    }
+    Some(prefixes)
 }
 
 impl View for NotifyingEngine {
@@ -44,7 +68,12 @@ impl View for NotifyingEngine {
     }
 
     fn scan_prefix(&self, table: Table, prefix: &[u8], limit: usize) -> Result<Pairs, EngineError> {
-        self.engine.scan_prefix(table, prefix, limit)
+        let read = || self.engine.scan_prefix(table, prefix, limit);
+        // With such a limit, a result that is short enough for the cache is complete.
+        if limit > ROWS_EACH_MAX && is_cached(table, prefix) && prefix.ends_with(&[0]) {
+            return self.scans.get_or_read(prefix, |_| true, read);
+        }
+        read()
     }
 }
 
@@ -64,7 +93,9 @@ impl Engine for NotifyingEngine {
                 _ => {}
             }
         }
-        let ticket = self.events.uploaded.follow(batch, |batch| self.feed.submit(batch))?;
+        let prefixes = changed_prefixes(&batch);
+        let submit = || self.events.uploaded.follow(batch, |batch| self.feed.submit(batch));
+        let ticket = self.scans.write(prefixes, submit)?;
         let events = &self.events;
         events.study_changes.fetch_add(u64::from(holds || changed), Ordering::SeqCst);
         for (happened, event) in [

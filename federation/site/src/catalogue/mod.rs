@@ -45,6 +45,7 @@ pub mod renditions;
 pub(crate) mod replaced;
 pub(crate) mod replay;
 pub mod retired;
+pub(crate) mod scan_cache;
 pub(crate) mod skipped;
 pub(crate) mod sources;
 mod study_locks;

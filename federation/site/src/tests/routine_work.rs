@@ -195,6 +195,29 @@ fn routine_work_does_not_grow_with_the_history() {
     assert!(!has_scan, "\n{short:?}\n{long:?}");
 }
 
+#[test]
+fn a_listed_patient_is_scanned_again_only_after_a_change_of_their_own() {
+    let world = World::with_assessed_study();
+    let (node, local) = (&world[B], identifier(&typed(100)));
+    node.store_quiet(image(100));
+    node.load_rows(&[&row(100)]);
+    visit(node, 100);
+    assert_eq!(ok(node.feeds.follow_up.todays_patients(&doctor(node, 100))).0.len(), 1);
+    // The patient's crosswalk rows and studies, and the reads that they took.
+    let found = || {
+        let (identities, before) = (&node.identity.identities, node.host.disk.reads());
+        let counts = [identities.rows.of(&local).unwrap().len(), identities.studies_of(&local).unwrap().len()];
+        (counts, node.host.disk.reads() - before)
+    };
+    node.store_quiet(image(101));
+    node.load_rows(&["TRIAL,P101,resident,110101199003070003"]);
+    // Only the study's record is read.
+    assert_eq!(found(), ([1, 1], 1));
+    node.store_quiet(Description { patient_id: "P100".into(), ..image(102) });
+    node.load_rows(&["TRIAL,P100,hospital,TRIAL/P103"]);
+    assert_eq!(found().0, [2, 2]);
+}
+
 /// Hospital B has accepted hospital A's study of patient 100, whom it knows as patient 200.
 fn accepted_through_rows() -> World {
     let world = World::with_study();

@@ -295,7 +295,7 @@ fn findings_that_a_restore_has_lost_mask_no_later_one_in_an_old_or_a_new_case() 
 
 #[test]
 fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
-    use crate::catalogue::algorithms::{Algorithm, Task};
+    use crate::catalogue::algorithms::{Algorithm, Task, jobs};
     use crate::features::algorithms::Decision;
     use crate::features::consultation::List;
     use crate::tests::algorithms::{algorithm, answer, result, start};
@@ -312,6 +312,10 @@ fn an_algorithms_suspicion_moves_a_case_up_and_is_shown_only_to_its_site() {
     let suspect = || world[A].wakes(&expert, "cases", || answer(&world, "AI", result(later.clone(), 1, "BLEED")));
     world[A].does_not_wake(&world[A].signed_in("bystander", Role::Nurse), "cases", suspect);
     assert_eq!(top().id(), second);
+    // The next list scans no jobs.
+    let reads = world[A].host.disk.reads();
+    assert!(jobs(world[A].base.catalogue.view(), &later.study).unwrap().iter().any(|it| it.is_flagged));
+    assert_eq!(world[A].host.disk.reads(), reads);
     for (caller, sees) in [(&doctor, true), (&expert, false)] {
         let runs = ok(world[A].algorithms().runs(caller, Task::Diagnosis, Some(later.study.clone())));
         assert_eq!([service.row_alerts(caller, &top()).contains(&Alert::Suspected), !runs.is_empty()], [sees; 2]);

@@ -18,7 +18,6 @@ mod lost_conflicts;
 mod particulars;
 mod resolve;
 mod respelling;
-mod row_cache;
 mod rows;
 mod separation;
 mod spelling;

@@ -10,8 +10,8 @@ use tessera_policy::{
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::issuers::Issuers;
-use super::row_cache::RowCache;
 use crate::catalogue::feed::{self, Feed, Follower};
+use crate::catalogue::scan_cache::ScanCache;
 use crate::ledger::AccessChanges;
 use crate::store::journal::wire::Kind;
 use crate::store::moving::moves;
@@ -152,7 +152,8 @@ pub(crate) struct Rows {
     store: Arc<Store>,
     issuers: Arc<Issuers>,
     editing: Mutex<()>,
-    cache: RowCache<Row>,
+    /// By the canonical bytes of an identifier that the rows mention.
+    cache: ScanCache<Row>,
     feed: Arc<Feed>,
     changes: Arc<AccessChanges>,
 }
@@ -164,6 +165,7 @@ pub(crate) struct RowEdit<'a> {
     /// The identifiers in the changed rows.
     changed: Vec<Identifier>,
     has_removal: bool,
+    has_real_name: bool,
     _exclusive: MutexGuard<'a, ()>,
 }
 
@@ -192,7 +194,7 @@ impl Rows {
             tracing::info!("indexing the crosswalk; this happens once");
             while index.build_page(&CROSSWALK, &basis, add)? {}
         }
-        Ok(Self { store, issuers, editing: Mutex::default(), cache: RowCache::new(), feed, changes })
+        Ok(Self { store, issuers, editing: Mutex::default(), cache: ScanCache::default(), feed, changes })
     }
 
     /// Parses a row, with what an operator has confirmed for this patient.
@@ -234,7 +236,7 @@ impl Rows {
         let name = identifier.canonical_bytes();
         // A defect is confirmed without an edit.
         let is_stable = |row: &Row| row.parsed.identifier().defect().is_none();
-        self.cache.get_or_read(&name, is_stable, || {
+        self.cache.get_or_read(&name, is_stable, || -> Result<Vec<Row>> {
             let records = self.records(Term::Mentions(name.clone()));
             Ok(records.take(PAIRS_PER_IDENTIFIER_MAX).collect::<Result<Vec<_>>>()?.concat())
         })
@@ -273,6 +275,11 @@ impl Rows {
         Ok(merging.map(|it| (it.parsed.local().clone(), it.parsed.identifier().clone())).collect())
     }
 
+    /// Call it after rows were removed without an edit.
+    pub fn clear_cache(&self) {
+        self.cache.write(None, || ());
+    }
+
     /// Starts an edit. Read the rows that it changes only after this.
     pub fn edit(&self) -> RowEdit<'_> {
         RowEdit {
@@ -280,6 +287,7 @@ impl Rows {
             batch: Batch::new(),
             changed: Vec::new(),
             has_removal: false,
+            has_real_name: false,
             _exclusive: lock(&self.editing),
         }
     }
@@ -331,6 +339,7 @@ impl RowEdit<'_> {
     /// Records the name on a row's document as the patient's real one, until that row is removed.
     pub fn confirm_name(&mut self, row: &CrosswalkRow, name: PersonName) {
         REAL_NAMES.put(&self.rows.store, &mut self.batch, row.local(), &(row.identifier().unified(), name));
+        self.has_real_name = true;
         self.changed.extend([row.local().clone(), row.identifier().clone()]);
     }
 
@@ -340,7 +349,10 @@ impl RowEdit<'_> {
     }
 
     pub fn submit(self) -> Result<Ticket> {
-        let ticket = self.rows.cache.bypassed(|| self.rows.store.submit(self.batch))?;
+        let names = self.changed.iter().flat_map(|it| [it.canonical_bytes(), it.unified().canonical_bytes()]);
+        // A real name, which a removal may end, is also part of the patient's unchanged rows.
+        let changed = if self.has_removal || self.has_real_name { None } else { Some(Vec::from_iter(names)) };
+        let ticket = self.rows.cache.write(changed, || self.rows.store.submit(self.batch))?;
         if self.has_removal {
             // A follower that was quicker than this may have used a cached answer.
             self.rows.changes.local_change();

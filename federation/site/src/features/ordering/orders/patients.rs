@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use tessera_consensus::UnixMillis;
@@ -135,8 +136,12 @@ impl OrderFollowUp {
 
     fn list_patients(&self, caller: &Caller) -> Result<(Vec<TodaysPatient>, bool)> {
         let (mut patients, mut rows) = (Vec::<TodaysPatient>::new(), BTreeMap::<Identifier, usize>::new());
+        let mut resolved = BTreeMap::<Identifier, Vec<Identifier>>::new();
         for (at, patient, order) in self.contacts(caller)? {
-            let aliases = self.orders.input.aliases(&patient)?;
+            let aliases = match resolved.entry(patient.clone()) {
+                Entry::Occupied(known) => known.get().clone(),
+                Entry::Vacant(new) => new.insert(self.orders.input.aliases(&patient)?).clone(),
+            };
             let row = aliases.iter().find_map(|it| rows.get(it).copied()).unwrap_or(patients.len());
             if row == PATIENTS_MAX {
                 return Ok((patients, true));

@@ -268,7 +268,9 @@ impl Handover {
         let fence = self.receipt(site, folder)?.fence;
         self.store.submit(self.audited(caller, message!("released the site {site}"))?)?;
         let mut remover = Remover(self, Contents::default());
-        self.walk(site, &mut remover)?;
+        let walked = self.walk(site, &mut remover);
+        self.identities.rows.clear_cache();
+        walked?;
         DEPARTURES.write(&self.store, site, &Departure { fence, is_released: true }).map(|_| remover.1)
     }
 }
