@@ -256,6 +256,6 @@ def body_of(view: View, row: Row) -> dict[str, object]:
         )
     # The preset's patient is one examination's row, which may lack what an earlier one had.
     if EDITED in row and not (view.preset and view.kind == "patients"):
-        values |= {field: "" for field in CLEARED.get(view.kind, []) if field in row and field not in values}
+        values |= {field: "<clear>" for field in CLEARED.get(view.kind, []) if field in row and field not in values}
     patient = {field.removeprefix("patient_"): values.pop(field) for field in PATIENT_FIELDS if field in values}
     return {"patient": patient, **values}

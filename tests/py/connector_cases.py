@@ -136,7 +136,7 @@ class Cases(unittest.TestCase):
         self.db.execute("INSERT INTO 患者 VALUES ('P1', '测试', NULL, '1980-01-01')")
         self.assertNotIn("sex", self.sends(["测试"])[0]["patient"])
         self.db.execute("UPDATE 患者 SET 出生日期 = NULL")
-        self.assertEqual(self.sends(["测试"])[0]["patient"]["birth_date"], "")
+        self.assertEqual(self.sends(["测试"])[0]["patient"]["birth_date"], "<clear>")
 
     def test_a_row_that_vanishes_is_named_unless_closed_or_aged_out(self):
         for age, number in enumerate(["lost", "closed", "kept", "aged"]):

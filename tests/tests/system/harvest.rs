@@ -332,7 +332,9 @@ fn corrections_in_the_pacs_reach_other_hospitals() {
     assert_eq!(Client::anonymous(holder).get("/dicom-web/studies/2.25.2/arrival").json()["deleted_in_pacs"], true);
     assert!(Client::anonymous(holder).get("/dicom-web/studies?StudyInstanceUID=2.25.2").text.contains("DELETED]"));
     assert!(Client::anonymous(holder).get("/fhir/ImagingStudy/2.25.2").text.contains("DELETED]"));
-    assert_eq!(Client::anonymous(holder).get("/dicom-web/studies/2.25.2").status, 403);
+    for (accept, status) in [("Accept: */*", 200), ("Accept: application/zip", 403)] {
+        assert_eq!(Client::anonymous(holder).with_header(accept).get("/dicom-web/studies/2.25.2").status, status);
+    }
     assert!(!Client::anonymous(holder).get("/dicom-web/studies?PatientID=A-100").text.contains("2.25.2"));
     // The deleted study is the patient's first in these years.
     find(holder, "-P -k 0008,0052=PATIENT -k PatientID=A-100 -k StudyDate=20020101- -k 0020,1200").says("IS [7 ]");

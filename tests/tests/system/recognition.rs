@@ -126,10 +126,7 @@ fn figures_are_exported(federation: &Federation) {
     let export = |client: &Client, table| client.get(&format!("/api/v1/recognition/statistics/{table}.csv")).text;
     let recognition = export(&regulator, "recognition");
     assert!(recognition.contains(",hospital-b,测试医院 (hospital-b),CT,2,1,1,1,0,2,0,200.00,1,0,"), "{recognition}");
-    let note = ",仅首次决定，非实际节约 / first decisions";
-    assert!(recognition.contains(note), "{recognition}");
-    let plain = recognition.replace(note, "").replace(",fee_note", "");
-    federation.nodes[B].run(&["recognition", "statistics", "--csv", "recognition"]).success().says(&plain);
+    federation.nodes[B].run(&["recognition", "statistics", "--csv", "recognition"]).success().says(&recognition);
     let all = regulator.get("/api/v1/recognition/statistics/recognition.csv?all_sites=true").text;
     assert!(all.starts_with(&recognition) && all.contains("\n,hospital-a,测试医院 (hospital-a),,0,0,0,"), "{all}");
 

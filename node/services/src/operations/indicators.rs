@@ -30,9 +30,6 @@ pub fn recognition_table(statistics: &RecognitionStatistics) -> Table {
     let head = columns(
         "month site site_name modality prompted viewed accepted repeated exempt decided_not_exempt unanswered cost_avoided_yuan",
     );
-    // The columns' names are released, but a regulator learns of neither corrections nor performed examinations.
-    let note =
-        matches!(statistics.scope, StatisticsScope::Federation).then_some("仅首次决定，非实际节约 / first decisions");
     let row = |it: &RecognitionCounts| {
         let name = statistics.site_names.get(&it.site).unwrap_or(&it.site);
         let decided = it.accepted + it.repeated;
@@ -48,17 +45,10 @@ pub fn recognition_table(statistics: &RecognitionStatistics) -> Table {
         let cost = format!("{}.{:02}", it.cost_avoided_fen / 100, it.cost_avoided_fen % 100);
         let by_reason = reasons.iter().map(|code| it.reasons.get(*code).unwrap_or(&0).to_string());
         let labels = [&it.month, &it.site, name, &it.modality].map(String::clone).into_iter();
-        labels
-            .chain(counts.map(|count| count.to_string()))
-            .chain([cost])
-            .chain(by_reason)
-            .chain(note.map(String::from))
-            .collect()
+        labels.chain(counts.map(|count| count.to_string())).chain([cost]).chain(by_reason).collect()
     };
     (
-        head.chain(reasons.iter().map(|code| format!("reason_{code}")))
-            .chain(note.map(|_| "fee_note".to_owned()))
-            .collect(),
+        head.chain(reasons.iter().map(|code| format!("reason_{code}"))).collect(),
         statistics.recognition.iter().map(row).collect(),
     )
 }

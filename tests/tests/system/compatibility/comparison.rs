@@ -84,11 +84,10 @@ impl Comparison<'_> {
             // A role gains the permissions of new features, and loses none.
             (Value::Array(released), Value::Array(current))
                 if path.ends_with("/permissions") && released.iter().all(|it| current.contains(it)) => {}
-            // New types of governed documents are appended to their list, and new FHIR tags to theirs.
+            // New types of governed documents are appended to their list.
             (Value::Array(released), Value::Array(current))
                 if released.len() == current.len()
-                    || ((path.ends_with("/documents") || path.ends_with("/meta/tag"))
-                        && released.len() < current.len()) =>
+                    || (path.ends_with("/documents") && released.len() < current.len()) =>
             {
                 for (index, (old, new)) in released.iter().zip(current).enumerate() {
                     self.compare(&format!("{path}/{index}"), old, new, by_value);
@@ -97,8 +96,7 @@ impl Comparison<'_> {
             _ if released == current || released == ANY || released == placeholder(current) => {}
             (Value::String(old), Value::String(new)) if is_reworded(path, old, new) => {}
             (Value::String(old), Value::String(new))
-                if (path.ends_with("/manifest/body") || path.ends_with("/recognition.csv/body"))
-                    && has_more_columns(old, new) => {}
+                if path.ends_with("/manifest/body") && has_more_columns(old, new) => {}
             // Release 35aa1ad went on counting a study of this month after it was hidden.
             (Value::Number(old), Value::Number(new))
                 if path.contains("GET statistics/body/volumes/2/") && new.as_u64() < old.as_u64() => {}

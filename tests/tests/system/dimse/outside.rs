@@ -168,11 +168,7 @@ fn check_encounter_copy(federation: &Federation, clinician: &Client, device: &Wo
     assert_eq!(values(&listed, "StudyDescription"), ["", "胸部"]);
     let [probed] = device.perform([request("find", "STUDY", json!({"PatientID": "B-7", "StudyDescription": "??"}))]);
     assert_eq!(values(&probed, "StudyInstanceUID"), ["2.25.2"], "the copy's description is not matched either");
-    let of_study = |uid: &str| {
-        request("find", "STUDY", json!({"PatientID": "B-7", "StudyDescription": "none", "StudyInstanceUID": uid}))
-    };
-    let [unmatched, own] = device.perform([OUTSIDE, "2.25.2"].map(of_study));
-    assert_eq!([&probed["status"], &unmatched["status"], &own["status"]], ["B000", "B000", "0000"]);
+    assert_eq!(probed["status"], "0000", "after a warning, Orthanc would discard the own match too");
     node.run(&["encounter", "close", opened["id"].as_str().expect("an ID")]).success();
 }
 

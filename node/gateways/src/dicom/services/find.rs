@@ -12,6 +12,7 @@ use tessera_dicom::dimse::identifier::{self, Identifier};
 use tessera_dicom::dimse::status;
 use tessera_policy::Sex;
 use tessera_site::catalogue::{Description, LocalPatient, copies};
+use tessera_site::features::completeness;
 use tessera_site::features::disclosure::Holding;
 use tessera_site::features::orders::Treating;
 use tokio::task::spawn_blocking;
@@ -161,18 +162,19 @@ impl Find<'_, '_> {
             Some(only) if treated.is_empty() => only,
             Some(_) => return Ok(Outcome::new(status::PARTLY_DONE, "add IssuerOfPatientID to search other sites too")),
         };
-        let mut omitted = beyond_ledger(&self.query(&[])?);
-        let is_matchable = omitted.is_empty();
-        omitted.push(tags::ISSUER_OF_PATIENT_ID);
-        let mut query = self.query(&omitted)?;
+        let mut query = self.query(&[tags::ISSUER_OF_PATIENT_ID])?;
         query.add_tag(ISSUER_OF_PATIENT_ID, &issuer)?;
         // On a node with several sites, the issuer as the device writes it could name another site's patient.
         query.history_of = Some(patient.clone());
         query.omits_concealed = true;
+        let is_matchable = asks_only_ledger(&query);
         let access = requester.node.access.for_caller(&clinician);
+        let incomplete = requester.node.site.base.completeness.incomplete_sites().unwrap_or_default();
+        let routine = completeness::notice(&incomplete).map(|it| Warning::HistoryIncomplete(it.into()));
         let search = query::all_studies(&access, query, Some(&clinician.user));
         let mut matches = self.exchange.unless_cancelled(search).await??;
-        let (ignores_keys, outcome) = (ignores_keys(&matches), outcome_of(matches.warnings()));
+        let (ignores_keys, outcome) =
+            (ignores_keys(&matches), outcome_of(matches.warnings(), routine.as_ref(), is_matchable));
         let patient = match self.local_matches.remove(&issuer) {
             Some(matched) => matched,
             None => {
@@ -189,7 +191,8 @@ impl Find<'_, '_> {
             let (requester, patient) = (requester.clone(), patient.clone());
             let outside = move || -> Result<Vec<Row>, End> {
                 let mut rows = Vec::new();
-                for study in batch.into_iter().map(|study| as_remote(study, &patient)).filter(|it| !it.collides) {
+                let batch = batch.into_iter().filter(|it| is_matchable || matches!(it, StudyMatch::Remote(_)));
+                for study in batch.map(|study| as_remote(study, &patient)).filter(|it| !it.collides) {
                     if !matches!(requester.holding(&study.description.study)?, Holding::Own(_)) {
                         rows.push(StudyMatch::Remote(study).into());
                     }
@@ -198,9 +201,6 @@ impl Find<'_, '_> {
             };
             let mut rows = spawn_blocking(outside).await??;
             rows.retain(|row| !listed.contains(&row.description.study));
-            if !is_matchable && !rows.is_empty() {
-                return Ok(Outcome::new(status::PARTLY_DONE, "other sites match only on study UID, date and modality"));
-            }
             self.send(rows, Keep::All, ignores_keys).await?;
         }
     }
@@ -298,13 +298,12 @@ fn ignores_keys<T: Send + 'static>(matches: &Matches<T>) -> bool {
     matches.warnings().iter().any(|warning| matches!(warning, Warning::Unmatched(_)))
 }
 
-/// The keys of a query that the ledger cannot answer. Matching on them would reveal a copy's attributes.
-fn beyond_ledger(query: &Query) -> Vec<Tag> {
-    let keys = query.conditions().iter().filter_map(|it| attributes::attribute(it.tag)).filter(|it| {
-        it.level == attributes::Level::Study
-            && ![STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID].contains(&it.tag)
-    });
-    keys.map(|it| Tag((it.tag >> 16) as u16, it.tag as u16)).collect()
+/// Whether a query matches only on what the ledger says. Any other match would reveal a copy's attributes.
+fn asks_only_ledger(query: &Query) -> bool {
+    query.conditions().iter().filter_map(|it| attributes::attribute(it.tag)).all(|it| {
+        it.level != attributes::Level::Study
+            || [STUDY_INSTANCE_UID, STUDY_DATE, PATIENT_ID, ISSUER_OF_PATIENT_ID].contains(&it.tag)
+    })
 }
 
 /// A patient as the site's orders, crosswalk and studies describe them. Blocks.
@@ -357,13 +356,31 @@ fn as_remote(study: StudyMatch, patient: &Description) -> RemoteStudy {
 }
 
 /// The final response, which says what the list of other sites' studies lacks.
-fn outcome_of(warnings: &[Warning]) -> Outcome {
-    let is_gap = |it: &Warning| {
-        matches!(it, Warning::HistoryFailed(_) | Warning::HistoryIncomplete(_) | Warning::Collision { .. })
-    };
-    if warnings.iter().any(is_gap) {
+///
+/// PS3.4 defines no warning status for these models, and Orthanc discards every match after one. So the `routine`
+/// warning of backlogs and switched-off nodes, which comes with every patient and can last months, is only a comment.
+fn outcome_of(warnings: &[Warning], routine: Option<&Warning>, is_matchable: bool) -> Outcome {
+    let has = |test: fn(&Warning) -> bool| warnings.iter().filter(|it| Some(*it) != routine).any(test);
+    if has(|it| matches!(it, Warning::HistoryFailed(_) | Warning::HistoryIncomplete(_) | Warning::Collision { .. })) {
         Outcome::new(status::PARTLY_DONE, "studies at other sites may be missing; see the console")
+    } else if !is_matchable || has(|it| matches!(it, Warning::RemoteUnmatched(_))) {
+        Outcome::new(status::SUCCESS, "other sites match only on study UID, date and modality")
+    } else if routine.is_some() {
+        Outcome::new(status::SUCCESS, "studies at other sites may be missing; see the console")
     } else {
         Outcome::success()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Warning, outcome_of, status};
+
+    #[test]
+    fn a_backlog_elsewhere_does_not_fail_a_query() {
+        let all = ["backlog", "no keys"].map(|it| Warning::HistoryIncomplete(it.into()));
+        for (warnings, expected) in [(&all[..1], status::SUCCESS), (&all[..], status::PARTLY_DONE)] {
+            assert_eq!(outcome_of(warnings, all.first(), true).status, expected);
+        }
     }
 }

@@ -46,8 +46,8 @@ pub async fn objects(
         true => open_complete(&service, &target, &headers, &pairs).await?,
         false => open_study(&service, &target, &headers, &pairs).await?,
     };
-    // Viewers ask for single objects. Anything else is a download, which would outlive the warning.
-    if (is_zip || target.instance.is_none()) && service.access.is_deleted_in_pacs(&proof)? {
+    // A saved file would outlive the warning. Workstations open a study by retrieving it, and get the header.
+    if is_zip && service.access.is_deleted_in_pacs(&proof)? {
         return Err(HttpError::Refused(deleted::NO_DOWNLOAD.into()));
     }
     service.access.record_export(&proof).await?;

@@ -18,6 +18,8 @@ const OUTPATIENT_VISIT_MS: u64 = 24 * 3_600_000;
 const VISIT_COUNT_DIGITS_MAX: usize = 3;
 const TIME_BYTES_MAX: usize = 64;
 const NULL: &str = "\"\"";
+/// Removes the earlier value. An empty string keeps it, because many systems send one for whatever they do not know.
+const CLEAR: &str = "<clear>";
 const ESCAPED_QUOTES: &str = r"\X2222\";
 
 /// What the next row of a record must know. The order of variants is part of the disk format.
@@ -69,7 +71,7 @@ pub fn escape_text(text: &str) -> String {
 }
 
 pub(super) fn stated(value: &Option<String>) -> Option<&str> {
-    value.as_deref().map(str::trim).filter(|it| !it.is_empty())
+    value.as_deref().map(str::trim).filter(|it| !it.is_empty() && *it != CLEAR)
 }
 
 fn optional(value: &Option<String>) -> String {
@@ -80,9 +82,8 @@ fn optional_text(value: &Option<String>) -> String {
     stated(value).map(escape_text).unwrap_or_default()
 }
 
-/// An empty string removes the earlier value, which an absent field keeps.
 fn is_cleared(value: &Option<String>) -> bool {
-    value.as_deref().is_some_and(|it| it.trim().is_empty())
+    value.as_deref().is_some_and(|it| it.trim() == CLEAR)
 }
 
 fn or_null(value: &Option<String>, write: impl FnOnce(&Option<String>) -> String) -> String {

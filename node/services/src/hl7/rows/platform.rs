@@ -14,13 +14,8 @@ const LISTED_MAX: usize = 50;
 const REASON_CHARS_MAX: usize = 5_000;
 
 pub fn patient(it: v3::Person) -> IntakePatient {
-    let [name, sex, birth_date, resident_id] = [it.name, it.sex, it.birth_date, it.resident_id].map(given);
+    let [name, sex, birth_date, resident_id] = [it.name, it.sex, it.birth_date, it.resident_id].map(Some);
     IntakePatient { id: it.id, name, sex, birth_date, resident_id, passport: None }
-}
-
-/// A platform's missing value must not clear the earlier one, as a row's empty string would.
-fn given(text: String) -> Option<String> {
-    Some(text).filter(|it| !it.trim().is_empty())
 }
 
 fn or(text: String, fallback: &str) -> String {
@@ -80,7 +75,7 @@ impl Visit {
             status: if it.event == VisitEvent::Ended { VisitRowStatus::Ended } else { VisitRowStatus::Active },
             started: or(it.started, &changed),
             changed,
-            clinician: given(it.clinician),
+            clinician: Some(it.clinician),
             inpatient: Some(it.is_inpatient),
             notice_given: None,
         };

@@ -91,12 +91,17 @@ fn an_edited_report_is_a_correction_and_an_unsigned_one_is_withdrawn() {
 }
 
 #[test]
-fn an_empty_string_clears_a_value_of_the_rows_own_record() {
-    let mut row = json!({"patient": {"id": "P1", "name": "", "sex": "", "resident_id": "", "passport": " "}});
+fn only_the_marker_clears_a_value_and_only_of_the_rows_own_record() {
+    let clear = "<clear>";
+    let mut row = json!({"patient": {
+        "id": "P1", "name": clear, "sex": clear, "birth_date": "", "resident_id": clear, "passport": clear,
+    }});
     let Event::Patient(it, _) = read::<PatientRow>(row.clone(), &mut Stage::Other) else { panic!("not a patient") };
     assert_eq!([it.id, it.name, it.sex, it.birth_date], ["P1", "", REMOVED, ""]);
     assert_eq!(it.documents.join(",").replace(REMOVED, "∅"), "∅,passport:∅");
-    for (field, value) in [("order_id", "R1"), ("status", "scheduled"), ("procedure", "CT"), ("reason", "")] {
+    for (field, value) in
+        [("order_id", "R1"), ("status", "scheduled"), ("procedure", "CT"), ("reason", clear), ("location", "")]
+    {
         row[field] = json!(value);
     }
     let Event::Orders(patient, mut orders) = read::<OrderRow>(row, &mut Stage::Other) else { panic!("not an order") };
