@@ -1,5 +1,8 @@
 //! Matches a template's sentences against a report, clause by clause and without backtracking.
 
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
 const VALUE_CHARS_MAX: usize = 32;
 /// With fewer characters of its own, a sentence would match unrelated text.
 const FIXED_CHARS_MIN: usize = 3;
@@ -9,8 +12,8 @@ type Fields = Vec<(String, String)>;
 
 enum Part {
     Words(String),
-    /// Its name, and its choices if it has any.
-    Field(String, Vec<String>),
+    /// Its name, and its choices if it has any. Its mentions share them, because copies would take quadratic memory.
+    Field(String, Rc<Vec<String>>),
 }
 
 /// A template's sentence, as clauses.
@@ -85,9 +88,9 @@ impl Sentence {
     pub fn parse(sections: [&str; 3]) -> [Vec<Self>; 3] {
         let sections = sections.map(|it| punctuated(it) + ";");
         let mentions = sections.iter().flat_map(|it| it.split('{').skip(1)).filter_map(|it| it.split_once('}'));
-        let mut choices = std::collections::BTreeMap::<&str, Vec<String>>::new();
+        let mut choices = BTreeMap::<&str, Rc<Vec<String>>>::new();
         for (name, listed) in mentions.map(|it| field(it.0)) {
-            choices.entry(name).or_default().extend(listed.map(String::from));
+            Rc::make_mut(choices.entry(name).or_default()).extend(listed.map(String::from));
         }
         let part = |name: &str| Part::Field(name.into(), choices.get(name).cloned().unwrap_or_default());
         sections.each_ref().map(|it| Self::parse_section(it, &part))
@@ -132,5 +135,17 @@ impl Sentence {
     pub fn read_all(patterns: &[Self], section: &str) -> Vec<Fields> {
         let read = |text: &str| patterns.iter().filter_map(|it| it.read(unnumbered(text))).max_by_key(Vec::len);
         section.split(';').filter_map(read).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mentions_of_a_field_share_its_choices() {
+        let [findings, ..] = Sentence::parse(["{左|右}".repeat(100).as_str(), "", ""]);
+        let Part::Field(_, choices) = &findings[0].0[0][0] else { panic!("expected a field") };
+        assert_eq!(Rc::strong_count(choices), 100);
     }
 }
