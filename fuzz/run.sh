@@ -30,9 +30,12 @@ done
 
 signature_seeds() { # corpus
     local key=$work/seed.key root=$1/seed-root
-    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=Seed -keyout "$key" -out "$root"
+    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=Seed -keyout "$key" -out "$root" \
+        -addext subjectAltName=DNS:a.example,email:a@a.example -addext certificatePolicies=1.2.3 \
+        -addext 'nameConstraints=permitted;DNS:example,permitted;email:.example,excluded;DNS:b.example' \
+        -addext policyConstraints=requireExplicitPolicy:0
     openssl x509 -in "$root" -outform DER -out "$1/seed-certificate"
-    printf report | openssl cms -sign -binary -signer "$root" -inkey "$key" -outform DER -out "$1/seed-signature"
+    printf report | openssl cms -sign -cades -binary -signer "$root" -inkey "$key" -outform DER -out "$1/seed-signature"
     printf 'R\t400101000000Z\t260101000000Z,keyCompromise\t01\tunknown\t/CN=Seed\n' >"$work/seed.index"
     openssl ca -gencrl -config <(printf '[seed]\ndatabase=%s\n' "$work/seed.index") -name seed -md sha256 -crldays 1 \
         -cert "$root" -keyfile "$key" | openssl crl -outform DER -out "$1/seed-list"

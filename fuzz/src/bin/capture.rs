@@ -21,7 +21,8 @@ fn check(file: &[u8]) {
 
 fn seeds() -> Vec<Vec<u8>> {
     let jpeg = Capture::read(bitmap(24, 0), CaptureKind::Photograph).and_then(Capture::into_preview).expect("a JPEG").1;
-    vec![bitmap(24, 0), bitmap(8, 0), bitmap(8, 1), bitmap(4, 2), jpeg, video(), b"%PDF-1.4\n%%EOF\n".to_vec()]
+    let pdf = b"%PDF-1.4\nstream\r\n\xff\xd8\xff\xe0\0\x03J\xff\xe1\0\x05GPS\xff\xda\0\x02endstream\n%%EOF\n";
+    vec![bitmap(24, 0), bitmap(8, 0), bitmap(8, 1), bitmap(4, 2), jpeg, video(), pdf.to_vec()]
 }
 
 /// Two by two pixels, with a palette of two colours.

@@ -33,6 +33,7 @@ libfuzzer_sys::fuzz_target!(init: tessera_fuzz::start(seeds), |input: &[u8]| {
 });
 
 fn check(file: Vec<u8>) {
+    let _ = tessera_table::may_disguise_values(&file);
     let _ = tessera_table::staff::read(file.clone(), None);
     let Ok(mut table) = Table::from_bytes(file.clone(), &tessera_table::Options::default()) else { return };
     let lines = lines_of(&mut table);
@@ -113,7 +114,8 @@ fn xlsx() -> Vec<u8> {
         <c t="inlineStr"><is><t>DOB</t></is></c></row><row><c s="1"><v>7</v></c><c t="str"><f>A1</f>
         <v>11010119500101005X</v></c><c s="2"><v>18264</v></c></row></sheetData></worksheet>"#,
         r#"<sst uniqueCount="2"><si><t>病人ID</t></si><si><r><t>身份证号</t></r></si></sst>"#,
-        r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="0000"/></numFmts><cellXfs count="3">
+        r#"<styleSheet><numFmts><numFmt numFmtId="164" formatCode="0000"/></numFmts>
+        <fonts><font><sz val="11"/></font></fonts><fills><fill><fgColor rgb="FFFFFF00"/></fill></fills><cellXfs count="3">
         <xf numFmtId="0"/><xf numFmtId="164"/><xf numFmtId="14"/></cellXfs></styleSheet>"#,
         &format!(r#"<workbook xmlns:r="{RELATIONSHIPS}"><sheets><sheet name="A" r:id="r1"/></sheets></workbook>"#),
         &link("worksheet", "worksheets/1.xml"),

@@ -4,9 +4,11 @@
 use std::cell::RefCell;
 use std::io::Cursor;
 
+use tessera_clinical::deidentification::KnownValues;
 use tessera_dicom::bulk::{self, BulkPath};
 use tessera_dicom::charset::{CharacterSets, CharsetPolicy, CharsetVerdict, TextKind};
 use tessera_dicom::correction::{Correction, correct};
+use tessera_dicom::deidentify::{Options, Recipe, deidentify_with};
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::frames::{FRAMES_MAX, FrameReadError, FrameTable};
 use tessera_dicom::identifiers::Uid;
@@ -64,6 +66,19 @@ impl Object<'_> {
         self.check_text(facts.charset.used());
         self.check_json(&facts.charset, walked.1);
         self.check_correction(&facts);
+        // Any other syntax is transcoded to this one first.
+        if syntax_uid.as_str() == EXPLICIT_LITTLE {
+            self.deidentify(syntax_uid, facts.charset.used());
+        }
+    }
+
+    /// Reads the descriptions and the makers' private headers.
+    fn deidentify(&self, syntax_uid: &Uid, sets: &CharacterSets) {
+        let (known, mut options) = (KnownValues::default(), Options::default());
+        options.retain_safe_private = true;
+        let new_uid = |_: &str| "2.25.1".to_owned();
+        let recipe = Recipe { new_uid: &new_uid, pseudonym: "S1", shift_days: -30, known: &known, masks: &[] };
+        let _ = deidentify_with(&|| Ok(self.source()), syntax_uid, sets, &recipe, &options, &mut std::io::sink());
     }
 
     /// The tokens, and whether they reach the end. They must nest, and the position must never move back.
@@ -170,6 +185,7 @@ fn seed(syntax_uid: &str, charset: &[u8], name: &[u8]) -> Vec<u8> {
     let mut out = DataSetBuilder::new(syntax.encoding());
     out.text(0x0008, 0x0005, "CS", charset).text(0x0008, 0x0016, "UI", CT_IMAGE.as_bytes());
     out.text(0x0008, 0x0018, "UI", b"1.2.3.4").text(0x0008, 0x0020, "DA", b"20260101");
+    out.text(0x0008, 0x103E, "LO", b"Chest 1.0 B30f");
     out.sequence(0x0008, 0x1140, |item| {
         item.text(0x0008, 0x0104, "LO", name).text(0x0008, 0x1155, "UI", b"1.2");
     });
@@ -178,10 +194,20 @@ fn seed(syntax_uid: &str, charset: &[u8], name: &[u8]) -> Vec<u8> {
     out.text(0x0020, 0x0032, "DS", b"1.5\\-2\\3e1").number(0x0028, 0x0002, 1);
     out.text(0x0028, 0x0004, "CS", b"MONOCHROME2").text(0x0028, 0x0008, "IS", b"2");
     out.number(0x0028, 0x0010, 2).number(0x0028, 0x0011, 2).number(0x0028, 0x0100, 16).number(0x0028, 0x0101, 12);
+    out.text(0x0029, 0x0010, "LO", b"SIEMENS CSA HEADER").text(0x0029, 0x1010, "OB", &csa_header());
     match syntax.is_encapsulated() {
         true => out.fragments(&[0, 0, 0, 0, 12, 0, 0, 0], &[b"\xff\xd8\xff\xd9", b"\xff\xd8", b"\xff\xd9"]),
         false => out.text(0x7FE0, 0x0010, "OW", b"0123456789abcdef"),
     };
     let data_set = if syntax.is_deflated() { deflate(&out.into_bytes()) } else { out.into_bytes() };
     [file_head(&CT_IMAGE, &"1.2.3.4", &uid, None), data_set].concat()
+}
+
+fn csa_header() -> Vec<u8> {
+    let entry = |name: &str, value: &str| {
+        let words = [1, 0, 0, 1, 77, 64, 64, 77, 64].map(u32::to_le_bytes).concat();
+        [format!("{name:\0<64}").into_bytes(), words, format!("{value:\0<64}").into_bytes()].concat()
+    };
+    let protocol = entry("MrPhoenixProtocol", "### ASCCONV BEGIN\nsSliceArray.lSize = 0x2\n### ASCCONV END");
+    [b"SV10\x04\x03\x02\x01\x02\0\0\0M\0\0\0".to_vec(), entry("B_value", "1000"), protocol].concat()
 }

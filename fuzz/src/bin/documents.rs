@@ -19,12 +19,14 @@ fn check(text: &str) {
 
 fn seeds() -> Vec<Vec<u8>> {
     let catalogue = String::from_iter(catalogue::STARTER.split_inclusive('\n').take(30));
+    let experts =
+        roster::EMPTY.to_owned() + "a,测试甲,chief,county,3A,2030-06-30,有,,chest,周一至周五 8点半-17:30,8,\n";
     let samples = [
         catalogue.as_str(),
         accreditation::DEFAULT,
         settings::DEFAULT_SETTINGS,
         hosting::DEFAULT,
-        roster::EMPTY,
+        experts.as_str(),
         consultation::settings::DEFAULT,
         include_str!("../../../policy/clinical/data/national-quality-rules.toml"),
         "site,name,city,county,alliances\ncounty-a,示例医院,示例市,示例县,示例医共体\n",

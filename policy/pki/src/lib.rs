@@ -131,6 +131,14 @@ impl Signature {
     }
 }
 
+/// For fuzzing: applies a certificate's constraints to itself. In a chain, a mutated one fails before they are read.
+#[doc(hidden)]
+pub fn exercise_constraints(encoded: &[u8]) {
+    if let Ok(it) = Certificate::parse(encoded) {
+        let _ = constraints::check(&[it.clone(), it]);
+    }
+}
+
 const fn require(holds: bool, fault: Fault) -> Result<()> {
     if holds { Ok(()) } else { Err(fault) }
 }

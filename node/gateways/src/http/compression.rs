@@ -11,20 +11,13 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures::stream::{self, StreamExt};
 
+pub use super::header_values::accepts_gzip;
+
 /// The fastest level that adapts its codes to the data, which pixels need.
 const STREAM_LEVEL: u32 = 2;
 
 /// A body that has not ended, and its encoder.
 type Encoding = Option<(BodyDataStream, GzEncoder<Vec<u8>>)>;
-
-pub fn accepts_gzip(headers: &HeaderMap) -> bool {
-    let lists = headers.get_all(header::ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
-    lists.flat_map(|list| list.split(',')).any(|coding| {
-        let (name, weight) = coding.split_once(';').unwrap_or((coding, "q=1"));
-        let weight = weight.split_once('=').and_then(|(_, number)| number.trim().parse::<f32>().ok());
-        name.trim().eq_ignore_ascii_case("gzip") && weight.is_some_and(|weight| weight > 0.0)
-    })
-}
 
 /// Most HTTP libraries also offer gzip, but it would slow a workstation on a fast network. Only `User-Agent` tells
 /// them apart, because browsers send no `Sec-Fetch` headers over plain HTTP.

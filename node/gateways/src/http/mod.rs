@@ -14,6 +14,7 @@ mod console;
 mod dicomweb;
 mod error;
 mod guard;
+mod header_values;
 mod https_only;
 mod manual;
 mod negotiation;

@@ -12,6 +12,7 @@ mod location;
 pub mod log;
 mod pace;
 mod packs;
+mod recovery_code;
 mod round;
 mod s3;
 pub mod sheet;

@@ -1,14 +1,8 @@
 //! The recovery sheet: where a copy is, its credentials and its key, as a code that people type back from paper.
-//!
-//! The code is postcard in Crockford's base 32. Each line carries its number and its own checksum, so that a typing
-//! mistake is named with its line.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
 
-use anyhow::{Context, ensure};
-use data_encoding::{Encoding, Specification};
+use anyhow::Context;
 use serde::{Deserialize, Serialize};
 use tessera_base::config::OffSiteConfig;
 use tessera_base::home::Home;
@@ -16,22 +10,11 @@ use tessera_base::http_client::HttpClient;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_consensus::wire::{decode, encode};
 
+use super::recovery_code;
 use super::s3::{Bucket, S3};
 use super::state::Folder;
 use crate::backup::repository::Repository;
 use crate::backup::store::{Directory, Store};
-
-const VERSION: u8 = 1;
-const LINE_BYTES: usize = 18;
-/// The version, the length and a checksum of the whole.
-const HEADER_BYTES: usize = 7;
-const LINES_MAX: usize = 99;
-
-static BASE32: LazyLock<Encoding> = LazyLock::new(|| {
-    let mut specification = Specification::new();
-    specification.symbols.push_str("0123456789ABCDEFGHJKMNPQRSTVWXYZ");
-    specification.encoding().expect("32 different symbols")
-});
 
 /// Derived from the site key, which no rotation changes, so a sheet stays valid.
 #[derive(Serialize, Deserialize)]
@@ -84,59 +67,19 @@ pub struct Sheet {
     pub location: Location,
 }
 
-fn checksum(number: usize, bytes: &[u8]) -> [u8; 32] {
-    blake3::Hasher::new().update(&[number as u8]).update(bytes).finalize().into()
-}
-
-/// The letters and digits of a line, in the code's alphabet.
-fn normalise(line: &str) -> String {
-    let kept: String = line.chars().map(tessera_policy::half_width).filter(char::is_ascii_alphanumeric).collect();
-    kept.to_ascii_uppercase().replace('O', "0").replace(['I', 'L'], "1")
-}
-
 impl Sheet {
     pub fn of(home: &Home, site_key: &[u8; 32], config: &OffSiteConfig) -> anyhow::Result<Self> {
         Ok(Self { key: RecoveryKey::of(site_key), name: config.name.clone(), location: Location::of(home, config)? })
     }
 
     pub(super) fn code(&self) -> anyhow::Result<String> {
-        let body = encode(self);
-        let mut bytes = [&[VERSION][..], &(body.len() as u16).to_be_bytes(), &checksum(0, &body)[..4], &body].concat();
-        ensure!(bytes.len() <= LINES_MAX * LINE_BYTES, "the copy's location is too long for a recovery sheet");
-        bytes.resize(bytes.len().next_multiple_of(LINE_BYTES), 0);
-        let lines = bytes.chunks(LINE_BYTES).zip(1..).map(|(bytes, number)| {
-            let text = BASE32.encode(&[bytes, &checksum(number, bytes)[..2]].concat());
-            let groups: Vec<&str> = (0..text.len()).step_by(4).map(|at| &text[at..at + 4]).collect();
-            format!("    {number:02}: {}", groups.join(" "))
-        });
-        Ok(lines.collect::<Vec<_>>().join("\n"))
+        recovery_code::write(&encode(self))
     }
 
     /// Reads the code from a whole sheet, or from its numbered lines alone.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
-        let read = |line: String| {
-            let (number, code) = line.split_at(line.len().checked_sub(32)?);
-            let (number, mut bytes) = (number.parse::<usize>().ok()?, BASE32.decode(code.as_bytes()).ok()?);
-            let typed = bytes.split_off(LINE_BYTES);
-            checksum(number, &bytes).starts_with(&typed).then_some((number, bytes))
-        };
-        let lines: BTreeMap<usize, Vec<u8>> = text.split(['\n', '\r']).map(normalise).filter_map(read).collect();
-        let line = |number: usize| {
-            lines.get(&number).cloned().with_context(|| {
-                format!(
-                    "line {number:02} of the recovery code is missing or mistyped: type its number and all 8 groups \
-                     (恢复码第 {number:02} 行缺失或有误，请输入行号和全部 8 组字符)"
-                )
-            })
-        };
-        let first = line(1)?;
-        ensure!(first[0] == VERSION, "the sheet was printed by a newer release: upgrade Tessera");
-        let end = HEADER_BYTES + usize::from(u16::from_be_bytes([first[1], first[2]]));
-        let bytes = (1..=end.div_ceil(LINE_BYTES)).map(line).collect::<anyhow::Result<Vec<_>>>()?.concat();
-        let body = &bytes[HEADER_BYTES..end];
-        let is_whole = checksum(0, body).starts_with(&first[3..HEADER_BYTES]);
-        ensure!(is_whole, "the lines are not all from the same sheet (这些行不属于同一张恢复单)");
-        Ok(decode("recovery code", body, body.len())?)
+        let body = recovery_code::read(text)?;
+        Ok(decode("recovery code", &body, body.len())?)
     }
 
     pub fn open(&self, ca_file: Option<&Path>, approval: Option<&Path>) -> anyhow::Result<Repository> {

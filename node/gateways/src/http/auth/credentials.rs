@@ -11,6 +11,7 @@ use tessera_site::features::accounts::{Activity, Principal, SessionKey, SignedIn
 use tessera_site::features::launch::{Launch, Launched};
 
 use super::{AuthError, launch_of};
+use crate::http::header_values::cookies;
 use crate::oidc;
 
 const CSRF_HEADER: &str = "x-csrf-token";
@@ -45,14 +46,6 @@ fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
 pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = text(headers, header::AUTHORIZATION.as_str())?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
-}
-
-fn cookies(headers: &HeaderMap) -> Vec<(String, String)> {
-    // Another application's cookie on this host may not be ASCII.
-    let lines = headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-    let line = lines.collect::<Vec<_>>().join(";");
-    let pairs = line.split(';').filter_map(|cookie| cookie.trim().split_once('='));
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 fn cookie_value(headers: &HeaderMap, wanted: &str) -> Option<String> {

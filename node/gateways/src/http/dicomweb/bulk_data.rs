@@ -20,6 +20,7 @@ use super::object::Object;
 use super::packaging::Packaging;
 use super::{Pairs, Target, open_study, root};
 use crate::http::error::HttpError;
+use crate::http::header_values::parse_range;
 use crate::http::negotiation::{self, Offer};
 use crate::http::stream::{Sink, StreamError};
 use crate::http::{Service, Shared, blocking};
@@ -143,37 +144,5 @@ impl Value {
             })?;
         }
         Ok(())
-    }
-}
-
-/// One range of bytes, empty if it lies beyond the end. Anything else is ignored, as HTTP allows.
-fn parse_range(text: &str, total: u64) -> Option<Range<u64>> {
-    let (first, last) = text.strip_prefix("bytes=")?.trim().split_once('-')?;
-    if first.is_empty() {
-        return Some(total.saturating_sub(last.parse().ok()?)..total);
-    }
-    let (first, last) = (first.parse().ok()?, if last.is_empty() { u64::MAX } else { last.parse().ok()? });
-    (first <= last).then(|| first..last.saturating_add(1).min(total))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ranges_are_parsed() {
-        let table = [
-            ("bytes=0-", Some(0..10)),
-            ("bytes=2-3", Some(2..4)),
-            ("bytes=8-99", Some(8..10)),
-            ("bytes=-3", Some(7..10)),
-            ("bytes=10-", Some(10..10)),
-            ("bytes=3-2", None),
-            ("bytes=0-1,4-5", None),
-            ("lines=0-1", None),
-        ];
-        for (text, expected) in table {
-            assert_eq!(parse_range(text, 10), expected, "{text}");
-        }
     }
 }
