@@ -66,8 +66,8 @@ impl Object<'_> {
         self.check_text(facts.charset.used());
         self.check_json(&facts.charset, walked.1);
         self.check_correction(&facts);
-        // Any other syntax is transcoded to this one first.
-        if syntax_uid.as_str() == EXPLICIT_LITTLE {
+        // Any other syntax is transcoded to this one first. A truncated value may reserve up to 96 MiB.
+        if walked.1 && syntax_uid.as_str() == EXPLICIT_LITTLE {
             self.deidentify(syntax_uid, facts.charset.used());
         }
     }
