@@ -38,6 +38,7 @@ campaigns=(
     browser::access::the_console_governs_access_and_breaks_the_glass_without_the_core
     browser::recognition::the_console_grades_maps_and_takes_a_peer_review_from_draw_to_rectification
     bench_gateway::the_gateway_benchmark_measures_every_row
+    bench_scale::the_scale_benchmark_finds_its_records_after_a_bulk_load
     browser::reading_room::browser_takes_two_townships_studies_from_registration_to_signed_pdfs
     hospital::a_crosswalk_of_any_size_is_taken_and_rows_can_be_taken_back
     network::network_a_core_with_long_round_trips_elects_a_leader_and_registers

@@ -6,6 +6,7 @@ mod addresses;
 mod alliance;
 mod backup;
 mod bench_gateway;
+mod bench_scale;
 mod browser;
 mod cds_hooks;
 mod change_log;

@@ -25,6 +25,8 @@ use crate::bench::crosswalk::resident;
 use crate::bench::fill::{patient_id, study_uid, write_studies};
 
 pub const STUDIES_PER_DISCLOSURE: u32 = 10;
+/// The start of the user name in each generated audit record.
+pub const VIEWER: &str = "doctor";
 const BATCH: usize = 4096;
 const USERS: usize = 200;
 
@@ -113,7 +115,7 @@ async fn audit(site: &Site, caller: &Caller, issuer: &Issuer, patients: u32, rou
         anyhow::Ok(Concerning::Identifiers(vec![Identifier::hospital(issuer.clone(), &patient_id(patient))?, number]))
     };
     for (number, batch) in (0..rounds).flat_map(|_| batches(patients)).enumerate() {
-        let caller = Caller { user: format!("doctor{}", number % USERS), ..caller.clone() };
+        let caller = Caller { user: format!("{VIEWER}{}", number % USERS), ..caller.clone() };
         let each = Concerning::Each(batch.map(about).collect::<anyhow::Result<_>>()?);
         site.users.audit.record_change(&caller, Action::View, each, String::new()).await;
     }

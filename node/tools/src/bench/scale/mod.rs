@@ -64,7 +64,8 @@ async fn measure(studies: u32, records_per_study: u32) -> anyhow::Result<()> {
     // Otherwise the one-time scans of a first start would visit the generated studies.
     let is_settled = async || {
         let is_scanning = client::call(&socket, api::recognition::mapping_review(), |_| {}).await?.scanning;
-        Ok((!is_scanning && node.status().await?.outbox_pending == 0).then_some(()))
+        let status = node.status().await?;
+        Ok((!is_scanning && status.freshness_ms.is_some() && status.outbox_pending == 0).then_some(()))
     };
     until("the new node is idle", is_settled).await?;
     let web = Web { address: node.http, token: create_token(&socket).await? };
@@ -91,10 +92,19 @@ async fn create_token(socket: &Path) -> anyhow::Result<String> {
 
 async fn measure_requests(web: &Web, studies: u32, records: usize) -> anyhow::Result<()> {
     let of = |patient| json!({"patient": patient_id(patient)});
-    // Each request adds a record of its own to the patient's trail, and an export has a heading.
-    sample("a patient's audit search", studies, records + 1, async |it| web.items("audit", of(it)).await).await?;
-    let export = async |it: u32| Ok(web.send("api/v1/audit/export", Some(of(it + 1))).await?.lines().count());
-    sample("a patient's audit export", studies, records + 2, export).await?;
+    // Only the generated views are counted: a trail also lists these requests, and every bulk load of the crosswalk.
+    let search = async |it: u32| {
+        let page: Value = serde_json::from_str(&web.send("api/v1/audit/search", Some(of(it))).await?)?;
+        let users = page["items"].as_array().into_iter().flatten().filter_map(|record| record["user"].as_str());
+        let views = users.filter(|user| user.starts_with(fill::VIEWER)).count();
+        anyhow::Ok(views)
+    };
+    sample("a patient's audit search", studies, records, search).await?;
+    let export = async |it: u32| {
+        let csv = web.send("api/v1/audit/export", Some(of(it + 1))).await?;
+        anyhow::Ok(csv.lines().filter(|line| line.contains(fill::VIEWER)).count())
+    };
+    sample("a patient's audit export", studies, records, export).await?;
     sample("a patient's disclosures", studies, 1, async |it| web.items("disclosures", of(it)).await).await?;
     sample("the newest disclosures", studies, 50, async |_| web.items("disclosures", json!({})).await).await?;
     let by_id = async |it: u32| web.studies(&format!("PatientID={}", patient_id(it))).await;
