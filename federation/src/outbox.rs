@@ -497,11 +497,11 @@ impl Outbox {
         let mut places = state.places;
         places.incarnation = Incarnation(newest.max(places.incarnation).0.saturating_add(stride));
         let mut batch = Batch::new();
+        state.watch.note_opening(&mut batch, self.federation, places.incarnation);
         other_writer::put_bases(&mut batch, self.federation, (places.incarnation, state.progress.map(|it| it.told)));
         batch.put(OUTBOX, places_key(self.federation), encode(&places));
         let ticket = self.engine.submit(batch)?;
         state.places = places;
-        state.watch.opened.get_or_insert(places.incarnation);
         state.signatures = Default::default();
         for lane in Lane::ALL {
             let progress = &mut state.progress[slot(lane)];

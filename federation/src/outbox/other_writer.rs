@@ -20,17 +20,28 @@ pub enum OtherWriter {
 /// An incarnation, and the place of its number 0 in each lane.
 type Bases = (Incarnation, [u64; 2]);
 
+/// An opening's [`Watch::previous`], and the incarnation that it began. The outbox has used nothing between them.
+type Opening = ((Incarnation, [u64; 2]), Incarnation);
+
+/// Of more openings without an entry, the second oldest is forgotten. The oldest follows the last known entry.
+const OPENINGS_MAX: usize = 64;
+
 pub(super) struct Watch {
     /// The incarnation on the disk at opening, and how many numbers of each lane it can have used.
     previous: (Incarnation, [u64; 2]),
-    /// The first incarnation since the opening.
-    pub opened: Option<Incarnation>,
+    /// The openings that the ledger has not vouched for. They are stored, because a run may end before it catches up.
+    unchecked: Vec<Opening>,
+    is_open: bool,
     has_written: bool,
     found: Option<OtherWriter>,
 }
 
 fn bases_key(federation: FederationId) -> Vec<u8> {
     prefix(federation, b'b')
+}
+
+fn openings_key(federation: FederationId) -> Vec<u8> {
+    prefix(federation, b'o')
 }
 
 pub(super) fn put_bases(batch: &mut Batch, federation: FederationId, bases: Bases) {
@@ -46,7 +57,23 @@ impl Watch {
         // Earlier releases store none. Zero can only hide a rollback, never invent one.
         let [urgent, bulk] = stored.filter(|it| it.0 == places.incarnation).map_or([0; 2], |it| it.1);
         let used = [places.urgent.next.saturating_sub(urgent), places.bulk.next.saturating_sub(bulk)];
-        Ok(Self { previous: (places.incarnation, used), opened: None, has_written: false, found: None })
+        let stored = engine.get(OUTBOX, &openings_key(federation))?;
+        let stored: Option<Vec<Opening>> =
+            stored.map(|bytes| decode("outbox openings", &bytes, bytes.len())).transpose()?;
+        let unchecked = stored.unwrap_or_default();
+        Ok(Self { previous: (places.incarnation, used), unchecked, is_open: false, has_written: false, found: None })
+    }
+
+    /// Stores this opening with its first incarnation.
+    pub fn note_opening(&mut self, batch: &mut Batch, federation: FederationId, opened: Incarnation) {
+        if std::mem::replace(&mut self.is_open, true) {
+            return;
+        }
+        if self.unchecked.len() >= OPENINGS_MAX {
+            self.unchecked.remove(1);
+        }
+        self.unchecked.push((self.previous, opened));
+        batch.put(OUTBOX, openings_key(federation), encode(&self.unchecked));
     }
 }
 
@@ -63,16 +90,22 @@ impl Outbox {
             watch.found = watch.found.max(is_overtaken.then_some(OtherWriter::Concurrent));
             return Ok(());
         }
-        let (previous, used) = watch.previous;
         let newest = kernel::incarnation(replica.view(), &self.node)?.unwrap_or_default();
         watch.has_written = newest == state.places.incarnation && !is_overtaken;
-        // An urgent command of this run may reach the replica together with the forgotten entries.
-        let mut is_foreign = match watch.opened.filter(|_| watch.has_written) {
-            Some(opened) => kernel::has_incarnation_between(replica.view(), &self.node, previous, opened)?,
-            None => newest > previous,
-        };
-        for lane in Lane::ALL.into_iter().filter(|_| previous != Incarnation(0)) {
-            is_foreign |= kernel::next_sequence(replica.view(), &self.stream(previous, lane))?.0 > used[slot(lane)];
+        let mut is_foreign = !watch.has_written && newest > watch.previous.0;
+        for &((previous, used), opened) in &watch.unchecked {
+            // An urgent command of this run may reach the replica together with the forgotten entries.
+            is_foreign |=
+                newest > previous && kernel::has_incarnation_between(replica.view(), &self.node, previous, opened)?;
+            for lane in Lane::ALL.into_iter().filter(|_| previous != Incarnation(0)) {
+                is_foreign |= kernel::next_sequence(replica.view(), &self.stream(previous, lane))?.0 > used[slot(lane)];
+            }
+        }
+        if (is_foreign || watch.has_written) && !watch.unchecked.is_empty() {
+            let mut batch = Batch::new();
+            batch.delete(OUTBOX, openings_key(self.federation));
+            self.engine.submit(batch)?;
+            watch.unchecked.clear();
         }
         // A new outbox counts too: the directory may be a copy from before the node's first start in this federation.
         if is_foreign {

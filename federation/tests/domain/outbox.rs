@@ -569,6 +569,27 @@ fn a_rollback_is_noticed_although_a_new_command_overtakes_the_catching_up() {
     }
 }
 
+#[test]
+fn a_rollback_is_noticed_once_although_the_node_first_restarts_offline() {
+    for restarts in [false, true] {
+        let mut scene = scene();
+        scene.disk.flush_all();
+        let snapshot = scene.disk.image();
+        if restarts {
+            scene.outbox = open(&scene.world, &scene.disk, 1);
+        }
+        scene.enqueue(consent(1));
+        scene.drain();
+        scene.live_on(MemoryEngine::restore(&snapshot));
+        for expected in [Some(OtherWriter::Earlier), None] {
+            scene.disk.flush_all();
+            scene.crash(0);
+            scene.drain();
+            assert_eq!(scene.outbox.other_writer(), expected);
+        }
+    }
+}
+
 /// The numbers that lie in the outbox, read from its table without handing anything out.
 fn waiting(scene: &Scene) -> BTreeSet<u32> {
     use tessera_storage::engine::View;

@@ -10,7 +10,7 @@ use crate::states::states;
 operations! {
     /// The results that this hospital's laboratories have sent.
     pub trait LaboratoryApi {
-        /// The last 90 days' results for the patient of one of this site's studies.
+        /// The last 90 days' results for the patient of one of this site's studies, and older ones under a legal hold.
         #[http(Get "/laboratory/studies/{study}", Images)]
         async fn study_results(study: String) -> StudyResults;
 

@@ -59,6 +59,7 @@ use crate::features::examinations::Examinations;
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
+use crate::features::liveness::CONTACTS;
 use crate::features::messages::Messages;
 use crate::features::monthly_report::MonthlyReports;
 use crate::features::orders::{Orders, Repeats};
@@ -445,6 +446,7 @@ impl Site {
             SiteRequest::Deliver(it) if it.topic == STAFF_NAMES => {
                 self.exchange.inbox.answer(from, &it, async { self.staff_names().answer(&it) }).await
             }
+            SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
             SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
         }
     }

@@ -187,6 +187,24 @@ fn an_earlier_releases_studies_are_checked_for_their_extent_and_for_an_infants_a
 }
 
 #[test]
+fn an_age_that_is_out_of_reach_is_reported_and_read_when_its_storage_returns() {
+    let (world, uid) = (World::with_assessed_study(), "1.2.6");
+    world[A].store_quiet(Description { series_description: "aged 003D".into(), ..examined(uid, 1, "胸部CT平扫") });
+    world.publish(A);
+    let (store, view) = (&world[A].base.store, world[A].base.catalogue.view());
+    let hash = crate::catalogue::objects_of(view, uid, None).unwrap()[0].hash;
+    EXTENTS.remove(store, uid).unwrap();
+    store.remove(Prefix::AssessmentScan, b"").unwrap();
+    for is_away in [true, true, false] {
+        *crate::lock(&world[A].host.lost_objects) = Vec::from_iter(is_away.then_some(hash));
+        world.executor.advance(600_000);
+        world.publish(A);
+        assert_eq!(world[A].quality.assessor.unread_finding().unwrap().is_some(), is_away);
+        assert_eq!(infants::is_marked(view, uid).unwrap(), !is_away);
+    }
+}
+
+#[test]
 fn a_lost_grade_is_recovered_from_the_ledger() {
     let world = World::with_assessed_study();
     world.grade(EXAMINED, Grade::D);

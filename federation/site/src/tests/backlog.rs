@@ -334,7 +334,7 @@ pub(super) fn pass_with(world: &World, running: &[usize], minutes: u64) {
     for _ in 0..minutes / 5 {
         world.executor.advance(299_000);
         world.commit();
-        running.iter().for_each(|it| world[*it].base.completeness.liveness.run_once().unwrap());
+        running.iter().for_each(|it| ok(world[*it].base.completeness.liveness.run_once()));
     }
 }
 
@@ -370,7 +370,8 @@ fn a_silent_node_is_named_even_after_its_last_entry_is_pruned() {
 fn a_node_whose_connection_ends_is_soon_silent_unless_it_writes() {
     let world = World::with_study();
     upgrade_all_but_c(&world);
-    world[B].base.completeness.liveness.note_connected(vec![world[CLINIC].id()], world.now()).unwrap();
+    pass_with(&world, &[A, B], 10);
+    crate::lock(&world.network.cut_off).insert(world[CLINIC].id());
     for (minutes, sites) in [(10, 0), (15, 1)] {
         pass_with(&world, &[A, B], minutes);
         assert_eq!(told(&world).len(), sites);
@@ -378,6 +379,21 @@ fn a_node_whose_connection_ends_is_soon_silent_unless_it_writes() {
     world.grant(CLINIC, &patient(1));
     pass_with(&world, &[A, B], 30);
     assert!(told(&world).is_empty());
+}
+
+#[test]
+fn a_member_learns_from_the_core_that_a_node_has_failed() {
+    let world = World::with_study();
+    upgrade_all_but_c(&world);
+    let silent = || Vec::from_iter(world[CLINIC].base.completeness.liveness.silent().unwrap().iter().map(|it| it.0));
+    pass_with(&world, &[A, B, CLINIC], 30);
+    assert!(silent().is_empty());
+    crate::lock(&world.network.cut_off).insert(world[B].id());
+    pass_with(&world, &[A, CLINIC], 20);
+    assert_eq!(silent(), [world[B].id()]);
+    crate::lock(&world.network.cut_off).clear();
+    pass_with(&world, &[A, B, CLINIC], 10);
+    assert!(silent().is_empty());
 }
 
 #[test]

@@ -10,10 +10,11 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v4::{ASSIGNMENT, AssignmentPublic};
 use tessera_federation::{history, machine};
 use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Purpose, PurposeScope, StudyScope};
+use tessera_storage::MemoryEngine;
 use tessera_storage::engine::Batch;
 
 use super::harness::{
-    A, B, C, CLINIC, EXAMINED, STUDY, World, error_code, examined, image, ok, patient, ready, site_id,
+    A, B, C, CLINIC, EXAMINED, REGULATOR, STUDY, World, error_code, examined, image, ok, patient, ready, site_id,
 };
 use super::shared_node::{county, doctor_at};
 use crate::features::consent::{RevokeConsent, revocation_draft};
@@ -240,6 +241,36 @@ fn a_departed_hospitals_opt_out_holds_until_its_custodian_has_the_patients_form(
     assert!(!world[A].allows(&patient(1)));
     assert_eq!(lift(C, 1, "F1"), None);
     assert!(world[A].allows(&patient(1)));
+}
+
+#[test]
+fn a_custodians_revocation_is_resubmitted_after_a_recovery_but_a_refused_attempt_is_not() {
+    let mut world = with_protocol_4(World::with_study());
+    let (consent, denial) = (world[CLINIC].record_grant(&patient(2)), opt_out(&world, CLINIC));
+    world.commit_times(2);
+    world.remove_clinic();
+    world.vote_for(&Change::Custodian { node: world[CLINIC].id(), custodian: world[A].site_id() }, &[A, B]);
+    world.backup_of(A);
+    let images =
+        Vec::from_iter((A..=REGULATOR).map(|at| [world[at].host.disk.image(), world[at].host.ledger_disk.image()]));
+    assert_eq!(error_code(world.revoke(A, denial, Some(&patient(1)))), Some("input.form_required"));
+    let request = RevokeConsent { consent, patient: Some(patient(2).reveal_command_form()) };
+    world.while_committing(world[A].consent.consents.revoke_on_form(&world[A].caller(), request, "F1")).unwrap();
+    (0..2).for_each(|_| world.journal(A));
+    for (at, [disk, ledger]) in images.iter().enumerate() {
+        world.restart_with(at, |host| {
+            host.ledger_disk = MemoryEngine::restore(ledger).auto_flush(true);
+            if at != A {
+                host.disk = MemoryEngine::restore(disk).auto_flush(true);
+            }
+        });
+    }
+    world.commit_times(2);
+    let is_revoked =
+        |id: ConsentId| machine::consent(world[B].base.ledger.state(), &id).unwrap().unwrap().revoked.is_some();
+    assert!(!is_revoked(consent));
+    (0..2).for_each(|_| world.journal(A));
+    assert_eq!([consent, denial].map(is_revoked), [true, false]);
 }
 
 #[test]

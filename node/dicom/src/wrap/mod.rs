@@ -87,7 +87,7 @@ fn document(mut file: Vec<u8>) -> Result<Content, WrapError> {
     if !is_whole || file.len() > DOCUMENT_BYTES_MAX {
         return Err(WrapError::Document);
     }
-    pdf::blank_picture_metadata(&mut file);
+    pdf::blank_metadata(&mut file);
     Ok(Content::Pdf(file))
 }
 

@@ -85,6 +85,7 @@ impl Node {
         all.warn("records.unreadable", || operations.coded_unreadable_warning());
         all.warn("identity", || operations.coded_identity_warning());
         all.check("identity", || Ok(self.site.renumbering_findings()?));
+        all.check("identity", || Ok(self.site.quality.assessor.unread_finding()?));
         all.warn("access", || operations.coded_access_warnings());
         all.check("groups", || Ok(self.site.group_findings()?));
         all.warn("recognition", || operations.coded_recognition_warnings());

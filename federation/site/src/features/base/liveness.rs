@@ -2,15 +2,20 @@
 //!
 //! An idle node writes a no-op as a sign of life. Every node compares the others' stream positions with those of its last
 //! round, and stores when they moved, because a light replica prunes the entries. All times are the ledger's.
-//! In a small federation, a lost connection shows a failure much sooner.
+//! Lost contact shows a failure much sooner. Only core nodes probe, and the others ask them, because probes between all
+//! pairs would use up the relays' circuits.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::kernel::{self, KIND_NOTHING, gates};
 use tessera_consensus::wire::v1::{Leaf, Role};
-use tessera_consensus::{Incarnation, Lane, LedgerIndex, NodeId, Sequence, Stream, UnixMillis};
+use tessera_consensus::wire::{decode, encode};
+use tessera_consensus::{Incarnation, Lane, LedgerIndex, NodeId, Sequence, SiteId, Stream, UnixMillis};
+use tessera_federation::MessageId;
+use tessera_federation::wire::v2::{Message, SiteReply, SiteRequest, Topic};
 use tessera_federation::wire::v4;
 use tessera_storage::engine::Batch;
 
@@ -29,8 +34,12 @@ const ROUND_EVERY_MS: u64 = 300_000;
 /// A longer time between two rounds may be an outage of the core. The nodes then get as long to write again.
 pub(crate) const GRACE_MS: u64 = 900_000;
 pub(crate) const SIGN_MISSED_AFTER_MS: u64 = SIGN_AFTER_MS + GRACE_MS;
-/// Up to this many nodes stay connected with each other. Among more, a closed connection means nothing.
-const CONNECTED_NODES_MAX: usize = 32;
+const PROBES_AT_ONCE: usize = 64;
+/// A question without a body. A core node answers with its [`Contacts`], and any other with none.
+pub(crate) const CONTACTS: Topic = Topic(41);
+
+/// The last round in which a core node reached each node, including itself.
+type Contacts = BTreeMap<NodeId, UnixMillis>;
 
 tables! {
     /// Node: when it last wrote to the ledger, and whether it is silent.
@@ -62,8 +71,7 @@ pub(crate) struct Liveness {
     store: Arc<Store>,
     runtime: Arc<dyn Runtime>,
     peers: Arc<dyn Peers>,
-    /// The last round in which each node was connected.
-    connected_at: Mutex<BTreeMap<NodeId, UnixMillis>>,
+    contacts: Mutex<Contacts>,
     rounds: Mutex<Option<Rounds>>,
     /// Caches [`Self::silent`].
     silent: Mutex<Option<Vec<(NodeId, UnixMillis)>>>,
@@ -83,7 +91,7 @@ impl Liveness {
             store,
             runtime,
             peers,
-            connected_at: Mutex::default(),
+            contacts: Mutex::default(),
             rounds: Mutex::default(),
             silent: Mutex::default(),
         }
@@ -105,6 +113,9 @@ impl Liveness {
         self.ledger.caught_up().await;
         loop {
             let (rounds, this) = (self.ledger.wait_for(|| self.next_round()).await, self.clone());
+            if let Err(error) = self.update_contacts(rounds.last).await {
+                tracing::warn!(%error, "failed to find out which nodes are reachable; will retry");
+            }
             if let Err(error) = self.runtime.offload(move || this.round(rounds)).await {
                 tracing::warn!(%error, "failed to check for silent nodes; will retry");
             }
@@ -125,7 +136,6 @@ impl Liveness {
     fn round(&self, Rounds { first, last: now }: Rounds) -> Result<()> {
         let mut stored = BTreeMap::from_iter(LAST_HEARD.all(&self.store)?.into_iter().map(|it| (it.node, it)));
         let mut batch = Batch::new();
-        self.note_connected(self.peers.connected(), now)?;
         for node in self.watched_nodes()? {
             let before = stored.remove(&node);
             let mut heard = self.last_heard(node, before, now)?;
@@ -150,19 +160,49 @@ impl Liveness {
         Ok(())
     }
 
-    pub fn note_connected(&self, nodes: Vec<NodeId>, now: UnixMillis) -> Result<()> {
-        if kernel::nodes(self.ledger.state())?.iter().filter(|it| it.is_active()).count() <= CONNECTED_NODES_MAX {
-            lock(&self.connected_at).extend(nodes.into_iter().map(|node| (node, now)));
+    async fn update_contacts(&self, now: UnixMillis) -> Result<()> {
+        let mut nodes = self.watched_nodes()?;
+        if self.ledger.is_core()? {
+            let mut reached = self.peers.connected();
+            reached.push(self.ledger.node());
+            nodes.retain(|it| !reached.contains(it));
+            let replies = self.ask(&nodes).await?;
+            reached.extend(replies.into_keys());
+            lock(&self.contacts).extend(reached.into_iter().map(|node| (node, now)));
         } else {
-            lock(&self.connected_at).clear();
+            let core = self.ledger.core_nodes()?;
+            nodes.retain(|it| core.contains(it));
+            let replies = self.ask(&nodes).await?;
+            *lock(&self.contacts) = newest_contacts(replies, now);
         }
         Ok(())
     }
 
-    /// Whether a node has written nothing since its connection ended. One that writes has only lost its link to this one.
+    /// The replies of those that can be reached.
+    async fn ask(&self, nodes: &[NodeId]) -> Result<BTreeMap<NodeId, SiteReply>> {
+        // The question concerns no site.
+        let (site, id) = ("node".parse::<SiteId>()?, MessageId::from_bytes([0; 16]));
+        let question = Message { id, from: site.clone(), to: site, topic: CONTACTS, body: Vec::new() };
+        let mut replies = BTreeMap::new();
+        for chunk in nodes.chunks(PROBES_AT_ONCE) {
+            let asked =
+                Vec::from_iter(chunk.iter().map(|it| self.peers.ask_site(*it, SiteRequest::Deliver(question.clone()))));
+            let results = join_all(asked).await;
+            replies.extend(chunk.iter().zip(results).filter_map(|(node, result)| Some((*node, result.ok()?))));
+        }
+        Ok(replies)
+    }
+
+    pub fn answer(&self) -> SiteReply {
+        let is_core = self.ledger.is_core().unwrap_or(false);
+        let contacts = if is_core { lock(&self.contacts).clone() } else { Contacts::new() };
+        SiteReply::Answered(encode(&contacts).into())
+    }
+
+    /// Whether a node has written nothing since the last contact. One that writes has only lost some of its links.
     fn has_vanished(&self, heard: &Heard, now: UnixMillis) -> bool {
-        let connected_at = lock(&self.connected_at).get(&heard.node).copied();
-        connected_at.is_some_and(|at| heard.at < at.plus_ms(GRACE_MS) && now.since(at.max(heard.at)) >= GRACE_MS)
+        let reached_at = lock(&self.contacts).get(&heard.node).copied().filter(|_| heard.node != self.ledger.node());
+        reached_at.is_some_and(|at| heard.at < at.plus_ms(GRACE_MS) && now.since(at.max(heard.at)) >= GRACE_MS)
     }
 
     /// The nodes that write signs of life. Earlier releases write none, and nor does a node on its own.
@@ -206,7 +246,25 @@ impl Liveness {
 
     /// What the worker does at a certificate.
     #[cfg(test)]
-    pub fn run_once(&self) -> Result<()> {
-        self.next_round().map_or(Ok(()), |it| self.round(it))
+    pub async fn run_once(&self) -> Result<()> {
+        let Some(rounds) = self.next_round() else { return Ok(()) };
+        self.update_contacts(rounds.last).await?;
+        self.round(rounds)
     }
+}
+
+/// Merges the core's answers. A core node that has missed a round would make every node seem lost, so it is ignored.
+fn newest_contacts(replies: BTreeMap<NodeId, SiteReply>, now: UnixMillis) -> Contacts {
+    let mut newest = Contacts::new();
+    for (core, reply) in replies {
+        let SiteReply::Answered(bytes) = reply else { continue };
+        let contacts: Contacts = decode("contacts", &bytes, bytes.len()).unwrap_or_default();
+        if contacts.get(&core).is_some_and(|at| now.0.abs_diff(at.0) < 2 * ROUND_EVERY_MS) {
+            for (node, at) in contacts {
+                let known = newest.entry(node).or_insert(UnixMillis(0));
+                *known = at.min(now).max(*known);
+            }
+        }
+    }
+    newest
 }

@@ -60,6 +60,8 @@ pub(crate) enum Kind {
     DueErasure,
     /// Study UID: the UID of a study that contradicts it, and whether in name, sex and birth date, until that is resolved.
     Conflict,
+    /// A consent that this site revoked as a custodian: the same. A refused attempt leaves a local revocation too.
+    CustodyRevocation,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

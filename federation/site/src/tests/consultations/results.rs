@@ -151,6 +151,21 @@ fn no_new_value_is_sent_after_an_opt_out() {
 }
 
 #[test]
+fn an_old_result_is_shown_under_a_legal_hold_but_not_sent_automatically() {
+    let alliance = Alliance::with_tested_patient();
+    let (node, laboratory) = (&alliance[CLINIC], &alliance.at(CLINIC).laboratory);
+    alliance.send_result(&person("P4X"), version("CR", Final, 9, "88"));
+    alliance.executor.advance(92 * crate::DAY_MS);
+    alliance.commit_times(2);
+    let operator = node.caller();
+    let shown = || values(&ok(laboratory.read(&operator, &alliance.tested())).0);
+    assert_eq!(shown(), "");
+    alliance.while_committing(node.retention.place_hold(&operator, Target::Patient(PATIENT.into()), "纠纷")).unwrap();
+    laboratory.delete_expired().unwrap();
+    assert_eq!([shown(), values(&alliance.offered_results())], ["88", ""]);
+}
+
+#[test]
 fn results_and_reviews_follow_a_merge_and_its_undo_and_results_expire() {
     let alliance = Alliance::with_tested_patient();
     let (node, laboratory, doctor) = (&alliance[CLINIC], &alliance.at(CLINIC).laboratory, alliance.user("doctor").1);

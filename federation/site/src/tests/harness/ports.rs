@@ -189,7 +189,10 @@ impl Images for NoImages {
 
     /// A series description such as `aged 006Y` states it.
     fn stated_age(&self, object: &ObjectRecord) -> Result<Option<String>, ImageError> {
-        Ok(object.description.series_description.strip_prefix("aged ").map(str::to_owned))
+        match object.description.series_description.strip_prefix("aged ") {
+            Some(_) if self.is_lost(object)? => Err(ImageError("out of reach".into())),
+            age => Ok(age.map(str::to_owned)),
+        }
     }
 
     /// A report's text is its device model.

@@ -5,11 +5,13 @@ use tessera_consensus::kernel::{self, Standing};
 use tessera_federation::{history, machine};
 use tessera_policy::ConsentId;
 
+use super::act::audited;
 use super::desk::form_number;
 use super::recorder::revocation_draft;
 use super::terms::is_denial;
 use super::{ConsentError, Consents, RevokeConsent, Revoked};
 use crate::features::audit::Action;
+use crate::store::journal::wire::Kind;
 use crate::{Caller, InputError, Result, message};
 
 impl Consents {
@@ -81,7 +83,9 @@ impl Consents {
         let act =
             self.act(caller, Action::ConsentRevoked, Some(patient), message!(" as custodian, signed form {form}"));
         if machine::consent(self.ledger.state(), &consent)?.is_some_and(|it| it.revoked.is_none()) {
-            self.revoke_here(Some(&act), &consent, vec![revocation_draft(consent)]).await?;
+            let mut batch = audited(Some(&act), &consent)?;
+            self.store.restrict(&mut batch, Kind::CustodyRevocation, consent.as_bytes(), &consent);
+            self.revoke_with(batch, &consent, vec![revocation_draft(consent)]).await?;
         }
         act.finish(&consent).await;
         self.await_revocation(caller, &request).await

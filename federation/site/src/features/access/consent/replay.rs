@@ -49,6 +49,14 @@ impl Recorder {
         self.store.submit(batch).map(drop)
     }
 
+    /// The ledger checks that this site is still the custodian.
+    pub(crate) fn resubmit_as_custodian(&self, consent: ConsentId) -> Result<()> {
+        if machine::consent(self.ledger.state(), &consent)?.is_some_and(|it| it.revoked.is_none()) {
+            self.commands.enqueue(vec![revocation_draft(consent)], Batch::new())?;
+        }
+        Ok(())
+    }
+
     pub(crate) fn resubmit_revocation(&self, consent: ConsentId) -> Result<()> {
         match machine::consent(self.ledger.state(), &consent)? {
             Some(known) if known.revoked.is_some() || !self.ledger.may_change(&known.node)? => Ok(()),

@@ -11,7 +11,7 @@ use tessera_federation::outbox::Draft;
 use tessera_federation::policy_site;
 use tessera_federation::wire::v1::EvidenceProof;
 use tessera_policy::{ConsentId, ConsentTerms, Grantee};
-use tessera_storage::engine::Ticket;
+use tessera_storage::engine::{Batch, Ticket};
 
 use super::act::{Act, audited};
 use super::grant::Awaited;
@@ -134,7 +134,11 @@ impl Consents {
         consent: &ConsentId,
         drafts: Vec<Draft>,
     ) -> Result<()> {
-        let mut batch = audited(act, consent)?;
+        self.revoke_with(audited(act, consent)?, consent, drafts).await
+    }
+
+    /// The same in one write with `batch`.
+    pub(super) async fn revoke_with(&self, mut batch: Batch, consent: &ConsentId, drafts: Vec<Draft>) -> Result<()> {
         self.records.put_revoked(&mut batch, consent, None)?;
         match self.commands.enqueue(drafts, batch.clone()) {
             Err(full) if full.is_outbox_full() => self.enforce(self.store.submit(batch)?).await.and(Err(full)),

@@ -153,8 +153,8 @@ impl Assessor {
             match self.catch_up(study, measured.is_none() && inspection.checked.is_some()) {
                 Ok(late) => measured = measured.or(late),
                 Err(error) if error.is_disk_failure() => return Err(error),
-                // Evicted images that are out of reach must not hold up the mapping. The next scan reads them.
-                Err(error) => tracing::warn!(%error, "failed to read the age and extent of an old study"),
+                // Evicted images that are out of reach must not hold up the mapping.
+                Err(error) => self.note_unread(uid, &error)?,
             }
         }
         let (items, settings) = (self.standards.catalogue()?, self.standards.settings()?);

@@ -14,11 +14,12 @@ use tessera_storage::engine::Batch;
 
 use super::Assessor;
 use super::assessor::Cause;
-use crate::Result;
 use crate::catalogue::feed;
 use crate::catalogue::{self, Phase, StudyRecord, declared, removal};
+use crate::finding::Finding;
 use crate::retry::{Backoff, ROUND_PAUSE};
 use crate::store::tables;
+use crate::{Result, SiteError, message};
 
 /// A study is checked once no object has arrived for this long.
 const SETTLE_MS: u64 = 2_000;
@@ -31,6 +32,8 @@ const RECENT_DAYS: i32 = 90;
 const SCAN_SLICE_MS: u64 = 500;
 /// The scan pauses while the outbox holds more commands, so that it delays no live work.
 const SCAN_OUTBOX_MAX: u64 = 256;
+/// Storage that is out of reach is tried rarely, because its timeout holds up live work.
+const UNREAD_RETRY_MS: u64 = 600_000;
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Scan {
@@ -46,6 +49,11 @@ tables! {
     /// How far the stored studies were mapped with the present catalogue.
     ASSESSMENT_SCAN: Table<(), Scan> {
         number: Prefix::AssessmentScan, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
+        owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
+    }
+    /// The last old study whose age or extent could not be read since the scan began, and when that was tried.
+    UNREAD_STUDY: Table<(), Option<(String, UnixMillis)>> {
+        number: 783, scope: Federation, key: Fixed(b""), format: Frozen, indexes: [],
         owner: Node, restore: Backup, correction: Impersonal, deletion: Never("there is only one"),
     }
 }
@@ -215,7 +223,40 @@ impl Assessor {
             return Ok(scan);
         }
         let scan = Scan { id: self.runtime.random(), basis, after: Some(String::new()) };
-        ASSESSMENT_SCAN.write(&self.store, &(), &scan).map(|_| scan)
+        let mut batch = Batch::new();
+        ASSESSMENT_SCAN.put(&self.store, &mut batch, &(), &scan);
+        UNREAD_STUDY.put(&self.store, &mut batch, &(), &None);
+        self.store.submit(batch).map(|_| scan)
+    }
+
+    pub(super) fn note_unread(&self, uid: &str, error: &SiteError) -> Result<()> {
+        tracing::warn!(%error, "failed to read the age and extent of an old study; will retry");
+        UNREAD_STUDY.write(&self.store, &(), &Some((uid.to_owned(), self.clock.wall()))).map(drop)
+    }
+
+    /// Warns while the images of old studies are out of reach.
+    pub fn unread_finding(&self) -> Result<Option<Finding>> {
+        let text = message!("some old studies cannot be read, so a baby's study may still be in its mother's history");
+        let remedy = message!("reconnect the storage that holds old images; the node then checks them by itself");
+        let unread = UNREAD_STUDY.get(&self.store, &())?.flatten();
+        Ok(unread.map(|_| Finding::warning("identity.ages_unread", text).remedy(remedy)))
+    }
+
+    /// Starts the scan again once the study that was out of reach can be read.
+    fn retry_unread(&self, remaining: &mut Remaining) -> Result<()> {
+        let Some((uid, tried)) = UNREAD_STUDY.get(&self.store, &())?.flatten() else { return Ok(()) };
+        remaining.again_in(UNREAD_RETRY_MS);
+        if self.clock.wall().0.abs_diff(tried.0) < UNREAD_RETRY_MS {
+            return Ok(());
+        }
+        let is_checked = self.get(&uid)?.is_some_and(|it| it.inspection.checked.is_some());
+        if let Some(study) = catalogue::study(self.catalogue.view(), &uid)?
+            && let Err(error) = self.catch_up(&study, is_checked)
+        {
+            return self.note_unread(&uid, &error);
+        }
+        remaining.again_in(0);
+        ASSESSMENT_SCAN.remove(&self.store, &()).map(drop)
     }
 
     fn scan(&self, remaining: &mut Remaining) -> Result<()> {
@@ -232,6 +273,9 @@ impl Assessor {
             let next = catalogue::studies_after(self.catalogue.view(), last, 1)?.pop();
             self.revisit(next.as_ref(), remaining)?;
             after = next.map(|study| study.description.study);
+        }
+        if after.is_none() {
+            self.retry_unread(remaining)?;
         }
         let _writing = self.catalogue.lock();
         if after != scan.after && self.stored_scan()?.as_ref() == Some(&scan) {

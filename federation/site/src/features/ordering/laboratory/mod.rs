@@ -68,11 +68,29 @@ impl Laboratory {
 
     /// The recent results of a study's patient, newest first. A study whose identity is under review has none.
     pub(crate) fn recent(&self, study: &StudyRecord) -> Result<Vec<LabResult>> {
+        self.only_recent(self.undoubted(study)?)
+    }
+
+    /// The results that a user sees and may choose: the recent ones, and under a legal hold the older ones too.
+    pub(crate) fn shown(&self, study: &StudyRecord) -> Result<Vec<LabResult>> {
+        let (mut all, today) = (self.undoubted(study)?, self.orders.standards.today()?);
+        let is_old = |it: &LabResult| it.age_days(today).is_some_and(|days| days > KEPT_DAYS);
+        let is_held = match self.holds.get().and_then(Weak::upgrade) {
+            Some(holds) if all.iter().any(is_old) => {
+                holds.may_hold_patient(self.orders.input.identities.resolve(study)?.local)?
+            }
+            _ => false,
+        };
+        all.retain(|it| it.status != Status::Withdrawn && (is_recent(it.age_days(today)) || (is_held && is_old(it))));
+        Ok(all)
+    }
+
+    fn undoubted(&self, study: &StudyRecord) -> Result<Vec<LabResult>> {
         let (all, undoubted) = (self.of_study(study)?.results, Ground::Undoubted(study.description.study.clone()));
         if all.is_empty() || self.validity.check(Viewer::Node, &[undoubted])?.is_some() {
             return Ok(Vec::new());
         }
-        self.only_recent(all)
+        Ok(all)
     }
 
     /// Whether a study's patient has so many results that older routine ones may have been dropped.
@@ -86,9 +104,9 @@ impl Laboratory {
         Ok(all)
     }
 
-    /// The recent results of the patient of an [own study](Self::own_study), and its pathology review.
+    /// The recent or held results of the patient of an [own study](Self::own_study), and its pathology review.
     pub async fn read(&self, caller: &Caller, study: &StudyRecord) -> Result<(Vec<LabResult>, Option<Review>)> {
-        let (results, review) = (self.recent(study)?, self.review_of(study)?);
+        let (results, review) = (self.shown(study)?, self.review_of(study)?);
         if !results.is_empty() || review.is_some() {
             let about = Concerning::filed(study);
             self.orders.audit.record_access(caller, Action::Search, about, AUDIT_DETAIL.into()).await?;

@@ -47,7 +47,7 @@ impl Laboratory {
     pub async fn review(&self, caller: &Caller, study: &StudyRecord, result: &str, verdict: Verdict) -> Result<bool> {
         let is_meant =
             |it: &LabResult| it.key() == result && it.kind == Kind::Pathology && it.status != Status::Preliminary;
-        let Some(conclusion) = self.recent(study)?.into_iter().find(is_meant) else { return Ok(false) };
+        let Some(conclusion) = self.shown(study)?.into_iter().find(is_meant) else { return Ok(false) };
         let review = Review {
             study: study.description.study.clone(),
             patient: study.patient.clone(),

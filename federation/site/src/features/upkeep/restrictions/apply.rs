@@ -27,7 +27,7 @@ fn is_record(entry: &Entry, prefix: Prefix) -> bool {
 }
 
 fn has_command(entry: &Entry) -> bool {
-    matches!(entry.kind, Kind::Denial | Kind::Rows | Kind::DueErasure)
+    matches!(entry.kind, Kind::Denial | Kind::Rows | Kind::DueErasure | Kind::CustodyRevocation)
         || is_record(entry, Prefix::Erasures)
         || is_record(entry, Prefix::LocalRevocations)
 }
@@ -112,7 +112,7 @@ impl Restrictions {
             Kind::AlgorithmInput => {
                 Ok(self.catalogue.note_exposure(&String::from_utf8_lossy(&entry.subject), entry.read()?)?)
             }
-            Kind::SentReferral | Kind::DueErasure => Ok(()),
+            Kind::SentReferral | Kind::DueErasure | Kind::CustodyRevocation => Ok(()),
             Kind::EndedReferral => self.referrals.replay_ending(&entry.read()?),
             Kind::ClosedEncounter => self.encounters.remove(&entry.read()?, true, Batch::new()).map(drop),
             Kind::Conflict => self.reopen(&String::from_utf8_lossy(&entry.subject), Batch::new()),
@@ -171,6 +171,7 @@ impl Restrictions {
             Kind::Rows => return self.merges.resubmit_unlink(entry.read()?).await,
             Kind::DueErasure => self.erasure.resubmit_due(entry)?,
             Kind::Denial => self.recorder.resubmit_denial(entry.read()?)?,
+            Kind::CustodyRevocation => self.recorder.resubmit_as_custodian(entry.read()?)?,
             _ => {
                 let Record { name, content: Some(_) } = entry.read::<Record>()? else { return Ok(Round::Done) };
                 if is_record(entry, Prefix::Erasures) {

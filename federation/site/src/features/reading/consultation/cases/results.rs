@@ -79,7 +79,7 @@ impl Cases {
 
     /// The entries for the results that a requester has ticked.
     pub(crate) fn chosen_results(&self, study: &StudyRecord, keys: &[String]) -> Result<Vec<Event>> {
-        let mut results = if keys.is_empty() { Vec::new() } else { self.laboratory.recent(study)? };
+        let mut results = if keys.is_empty() { Vec::new() } else { self.laboratory.shown(study)? };
         if keys.len() > RESULTS_MAX || keys.iter().any(|key| results.iter().all(|it| it.key() != *key)) {
             return Err(invalid(
                 "results",
