@@ -269,13 +269,15 @@ async function reading() {
   await go(resident, 'Worklist');
   await see(resident, 'Nothing to show');
   await request(doctor);
-  await row(resident, '测试患者').getByRole('timer').first().waitFor();
+  await row(resident, '***').getByRole('timer').first().waitFor();
   await menuCount(resident, 'worklist', 1);
   await captureBoth(resident, 'worklist');
   await row(resident, 'Awaiting acceptance').waitFor();
 
   await go(resident, 'My work');
   await handle(resident, 'Accept or decline');
+  await see(resident, 'come once you accept');
+  assert.doesNotMatch(await resident.locator('body').innerText(), /测试患者|气胸/);
   await button(resident, 'Accept').click();
   await see(resident, QUESTION);
   await awaitImage(resident, 1);

@@ -45,7 +45,7 @@ pub fn hold_meeting(federation: &Federation, walk: &str) -> String {
     }));
     federation.settle();
     let request = "consult request --user doctor --service hosted --specialty chest --agreement verbal --question 能否手术 --history 咳嗽 --study";
-    let studies = [slices[0].study.as_str(), "--prior", prior[0].study.as_str()];
+    let studies = [slices[0].study.as_str(), "--prior", prior[0].study.as_str(), "--expert", "reader@county"];
     nodes[0].run(&Vec::from_iter(request.split(' ').chain(studies))).success();
     let case = nodes[0].ask(&["consult", "list"])["items"][0]["id"].clone();
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| scratch.folder("shots"), PathBuf::from);

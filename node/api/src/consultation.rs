@@ -599,6 +599,9 @@ pub struct Consultation {
     /// The caller declined or lost the case, so the patient and the texts are left out.
     #[serde(default)]
     pub concealed: bool,
+    /// The patient, the texts, the agreement and the study's UID are placeholders until an expert here accepts.
+    #[serde(default)]
+    pub outline: bool,
     pub assignments: Vec<CaseAssignment>,
     pub vacancies: Vec<Vacancy>,
     /// While there is a vacancy: a sentence for each of the requester's consultation contracts that has expired.

@@ -88,7 +88,11 @@ impl Services {
         self.world.truth.is_expelled(host)
     }
 
-    fn owner_of(case: &Case) -> Host {
+    fn owner_of(&self, case: &Case) -> Host {
+        if case.state.request.is_outline() {
+            let owner = self.world.founding.identities.iter().find(|it| it.site == *case.state.owner());
+            return owner.expect("a founded site").host;
+        }
         Examination::of_uid(&case.state.study().uid).expect("a generated study").host
     }
 
@@ -158,7 +162,7 @@ impl Services {
 
     /// An expert's hospital that has confirmed the end of an assignment does not offer the reading any more.
     pub(super) fn check_worklists(&self, case: &Case, sent: &SentLog, readings: &Readings) {
-        if sent.is_diverged || self.is_excused(self.host) || self.is_excused(Self::owner_of(case)) {
+        if sent.is_diverged || self.is_excused(self.host) || self.is_excused(self.owner_of(case)) {
             return;
         }
         self.check_writers(case);
@@ -174,7 +178,7 @@ impl Services {
     /// The working copies of a case's study open only for users whose assignment lasts, as far as this hospital was told.
     pub(super) fn check_viewers(&self, case: &Case) -> Result<()> {
         let (uid, site, mut assigned) = (&case.state.study().uid, self.reading_site(), BTreeSet::new());
-        if self.is_excused(self.host) || self.is_excused(Self::owner_of(case)) {
+        if self.is_excused(self.host) || self.is_excused(self.owner_of(case)) {
             return Ok(());
         }
         for (_, sent) in self.witness.casebook().cases.sent.iter().filter(|((to, _), _)| *to == self.host) {

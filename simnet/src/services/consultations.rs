@@ -322,7 +322,7 @@ impl Services {
             _ if self.puts_off(own.at, manner.answers_after_ms) => return Ok(()),
             _ if manner.declines => return self.step(expert, case, decline("busy"), "reading declined").await,
             AssignmentState::Offered => return self.step(expert, case, Step::Accept, "reading accepted").await,
-            _ if self.puts_off(own.at, manner.reports_after_ms) => return Ok(()),
+            _ if case.state.request.is_outline() || self.puts_off(own.at, manner.reports_after_ms) => return Ok(()),
             _ => {}
         }
         if !service.is_here(expert, study)? {

@@ -157,6 +157,10 @@ impl CaseRecord {
             sent.entries.truncate(from + same);
             (sent.delivered, sent.is_diverged) = (sent.delivered.min(from + same), true);
         }
+        // The whole log replaces an outline.
+        if from == 0 && sent.entries.first().is_some_and(Entry::begins_outline) && !entries[0].begins_outline() {
+            sent.entries.iter_mut().zip(entries).for_each(|(known, it)| known.clone_from(it));
+        }
         sent.entries.extend(entries.iter().skip(sent.entries.len() - from).cloned());
         if is_delivered && from <= sent.delivered {
             sent.delivered = sent.delivered.max(from + entries.len());

@@ -131,7 +131,10 @@ impl Services {
         } else if message.topic == Topic::CONSULTATION {
             let CaseMessage { case, body } = CaseMessage::from_bytes(&message.body).expect("the site's own message");
             match body {
-                Body::Entries { from: 0, .. } => self.hold(case.as_bytes(), EXISTS),
+                // A case cannot be rebuilt from its outline.
+                Body::Entries { from: 0, entries } if !entries[0].begins_outline() => {
+                    self.hold(case.as_bytes(), EXISTS)
+                }
                 Body::Step(entry) => text_of(&entry).into_iter().for_each(|text| self.hold(case.as_bytes(), text)),
                 _ => {}
             }

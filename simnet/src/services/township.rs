@@ -12,7 +12,7 @@ use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use tessera_federation::wire::v1::Tag;
 use tessera_policy::{Purpose, Role};
 use tessera_site::features::consultation::wire::{Agreement, Text};
-use tessera_site::features::consultation::{Case, NewCase, NewMaterial, Submission};
+use tessera_site::features::consultation::{Case, NewCase, NewMaterial, Step, Submission};
 use tessera_site::features::contracts::{Contract, ContractState, ProposeContract};
 use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::policy::PolicyDocument;
@@ -162,6 +162,10 @@ impl Services {
             let is_assigned = |it: &Caller| case.assignment_to(it).is_some_and(|it| it.is_open());
             let expert = EXPERTS.map(|it| self.user(it)).into_iter().find(is_assigned).ok_or("nobody is assigned")?;
             let (id, study) = (case.id().to_string(), case.state.study());
+            if case.state.request.is_outline() && service.steps_open_to(&expert, &case).contains(&"accept") {
+                service.act(&expert, &id, Step::Accept).await?;
+            }
+            require(!case.state.request.is_outline(), "the case's details have not arrived")?;
             if !service.is_here(&expert, study)? {
                 service.fetch(&expert, &id, study.uid.as_str(), Arc::new(drop)).await?;
             }

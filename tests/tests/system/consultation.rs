@@ -88,13 +88,16 @@ impl Expert {
         text(&await_value("a reservation", next, |it| it["studies"][0].is_string())["id"]).to_owned()
     }
 
-    /// Waits until the case's studies have arrived without being asked for, and accepts it.
+    /// Waits until the case's studies have arrived without being asked for, and accepts it. An outline is accepted first.
     #[track_caller]
     pub fn accept(&self, id: &str) -> Value {
+        let accept = || self.act(id, &json!({"action": "accept"}));
+        let offer = await_value("the offer", || self.case(id), |it| it["studies"].is_array());
+        let accepted = (offer["outline"] == true).then(accept);
         let is_ready = |it: &Value| it["studies"].as_array().is_some_and(|all| all.iter().all(|it| it["here"] == true));
         await_value(&format!("the prefetch for {}", self.name), || self.case(id), is_ready);
         assert_eq!(self.client.get(&format!("{CASES}?list=worklist")).json()["items"][0]["id"], id);
-        self.act(id, &json!({"action": "accept"}))
+        accepted.unwrap_or_else(accept)
     }
 
     #[track_caller]

@@ -18,6 +18,12 @@ export const CONSULTATION_TEXT = {
   patientChecked: ["I have checked that these images are this patient's", '我已核对，本次检查的图像确属该患者'],
   checkPatientFirst: ['Check the patient, and tick the box.', '请核对患者后勾选。'],
   caseOptOutUnchecked: ['This was sent without checking for an opt-out at another hospital. The requesting hospital should ask the patient.', '送出时未能核实患者是否已在其他医院登记禁止调阅，请申请医院向患者确认。'],
+  outlineOffered: [
+    "The patient's details, the history and the images ({count}) come once you accept. You can still decline afterwards.",
+    '接诊后即可查看患者信息、病史和图像（共 {count} 幅）。查看后如无法承接，仍可退回。',
+  ],
+  outlineAccepted: ['Accepted. Waiting for the requesting hospital to send the details.', '已接诊，正在等待申请医院发来病例资料。'],
+  outlineEnded: ["This offer has ended. Your hospital did not receive the patient's details.", '本次派单已结束，本院未收到患者资料。'],
   patientConcealed: ['You are not handling this request, so the patient and the history are no longer shown.', '本申请已不由您处理，不再显示患者身份和病史。'],
   unsentReadings: ['Not sent for hosted reading: dated, or received, over 7 days ago (the last 20 at most)', '以下检查的检查日期或接收时间已超过 7 天，未送托管阅片（最多列出最近 20 项）'],
   unsentReadingsHelp: ["If one needs a report, request it by hand, and check the scanner's date.", '如需出具报告，请手动申请，并核对设备日期。'],
@@ -94,8 +100,8 @@ export const CONSULTATION_TEXT = {
   criticalPhone: ['Phone for critical findings', '危急值联系电话'],
   agreement: ["Patient's agreement", '患者知情同意'],
   consultationAgreementHelp: [
-    'It must cover any contracted hospital that is asked, even if that declines, and that other members can infer that the consultation took place. A sensitive study needs a signed form.',
-    '须告知患者：资料可能发给任一签约医院（含随后不承接的），联盟其他成员也可能推知有过此次会诊。敏感检查须签署书面同意书。',
+    'It must cover any contracted hospital, and that other members can infer that the consultation took place. A hospital that you name or that hosts your reading gets the details at once, and others only when they accept. In an emergency, or until the federation has completed its upgrade, every hospital that is asked gets them at once. A sensitive study needs a signed form.',
+    '须告知患者：资料可能发给任一签约医院，联盟其他成员也可能推知有过此次会诊。指定专家所在医院和托管医院会立即收到资料，其他医院接诊后才会收到；急诊或联盟尚未完成升级时，受邀医院均会立即收到。敏感检查须签署书面同意书。',
   ],
   agreementHelp: ['A sensitive study needs a signed form.', '敏感检查须签署书面同意书。'],
 

@@ -174,7 +174,7 @@ async fn close_cases(staff: &Staff, studies: &[String]) -> anyhow::Result<Vec<St
 async fn time_requests(staff: &Staff, studies: &[String]) -> anyhow::Result<Vec<String>> {
     println!("\nfrom a request at one node to the expert's worklist at another, on loopback   (target: 1 s)");
     println!("  routing, access rules, durable writes at both nodes, the live update and the first page, all by HTTP;");
-    println!("  one request after another, while the images of earlier ones are prefetched");
+    println!("  one request after another; the expert accepts none, so no images are sent");
     let (mut times, mut ids) = (Vec::new(), Vec::new());
     for study in studies {
         let begun = Instant::now();

@@ -127,7 +127,7 @@ async fn request(federation: &Federation, study: &str) -> anyhow::Result<String>
     Ok(case.summary.id)
 }
 
-/// Waits until the case is on the expert's worklist and its images have been prefetched, and accepts it.
+/// Waits until the case is on the expert's worklist, accepts it, and waits for its images.
 async fn open(expert: &Session, id: &str) -> anyhow::Result<()> {
     let (begun, path) = (Instant::now(), format!("/consultations/{id}"));
     until("the case is on the expert's worklist", async || {
@@ -135,13 +135,14 @@ async fn open(expert: &Session, id: &str) -> anyhow::Result<()> {
         Ok(worklist.items.iter().any(|it| it.id == id).then_some(()))
     })
     .await?;
+    expert.post::<Consultation>(&format!("{path}/actions"), &CaseAction::Accept).await?;
     let objects = until("the images are prefetched", async || {
         let case: Consultation = expert.get(&path).await?;
         Ok(case.studies.first().filter(|it| it.here).map(|it| it.objects))
     })
     .await?;
-    say(format!("on the worklist, with its {objects} images ready, after {:.1} s", begun.elapsed().as_secs_f64()));
-    expert.post::<Consultation>(&format!("{path}/actions"), &CaseAction::Accept).await.map(drop)
+    say(format!("accepted, with its {objects} images ready, after {:.1} s", begun.elapsed().as_secs_f64()));
+    Ok(())
 }
 
 fn report(impression: &str, advice: &str) -> ReportText {

@@ -147,7 +147,7 @@ fn a_readers_images_stay_on_the_screen_while_a_series_is_added() {
     prepare(&federation);
     let (setup, township, study) = (write_setup(&federation), &federation.nodes[TOWNSHIP], STUDIES[1][0]);
     let request = "consult request --service hosted --question 请阅片 --history 咳嗽 --agreement verbal --study";
-    let case = township.ask(&Vec::from_iter(request.split(' ').chain([study])));
+    let case = township.ask(&Vec::from_iter(request.split(' ').chain([study, "--expert", "resident@county"])));
     let mut slice = slices(STUDIES[1]).remove(0);
     slice["SeriesInstanceUID"] = format!("{study}.2").into();
     slice["SOPInstanceUID"] = format!("{study}.2.1").into();

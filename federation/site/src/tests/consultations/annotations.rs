@@ -16,7 +16,7 @@ use crate::features::retention::Target;
 fn written(protocol: u8) -> (Alliance, String) {
     let alliance = Alliance::new();
     (3..=protocol).for_each(|version| alliance.activate_protocol(version));
-    let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
+    let id = alliance.accepted_by("resident", new_case(CHEST, Service::Hosted));
     alliance.read("resident", &id);
     (alliance, id)
 }

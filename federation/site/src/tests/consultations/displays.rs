@@ -79,7 +79,7 @@ fn each_signed_version_records_its_display_and_protocol_4_tells_the_requester() 
     for protocol in [3, 4] {
         let (mut alliance, desk, phone) = (Alliance::new(), screen(1366, 768, 100), screen(1080, 2400, 300));
         (3..=protocol).for_each(|version| alliance.activate_protocol(version));
-        let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
+        let id = alliance.accepted_by("resident", new_case(CHEST, Service::Hosted));
         alliance.read("resident", &id);
         alliance.fetch("auditor", &id, CHEST).unwrap();
         alliance.check_display(&desk, "阅片室", [DIGITS; 2], true).unwrap();

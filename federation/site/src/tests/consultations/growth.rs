@@ -35,7 +35,7 @@ impl Screen {
         alliance.store_report(REPORT);
         alliance[CLINIC].store_quiet(scan(CHEST, 2, "胸部CT平扫"));
         let id = match way {
-            Way::Case => Some(alliance.request(new_case(CHEST, Service::Hosted)).unwrap()),
+            Way::Case => Some(alliance.accepted_by("resident", new_case(CHEST, Service::Hosted))),
             Way::Referral => Some(alliance.refer(letter("hospital-b", &[CHEST])).unwrap()),
             Way::Consent => {
                 alliance.register(CLINIC);

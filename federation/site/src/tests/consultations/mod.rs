@@ -19,6 +19,7 @@ mod lateness;
 mod linkability;
 pub(super) mod marks;
 mod meetings;
+mod outlines;
 mod pins;
 mod pool;
 mod priors;
@@ -130,6 +131,15 @@ impl World {
         [A, B].repeat(3).into_iter().for_each(|node| run_workers(&self[node]));
     }
 
+    /// The expert accepts a case of which their node has only the outline.
+    pub(crate) fn accept_outline(&self, at: usize, expert: &Caller, id: &str) {
+        let service = &self[at].exchange.consultations;
+        if service.book.get(&id.parse().unwrap()).unwrap().is_some_and(|it| it.state.request.is_outline()) {
+            ok(service.act(expert, id, Step::Accept));
+            self.settle_cases();
+        }
+    }
+
     /// A case on a study of hospital A that is not routed yet.
     pub(crate) fn requested_case(&self, study: &str) -> String {
         contract(self, A, B);
@@ -150,6 +160,7 @@ impl World {
         new.material.priors = priors.iter().map(ToString::to_string).collect();
         let id = ok(self[A].exchange.consultations.request(&self[A].caller(), new)).id().to_string();
         self.settle_cases();
+        self.accept_outline(B, expert, &id);
         for uid in [study].iter().chain(priors) {
             ok(self[B].exchange.consultations.fetch(expert, &id, uid, Arc::new(drop)));
         }
@@ -205,6 +216,12 @@ impl Alliance {
         let case = ready(self.at(CLINIC).request(&self.user("doctor").1, new));
         self.settle();
         case.map(|it| it.id().to_string())
+    }
+
+    /// A request that its first expert has accepted.
+    fn accepted_by(&self, user: &str, new: NewCase) -> String {
+        let id = self.request(new).unwrap();
+        self.act(user, &id, Step::Accept).map(|()| id).unwrap()
     }
 
     fn seen_by(&self, user: &str, id: &str) -> Arc<Case> {

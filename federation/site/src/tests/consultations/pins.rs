@@ -41,7 +41,9 @@ impl World {
         self.enrol(B, "auditor,A,chief,county,3A,permanent,permanent,chest,9");
         let id = self.requested_case(study);
         self.settle_cases();
-        (id, self[B].signed_in("auditor", Role::Radiologist))
+        let expert = self[B].signed_in("auditor", Role::Radiologist);
+        self.accept_outline(B, &expert, &id);
+        (id, expert)
     }
 
     pub(crate) fn sign_with_key_image(&self, study: &str, (id, expert): (&str, &Caller)) {

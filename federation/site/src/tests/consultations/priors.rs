@@ -43,9 +43,12 @@ impl Alliance {
     }
 
     fn reading(&self) -> String {
-        let id = self.request(NewCase { agreement: Some(Agreement::SignedForm), ..new_case(CHEST, Service::Hosted) });
+        let id = self.accepted_by(
+            "resident",
+            NewCase { agreement: Some(Agreement::SignedForm), ..new_case(CHEST, Service::Hosted) },
+        );
         self.find_priors();
-        id.unwrap()
+        id
     }
 
     fn priors_of(&self, id: &str) -> Vec<String> {
@@ -150,7 +153,7 @@ fn an_automatic_prior_that_becomes_restricted_leaves_and_the_reader_stays() {
         assert_eq!(error_code(alliance.fetch("resident", &id, "1.4.1")), Some("disclosure.refused"));
         alliance.find_priors();
         assert_eq!(alliance.priors_of(&id), [OWN, THIRD]);
-        assert_eq!(alliance.assignments(&id), ["resident offered"]);
+        assert_eq!(alliance.assignments(&id), ["resident reading"]);
     }
 }
 
@@ -257,7 +260,7 @@ fn a_reader_lists_the_history_and_gets_only_the_patients_ordinary_studies_on_req
 fn a_reader_learns_no_identifier_of_a_patient_without_a_history() {
     let alliance = Alliance::with_history(4);
     alliance[CLINIC].store_quiet(Description { patient_id: "2".into(), ..scan("1.4.8", 1, "胸部CT平扫") });
-    let id = alliance.request(new_case("1.4.8", Service::Hosted)).unwrap();
+    let id = alliance.accepted_by("resident", new_case("1.4.8", Service::Hosted));
     let history = || ok(alliance[B].priors.history(&alliance.user("resident").1, &id));
     assert!(matches!(history(), CaseHistory::Unknown));
     alliance.find_priors();
@@ -273,7 +276,7 @@ fn during_a_backlog_an_empty_history_is_unknown_and_names_no_identifier() {
     alliance[A].base.catalogue.set_listed(&Listed { device: "PACS".into(), site, coverage: Coverage::Dated }).unwrap();
     alliance.publish(A);
     alliance[CLINIC].store_quiet(Description { patient_id: "2".into(), ..scan("1.4.8", 1, "胸部CT平扫") });
-    let id = alliance.request(new_case("1.4.8", Service::Hosted)).unwrap();
+    let id = alliance.accepted_by("resident", new_case("1.4.8", Service::Hosted));
     alliance.find_priors();
     assert!(alliance.seen_by("resident", &id).state.priors.identifier().is_none());
     assert!(matches!(ok(alliance[B].priors.history(&alliance.user("resident").1, &id)), CaseHistory::Unknown));

@@ -76,7 +76,7 @@ fn a_signer_on_another_node_confirms_a_due_date_only_if_the_holder_tracks_it() {
         alliance.activate_protocol_3();
         alliance.activate_protocol(4);
         ok(alliance[tracking].exchange.follow_ups.configure(&alliance[tracking].caller(), true, false));
-        let id = alliance.request(new_case(CHEST, Service::Difficult)).unwrap();
+        let id = alliance.accepted_by("chest", new_case(CHEST, Service::Difficult));
         alliance.fetch("chest", &id, CHEST).unwrap();
         let (service, signer) = alliance.user("chest");
         let warnings = service.check_report(&signer, &id, &report("建议6个月后复查。").text, true).unwrap();

@@ -251,7 +251,7 @@ fn a_pathology_review_reaches_the_signer_until_its_conclusion_is_corrected() {
     let alliance = Alliance::with_tested_patient();
     alliance.activate_protocol_3();
     alliance.activate_protocol(4);
-    alliance.read("chest", &alliance.request(new_case(TESTED, Service::Difficult)).unwrap());
+    alliance.read("chest", &alliance.accepted_by("chest", new_case(TESTED, Service::Difficult)));
     alliance.send_result(&person("P4X"), version("PATH", Final, 9, "腺癌"));
     let ((service, doctor), key) = (alliance.user("doctor"), alliance.offered_results()[0].key());
     let listed = || {

@@ -299,6 +299,7 @@ fn dropped_evidence_returns_to_a_reader_that_has_moved() {
     let [asking, reading] = [B, A].map(|node| &world[node].exchange.consultations);
     let id = ok(asking.request(&world[B].caller(), new_case(study, Service::Hosted))).id().to_string();
     world.settle_cases();
+    world.accept_outline(A, &expert, &id);
     ok(reading.fetch(&expert, &id, study, Arc::new(drop)));
     assert!(ok(reading.submit(&expert, &id, Submission { is_confirmed: true, ..report("右肺上叶结节。") })).0);
     world.settle_cases();

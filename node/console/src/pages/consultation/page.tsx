@@ -47,7 +47,22 @@ const NEWS = ['corrected', 'study-changed'] as const;
 export function CasePage() {
   const id = useRoute().split('/')[1] ?? '';
   const query = useQuery({ queryKey: caseKey(id), queryFn: () => call(api.GET('/consultations/{id}', { params: { path: { id } }, ...BACKGROUND })) });
-  return <Loaded query={query}>{of => <CaseView key={id} of={of} />}</Loaded>;
+  return <Loaded query={query}>{of => (of.outline ? <Outline key={id} of={of} /> : <CaseView key={id} of={of} />)}</Loaded>;
+}
+
+/** All that a hospital which routing has picked knows until its expert accepts. */
+function Outline({ of }: { of: Case }) {
+  const [{ t }, { withContacts }, { own, requester }] = [useText(), useContacts(), of.summary];
+  const notice = !isOpenAssignment(own) ? 'outlineEnded' : own.state === 'offered' ? 'outlineOffered' : 'outlineAccepted';
+  return (
+    <div className="stack">
+      <Heading of={of} />
+      <Interruption />
+      <Notice type="info" title={t(notice, { count: of.studies[0]!.objects })} />
+      {of.undelivered && <Notice type="warning" title={withContacts(t('caseUndelivered'), [requester.site])} />}
+      <CaseTimeline of={of} />
+    </div>
+  );
 }
 
 /** The study beside its best prior, if there is room. One that arrives after the reader has begun does not change the screen. */

@@ -160,7 +160,8 @@ impl ConsultationApi for Operations {
 
     async fn act_on_case(&self, id: String, action: CaseAction) -> Result<Consultation> {
         let (caller, step) = (self.caller(), parse_step(action)?);
-        self.consultation_shown(&caller, &*self.answer(self.consultations().act(&caller, &id, step).await)?)
+        let case = self.answer(self.consultations().act(&caller, &id, step).await)?;
+        self.consultation_shown(&caller, &*self.answer(self.consultations().await_details(&caller, case).await)?)
     }
 
     async fn consultation(&self, id: String) -> Result<Consultation> {

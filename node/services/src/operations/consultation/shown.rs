@@ -245,6 +245,12 @@ impl Operations {
     }
 
     fn case_studies(&self, caller: &Caller, state: &CaseState) -> Result<Vec<ConsultedStudy>> {
+        if state.request.is_outline() {
+            return Ok(vec![ConsultedStudy {
+                withdrawn: false,
+                ..self.consulted_study(caller, state.study(), false)?
+            }]);
+        }
         state.studies.iter().enumerate().map(|(at, it)| self.consulted_study(caller, it, at > 0)).collect()
     }
 
@@ -303,6 +309,7 @@ impl Operations {
             may_lack_results: case.may_lack_results(),
             opt_out_unchecked: case.entries().any(Entry::is_opt_out_warning),
             concealed: concealed.is_some(),
+            outline: request.is_outline(),
             attachments: attachments.collect::<Result<_>>()?,
             assignments: state.assignments.iter().filter_map(|it| self.case_assignment(state, it.id)).collect(),
             expired_contracts: match state.vacancies.is_empty() || !case.is_requested_by(caller) {

@@ -161,6 +161,7 @@ forward! {
         fn pooled(caller: &Caller) -> Result<Vec<Arc<Case>>>;
         fn pooled_count(caller: &Caller) -> Result<usize>;
         fn assigned_count(caller: &Caller) -> usize;
+        async fn await_details(caller: &Caller, case: Arc<Case>) -> Result<Arc<Case>>;
         async fn claim(caller: &Caller, id: &ConsultationId) -> Result<()>;
         async fn take(caller: &Caller, id: &str) -> Result<Arc<Case>>;
         async fn next_case(caller: &Caller, after: Option<&str>, filter: &CaseFilter, is_ahead: bool)

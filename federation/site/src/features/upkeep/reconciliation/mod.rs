@@ -187,6 +187,8 @@ impl MessageHandler for Reconciliation {
             (Body::Review(it), Some(_)) => return self.reviews.take_returned(batch, &parties, *it),
             (Body::Score(it), Some(_)) => return self.reviews.take_score(batch, &parties, &it, true),
             (Body::Disclosure(it), Some(_)) => return self.recalls.take_returned(batch, &parties, *it),
+            // An outline cannot bring its case back.
+            (Body::Log { entries, .. }, None) if entries.first().is_some_and(|it| it.begins_outline()) => {}
             // Part of an answer that is no longer awaited. A log that was rejected in time stays so.
             (Body::Log { case, .. }, None) => return Ok(self.consultations.book.get(&case)?.is_some()),
             _ => {}

@@ -160,7 +160,8 @@ impl Cases {
         hash: Digest,
     ) -> Result<()> {
         let Some(attachment) = state.attachments.iter().find(|it| it.hash == hash) else { return Ok(()) };
-        let is_assigned = state.assignments.iter().any(|it| it.has_access && it.offer.expert.site == *to);
+        let is_assigned = state.assignments.iter().any(|it| it.has_access && it.offer.expert.site == *to)
+            && !change.record.is_outlined_for(state, to);
         if to == state.owner() || (is_assigned && change.record.wanted.insert((to.clone(), hash))) {
             for (part, bytes) in (0..).zip(self.whole(change.record.id, attachment)?.unwrap_or_default()) {
                 self.writer.send(

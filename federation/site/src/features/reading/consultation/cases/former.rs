@@ -6,23 +6,12 @@ use tessera_consensus::UnixMillis;
 
 use super::Cases;
 use crate::features::consultation::log::book::Record;
-use crate::features::consultation::wire::{Entry, Event, Material, Patient, Person, Request, Study};
+use crate::features::consultation::wire::{Entry, Event, Person};
 use crate::features::consultation::{AssignmentState, Case, CaseState};
 use crate::{Caller, DAY_MS};
 
 /// An expert who has lost a case may be about to send a late reply or a critical finding.
 const LATE_REPLY_MS: u64 = DAY_MS;
-
-fn without_patient(request: &Request) -> Request {
-    let (sex, birth_date, id, issuer, date, description, accession) = Default::default();
-    Request {
-        patient: Patient { name: "***".into(), sex, birth_date, id, issuer },
-        study: Study { date, description, accession, ..request.study.clone() },
-        question: String::new(),
-        material: Material::default(),
-        ..request.clone()
-    }
-}
 
 impl Case {
     /// From when a party has no more need of the case. `None` while it takes part, and for good once it has reported,
@@ -59,7 +48,7 @@ impl Cases {
         }
         let reduced = |it: &Entry| match &it.event {
             Event::Requested(request) => {
-                Entry { by: it.by.clone(), event: Event::Requested(Box::new(without_patient(request))), ..*it }
+                Entry { by: it.by.clone(), event: Event::Requested(Box::new(request.without_patient())), ..*it }
             }
             Event::Cancelled { .. } => Entry { by: None, event: Event::Cancelled { reason: String::new() }, ..*it },
             Event::Declined { .. } if it.by.as_ref().is_some_and(is_party) => it.clone(),

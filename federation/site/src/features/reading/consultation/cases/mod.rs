@@ -127,7 +127,8 @@ impl Cases {
                         || self.unreceived(caller, case).is_some()),
             ),
         ];
-        steps.into_iter().filter_map(|(name, is_open)| is_open.then_some(name)).collect()
+        let is_possible = |name: &str| !state.request.is_outline() || matches!(name, "accept" | "decline" | "seen");
+        steps.into_iter().filter_map(|(name, is_open)| (is_open && is_possible(name)).then_some(name)).collect()
     }
 
     pub(super) fn unreceived(&self, caller: &Caller, case: &Case) -> Option<u32> {

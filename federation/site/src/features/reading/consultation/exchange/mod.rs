@@ -58,6 +58,11 @@ impl MessageHandler for CaseExchange {
         let Ok(CaseMessage { case: id, body }) = CaseMessage::from_bytes(&message.body) else { return Ok(false) };
         let (_updating, (from, to)) = (self.book.lock(), (&message.from, &message.to));
         let known = self.book.get(&id)?;
+        if self.answers_lost_offer(message, known.as_deref(), &body)? {
+            return self.messages.submit(batch).map(|_| true);
+        }
+        // The entries that are here for good. Those of an outline are yet to be replaced.
+        let had = known.as_ref().filter(|it| !it.state.request.is_outline()).map_or(0, |it| it.record.log.len());
         let is_from_owner = match body {
             Body::Entries { .. } => true,
             Body::Step(_) | Body::Resend(_) => false,
@@ -82,7 +87,7 @@ impl MessageHandler for CaseExchange {
         change.record.pending.retain(|it| it.by.is_some());
         let is_valid = match (body, &known) {
             (Body::Entries { from: position, .. }, _) if position as usize > change.record.log.len() => {
-                let body = Body::Resend(change.record.log.len() as u32);
+                let body = Body::Resend(had as u32);
                 self.writer.send(&mut change.batch, (to, from), id, body)?;
                 return self.messages.submit(change.batch).map(|_| true);
             }
@@ -102,7 +107,6 @@ impl MessageHandler for CaseExchange {
         if !is_valid || !is_within_limits(&change.record.log) {
             return Ok(false);
         }
-        let had = known.as_ref().map_or(0, |it| it.record.log.len());
         self.signing.verify_arrived(&self.writer.commit(change)?.0, had).map(|()| true)
     }
 }
@@ -122,7 +126,7 @@ impl CaseExchange {
                 change.record.log.get_mut(position).filter(|known| (known.id, known.logged) == (entry.id, entry.logged))
             {
                 // A site that takes part again gets what was withheld.
-                if known.event == Event::Withheld || encode(&known.event).len() < encode(&entry.event).len() {
+                if known.is_reduced_from(&entry) {
                     *known = entry;
                 }
                 continue;

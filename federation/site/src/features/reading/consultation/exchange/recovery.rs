@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::ConsultationId;
+use tessera_federation::wire::v2::Message;
 use tessera_storage::engine::Batch;
 
 use super::{CaseExchange, is_within_limits};
@@ -18,8 +19,8 @@ use crate::features::consultation::Case;
 use crate::features::consultation::cases::grounds::STUDY_CONSULTATIONS;
 use crate::features::consultation::log::authenticity;
 use crate::features::consultation::log::book::CONSULTATIONS;
-use crate::features::consultation::log::writer::Change;
-use crate::features::consultation::wire::{Annotation, Ending, Entry, Event};
+use crate::features::consultation::log::writer::{Change, message_parts};
+use crate::features::consultation::wire::{Annotation, Body, Ending, Entry, Event};
 use crate::features::consultation::{CaseBook, CaseState, ReportStatus};
 use crate::features::disclosure::DisclosureError;
 use crate::features::messages::Parties;
@@ -29,6 +30,8 @@ use crate::store::tables;
 /// Replaced logs that an expert's site keeps of one case.
 const BRANCHES_MAX: usize = 8;
 const BRANCHES_BYTES_MAX: usize = 28 << 20;
+/// Why an offer is cancelled that its owner has lost.
+const OFFER_LOST: &str = "申请医院的服务器恢复后已无此派单记录。请电话通知申请医院核对，必要时重新申请。";
 
 tables! {
     /// Case: the logs that its restored requester has replaced.
@@ -129,6 +132,7 @@ impl CaseExchange {
         let _updating = self.book.lock();
         let Some(case) = self.book.get(id)?.filter(|it| !it.is_own()) else { return Ok(Vec::new()) };
         let branches = self.branches(id)?.into_iter().filter(|log| log.iter().any(|it| it.event != Event::Withheld));
+        let branches = branches.filter(|log| !log[0].begins_outline());
         Ok(branches.chain([case.entries().cloned().collect()]).collect())
     }
 
@@ -162,6 +166,15 @@ impl CaseExchange {
     fn recover(&self, batch: Batch, (own, other): &Parties, id: ConsultationId, returned: &[Entry]) -> Result<bool> {
         let (_updating, known) = (self.book.lock(), self.book.get(&id)?);
         let Some(Event::Requested(request)) = returned.first().map(|it| &it.event) else { return Ok(false) };
+        if request.is_outline() {
+            let is_ours = known
+                .as_ref()
+                .is_none_or(|it| it.is_own() && it.state.owner() == own && it.record.log[0].id == returned[0].id);
+            if !is_ours || request.requester.site != *own {
+                return Ok(false);
+            }
+            return self.recover_outline(batch, (own, other), id, returned).map(|()| true);
+        }
         let verified = authenticity::verify(&self.store, &self.ledger, id, request, returned)?;
         // Only the ledger vouches for a case of release 0.2.
         if !verified[0] && !self.ledger.progress().caught_up {
@@ -182,11 +195,63 @@ impl CaseExchange {
             let note = Event::Annotated(Annotation::LogMerged);
             surplus(&state).into_iter().chain([note]).try_for_each(|it| self.writer.append(&mut change, None, it))?;
             change.record.sent.clone().keys().for_each(|site| change.rewind(site, 0));
-            change.record.withheld.clear();
+            change.record.withheld.retain(|_, first| *first == 0);
             self.watch_again(&mut change, &state)?;
+        }
+        // The party has shown that it has the patient, even if its acceptance is lost.
+        if !change.record.sent.contains_key(other) || change.record.withheld.get(other) == Some(&0) {
+            change.record.withheld.remove(other);
+            change.record.sent.insert(other.clone(), 0);
         }
         self.cases.want_lost_attachments(&mut change, &state, other)?;
         self.signing.verify_arrived(&self.writer.commit(change)?.0, 0).map(|()| true)
+    }
+
+    /// An outline brings back only its site's own steps. The offers that this owner has lost are cancelled there.
+    fn recover_outline(
+        &self,
+        mut batch: Batch,
+        (own, other): (&SiteId, &SiteId),
+        id: ConsultationId,
+        returned: &[Entry],
+    ) -> Result<()> {
+        let known = self.book.get(&id)?;
+        let is_lost = |offer| known.as_ref().is_none_or(|it| it.state.assignment(offer).is_none());
+        let offers = fold(returned).map(|it| it.assignments).unwrap_or_default();
+        let open = Vec::from_iter(offers.iter().filter(|it| it.is_open()).map(|it| it.id));
+        if open.iter().copied().any(is_lost) {
+            let mut log = returned.to_vec();
+            log.push(self.writer.entry(None, Event::Cancelled { reason: OFFER_LOST.into() }));
+            for (from, part) in message_parts(&log) {
+                let body = Body::Entries { from: from as u32, entries: part.to_vec() };
+                self.writer.send(&mut batch, (own, other), id, body)?;
+            }
+        }
+        let Some(case) = known else { return self.messages.submit(batch).map(drop) };
+        let mut change = Change::of(&case);
+        change.batch = batch;
+        change.rewind(other, 0);
+        // An acceptance that came too late stays without effect, even if the offer's end is lost.
+        let counts = |it: &&Entry| match &it.event {
+            Event::Accepted(offer) => open.contains(offer),
+            other => matches!(other, Event::Declined { .. }),
+        };
+        for entry in returned.iter().filter(counts) {
+            self.take_step(&mut change, &case.state, other, entry.clone())?;
+        }
+        if is_within_limits(&change.record.log) { self.writer.commit(change).map(drop) } else { Ok(()) }
+    }
+
+    /// Whether a message accepts or declines an offer that is still missing after its sender has returned its logs.
+    /// Rejecting it would have it repeated for ever.
+    pub(super) fn answers_lost_offer(&self, message: &Message, known: Option<&Case>, body: &Body) -> Result<bool> {
+        let Body::Step(entry) = body else { return Ok(false) };
+        let (Event::Accepted(offer) | Event::Declined { assignment: offer, .. }) = &entry.event else {
+            return Ok(false);
+        };
+        let parties = (message.to.clone(), message.from.clone());
+        Ok(known.is_none_or(|it| it.is_own() && it.state.assignment(*offer).is_none())
+            && self.messages.awaited()?.is_some_and(|it| it.answered.contains(&parties)))
     }
 
     /// Inserts the entries that are verified, and the steps that the party could take anyway.

@@ -364,6 +364,7 @@ impl CaseBook {
         let is_assigned = |case: &Arc<Case>| {
             case.is_own()
                 && request.purpose == Purpose::Consultation
+                && !case.record.is_outlined_for(&case.state, &site)
                 && case.state.assignment_of(&site, user).is_some_and(|it| it.has_access)
         };
         let Some(case) = self.get(id)?.filter(is_assigned) else { return self.referral_backing(validity, id, request) };

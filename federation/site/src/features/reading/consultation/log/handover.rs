@@ -153,7 +153,7 @@ fn joined(one: Record, other: Record) -> Result<Record> {
         }
         return Ok(kept);
     }
-    for (entry, known) in kept.log.iter_mut().zip(party.log).filter(|(it, _)| it.event == Event::Withheld) {
+    for (entry, known) in kept.log.iter_mut().zip(party.log).filter(|(it, known)| it.is_reduced_from(known)) {
         *entry = known;
     }
     let pending = Vec::from_iter(party.pending.into_iter().filter(|it| kept.entries().all(|own| own.id != it.id)));

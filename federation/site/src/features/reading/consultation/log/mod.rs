@@ -9,6 +9,7 @@ pub(super) mod diagnosis;
 pub(super) mod handover;
 pub(super) mod key_images;
 pub(super) mod notes;
+mod outline;
 pub(super) mod party_view;
 pub(super) mod remarks;
 mod siblings;

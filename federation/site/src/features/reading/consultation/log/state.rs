@@ -381,7 +381,10 @@ impl CaseState {
                 self.received = self.received.max(*version);
                 Some((CaseStep::Received, None))
             }
-            Event::Reopened { reason, due } if self.phase() == Phase::Reported => {
+            // An outline lacks the report, and who reopened the case.
+            Event::Reopened { reason, due }
+                if self.phase() == Phase::Reported || (!self.is_open && entry.by.is_none()) =>
+            {
                 (self.is_open, self.is_overdue, self.began, self.due) = (true, false, entry.logged, *due);
                 (self.round, self.reopened_for) = (self.round + 1, reason.clone());
                 self.reopened_by.clone_from(&entry.by);

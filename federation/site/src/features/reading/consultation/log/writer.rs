@@ -378,9 +378,14 @@ impl CaseWriter {
     fn distribute(&self, batch: &mut Batch, record: &mut Record, state: &CaseState) -> Result<()> {
         let sites = BTreeSet::from_iter(state.assignments.iter().map(|it| &it.offer.expert.site));
         for site in sites.into_iter().filter(|site| !self.config.is_own(site)) {
+            // An earlier release would take an outline for the case.
+            if !record.sent.contains_key(site) && !state.may_identify_to(site) && self.ledger.has_protocol_4()? {
+                record.withheld.insert(site.clone(), 0);
+            }
+            let is_outline = record.is_outlined_for(state, site);
             let sent = record.sent.entry(site.clone()).or_default();
             let view = PartyView::of(state, |person: &Person| person.site == *site);
-            let (whole, horizon) = (view.whole, view.until);
+            let (whole, horizon) = if is_outline { (0, view.whole) } else { (view.whole, view.until) };
             if let Some(first) = record.withheld.get(site).copied().filter(|first| (*first as usize) < whole) {
                 *sent = first.min(*sent);
                 record.withheld.remove(site);
@@ -390,7 +395,9 @@ impl CaseWriter {
             }
             for (_, part) in message_parts(record.log.get(*sent as usize..horizon).unwrap_or_default()) {
                 let numbered = (*sent as usize..).zip(part);
-                let entries = Vec::from_iter(numbered.map(|(at, it)| view.entry(at, it)));
+                let entries =
+                    numbered.map(|(at, it)| if is_outline { state.outlined(site, it) } else { Ok(view.entry(at, it)) });
+                let entries = entries.collect::<Result<Vec<_>>>()?;
                 let from = std::mem::replace(sent, *sent + entries.len() as u32);
                 self.send(batch, (state.owner(), site), record.id, Body::Entries { from, entries })?;
             }

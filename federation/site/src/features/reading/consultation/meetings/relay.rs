@@ -198,7 +198,9 @@ impl Meetings {
     fn relay(&self, case: &Case, from: NodeId, who: Who, command: Command) {
         let (state, now) = (&case.state, self.runtime.monotonic());
         let is_admitted = |(site, user): &Who| {
-            state.meeting.is_open && state.participant(site, user).is_some_and(|it| !was_restored(&self.store, it))
+            state.meeting.is_open
+                && !case.record.is_outlined_for(state, site)
+                && state.participant(site, user).is_some_and(|it| !was_restored(&self.store, it))
         };
         if !is_admitted(&who) {
             return;

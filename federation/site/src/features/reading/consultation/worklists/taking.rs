@@ -204,6 +204,19 @@ impl Worklists {
         self.runtime.timeout(ANSWER_WAIT, answered).await.unwrap_or(Ok(None))
     }
 
+    /// Waits briefly for the details of an outline that the caller has accepted.
+    pub async fn await_details(&self, caller: &Caller, case: Arc<Case>) -> Result<Arc<Case>> {
+        let waits =
+            |it: &Case| it.state.request.is_outline() && it.held_by(caller).is_some_and(|it| it.accepted.is_some());
+        if !waits(&case) {
+            return Ok(case);
+        }
+        let id = case.id();
+        self.await_owner(&id, waits).await?;
+        // The acceptance's audit record could name no patient.
+        self.cases.read(caller, &id.to_string()).await
+    }
+
     /// Claims a case, and waits for the owner's answer.
     async fn reserve(&self, caller: &Caller, id: &ConsultationId) -> Result<Arc<Case>> {
         self.claim(caller, id).await?;
