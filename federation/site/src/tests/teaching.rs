@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tessera_consensus::wire::encode;
-use tessera_policy::Role;
+use tessera_policy::{FEDERATION_DEFAULT, Level, Role, Rules};
 
 use super::harness::{A, B, C, World, error_code, image, ok, ready, site_id};
 use crate::catalogue::{Description, Retirement, deidentified};
@@ -94,6 +94,21 @@ fn an_answer_is_withheld_from_each_learner_until_the_report() {
         assert_eq!(ok(site.open(&learner, &key)).case.solution.unwrap().diagnosis, "肺错构瘤");
         assert_eq!(found("错构"), 1);
         assert!(ok(site.open(&Caller { user: "other".into(), ..learner.clone() }, &key)).case.solution.is_none());
+    }
+}
+
+#[test]
+fn a_hospital_that_the_holders_own_rules_forbid_gets_no_case() {
+    for (condition, expected) in [("true", NOT_FOUND), ("false", None)] {
+        let (mut world, key) = published();
+        let own = format!(
+            r#"@id("rest") permit (principal, action, resource);
+            @id("no") forbid (principal, action in Action::"disclose", resource) when {{ {condition} }};"#
+        );
+        let rules = Rules::parse(&[(Level::Federation, FEDERATION_DEFAULT), (Level::Site, &own)]).unwrap();
+        world.restart_with(A, |host| host.local_rules = Some(rules.into()));
+        world.commit();
+        assert_eq!([A, B].map(|at| refusal(&world, at, &key)), [None, expected], "{condition}");
     }
 }
 

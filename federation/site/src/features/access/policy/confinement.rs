@@ -1,4 +1,4 @@
-//! Tells without asking the holder whether rules with groups keep a study from a hospital, whatever its patient allows.
+//! Tells whether a holder's rules keep a study from a hospital, whatever its patient allows.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,8 @@ use tessera_federation::deciding::{Agreed, Present, Wanted, question};
 use tessera_federation::policy_site;
 use tessera_policy::{
     ConsentDecision, ConsentId, ConsentTerms, Duty, EvidenceClass, Grantee, Ground, GroundStanding, KnownConsent,
-    Modality, Purpose, PurposeScope, ReleaseState, Role, Standing, StudyFacts, StudyScope, Title, Uid, VisibilityClass,
+    Modality, Purpose, PurposeScope, ReleaseState, Request, Role, Standing, StudyFacts, StudyScope, Title, Uid,
+    VisibilityClass,
 };
 
 use super::{InForce, Policy};
@@ -25,8 +26,8 @@ impl Policy {
 }
 
 impl InForce {
-    /// Whether the holder's published rules, which these must be, refuse even a chief physician with an encounter and
-    /// the patient's consent. Always false for rules without groups.
+    /// Whether the holder's published rules, which these must be, keep a study from the whole requesting hospital.
+    /// Always false for rules without groups.
     pub(crate) fn confines(
         &self,
         directory: &Directory,
@@ -37,35 +38,52 @@ impl InForce {
         if !self.has_group_rules() || holder == requester {
             return Ok(false);
         }
-        let doctor = Caller::operator(requester.clone(), "doctor", Role::Physician);
-        let user = Caller { title: Some(Title::Chief), ..doctor }.assertion()?;
-        let (grantee, studies) = (Grantee::Site(policy_site(requester)), StudyScope::Studies([study.clone()].into()));
-        let terms =
-            ConsentTerms::new(ConsentDecision::Grant, grantee, studies, PurposeScope::Only(PURPOSES.into()), None)?;
-        let consents = [EvidenceClass::PatientConfirmation, EvidenceClass::SignedForm].map(|evidence| KnownConsent {
-            id: ConsentId::from_bytes([0; 16]),
-            author: policy_site(holder),
-            evidence: Some(evidence),
-            terms: terms.clone(),
-            standing: Standing::Certified,
-            revocation: None,
-        });
-        let study = StudyFacts {
-            study: study.clone(),
-            holder: policy_site(holder),
-            modalities,
-            visibility: VisibilityClass::Open,
-            state: ReleaseState::Released,
-            marks: BTreeSet::new(),
-            rejected: None,
-        };
-        let present = Present { now: UnixMillis::default(), age_ms: Some(0), limit_ms: 1 };
-        Ok(!PURPOSES.into_iter().any(|purpose| {
-            let (user, requester, study) = (user.clone(), requester.clone(), study.clone());
-            let wanted = Wanted { user, requester, purpose, agreed: Agreed::default(), study };
-            let (mut request, _) = question(wanted, consents.to_vec(), present);
-            request.circumstances.ground = Some(Ground { duty: Duty::Encounter, standing: GroundStanding::Accepted });
-            self.allows_under(directory, &request)
-        }))
+        refuses_everyone([holder, requester], study, modalities, UnixMillis::default(), |it| {
+            self.allows_under(directory, it)
+        })
     }
+
+    /// At the holder: whether any of its rules, including the local ones, keep a study from the whole requesting hospital.
+    pub(crate) fn forbids(&self, sites: [&SiteId; 2], study: &StudyFacts, now: UnixMillis) -> Result<bool> {
+        refuses_everyone(sites, &study.study, study.modalities.clone(), now, |it| self.decide(it).is_allowed())
+    }
+}
+
+/// Whether even a chief physician with an encounter and the patient's consent is refused.
+fn refuses_everyone(
+    [holder, requester]: [&SiteId; 2],
+    study: &Uid,
+    modalities: BTreeSet<Modality>,
+    now: UnixMillis,
+    allows: impl Fn(&Request) -> bool,
+) -> Result<bool> {
+    let doctor = Caller::operator(requester.clone(), "doctor", Role::Physician);
+    let user = Caller { title: Some(Title::Chief), ..doctor }.assertion()?;
+    let (grantee, studies) = (Grantee::Site(policy_site(requester)), StudyScope::Studies([study.clone()].into()));
+    let terms = ConsentTerms::new(ConsentDecision::Grant, grantee, studies, PurposeScope::Only(PURPOSES.into()), None)?;
+    let consents = [EvidenceClass::PatientConfirmation, EvidenceClass::SignedForm].map(|evidence| KnownConsent {
+        id: ConsentId::from_bytes([0; 16]),
+        author: policy_site(holder),
+        evidence: Some(evidence),
+        terms: terms.clone(),
+        standing: Standing::Certified,
+        revocation: None,
+    });
+    let study = StudyFacts {
+        study: study.clone(),
+        holder: policy_site(holder),
+        modalities,
+        visibility: VisibilityClass::Open,
+        state: ReleaseState::Released,
+        marks: BTreeSet::new(),
+        rejected: None,
+    };
+    let present = Present { now, age_ms: Some(0), limit_ms: 1 };
+    Ok(!PURPOSES.into_iter().any(|purpose| {
+        let (user, requester, study) = (user.clone(), requester.clone(), study.clone());
+        let wanted = Wanted { user, requester, purpose, agreed: Agreed::default(), study };
+        let (mut request, _) = question(wanted, consents.to_vec(), present);
+        request.circumstances.ground = Some(Ground { duty: Duty::Encounter, standing: GroundStanding::Accepted });
+        allows(&request)
+    }))
 }

@@ -58,15 +58,8 @@ impl Authoriser {
         let is_fresh = age_ms.is_some_and(|it| it <= self.ledger.domain().freshness_limit_ms);
         let is_own = requester.as_str() == study.site;
         if usage == Usage::Teaching {
-            let (directory, sites, facts) = (self.ledger.directory()?, [&evidence.site, &requester], &evidence.facts);
-            if !is_own
-                && self.policy.in_force(&evidence.site)?.confines(
-                    &directory,
-                    sites,
-                    &facts.study,
-                    facts.modalities.clone(),
-                )?
-            {
+            let (holder, now) = (&evidence.site, self.clock.lower_bound());
+            if !is_own && self.policy.in_force(holder)?.forbids([holder, &requester], &evidence.facts, now)? {
                 return Ok(None);
             }
             let grounds = Grounds { basis: Vec::new(), versions: Vec::new() };
