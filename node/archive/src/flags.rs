@@ -97,7 +97,8 @@ fn sentence(Flag { calling_ae, note, objects, .. }: &Flag) -> Message {
     };
     message!(
         "{objects} objects from {calling_ae} {problem} ({note}): {CHECK}, and set character_set for this sender \
-         (`tessera ae add --character-set`)"
+         (`tessera ae add --character-set`) only if received images show garbled text. If only studies that are still \
+         in a PACS do, correct the encoding in that PACS and list it again"
     )
 }
 

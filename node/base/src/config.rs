@@ -267,7 +267,7 @@ pub struct SenderConfig {
     /// The device's IP address.
     pub address: std::net::IpAddr,
     /// The Specific Character Set (0008,0005) that the device actually uses, such as `GB18030` or `GBK`. Overrides what
-    /// the device declares.
+    /// the device declares, unless the text proves a declaration of UTF-8 or GB18030 right.
     #[serde(default)]
     pub character_set: Option<String>,
 }

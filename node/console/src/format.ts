@@ -23,8 +23,12 @@ export const DOCUMENTS = ['SR', 'DOC', 'KO', 'PR'];
 
 export const formatModalities = (all: string[]) => all.filter(it => !DOCUMENTS.includes(it)).join('/') || all.join('/');
 
+/** Whether a wrong character set has left nothing of a name, as the node's `garbled::is_name` judges it. */
+const isGarbled = (name: string) => /[^=^ ]/.test(name) && /^([\u0080-\u07ff]{0,3}|[\u0080-\u00ff]+)$/.test(name.replace(/[=^ ?\ufffd]/g, ''));
+
 /** A DICOM person name, with its Chinese form first. */
 export function formatName(name: string): string {
+  if (isGarbled(name)) return name + (document.documentElement.lang.startsWith('zh') ? '（姓名乱码）' : ' (garbled name)');
   const [alphabetic = '', ideographic = ''] = name.split('=');
   const join = (group: string) => group.replaceAll('^', /\p{Script=Han}/u.test(group) ? '' : ' ').trim();
   const [first, second] = [join(ideographic), join(alphabetic)];

@@ -78,10 +78,18 @@ fn detect(bytes: &[u8]) -> Result<Charset, Fault> {
     })
 }
 
+/// Whether a message declares UTF-8, and has more Chinese in valid UTF-8 than a name in GBK yields by accident.
+fn is_proven_utf8(bytes: &[u8]) -> bool {
+    let is_chinese = |it: &char| matches!(it, '\u{3400}'..='\u{9fff}' | '\u{20000}'..='\u{323af}');
+    std::str::from_utf8(bytes).is_ok_and(|text| text.chars().filter(is_chinese).count() > 1)
+        && Charset::named(&declaration(bytes)) == Some(Charset::Utf8)
+}
+
 /// The text and its character set, with a fault if some bytes had to be replaced.
 pub(crate) fn decode(bytes: &[u8], configured: Option<Charset>) -> (Cow<'_, str>, Charset, Option<Fault>) {
     let (bytes, chosen) = match bytes.strip_prefix(UTF8_MARK) {
         Some(rest) => (rest, Ok(Charset::Utf8)),
+        None if configured.is_some() && is_proven_utf8(bytes) => (bytes, Ok(Charset::Utf8)),
         None => (bytes, configured.map_or_else(|| detect(bytes), Ok)),
     };
     let charset = chosen.clone().unwrap_or_default();

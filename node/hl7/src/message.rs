@@ -300,7 +300,7 @@ pub struct Message {
 }
 
 impl Message {
-    /// `charset` overrides both MSH-18 and detection. Segments may end in CR, LF or both.
+    /// `charset` overrides MSH-18 and detection, except for proven UTF-8. Segments may end in CR, LF or both.
     pub fn parse(bytes: &[u8], charset: Option<Charset>) -> Result<Self, Fault> {
         let (text, charset, damage) = charset::decode(bytes, charset);
         let first = lines(&text).next().unwrap_or_default();

@@ -102,6 +102,16 @@ fn the_character_set_is_found_whatever_is_declared() {
 }
 
 #[test]
+fn a_senders_setting_spares_utf8_that_is_rightly_declared() {
+    for name in ["测试甲", "测试患者", "郑伟"] {
+        let text = update("UNICODE UTF-8", &format!("||M1||{name}||19800101|F"));
+        for bytes in [gbk(&text), text.into_bytes()] {
+            assert!(Message::display(&bytes, Some(Charset::Gb18030)).contains(name), "{name}");
+        }
+    }
+}
+
+#[test]
 fn the_patient_id_is_told_from_the_documents() {
     let path = |text: &str| text.parse().ok();
     let (standard, resident) = (Profile::default(), "resident:N");

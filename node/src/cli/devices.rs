@@ -51,7 +51,7 @@ pub struct AeAdd {
     /// Site ID, on a node with several sites [default: the first]
     #[arg(long)]
     pub site: Option<String>,
-    /// The character set that the device really uses, such as GB18030, whatever it declares
+    /// The character set that the device really uses, such as GB18030, where it declares none or a wrong one
     #[arg(long, value_name = "SET")]
     pub character_set: Option<String>,
     /// The device uses TLS

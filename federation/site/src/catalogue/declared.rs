@@ -26,8 +26,8 @@ use super::records::insert_bounded;
 use super::retired::{self, Retirement};
 use super::{
     Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, STUDY_OBJECTS_MAX, SeriesRecord, StudyRecord,
-    copies, corrections, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of, study,
-    summary, totals,
+    copies, corrections, garbled, holds, objects_of, outside, patient_of, put_study, put_totals, reopen, series_of,
+    study, summary, totals,
 };
 
 /// What a PACS states about a study. A count is 0 if the PACS does not give it.
@@ -162,8 +162,11 @@ pub(crate) const fn labels(it: &Description) -> [&String; 3] {
 }
 
 /// A PACS that answers in the wrong character set drops or replaces characters, which is no correction.
-pub(crate) fn is_legible(text: &str) -> bool {
-    text.contains(char::is_alphanumeric) && !text.contains(['?', char::REPLACEMENT_CHARACTER])
+pub(crate) fn is_correction(text: &str, known: &str) -> bool {
+    text.contains(char::is_alphanumeric)
+        && !text.contains(['?', char::REPLACEMENT_CHARACTER])
+        && !garbled::is_name(text)
+        && !garbled::is_form_of(text, known)
 }
 
 /// Stores an entry, and moves the study between the counts.
@@ -218,6 +221,17 @@ fn put_series(batch: &mut Batch, study: &StudyRecord, series: &SeriesRecord) {
     store(batch, series_key(&description), &SeriesRecord { description, objects: series.objects });
 }
 
+/// Keeps the known name and description where the PACS now garbles them.
+fn keep_legible(stated: &mut Description, known: &Description) {
+    for (text, known) in
+        [(&mut stated.patient_name, &known.patient_name), (&mut stated.study_description, &known.study_description)]
+    {
+        if !known.is_empty() && (garbled::is_name(text) || garbled::is_form_of(text, known)) {
+            text.clone_from(known);
+        }
+    }
+}
+
 /// Gives a declared study the PACS's attributes and series.
 fn apply(view: &dyn View, study: &mut StudyRecord, listing: &Listing, batch: &mut Batch) -> Result<(), CatalogueError> {
     let mut series = BTreeSet::new();
@@ -234,6 +248,8 @@ fn apply(view: &dyn View, study: &mut StudyRecord, listing: &Listing, batch: &mu
             true => holds::add_correction(batch, &description.study),
             false => description = description.with_patient_of(&study.description),
         }
+    } else {
+        keep_legible(&mut description, &study.description);
     }
     if series.is_empty() {
         (study.modalities, study.body_parts) = Default::default();
@@ -379,7 +395,11 @@ impl Catalogue {
         let mut study = study(self.view(), &stated.study)?.ok_or(CatalogueError::Damaged)?;
         let mut new = study.description.clone();
         let fields = [&mut new.study_description, &mut new.accession, &mut new.study_date];
-        fields.into_iter().zip(labels(stated)).filter(|(_, to)| is_legible(to)).for_each(|(it, to)| it.clone_from(to));
+        fields
+            .into_iter()
+            .zip(labels(stated))
+            .filter(|(it, to)| is_correction(to, it))
+            .for_each(|(it, to)| it.clone_from(to));
         if new == study.description {
             return Ok(false);
         }

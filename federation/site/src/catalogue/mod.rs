@@ -25,6 +25,7 @@ mod error;
 mod events;
 pub mod evidence;
 pub(crate) mod feed;
+pub(crate) mod garbled;
 mod handle;
 pub(crate) mod handover;
 pub mod holds;

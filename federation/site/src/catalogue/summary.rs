@@ -15,7 +15,7 @@ use super::keys::{self, CATALOGUE, key};
 use super::records::insert_bounded;
 use super::{
     Catalogue, CatalogueError, Description, LocalPatient, ObjectRecord, Phase, SeriesRecord, StudyRecord, declared,
-    patient_of, phases, queries,
+    garbled, patient_of, phases, queries,
 };
 
 /// Distinct demographics that are kept for one study. Two that contradict each other are enough for a conflict.
@@ -23,8 +23,10 @@ const STATEMENTS_MAX: usize = 16;
 /// Stale studies that are read at a time.
 const PAGE: usize = 256;
 
+/// A garbled name counts as not stated.
 pub fn demographics(description: &Description) -> Demographics {
-    Demographics::read(&description.patient_name, &description.sex, &description.birth_date)
+    let name = if garbled::is_name(&description.patient_name) { "" } else { description.patient_name.as_str() };
+    Demographics::read(name, &description.sex, &description.birth_date)
 }
 
 /// Returns the distinct demographics that the study's objects state. There is at least one.
@@ -173,7 +175,12 @@ fn merge(study: &mut Description, object: &Description) {
     let may_fill = !stated.is_unidentified() || known.name().is_none() || known.is_unidentified();
     let supersedes = !stated.is_unidentified() && !known.disagreements(&stated).is_empty();
     let Description { patient_name, sex, birth_date, .. } = study;
-    for (field, value) in [(patient_name, &object.patient_name), (sex, &object.sex), (birth_date, &object.birth_date)] {
+    if stated.name().is_some() && garbled::is_name(patient_name) {
+        patient_name.clear();
+    }
+    let keeps_name = known.name().is_some() && garbled::is_name(&object.patient_name);
+    let name = if keeps_name { patient_name.clone() } else { object.patient_name.clone() };
+    for (field, value) in [(patient_name, &name), (sex, &object.sex), (birth_date, &object.birth_date)] {
         // An unidentified patient's sex and birth date are estimates, so they are cleared even without a new value.
         if is_identified_now || (supersedes && !value.is_empty()) || (may_fill && field.is_empty()) {
             field.clone_from(value);
@@ -276,6 +283,8 @@ mod tests {
             (vec![named, unknown], named, 1),
             (vec![unknown, ["张三", "", ""]], ["张三", "", ""], 1),
             (vec![["", "", ""], named], named, 2),
+            (vec![["Զ", "", ""], named], named, 2),
+            (vec![named, ["Զ", "F", ""]], ["张三", "F", "19800101"], 2),
             (vec![["张三", "", "19800101"], ["ZHANG^SAN", "M", ""]], named, 2),
             (vec![named, ["李四", "F", ""]], ["李四", "F", "19800101"], 2),
         ] {

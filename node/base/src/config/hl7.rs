@@ -58,7 +58,7 @@ pub struct Hl7SenderConfig {
     pub patient_ids_differ: bool,
     /// The zone of the sender's times that name none, such as `UTC` or `+08:00`. If unset, the federation's.
     pub time_zone: Option<String>,
-    /// `UTF-8` or `GBK` (which includes GB18030). Overrides MSH-18 and detection.
+    /// `UTF-8` or `GBK` (which includes GB18030). Overrides MSH-18 and detection, except for Chinese in declared, valid UTF-8.
     pub character_set: Option<String>,
     /// The field with the patient ID that is also in the images, such as `PID-2`. If unset, PID-3, or else PID-2.
     pub patient_id_field: Option<String>,

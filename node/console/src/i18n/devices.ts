@@ -16,7 +16,7 @@ export const DEVICE_TEXT = {
   deviceServices: ['Allowed', '允许的操作'],
   destinationOnly: ['Only receives', '仅接收'],
   deviceCharacterSet: ['Character set', '字符集'],
-  deviceCharacterSetHelp: ['Set it only if names from this device appear garbled.', '仅在该设备的姓名显示为乱码时设置。'],
+  deviceCharacterSetHelp: ['Set it only if received images show garbled names. It cannot repair text that a PACS has garbled itself.', '仅在已收到的影像姓名为乱码时设置。PACS 自身造成的乱码，须在 PACS 中修正。'],
   usesTls: ['The device uses TLS', '该设备使用 TLS'],
   tlsCa: ['Certificate authority', 'CA 证书'],
   tlsCertificate: ["The node's client certificate", '本节点的客户端证书'],

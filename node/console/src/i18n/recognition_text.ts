@@ -74,6 +74,10 @@ export const RECOGNITION_TEXT = {
   citation: ['Citation for the medical record', '病历引用文字'],
   findByReference: ['Find a decision by its reference', '按互认编号查找'],
   citationWithdrawn: ['The citation is withdrawn. If it is in the medical record, correct that.', '引用文字已撤回；已写入病历的，请更正。'],
+  citationAfterDoubt: [
+    'It stays withdrawn even after the doubt is resolved. Check the order again: if the study can be accepted, that gives a new citation.',
+    '即使患者身份已核实，原引用文字也不会恢复。请重新查询可互认结果；如该检查可以互认，再次互认即可获得新的引用文字。',
+  ],
   citationUnchecked: ['Cannot check whether this citation still holds.', '暂时无法核实该引用文字是否仍然有效。'],
   checkOrderAgain: ['Check the order again', '重新查询'],
   copyCitation: ['Copy citation', '复制引用文字'],

@@ -36,6 +36,7 @@ const VALID_PER_INVALID_MIN: usize = 3;
 pub struct Samples {
     values: Vec<(Vec<u8>, TextKind)>,
     bytes: usize,
+    has_replacements: bool,
 }
 
 /// A UTF-8 value with `?` for each byte of U+FFFD, if it has any. The sender lost those characters earlier, so they are no
@@ -57,6 +58,7 @@ impl Samples {
     /// Keeps a value if it is of use and there is room.
     pub fn add(&mut self, value: &[u8], kind: TextKind) {
         let masked = mask_replacements(value);
+        self.has_replacements |= masked.is_some();
         let value = masked.as_deref().unwrap_or(value);
         let plain = value.is_ascii() && !value.contains(&ESC);
         if plain || self.bytes >= SAMPLE_BYTES_MAX {
@@ -67,13 +69,33 @@ impl Samples {
         self.values.push((value.to_vec(), kind));
     }
 
+    /// Whether the text proves a declaration of UTF-8 or GB18030 right, and the sender's `setting` wrong. Validity is not
+    /// enough: 郑伟 in GBK is valid UTF-8.
+    pub(super) fn confirm(&self, declared: &CharacterSets, setting: &CharacterSets) -> bool {
+        match (declared.family(), setting.family()) {
+            (Some(Utf8), _) if self.values.is_empty() => self.has_replacements,
+            (Some(Utf8), None) => is_clearly_utf8(self),
+            (Some(Utf8), Some(set)) => {
+                let (own, rival) = (self.decode_as(Utf8), self.decode_as(set));
+                let is_likelier = own.cost <= rival.cost || (own.is_exact && !rival.is_exact);
+                own.characters > 0 && own.invalid == 0 && is_likelier
+            }
+            (Some(Gb18030), Some(Utf8)) => {
+                let (own, rival) = (self.decode_as(Gb18030), self.decode_as(Utf8));
+                own.is_exact && rival.invalid > 0 && own.cost < rival.cost
+            }
+            _ => false,
+        }
+    }
+
     fn any_byte(&self, test: impl Fn(&u8) -> bool) -> bool {
         self.values.iter().flat_map(|(value, _)| value).any(test)
     }
 
     /// Whether one value is GB18030 and another clearly UTF-8, as when a device copies a worklist's bytes.
     fn are_mixed(&self, declared: CharacterSet) -> bool {
-        let alone = |sample: &(Vec<u8>, TextKind)| Ranking::of(&Self { values: vec![sample.clone()], bytes: 0 });
+        let alone =
+            |sample: &(Vec<u8>, TextKind)| Ranking::of(&Self { values: vec![sample.clone()], ..Self::default() });
         let is_gb18030 = |it: Ranking| it.0[0].set == Gb18030 && it.0[0].is_exact && it.get(Utf8).invalid > 0;
         let is_utf8 = |it: Ranking| {
             let finding = it.finding(if declared == Utf8 { Utf8 } else { Gb18030 });

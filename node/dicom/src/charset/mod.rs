@@ -29,7 +29,7 @@ pub enum CharsetPolicy {
     Detect,
     /// These sets where none is declared; otherwise as `Detect`.
     WhenMissing(CharacterSets),
-    /// These sets whatever is declared.
+    /// These sets, unless the text proves a declaration of UTF-8 or GB18030 right.
     Always(CharacterSets),
     /// As `Detect`; ambiguous bytes are read as the sender's earlier objects were, or else in the site's default.
     Infer { history: SenderHistory, site_default: CharacterSets },
@@ -69,7 +69,11 @@ impl CharsetVerdict {
         };
         match overriding {
             Some(sets) if declaration.sets() != Some(sets) => {
-                (Self::Overridden { declared: declaration.into_text(), used: sets.clone() }, None)
+                let confirmed = declaration.sets().filter(|declared| samples.confirm(declared, sets)).cloned();
+                match confirmed {
+                    Some(used) => (Self::Declared { used }, None),
+                    None => (Self::Overridden { declared: declaration.into_text(), used: sets.clone() }, None),
+                }
             }
             Some(sets) => (Self::Declared { used: sets.clone() }, None),
             None => detect::judge(declaration, policy, samples),

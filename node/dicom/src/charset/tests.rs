@@ -373,6 +373,24 @@ fn the_operator_has_the_last_word() {
 }
 
 #[test]
+fn a_setting_repairs_wrong_declarations_and_spares_right_ones() {
+    let [chinese, utf8] =
+        [CharacterSet::Gb18030, CharacterSet::Utf8].map(|it| CharsetPolicy::Always(CharacterSets::one(it)));
+    for text in ["测试甲", "石岩", "胸部CT平扫", "测试誠𠮷", "Müller", "\u{FFFD}\u{FFFD}"] {
+        assert_eq!(read(&chinese, "ISO_IR 192", text.as_bytes()), text);
+        assert_eq!(read(&utf8, "GB18030", text.as_bytes()), text);
+    }
+    for text in ["测试甲", "郑伟", "陆平", "毛伟", "谢小", "濮斌", "CT平扫"] {
+        for declared in ["", "ISO_IR 100", "ISO_IR 192"] {
+            assert_eq!(read(&chinese, declared, &gb(text)), text, "under {declared:?}");
+        }
+    }
+    assert_eq!(judge_with(&chinese, "ISO_IR 192", &[gb("濮辨博"), gb("胸部平扫")]), "overridden GB18030");
+    assert_eq!(judge_with(&chinese, "ISO_IR 192", &[]), "overridden GB18030");
+    assert_eq!(read(&utf8, "GB18030", &gb("测试甲")), "测试甲");
+}
+
+#[test]
 fn groups_of_a_name() {
     let table = [
         ("Wang^XiaoDong=王^小东=", ["Wang^XiaoDong", "王^小东", ""]),

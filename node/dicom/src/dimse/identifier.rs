@@ -96,17 +96,16 @@ pub fn decode(bytes: &[u8], syntax: &Uid) -> Result<Identifier, IdentifierError>
     decode_as(bytes, syntax, None)
 }
 
-/// Like [`decode`], but `sets` replace the declaration.
+/// Like [`decode`], but `sets` replace a declaration that the text does not prove right.
 pub fn decode_as(bytes: &[u8], syntax: &Uid, sets: Option<CharacterSets>) -> Result<Identifier, IdentifierError> {
     check_syntax(syntax)?;
     let walker = || Walker::new(Box::new(SliceSource::new(bytes)), TransferSyntax::of(syntax).encoding());
-    let declared = character_sets(walker())?;
-    let sets = sets.unwrap_or(declared);
+    let sets = character_sets(walker(), sets)?;
     Ok(Identifier { data: read_item(&mut walker(), &sets)?, charset: TextEncoding::answering(&sets) })
 }
 
-/// The declared sets, unless the text contradicts them. Ambiguous bytes are read as GB18030.
-fn character_sets(mut walker: Walker) -> Result<CharacterSets, IdentifierError> {
+/// The sets that the text is in. Without a `setting`, ambiguous bytes are read as GB18030.
+fn character_sets(mut walker: Walker, setting: Option<CharacterSets>) -> Result<CharacterSets, IdentifierError> {
     let (mut declared, mut samples) = (None::<Vec<u8>>, Samples::default());
     for _ in 0..=TOKENS_MAX {
         let element = match walker.next()? {
@@ -114,7 +113,8 @@ fn character_sets(mut walker: Walker) -> Result<CharacterSets, IdentifierError> 
             Some(_) => continue,
             None => {
                 let site_default = CharacterSets::one(CharacterSet::Gb18030);
-                let policy = CharsetPolicy::Infer { history: SenderHistory::default(), site_default };
+                let inferred = CharsetPolicy::Infer { history: SenderHistory::default(), site_default };
+                let policy = setting.map_or(inferred, CharsetPolicy::Always);
                 return Ok(CharsetVerdict::of(&declared.unwrap_or_default(), &policy, &samples).used().clone());
             }
         };

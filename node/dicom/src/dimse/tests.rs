@@ -178,3 +178,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_devices_setting_spares_a_query_that_is_rightly_declared() {
+    for (name, answer) in [("张三".as_bytes(), TextEncoding::Utf8), (b"\xd5\xc5\xc8\xfd".as_slice(), TextEncoding::Gbk)]
+    {
+        let bytes = implicit(&[(tags::SPECIFIC_CHARACTER_SET, b"ISO_IR 192".as_slice()), (tags::PATIENT_NAME, name)]);
+        let setting = crate::charset::CharacterSets::parse("GBK").ok();
+        let query = identifier::decode_as(&bytes, &uid(IMPLICIT_LITTLE), setting).expect("a query");
+        assert_eq!((query.text(tags::PATIENT_NAME).as_str(), query.charset), ("张三", answer));
+    }
+}

@@ -167,6 +167,22 @@ fn a_correction_is_found_by_a_rescan_or_a_request_and_can_be_undone() {
 }
 
 #[test]
+fn a_garbled_listing_replaces_no_legible_text() {
+    for is_pinned in [false, true] {
+        let (scene, legible) = (Scene::new(Fault::None, is_pinned), ["测试丁", "胸部CT平扫"]);
+        for [name, description] in [legible, ["远", "CT平扫"], ["Զ", "CTƽɨ"]] {
+            of_study(&mut lock(&scene.pacs).images, |it| {
+                it.patient_name = name.into();
+                it.study_description = description.into();
+            });
+            scene.change(Change::Rescan);
+            let shown = catalogue::study(scene.world[A].base.catalogue.view(), STUDY).unwrap().unwrap().description;
+            assert_eq!([shown.patient_name, shown.study_description], legible, "{name}, {is_pinned}");
+        }
+    }
+}
+
+#[test]
 fn a_study_that_is_listed_with_an_infants_age_stays_out_of_the_mothers_history() {
     let (world, mother) = (World::with_study(), "resident:000000198001010021");
     let aged = |id: u32, age: &str| [format!("2.25.{id}"), id.to_string(), age.to_owned()];

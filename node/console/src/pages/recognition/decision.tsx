@@ -37,6 +37,7 @@ export function Decision({ decision, standing }: { decision: Decided; standing: 
   const { accepted, evidence_objects: count } = decision;
   const citation = (language === 'en' && decision.citation_en) || decision.citation;
   const { citation_withdrawn: withdrawn, recall } = standing.data ?? {};
+  const remedy = withdrawn === 'in-doubt' ? [t('citationAfterDoubt')] : [];
   const evidence = !accepted ? [] : [count == null ? t('noEvidence') : t('acceptedEvidence')];
   return (
     <>
@@ -45,7 +46,7 @@ export function Decision({ decision, standing }: { decision: Decided; standing: 
         title={t(accepted ? 'decidedAccept' : 'decidedRepeat', { item: nameOf(decision.item) })}
         lines={[...particulars(decision), ...evidence]}
       />
-      {withdrawn && <Notice type="error" title={t('citationWithdrawn')} lines={[recall ? term('recall', recall) : term('alert', withdrawn)]} />}
+      {withdrawn && <Notice type="error" title={t('citationWithdrawn')} lines={[recall ? term('recall', recall) : term('alert', withdrawn), ...remedy]} />}
       {citation && !withdrawn && !decision.performed && (
         <div className="stack tight">
           {standing.isError && <Notice type="warning" title={t('citationUnchecked')} />}

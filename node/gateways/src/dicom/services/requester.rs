@@ -24,7 +24,7 @@ pub(super) struct Requester {
     /// The device as the audit trail names it, confined to its site.
     pub caller: Caller,
     pub access: Arc<Access>,
-    /// The sets in which the operator says that the device writes, whatever it declares.
+    /// The sets in which the operator says that the device writes.
     pub character_sets: Option<CharacterSets>,
     service: Service,
 }

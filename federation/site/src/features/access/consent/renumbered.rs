@@ -11,7 +11,7 @@ use tessera_policy::{ConsentId, Demographics, Identifier};
 
 use super::ConsentRecords;
 use super::records::CONSENTS;
-use crate::catalogue::summary;
+use crate::catalogue::garbled;
 use crate::features::patients::{Identities, compete, is_other_reading};
 use crate::finding::Finding;
 use crate::ports::Runtime;
@@ -53,7 +53,11 @@ impl DeniedPatients {
 /// What the rows and studies of a patient ID say, if they have a name.
 fn statements(identities: &Identities, local: &Identifier) -> Result<BTreeSet<Demographics>> {
     let mut all = BTreeSet::from_iter(identities.rows.of(local)?.iter().map(|it| it.parsed.demographics().clone()));
-    all.extend(identities.studies_of(local)?.iter().map(|it| summary::demographics(&it.description)));
+    // Garbled names are kept: two that are equal may be all that leads to a denial.
+    for study in identities.studies_of(local)? {
+        let it = &study.description;
+        all.insert(Demographics::read(&it.patient_name, &it.sex, &it.birth_date));
+    }
     all.retain(|it| it.name().is_some() && !it.is_unidentified());
     Ok(all)
 }
@@ -66,6 +70,10 @@ fn names_under(identities: &Identities, denied: &BTreeSet<Identifier>) -> Result
         }
     }
     Ok(names)
+}
+
+fn lacks_legible_name(all: &BTreeSet<Demographics>) -> bool {
+    all.iter().filter_map(Demographics::name).all(|it| garbled::is_name(it.reveal()))
 }
 
 fn are_alike(one: &Demographics, other: &Demographics) -> bool {
@@ -132,10 +140,9 @@ impl ConsentRecords {
         let (recent, own, mut found) = (names_under(identities, &recent)?, statements(identities, local)?, Vec::new());
         let all = scan.names.iter().filter(|it| !recent.contains_key(it.0)).chain(&recent);
         for (other, theirs) in all.filter(|it| identities.issuers.are_apart(local, it.0)) {
-            let is_alike = match own.is_empty() || theirs.is_empty() {
-                true => local.reveal() == other.reveal(),
-                false => own.iter().any(|one| theirs.iter().any(|it| are_alike(one, it))),
-            };
+            let is_alike = ((lacks_legible_name(&own) || lacks_legible_name(theirs))
+                && local.reveal() == other.reveal())
+                || own.iter().any(|one| theirs.iter().any(|it| are_alike(one, it)));
             if is_alike && !have_other_numbers(identities, local, other)? {
                 found.push(other.clone());
             }

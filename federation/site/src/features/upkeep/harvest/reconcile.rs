@@ -7,7 +7,7 @@ use tessera_storage::engine::Batch;
 
 use super::session::Session;
 use super::{HarvestError, Harvests, PacsError, Query};
-use crate::catalogue::declared::{self, Entry, Listing, Presence, Sighting, State, is_legible, labels};
+use crate::catalogue::declared::{self, Entry, Listing, Presence, Sighting, State, is_correction, labels};
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::retired::Retirement;
 use crate::catalogue::{
@@ -228,7 +228,7 @@ impl Harvests {
         let fields = |it: &Description| [it.patient_name.clone(), it.sex.clone(), it.birth_date.clone()];
         let mut new = fields(here);
         for ((new, before), now) in new.iter_mut().zip(fields(before)).zip(fields(now)) {
-            if now != before && is_legible(&now) {
+            if now != before && is_correction(&now, new) {
                 *new = now;
             }
         }
