@@ -31,6 +31,13 @@ pub fn term(text: &str) -> Message {
     }
 }
 
+/// A word whose Chinese depends on its subject, such as the title `resident`. Its entry is `SUBJECT_term.WORD`.
+pub fn term_of(subject: &str, word: &str) -> Message {
+    let code = format!("{subject}_term.{}", word.replace(['-', ' '], "_").to_lowercase());
+    let translated = if say::is_chinese() { Message::default().or_code(&code).chinese() } else { String::new() };
+    Message::verbatim(if translated.is_empty() { word } else { translated.as_str() })
+}
+
 /// A stored cause, which may begin with its place, as in `PID-3: ...`.
 pub fn cause(text: &str) -> Message {
     match (term(text), text.split_once(": ")) {

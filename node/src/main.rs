@@ -25,7 +25,7 @@ fn main() -> ExitCode {
         allocator::restart_tuned();
     }
     let format = if let cli::Command::Node(node) = &cli.command { node.log_format } else { cli::LogFormat::Text };
-    logs::init(format, matches!(cli.command, cli::Command::ExportImages(_)));
+    logs::init(format, matches!(cli.command, cli::Command::ExportImages(_) | cli::Command::Recovery(_)));
     let ended =
         tessera_base::runtimes::run(commands::run(cli)).context("the runtime could not start").and_then(|ended| ended);
     match ended {

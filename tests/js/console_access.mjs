@@ -60,7 +60,7 @@ async function policies() {
   const approver = await signIn('admin-b', ZH);
   await go(approver, '访问策略');
   await see(approver, '理事会决议 <b>12</b>');
-  await approver.locator('ins').getByText('encounter_access = true').waitFor();
+  await approver.locator('ins').getByText('凭就诊调阅 = 已启用').waitFor();
   await capture(approver, 'proposal-zh');
   await confirmed(approver, button(approver, '批准'));
   await see(approver, '第 1 版已生效');

@@ -7,12 +7,17 @@ import { launchBrowser, screenshot, WAIT_MS } from './chromium.mjs';
 const [folder, origin] = process.argv.slice(2);
 /** A word inside a title, a question that no page has word for word, and two scripts without a space. */
 const SEARCHES = [['危急', 'clinical/critical-findings'], ['服务器损坏了怎么办', 'operate/dead-server'], ['对接pacs', 'integrate/pacs']];
+const FIRST = [['硬盘坏了', 'dead-server'], ['互认', 'clinical/recognition'], ['恢复', 'dead-server'], ['拒绝共享', 'consent'], ['硬盘损坏', 'dead-server']];
 
 async function search(page, root) {
   const faults = [];
   page.on('pageerror', error => faults.push(error.message));
   page.on('console', message => message.type() === 'error' && faults.push(message.text()));
   page.on('request', request => request.url().startsWith(root) || faults.push(request.url()));
+  for (const [query, expected] of FIRST) {
+    await page.getByRole('searchbox').fill(query);
+    await page.locator(`#search-results p:nth-child(2) a[href*="/${expected}.html"]`).waitFor();
+  }
   for (const [query, expected] of SEARCHES) {
     await page.getByRole('searchbox', { name: '搜索手册' }).fill(query);
     // The count comes first, then the five best results.

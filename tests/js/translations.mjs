@@ -56,7 +56,7 @@ const repeated = values => values.filter((it, at) => values.indexOf(it) !== at);
 const shapesOf = (...files) => files.flat().map(([, english = '']) => shapeOf(english));
 const [rows, used] = [[messages, commands, indirect, errors].flat(), new Set(strings.map(shapeOf))];
 const [forAll, forCommands] = [new Set(shapesOf(messages, indirect)), new Set(shapesOf(commands))];
-const isKnown = (path, text) => forAll.has(shapeOf(text)) || (/^node\/(src\/|member\/src\/(databases|export|founding|moving|backup\/(re|source))|member\/src\/recovery|base\/src\/home)/.test(path) && forCommands.has(shapeOf(text)));
+const isKnown = (path, text) => forAll.has(shapeOf(text)) || (/^node\/(src\/|member\/src\/(databases|export|founding|moving|backup\/(re|source))|member\/src\/recovery|base\/src\/home|gateways\/src\/web_files)/.test(path) && forCommands.has(shapeOf(text)));
 const pages = join(root, 'node/console/src');
 const scripts = readdirSync(pages, { recursive: true }).filter(it => /\.tsx?$/.test(it)).map(it => readFileSync(join(pages, it), 'utf8')).join();
 for (const it of [...repeated(rows.map(([code]) => code)), ...repeated(shapesOf(messages, commands))]) faults.push(`the catalogue has ${it} twice`);

@@ -106,6 +106,14 @@ impl Home {
     pub fn root(&self) -> &Path {
         &self.root
     }
+    /// The packages' service runs the node in `/var/lib/tessera`.
+    #[doc(hidden)]
+    pub fn start_command(&self) -> String {
+        match self.root() == Path::new("/var/lib/tessera") {
+            true => "sudo systemctl enable --now tessera".to_owned(),
+            false => format!("tessera node --dir {}", self.root.display()),
+        }
+    }
     pub fn config(&self) -> PathBuf {
         self.root.join("tessera.toml")
     }
@@ -523,6 +531,12 @@ impl SecretsFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_packages_directory_is_started_by_the_service() {
+        assert_eq!(Home::new("/var/lib/tessera/").start_command(), "sudo systemctl enable --now tessera");
+        assert_eq!(Home::new("trial").start_command(), "tessera node --dir trial");
+    }
 
     #[test]
     fn keys_change_from_one_whole_set_to_the_next() {

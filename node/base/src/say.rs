@@ -86,9 +86,9 @@ pub fn is_chinese() -> bool {
     locale.starts_with("zh") && locale.split_once('.').is_none_or(|(_, encoding)| encoding.starts_with("utf"))
 }
 
-/// The message in the terminal's language.
+/// The message in the terminal's language. Chinese has Beijing time; English keeps its released form.
 pub fn localised(message: &Message) -> String {
-    if is_chinese() { message.chinese() } else { message.to_string() }
+    if is_chinese() { crate::time::with_beijing_times(&message.chinese()) } else { message.to_string() }
 }
 
 /// The text as a terminal may have it.

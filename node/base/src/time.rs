@@ -55,8 +55,30 @@ pub fn beijing_text(text: &str) -> String {
     seconds.map_or_else(|| text.to_owned(), |it| beijing(it * 1000))
 }
 
+/// Converts each time that [`rfc3339`] wrote into a text, except in a command between backticks.
+pub(crate) fn with_beijing_times(text: &str) -> String {
+    const TIME_BYTES: usize = "2026-12-31T17:00:05Z".len();
+    let (mut converted, mut is_command) = (String::new(), false);
+    for piece in text.split_inclusive(['Z', '`']) {
+        match piece.split_at_checked(piece.len().saturating_sub(TIME_BYTES)) {
+            Some((before, last)) if !is_command => converted.extend([before, beijing_text(last).as_str()]),
+            _ => converted.push_str(piece),
+        }
+        is_command ^= piece.ends_with('`');
+    }
+    converted
+}
+
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn times_in_a_sentence_are_converted_but_names_and_commands_are_not() {
+        for kept in ["", "备份 000003-20270102T061249Z", "县人民医院放射科Z", "`--at 2026-12-31T17:00:05Z`"] {
+            let converted = super::with_beijing_times(&format!("{kept}至2026-12-31T17:00:05Z，{kept}"));
+            assert_eq!(converted, format!("{kept}至2027-01-01 01:00:05 (UTC+8)，{kept}"));
+        }
+    }
+
     #[test]
     fn a_time_for_people_is_local_and_names_its_zone() {
         assert_eq!(super::beijing_text("2026-12-31T17:00:05Z"), "2027-01-01 01:00:05 (UTC+8)");

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
-use tessera_base::say::say;
+use tessera_base::say::tell;
+use tessera_site::message;
 
 const SHARE: &str = "share/tessera";
 const CONSOLE: &str = "console";
@@ -49,7 +50,7 @@ pub fn install(from: Option<PathBuf>) -> anyhow::Result<()> {
     let share = share().context("cannot find where this program is installed")?;
     let from = from.map_or_else(own_checkout, Ok)?;
     install_into(&share, &from)?;
-    say!("Installed the console and the viewer in {}. Restart running nodes to serve them.", share.display());
+    tell!("Installed the console and the viewer in {}. Restart running nodes to serve them.", share.display());
     Ok(())
 }
 
@@ -68,22 +69,24 @@ fn own_checkout() -> anyhow::Result<PathBuf> {
 fn install_into(share: &Path, from: &Path) -> anyhow::Result<()> {
     // On the same file system, so that a failure leaves the installed files as they are.
     let work = fs::create_dir_all(share).and_then(|()| tempfile::tempdir_in(share)).with_context(|| {
-        format!("cannot write to {}; run this command as the user who installed the program", share.display())
+        message!("cannot write to {}; run this command as the user who installed the program", share.display())
     })?;
     let unpacked = unpack(from, work.path())?;
     for name in [CONSOLE, VIEWER] {
         let is_there = unpacked.join(name).join("index.html").is_file();
-        ensure!(is_there, "{} has no {name}: use a tarball or a .deb from `make package`", from.display());
+        ensure!(is_there, message!("{} has no {name}: use a tarball or a .deb from `make package`", from.display()));
     }
     ensure!(
         console_fits(&unpacked.join(CONSOLE)),
-        "the console in {} is for another version of Tessera: use the version that this program was built from",
-        from.display()
+        message!(
+            "the console in {} is for another version of Tessera: use the version that this program was built from",
+            from.display()
+        )
     );
     // A checkout on a machine without Python builds no manual.
     for name in [CONSOLE, VIEWER, MANUAL].into_iter().filter(|name| unpacked.join(name).is_dir()) {
         let target = share.join(name);
-        let failed = || format!("cannot replace {}", target.display());
+        let failed = || message!("cannot replace {}", target.display());
         if target.exists() {
             fs::rename(&target, work.path().join(format!("old-{name}"))).with_context(failed)?;
         }
@@ -96,11 +99,11 @@ fn install_into(share: &Path, from: &Path) -> anyhow::Result<()> {
 fn unpack(from: &Path, work: &Path) -> anyhow::Result<PathBuf> {
     let from = fs::canonicalize(from).with_context(|| from.display().to_string())?;
     if from.join(BUILD_SCRIPT).is_file() {
-        say!("Building the console and fetching the viewer with npm, in {}", from.display());
+        tell!("Building the console and fetching the viewer with npm, in {}", from.display());
         run(Command::new(from.join(BUILD_SCRIPT)).arg(work))?;
         Ok(work.to_owned())
     } else if from.is_dir() {
-        bail!("{} is not a checkout of Tessera: name a checkout, a release tarball or a .deb", from.display())
+        bail!(message!("{} is not a checkout of Tessera: name a checkout, a release tarball or a .deb", from.display()))
     } else if from.extension().is_some_and(|extension| extension == "deb") {
         run(Command::new("dpkg-deb").arg("--extract").arg(&from).arg(work))?;
         Ok(work.join("usr").join(SHARE))
@@ -116,8 +119,8 @@ fn unpack(from: &Path, work: &Path) -> anyhow::Result<PathBuf> {
 
 fn run(command: &mut Command) -> anyhow::Result<()> {
     let program = command.get_program().display().to_string();
-    let status = command.status().with_context(|| format!("cannot run {program}"))?;
-    ensure!(status.success(), "{program} failed ({status}); nothing was installed");
+    let status = command.status().with_context(|| message!("cannot run {program}"))?;
+    ensure!(status.success(), message!("{program} failed ({status}); nothing was installed"));
     Ok(())
 }
 

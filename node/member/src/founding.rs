@@ -78,7 +78,7 @@ pub fn init(options: arguments::Init) -> anyhow::Result<()> {
     setup_link::create(&home)?;
     making.finish()?;
     tell!("Created node {} ({:?}) in {}", config.name, ticket.node_id(), options.dir.dir.display());
-    tell!("Start it:           tessera node --dir {}", options.dir.dir.display());
+    tell!("Start it:           {}", home.start_command());
     tell!("Send images to:     {} (AE title {})", options.dicom, options.ae_title);
     tell!("Then open this link, which creates the first account (启动后打开此链接，创建第一个账号):");
     say!("  {}", setup_link::url(&home, &config.http).unwrap_or_default());

@@ -425,7 +425,7 @@ fn carry_out(
     }
     let lost = match begin_epoch(replica, &decision) {
         Ok(began) => {
-            tracing::warn!(epoch = began.epoch.0, size = began.size.0, "the core's operators started a new epoch");
+            tracing::info!(epoch = began.epoch.0, size = began.size.0, "the core's operators started a new epoch");
             None
         }
         // It follows from what was certified here, as a member.

@@ -105,7 +105,7 @@ async fn export_evidence(acting: &Acting, case: String, to: &Path) -> anyhow::Re
     let pinned = call_as(acting, api::evidence::pinned_evidence(case.clone())).await?;
     let files: Vec<PathBuf> =
         call_as(acting, api::consultation::export_case_evidence(case, std::path::absolute(to)?)).await?;
-    print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))?;
+    print_one(&acting.listing, &files, |files| tell!("{} files are in {}", files.len(), to.display()))?;
     let absent = Vec::from_iter(pinned.items.iter().filter(|it| it.objects_here < it.objects).map(|it| &it.text));
     ensure!(
         absent.is_empty(),

@@ -10,6 +10,7 @@ use tessera_base::say::{say, tell};
 
 use super::{bar, call, json, own_name, socket};
 use crate::cli::{self, IdentityCommand, IdentityDecision, IdentityList, PatientAttributes};
+use crate::locale::{localised, term};
 
 pub async fn run(options: cli::Identity) -> anyhow::Result<()> {
     let wire = |PatientAttributes { name, sex, birth_date }| Attributes { name, sex, birth_date };
@@ -116,7 +117,9 @@ async fn list(options: IdentityList) -> anyhow::Result<()> {
     for issues in done.issues.chunk_by(|one, other| one.kind == other.kind) {
         explanation(issues[0].kind).iter().for_each(|line| tell!("{line}"));
         for issue in issues {
-            say!("  {}: {}", issue.patient, issue.detail);
+            // A node of an earlier release sends no code.
+            let detail = if issue.coded_detail.is_coded() { issue.coded_detail.clone() } else { term(&issue.detail) };
+            say!("  {}: {}", issue.patient, localised(&detail));
             issue
                 .studies
                 .iter()
@@ -130,7 +133,7 @@ async fn list(options: IdentityList) -> anyhow::Result<()> {
     }
     let more = if done.more { "; there are more, use --limit" } else { "" };
     match options.decided {
-        true => say!("{} decisions{more}", done.decisions.len()),
+        true => tell!("{} decisions{more}", done.decisions.len()),
         false => tell!("{} identities need review{more}", done.issues.len()),
     }
     Ok(())

@@ -16,7 +16,7 @@ use tessera_site::message;
 use tessera_site::text::Message;
 
 use crate::cli::{self, NamedCopy, OffSite};
-use crate::locale::Size;
+use crate::locale::{Size, term_of};
 
 const SHEET_BYTES_MAX: u64 = 64 * 1024;
 
@@ -67,7 +67,7 @@ pub fn summary(copy: &OffSiteStatus) -> Message {
 fn show(copy: &OffSiteStatus) {
     let time = |seconds: Option<u64>| seconds.map_or("never".into(), |it| rfc3339(it * 1000));
     tell!("{}", summary(copy));
-    tell!("  location   {} {}", copy.kind, copy.location);
+    tell!("  location   {} {}", term_of("copy", &copy.kind), copy.location);
     tell!("  complete   {}, {}", time(copy.copied_at), Size(copy.stored_bytes));
     tell!("  read back  {}, {} damaged chunks remain", time(copy.checked_at), copy.damaged_chunks);
     copy.preserved.iter().for_each(|snapshot| tell!("  preserved  {snapshot}"));

@@ -14,10 +14,11 @@ use tessera_base::say::{say, tell};
 use tessera_policy::RULE_BASE_BYTES_MAX;
 use tessera_site::features::policy::AccessSettings;
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{call, json};
 use crate::cli::{Dir, Drafting, Listing, Policy, Proposal};
-use crate::locale::{localised, padded, term};
+use crate::locale::{localised, padded, term, term_of};
 
 const SETTINGS: &str = "access-settings";
 /// UTF-16 doubles a file's size.
@@ -158,26 +159,37 @@ async fn list(options: &Listing) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn ruling_text(ruling: &Ruling) -> String {
+fn ruling_text(ruling: &Ruling) -> Message {
+    let word = |it: &str| term_of("ruling", it);
     let reasons = ruling.reasons.iter().map(|reason| match (&reason.level, &reason.rule) {
-        (Some(level), Some(rule)) => format!("{} ({level} rule {rule})", reason.code),
-        _ => reason.code.clone(),
+        (Some(level), Some(rule)) => {
+            let (code, level) = (word(&reason.code), word(&level.to_string()));
+            message!("{code} ({level} rule {rule})")
+        }
+        _ => word(&reason.code),
     });
-    format!("{}: {}", if ruling.allowed { "allowed" } else { "refused" }, reasons.collect::<Vec<_>>().join(", "))
+    let (verdict, reasons) = (word(if ruling.allowed { "allowed" } else { "refused" }), Vec::from_iter(reasons));
+    Message::join([verdict, Message::join(reasons, ", ")], ": ")
 }
 
 fn print_explanation(explained: &Explanation) -> anyhow::Result<()> {
-    say!("study {}: {}", explained.study, super::access::classification_text(&explained.classification));
+    let word = |it: &str| term_of("ruling", it);
+    let class = localised(&super::access::classification_text(&explained.classification));
+    say!("{} {}: {class}", word("study"), explained.study);
     if explained.has_identity_conflict {
-        say!("its patient is under review (`tessera identity`), so no encounter or emergency opens it");
+        tell!("its patient is under review (`tessera identity`), so no encounter or emergency opens it");
     }
-    let versions: Vec<_> = explained.policies.iter().map(|used| format!("{} {}", used.name, used.version)).collect();
-    say!("versions: {}", versions.join(", "));
+    let versions = explained.policies.iter().map(|used| format!("{} {}", localised(&term(&used.name)), used.version));
+    say!("{}: {}", word("versions"), Vec::from_iter(versions).join(", "));
     for site in &explained.sites {
         say!("{} ({})", site.site_name, site.site);
-        say!("    ordinarily       {}", ruling_text(&site.ordinary));
-        say!("    in an encounter  {}", ruling_text(&site.with_encounter));
-        say!("    by break-glass   {}", ruling_text(&site.with_break_glass));
+        for (way, ruling) in [
+            ("ordinarily", &site.ordinary),
+            ("in an encounter", &site.with_encounter),
+            ("by break-glass", &site.with_break_glass),
+        ] {
+            say!("    {} {}", padded(&word(way), 16), localised(&ruling_text(ruling)));
+        }
     }
     Ok(())
 }

@@ -11,10 +11,13 @@ use tessera_api::archive::{
 };
 use tessera_api::{self as api, client};
 use tessera_base::say;
-use tessera_base::say::say;
+use tessera_base::say::{say, tell};
+use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{bar, call, ignore, json, own_name, socket};
 use crate::cli::{self, Decide, QuarantineCommand, QuarantineList};
+use crate::locale::{cause, localised, padded, term_of};
 
 /// Items that one call decides about.
 const DECIDED_AT_ONCE: u32 = 10_000;
@@ -40,27 +43,31 @@ async fn list(options: QuarantineList) -> anyhow::Result<()> {
         by_reason.entry(&item.why).or_default().push(item);
     }
     for (why, items) in by_reason {
-        say!("{why}:");
+        say!("{}:", localised(&cause(why)));
         items.into_iter().for_each(line);
     }
-    say!("{} objects quarantined{}", done.count, rest(done.count, done.items.len()));
+    tell!("{} objects quarantined{}", done.count, rest(done.count, done.items.len()));
     if done.count > 0 {
-        say!(
+        tell!(
             "Inspect an item with `tessera quarantine show ITEM`, then `release` it into the archive or `discard` it."
         );
     }
     Ok(())
 }
 
-fn rest(count: u64, shown: usize) -> String {
-    if count > shown as u64 { format!("; showing the newest {shown}, use --limit for more") } else { String::new() }
+fn rest(count: u64, shown: usize) -> Message {
+    if count > shown as u64 {
+        message!("; showing the newest {shown}, use --limit for more")
+    } else {
+        Message::default()
+    }
 }
 
 fn line(item: &QuarantineShown) {
     say!(
         "  {}  {}  {:<28} {:<4} {:<8}  {:<24} {:>9.2} MB",
         item.item,
-        item.received,
+        localised(&Message::verbatim(&item.received)),
         item.sender,
         item.modality,
         item.study_date,
@@ -76,10 +83,11 @@ async fn decisions(options: QuarantineList) -> anyhow::Result<()> {
         return json(&done);
     }
     for DecisionShown { decided, by, reason, became, item } in &done.decisions {
-        say!("{decided}  {by}: {became}. Reason: {reason}");
+        let became = cause(became);
+        tell!("{decided}  {by}: {became}. Reason: {reason}");
         line(item);
     }
-    say!("{} decisions{}", done.count, rest(done.count, done.decisions.len()));
+    tell!("{} decisions{}", done.count, rest(done.count, done.decisions.len()));
     Ok(())
 }
 
@@ -91,25 +99,28 @@ async fn show(dir: cli::Dir, item: String, to: Option<std::path::PathBuf>, as_js
         return json(&done);
     }
     let item = &done.item;
+    let received = message!("{} from {} (called {})", item.received, item.sender, done.called_ae);
+    let label = |name: &str| padded(&term_of("quarantine", name), 13);
     let rows = [
         ("item", item.item.clone()),
-        ("quarantined", item.why.clone()),
-        ("received", format!("{} from {} (called {})", item.received, item.sender, done.called_ae)),
+        ("quarantined", localised(&cause(&item.why))),
+        ("received", localised(&received)),
         ("patient", format!("{}  {}", item.patient, item.patient_name)),
         ("study", format!("{} {} {}", item.study_date, item.modality, item.description)),
         ("study UID", item.study_uid.clone()),
         ("series UID", done.series_uid),
         ("SOP instance", item.sop_instance.clone()),
         ("syntax", done.transfer_syntax),
-        ("content", format!("{} bytes, {}", item.bytes, done.hash)),
-        ("release", done.release),
+        ("content", format!("{} {}, {}", item.bytes, term_of("quarantine", "bytes"), done.hash)),
+        ("release", localised(&cause(&done.release))),
     ];
-    rows.iter().for_each(|(name, value)| say!("{name:<13} {value}"));
+    rows.iter().for_each(|(name, value)| say!("{} {value}", label(name)));
     for (what, there, here) in &done.differs {
-        say!("{:<13} {what}: in the archive {there:?}, in this item {here:?}", "differs");
+        let (there, here) = (format!("{there:?}"), format!("{here:?}"));
+        tell!("{} {what}: in the archive {there}, in this item {here}", label("differs"));
     }
     if let Some(to) = to {
-        say!("written to    {}", to.display());
+        say!("{} {}", label("written to"), to.display());
     }
     Ok(())
 }
@@ -137,7 +148,10 @@ async fn decide(options: Decide, release: bool) -> anyhow::Result<()> {
     } else {
         told(&done);
     }
-    anyhow::ensure!(done.refused.is_empty(), "{} items remain quarantined; see the reasons above", done.refused.len());
+    anyhow::ensure!(
+        done.refused.is_empty(),
+        message!("{} items remain quarantined; see the reasons above", done.refused.len())
+    );
     Ok(())
 }
 
@@ -147,11 +161,11 @@ fn count(found: &QuarantineListDone, title: &str) {
     let patients: BTreeSet<_> = found.items.iter().map(|item| &item.patient).collect();
     let mut reasons: BTreeMap<&str, u64> = BTreeMap::new();
     found.items.iter().for_each(|item| *reasons.entry(&item.why).or_default() += 1);
-    say!("{} objects from {title} are quarantined", found.count);
-    say!("selected {}: {} studies of {} patients", found.items.len(), studies.len(), patients.len());
-    reasons.iter().for_each(|(why, count)| say!("  {count}: {why}"));
+    tell!("{} objects from {title} are quarantined", found.count);
+    tell!("selected {}: {} studies of {} patients", found.items.len(), studies.len(), patients.len());
+    reasons.iter().for_each(|(why, count)| say!("  {count}: {}", localised(&cause(why))));
     if found.count > found.items.len() as u64 {
-        say!("only the newest {} are processed at a time; repeat the command for the rest", found.items.len());
+        tell!("only the newest {} are processed at a time; repeat the command for the rest", found.items.len());
     }
 }
 
@@ -159,8 +173,12 @@ fn confirm(verb: &str, count: usize, yes: bool) -> anyhow::Result<()> {
     if yes {
         return Ok(());
     }
-    anyhow::ensure!(std::io::stdin().is_terminal(), "nothing was done; pass --yes to {verb} these {count} objects");
-    print!("{verb} these {count} objects? [y/N] ");
+    let verb = term_of("quarantine", verb);
+    anyhow::ensure!(
+        std::io::stdin().is_terminal(),
+        message!("nothing was done; pass --yes to {verb} these {count} objects")
+    );
+    print!("{} [y/N] ", localised(&message!("{verb} these {count} objects?")));
     std::io::stdout().flush()?;
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
@@ -176,6 +194,6 @@ fn told(done: &QuarantineDecideDone) {
         (done.replaced, "replaced the object with the same UID, which is kept; their studies get a new revision"),
         (done.discarded, "discarded"),
     ];
-    lines.iter().filter(|(count, _)| *count > 0).for_each(|(count, what)| say!("{count} {what}"));
-    done.refused.iter().for_each(|(item, why)| say::error(&format!("{item}: {why}")));
+    lines.iter().filter(|(count, _)| *count > 0).for_each(|(count, what)| tell!("{count} {what}"));
+    done.refused.iter().for_each(|(item, why)| say::error(&format!("{item}: {}", localised(&cause(why)))));
 }

@@ -88,7 +88,7 @@ pub async fn run(options: Recognition) -> anyhow::Result<()> {
         Recognition::Evidence { acting, prompt, to } => {
             let files: Vec<PathBuf> =
                 call_as(&acting, api::recognition::export_evidence(prompt, std::path::absolute(&to)?)).await?;
-            print_one(&acting.listing, &files, |files| say!("{} files are in {}", files.len(), to.display()))
+            print_one(&acting.listing, &files, |files| tell!("{} files are in {}", files.len(), to.display()))
         }
         Recognition::Catalogue(listing) => {
             print_one(&listing, &call(&listing.dir, api::recognition::catalogue()).await?, print_catalogue)

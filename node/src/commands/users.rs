@@ -10,9 +10,11 @@ use tessera_base::say;
 use tessera_base::say::{say, tell};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::{call, json};
 use crate::cli;
+use crate::locale::{padded, term, term_of};
 
 const LINE_BYTES_MAX: u64 = 4096;
 
@@ -32,6 +34,10 @@ pub(super) fn read_password() -> anyhow::Result<String> {
     first_line(std::io::stdin())
 }
 
+fn roles_column(roles: &[String]) -> String {
+    padded(&Message::join(roles.iter().map(|it| term_of("user", it)), ","), 24)
+}
+
 fn show(user: &User) {
     let states = [
         (user.external, "external"),
@@ -40,14 +46,14 @@ fn show(user: &User) {
         (user.has_totp, "authenticator"),
     ];
     let states = states.into_iter().filter(|(is_so, _)| *is_so).map(|(_, state)| state);
-    let notes: Vec<&str> = user.title.map(<&str>::from).into_iter().chain(states).collect();
+    let notes = user.title.map(<&str>::from).into_iter().chain(states).map(|it| term_of("user", it));
     let line = format!(
-        "{:<20} {:<16} {:<24} {}  {}",
+        "{:<20} {:<16} {} {}  {}",
         user.name,
         user.site,
-        user.roles.join(","),
+        roles_column(&user.roles),
         user.display_name,
-        notes.join(", ")
+        say::localised(&Message::join(notes, ", "))
     );
     say!("{}", line.trim_end());
 }
@@ -61,7 +67,7 @@ pub async fn user(command: cli::User) -> anyhow::Result<()> {
             let before: Vec<User> = call(&dir, api::users::list_users()).await?;
             show(&call(&dir, api::users::add_user(new)).await?);
             if !password_stdin {
-                say!("{}: {password}", say::localised(&crate::locale::term("password")));
+                say!("{}: {password}", say::localised(&term("password")));
             }
             if before.is_empty() {
                 tell!("This is the first account: the console and DICOMweb now require credentials.");
@@ -119,7 +125,7 @@ pub async fn token(command: cli::Token) -> anyhow::Result<()> {
                 notes
                     .extend((expires < rfc3339(now_ms())).then(|| message!("expired: run `tessera token renew {id}`")));
                 let notes = Vec::from_iter(notes.iter().map(say::localised)).join("  ");
-                say!("{id}  {name:<20} {site:<16} {:<24} {notes}", roles.join(","));
+                say!("{id}  {name:<20} {site:<16} {} {notes}", roles_column(&roles));
             }
         }
         cli::Token::Renew { dir, token, days } => super::expiries::renew_token(&dir, token, days).await?,

@@ -3,6 +3,15 @@
 /** @typedef {{ location: string, page: string, title: string, text: string }} Section */
 
 const RESULTS_MAX = 30;
+/**
+ * What comes first for everyday wording that the manual does not use, and for a word that many pages share.
+ * @type {[RegExp, string][]}
+ */
+const BEST_ANSWERS = [
+  [/(硬盘|磁盘|数据盘|服务器).?(坏|故障)|换硬盘|^(数据)?恢复(数据)?$/, 'zh/operate/dead-server.html'],
+  [/^(检查|结果)*互认$/, 'zh/clinical/recognition.html'],
+  [/(拒绝|不同意|不愿意?)共享/, 'zh/clinical/consent.html#登记或解除禁止调阅'],
+];
 const root = /** @type {HTMLScriptElement} */ (document.currentScript).src;
 const input = /** @type {HTMLInputElement} */ (document.querySelector('header input'));
 const results = /** @type {HTMLElement} */ (document.getElementById('search-results'));
@@ -43,6 +52,10 @@ function rank(sections, terms) {
       const headings = [hit.section.page, hit.section.title].filter(it => it.toLowerCase().includes(term)).length;
       hit.score += Math.log(1 + all.length / hits.length) * (2 + headings);
     }
+  }
+  for (const [wording, location] of BEST_ANSWERS) {
+    const best = wording.test(terms[0] || '') && all.find(it => it.section.location.startsWith(location));
+    if (best) best.score = Number.MAX_VALUE;
   }
   const found = all.filter(it => it.score > 0).sort((a, b) => b.score - a.score).map(it => it.section);
   return [isChinese, !isChinese].flatMap(wanted => found.filter(it => it.location.startsWith('zh/') === wanted));

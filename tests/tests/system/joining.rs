@@ -108,7 +108,8 @@ fn an_opt_out_on_a_lone_node_holds_in_the_federation_until_it_is_lifted() {
     let federation = Federation::of(scratch, nodes, &[]);
     federation.settle();
     let (requester, holder) = (&federation.nodes[0], &federation.nodes[1]);
-    holder.run(&["status"]).success().says("1 opt-outs and denials of this node");
+    let status = holder.run(&["status"]).success().says("1 opt-outs and denials of this node").stdout;
+    assert!(!status.contains("Later decisions at other hospitals"), "it had worked alone: {status}");
     federation.allow(1, 0, &patient);
     federation.settle();
     let fetch = ["fetch", &study, "--id", &patient];

@@ -55,6 +55,7 @@ fn an_operators_first_commands_speak_chinese() {
     for (command, english, chinese) in [
         ("policy list", "access-settings                    built-in default", "调阅设置"),
         ("sensitive rules", "this hospital has no rules for sensitive studies", "本院未设置敏感检查规则"),
+        ("quarantine list", "0 objects quarantined", "隔离区有 0 个文件"),
         ("partner list", "no other node has storage here", "没有其他节点在此存放副本"),
         ("history --user li --id resident:11010519491231002X", "no studies found under this", "未找到检查"),
     ] {
@@ -62,4 +63,7 @@ fn an_operators_first_commands_speak_chinese() {
         under(["C"; 3], &node, &arguments).success().says(english);
         under(CHINESE, &node, &arguments).success().says(chinese);
     }
+    node.run(&["user", "add", "wang", "--role", "physician", "--title", "resident"]).success();
+    under(["C"; 3], &node, &["user", "list"]).says("physician").says("resident");
+    under(CHINESE, &node, &["user", "list"]).says("临床医师").says("住院医师");
 }

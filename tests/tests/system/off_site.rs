@@ -33,6 +33,9 @@ fn a_copy_in_a_directory_outlasts_an_outage_damage_and_the_restore_of_an_older_b
     node.send(&images);
     assert!(warns(&await_copy(&node), "no current recovery sheet"));
     let printed = node.run(&["off-site", "sheet"]).success().says("恢复码").stdout;
+    for step in ["systemctl enable --now tessera", "restrictions confirm", "恢复联盟核心", "(UTC+8)"] {
+        assert!(printed.contains(step), "{step}");
+    }
     let typed = printed.lines().filter(|line| line.starts_with("    0")).collect::<Vec<_>>().join("\r\n");
     let typed = format!("\u{feff}{}", typed.to_lowercase().replace(':', "："));
     let sheet = scratch.file("sheet.txt", typed.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>());

@@ -147,6 +147,8 @@ fn an_only_core_node_is_recovered_and_a_member_stops_its_old_machine() {
     let core = &mut nodes[A];
     let old = restore_as(core, "new", "tessera recovery survey");
     core.start();
+    core.await_status("its remedy", |it| warns(it, "waiting will not help") && !warns(it, "tessera promote"));
+    core.run(&["promote", ALLIANCE[A].name]).exits_with(1).says("tessera recovery survey");
     core.run(&["recovery", "survey"]).success();
     core.kill();
     core.run(&["recovery", "statement", "--restored", "--reason", "takeover", "--out", &statement]).success();

@@ -16,6 +16,7 @@ export const HARVEST_TEXT = {
   harvestStudies: ['Studies', '检查数'],
   harvestCounts: ['{indexed} indexed, {pinned} retrieved', '已索引 {indexed} 例，已取回 {pinned} 例'],
   harvestAt: ['Now at {date}', '当前进度：{date}'],
+  harvestFuture: ['Looking for studies misdated in the future', '正在查找日期误填为将来的检查'],
   harvestUndated: ['Studies without a date or time', '正在查找无日期或时间的检查'],
   harvestIncomplete: [
     'Some studies in {device} may not be indexed. Raise its limit on query results, and list it again.',

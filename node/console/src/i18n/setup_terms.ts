@@ -43,7 +43,7 @@ export const SETUP_TERMS = {
     'destination-reachable': ['{subject} accepts connections.', '可以连通 {subject}。'],
     'doctor-account': ['Doctors have accounts.', '已有医师账号。'],
     'desk-account': ['A registrar has an account.', '已有登记员账号。'],
-    'protocol-active': ['The federation supports recognition.', '联盟已启用互认功能。'],
+    'protocol-active': ['The protocol in use supports recognition.', '当前协议版本支持互认。'],
     'catalogue-confirmed': ['The federation has approved a catalogue.', '联盟已发布互认项目目录。'],
     accredited: ['This hospital is accredited.', '本院具备互认资质。'],
     'encounter-access': ['Doctors can open outside studies during a visit.', '医生可在就诊期间调阅外院检查。'],

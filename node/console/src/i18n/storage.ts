@@ -198,7 +198,7 @@ export const STORAGE_TERMS = {
 
 export const RESTORE_REASONS = {
   'holder-restored': [
-    'The holding hospital was restored from a backup, and its administrator has yet to confirm it. Emergency access works.',
-    '对方医院系统刚从备份恢复，待其管理员确认后即可调阅；急诊可使用紧急调阅。',
+    'The holding hospital was restored from a backup, and shares again once its administrator has confirmed it and it has caught up with the federation. Emergency access works.',
+    '对方医院系统刚从备份恢复，须经其管理员确认并与联盟同步完毕，才能调阅；急诊可使用紧急调阅。',
   ],
 } satisfies Record<string, Entry>;

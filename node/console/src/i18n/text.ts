@@ -233,6 +233,7 @@ export const TEXT = {
     "Record only what the patient agreed to in person. It covers this hospital's images.",
     '仅在患者本人当面同意后登记，授权范围限于本院影像。',
   ],
+  appliesToSite: ['Applies to', '适用医院'],
   toSite: ['Receiving hospital', '被授权医院'],
   slipStudyHelp: ['Only if the slip names one study. If it is not listed, scan the slip’s small code, and select it.', '仅在凭条指定了某次检查时选择。如列表中没有，请扫描凭条上的小二维码，再选中。'],
   allStudies: ['All studies', '全部检查'],

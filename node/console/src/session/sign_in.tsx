@@ -22,7 +22,7 @@ export function SignIn({ node, hasExpired }: { node: Node; hasExpired: boolean }
     <main className="sign-in stack">
       <div className="row spread">
         <span className="brand">Tessera</span>
-        <HelpLink page="clinical/console" />
+        {isNew ? <HelpLink page="start/setup" /> : <HelpLink page="clinical/console" />}
         <LanguageSwitch />
       </div>
       <Card>

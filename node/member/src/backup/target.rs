@@ -40,6 +40,18 @@ fn not_empty(home: &Home) -> Message {
     )
 }
 
+/// On a replaced disk the directory is missing, and only root may create it.
+fn with_remedy(error: anyhow::Error, root: &Path) -> anyhow::Error {
+    if error.downcast_ref::<std::io::Error>().is_none_or(|it| it.kind() != ErrorKind::PermissionDenied) {
+        return error;
+    }
+    anyhow::Error::msg(message!(
+        "this user may not create the node's directory. Mount the data disk, run `sudo install -d -o tessera -g \
+         tessera -m 700 {}`, and repeat this command",
+        root.display()
+    ))
+}
+
 /// Like [`lock`], and refuses the directory of a running node or of a standby.
 pub(crate) fn claim(home: &Home) -> anyhow::Result<fs::File> {
     // First, because a running node would write into the new directory.
@@ -51,7 +63,7 @@ pub(crate) fn claim(home: &Home) -> anyhow::Result<fs::File> {
 /// Makes a directory that is missing, empty or partly restored private, locks it and marks it.
 pub(crate) fn lock(home: &Home) -> anyhow::Result<fs::File> {
     let root = home.root();
-    create_directory(root)?;
+    create_directory(root).map_err(|error| with_remedy(error, root))?;
     home.check_owner()?;
     let directory = fs::File::open(root)?;
     let is_busy = flock(&directory, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK);
@@ -112,4 +124,21 @@ pub(crate) fn release(home: &Home) -> anyhow::Result<()> {
     sync(home)?;
     remove_if_there(&home.restoring())?;
     remove(&work(home))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_directory_that_only_root_may_create_has_a_remedy() {
+        for (kind, expected) in [
+            (ErrorKind::PermissionDenied, "执行 `sudo install -d -o tessera -g tessera -m 700 /data`"),
+            (ErrorKind::NotFound, "mkdir"),
+        ] {
+            let error = anyhow::Error::from(std::io::Error::from(kind)).context("mkdir");
+            let said = tessera_base::say::coded(&with_remedy(error, Path::new("/data"))).chinese();
+            assert!(said.contains(expected), "{said}");
+        }
+    }
 }

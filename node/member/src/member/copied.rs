@@ -5,6 +5,7 @@ use std::time::Duration;
 use tessera_federation::outbox::OtherWriter;
 use tessera_site::finding::Finding;
 use tessera_site::message;
+use tessera_site::text::Message;
 
 use super::epochs::directory;
 use super::seat::ANCHOR;
@@ -28,24 +29,42 @@ impl Member {
         Ok(())
     }
 
+    /// The remedy for a lost seat if the rest of the core is no quorum, and so cannot approve a promotion.
+    pub(super) fn recovery_remedy(&self) -> anyhow::Result<Option<Message>> {
+        let core = self.replica.core()?;
+        let is_essential = core.member(&self.node).is_some() && core.members().len() <= core.threshold();
+        Ok(is_essential.then(|| {
+            message!(
+                "the core cannot certify without this node, so waiting will not help. Run `tessera recovery survey`, \
+                 and follow the manual's page on recovering the core"
+            )
+        }))
+    }
+
     /// Why this core node does not vote.
     pub fn seat_finding(&self) -> anyhow::Result<Option<Finding>> {
-        let promote = message!(
-            "once it has caught up, run `tessera promote {}` here and at the other core nodes. If the core certifies \
-             nothing, use `tessera recovery`",
-            self.peer_name(&self.node)
-        );
+        let regain = || -> anyhow::Result<Message> {
+            Ok(self.recovery_remedy()?.unwrap_or_else(|| {
+                message!(
+                    "once it has caught up, run `tessera promote {}` here and at the other core nodes. If the core \
+                     certifies nothing, use `tessera recovery survey`",
+                    self.peer_name(&self.node)
+                )
+            }))
+        };
         // The operator gives the seat up. On the leader's word alone, a dishonest leader could unseat everybody.
         if self.is_core_rolled_back() {
             let anchor = directory(&self.home, self.replica.federation(), self.replica.core()?.epoch()).join(ANCHOR);
             let says = "this core node lacks entries that it confirmed to the leader, so its machine was rolled back \
                         and it cannot vote";
-            let remedy = message!("stop the node, delete {} and start it; {promote}", anchor.display());
+            let then = regain()?;
+            let remedy = message!("stop the node, delete {} and start it; {then}", anchor.display());
             return Ok(Some(Finding::error("core.rolled_back", says).remedy(remedy)));
         }
         let finding = self.coded_seat_warning()?.map(|says| Finding::warning("core.seat", says));
-        Ok(finding.map(|it| match self.seat_lost() {
-            Some(_) => it.remedy(message!("make sure that no other copy of this node runs; {promote}")),
+        let then = self.seat_lost().map(|_| regain()).transpose()?;
+        Ok(finding.map(|it| match then {
+            Some(then) => it.remedy(message!("make sure that no other copy of this node runs; {then}")),
             None => it,
         }))
     }

@@ -311,6 +311,11 @@ impl Member {
             return Ok(false);
         }
         require!(self.config.core.listen.is_some(), "{}", self.no_core_address(&self.node));
+        if self.seat_lost().is_some()
+            && let Some(remedy) = self.recovery_remedy()?
+        {
+            return Err(Error::refused(remedy));
+        }
         // A node that was put back from a copy may have signed in that epoch already, and does not know it yet.
         require!(
             self.ledger().progress().caught_up,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tessera_base::config::OffSiteConfig;
 use tessera_base::home::Home;
 use tessera_base::http_client::HttpClient;
-use tessera_base::time::{now_ms, rfc3339};
+use tessera_base::time::{beijing, now_ms};
 use tessera_consensus::wire::{decode, encode};
 
 use super::recovery_code;
@@ -116,7 +116,7 @@ impl Sheet {
             node = node,
             name = self.name,
             location = self.location.shown(),
-            time = rfc3339(now_ms()),
+            time = beijing(now_ms()),
             code = self.code()?,
             note = note
         ))

@@ -19,6 +19,7 @@ use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Certificate, Checkpoint, SignedCheckpoint};
 use tessera_consensus::follow::{FollowReply, FollowRequest};
 use tessera_consensus::wire::v1::SignedJoin;
+use tessera_site::message;
 
 use crate::arguments;
 use crate::member::Member;
@@ -102,7 +103,7 @@ async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyho
     loop {
         let answers: SurveyAnswers = call(&home.socket(), api::ledger::survey(tickets.to_vec()), |_| {}).await?;
         if let Some(name) = ignored.iter().find(|name| answers.peers.iter().all(|(peer, _)| peer != *name)) {
-            bail!("--ignore {name}: no other node has this name; `tessera members` lists them");
+            bail!(message!("--ignore {name}: no other node has this name; `tessera members` lists them"));
         }
         let counted = || answers.peers.iter().filter(|(name, _)| !ignored.contains(name));
         let ahead = counted().find(|(_, position)| *position > Some(answers.own));
@@ -117,10 +118,10 @@ async fn catch_up(home: &Home, tickets: &[Vec<u8>], ignored: &[String]) -> anyho
         let wait = if ahead.is_none() && counted().all(|(_, position)| position.is_some()) { QUIET } else { TIMEOUT };
         if changed.elapsed() >= wait {
             let Some((name, _)) = ahead else { return Ok(answers) };
-            bail!(
+            bail!(message!(
                 "{name} reports newer certified entries, but they do not arrive. Check `tessera status` on both nodes and \
                  repeat the survey. To give those entries up, add --ignore {name}"
-            );
+            ));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -98,7 +98,7 @@ fn report_restore(home: &Home, skipped: &[String], images_at: Option<&Repository
         tell!("The backup has these sites: {sites}. Add any later one again, and check its hosting.");
     }
     tell!("Restored and verified {shown}. Make sure that no other copy of this node runs, then start it:");
-    say!("  tessera node --dir {shown}");
+    say!("  {}", home.start_command());
     tell!("{}", tessera_member::restrictions::AFTER_RESTORE);
     Ok(())
 }

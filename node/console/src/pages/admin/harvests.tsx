@@ -47,7 +47,7 @@ function Progress({ devices }: { devices: string[] }) {
   const state = ({ state, position, error, withdrawn }: Harvest) => (
     <>
       {term('harvestState', state)}
-      {position && <p className="muted">{position === 'undated' ? t('harvestUndated') : t('harvestAt', { date: position })}</p>}
+      {position && <p className="muted">{position === 'undated' ? t('harvestUndated') : t(new Date(`${position}T00:00`) > new Date() ? 'harvestFuture' : 'harvestAt', { date: position })}</p>}
       {!!withdrawn && <p className="muted">{t('harvestWithdrawn', { count: withdrawn })}</p>}
       {error && <p className="muted prose"><Said text={error} /></p>}
     </>

@@ -106,7 +106,7 @@ function PatientConsents({ search }: { search: Search }) {
                   {row.effective_at_latest && <p className="muted note">{t('deadline', { time: formatTime(row.effective_at_latest) })}</p>}
                 </>
               )],
-              ['toSite', row => (row.to_site === 'all treating sites' ? t('allSites') : nameOf(row.to_site))],
+              ['appliesToSite', row => (row.to_site === 'all treating sites' ? t('allSites') : nameOf(row.to_site))],
               ['purpose', row => terms('purpose', row.purposes)],
               ['study', row => (row.studies.length ? row.studies.map((uid, index) => <p key={index} className="prose"><StudyName uid={uid} /></p>) : t('allStudies'))],
               ['recordedBy', row => nameOf(row.recorded_by)],

@@ -64,7 +64,8 @@ function NextSteps({ study, preview: { error, isOutdated, isViewable, retry } }:
   const target = useTargets()(study);
   const care = useCare();
   const [refused, setRefused] = useState<Error>();
-  useEffect(() => setRefused(undefined), [isViewable]);
+  // An outdated prompt is no refusal: it needs a new check, and none of the dialog's remedies.
+  useEffect(() => setRefused(undefined), [isViewable, isOutdated]);
   if (error && isConfined(error, care, target)) return <Refusal error={error} source={target} retry={retry} />;
   return (
     <>

@@ -44,8 +44,12 @@ impl Joining {
     /// What was carried over. [`Self::warnings`] has what was not.
     pub fn report(&self) -> Result<Vec<Message>> {
         let mut lines = Vec::new();
-        let is_news =
-            |it: &FormerFederation| !it.is_earlier_join || it.counts != Counts::default() || it.known_until.is_none();
+        // A new node works alone, in a federation of its own, where no other hospital can decide anything.
+        let own = self.config.site_ids();
+        let had_others = !FORMER_SITES.select(&self.store, |it| !own.contains(&it.id))?.is_empty();
+        let is_news = |it: &FormerFederation| {
+            (had_others && !it.is_earlier_join) || it.counts != Counts::default() || it.known_until.is_none()
+        };
         for former in FORMER_FEDERATIONS.select(&self.store, |it| !it.is_unread() && is_news(it))? {
             let id = former.id.short();
             let Counts { own_denials, foreign_denials, withdrawals, erasures, unread, .. } = former.counts;
@@ -54,11 +58,11 @@ impl Joining {
                  {foreign_denials} of other hospitals, {withdrawals} withdrawn grants and {erasures} further \
                  erasures"
             ));
-            if let Some(day) = former.known_until.map(|at| Day::at(at.0, 0)) {
+            if let Some(day) = former.known_until.filter(|_| had_others).map(|at| Day::at(at.0, 0)) {
                 lines.push(message!(
                     "its ledger was read up to {day} (UTC). Later decisions at other hospitals are unknown"
                 ));
-            } else if former.is_earlier_join {
+            } else if former.is_earlier_join && former.known_until.is_none() {
                 lines.push(message!("its ledger is missing, so opt-outs that were not entered again may not apply"));
             }
             if former.is_earlier_join && unread > 0 && !former.holds_everybody {
