@@ -99,7 +99,9 @@ fn an_answer_is_withheld_from_each_learner_until_the_report() {
 
 #[test]
 fn a_hospital_that_the_holders_own_rules_forbid_gets_no_case() {
-    for (condition, expected) in [("true", NOT_FOUND), ("false", None)] {
+    for (condition, expected) in
+        [("true", NOT_FOUND), (r#"principal has title && principal.title == Title::"trainee""#, None)]
+    {
         let (mut world, key) = published();
         let own = format!(
             r#"@id("rest") permit (principal, action, resource);
