@@ -66,6 +66,7 @@ fn a_backup_passes_the_upgrade_drill_and_outlasts_key_rotations() {
     restore(node, from);
     node.await_status("the diagnosis", |status| warns(status, "keys from before a rotation"));
     node.run(&["doctor"]).exits_with(1).says("rotate-keys --import");
+    node.run(&["promote", "anybody"]).exits_with(1).says("rotate-keys --import");
     node.kill();
     node.run(&["rotate-keys", "--import", saved.to_str().expect("a path")]).success();
     node.launch();

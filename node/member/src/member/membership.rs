@@ -383,6 +383,9 @@ impl Member {
     /// The same, audited in the caller's name.
     pub async fn change_membership_as(&self, caller: &Caller, call: MembershipCall) -> Result<ChangeDone> {
         require!(self.role != Role::Observer, "an observer cannot propose or approve membership changes");
+        if let Some(why) = self.outdated_keys_warning()? {
+            return Err(Error::refused(why));
+        }
         let concerns_others = !matches!(
             call,
             MembershipCall::Quota { .. }

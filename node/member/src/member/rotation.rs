@@ -125,7 +125,9 @@ impl Member {
     pub(crate) async fn save_next_keys(&self) -> anyhow::Result<NextKeys> {
         let next = self.home.begin_rotation(&self.secrets).context("cannot save the new keys")?;
         let (owner, directory) = ((self.replica.federation(), self.node), self.restrictions.directory());
-        rotation_file::record(&self.home, owner, &self.secrets, &next).context("cannot save the new keys")?;
+        let certified_at = self.ledger().certified_at().unwrap_or_default();
+        rotation_file::record(&self.home, owner, &self.secrets, &next, certified_at)
+            .context("cannot save the new keys")?;
         let (home, (deposited, answer)) = (self.home.clone(), tokio::sync::oneshot::channel());
         std::thread::spawn(move || deposited.send(directory.and_then(|it| rotation_file::deposit(&home, owner, &it))));
         // A share that hangs must not hold up a rotation. `tessera rotate-keys` says if the file has not arrived.

@@ -10,7 +10,7 @@ use ring::aead::Aad;
 use tessera_base::encryption::one_time_key;
 use tessera_base::home::{Home, Secrets, replace};
 use tessera_consensus::keys::SigningKey;
-use tessera_consensus::{FederationId, NodeId};
+use tessera_consensus::{FederationId, NodeId, UnixMillis};
 use zeroize::Zeroizing;
 
 pub(crate) type Owner = (FederationId, NodeId);
@@ -56,11 +56,20 @@ pub(crate) fn read(directory: &Path) -> Option<Vec<u8>> {
 }
 
 /// Writes the file into the node's directory.
-pub(crate) fn record(home: &Home, owner: Owner, present: &Secrets, next: &Secrets) -> anyhow::Result<()> {
+///
+/// Its number is at least the time of the node's newest certificate. A mere count would tie between two machines that
+/// were restored from one copy, and the clock would let a machine that has missed a rotation supersede it.
+pub(crate) fn record(
+    home: &Home,
+    owner: Owner,
+    present: &Secrets,
+    next: &Secrets,
+    certified_at: UnixMillis,
+) -> anyhow::Result<()> {
     let (master, salt) = (master_key(owner, present), rand::random::<[u8; 32]>());
     let last = read(home.root()).and_then(|it| open(&master, present, it)).map_or(0, |it| it.number);
     let mut content = Vec::with_capacity(256);
-    content.extend((last + 1).to_be_bytes());
+    content.extend((last + 1).max(certified_at.0).to_be_bytes());
     for key in [present, next].into_iter().flat_map(|it| [&it.command, &it.checkpoint, &it.transport]) {
         content.extend_from_slice(key.seed().as_slice());
     }
@@ -113,7 +122,7 @@ mod tests {
         let owner = |name: &[u8]| (FederationId::new(Hash::blake3(&[b"f"])), NodeId::new(Hash::blake3(&[name])));
         let rotate = |present: &Secrets| {
             let next = later.begin_rotation(present).expect("next keys");
-            record(&later, owner(b"a"), present, &next).expect("recorded");
+            record(&later, owner(b"a"), present, &next, UnixMillis(0)).expect("recorded");
             later.finish_rotation().expect("finished");
             (next, read(later.root()).expect("the file"))
         };
@@ -124,5 +133,21 @@ mod tests {
         assert!(!install(&home, owner(b"a"), [older]).expect("read"));
         assert_eq!(home.load_secrets().expect("keys").transport.public(), second.transport.public());
         assert_eq!(home.next_secrets().expect("read").expect("keys").command.public(), third.command.public());
+    }
+
+    #[test]
+    fn a_later_machines_rotation_supersedes_one_that_never_reached_the_ledger() {
+        let scratch = tempfile::tempdir().expect("a folder");
+        let [failed, later] = ["failed", "later"].map(|it| Home::new(scratch.path().join(it)));
+        let (present, making) = failed.create().expect("a node");
+        making.finish().expect("finished");
+        let owner = (FederationId::new(Hash::blake3(&[b"f"])), NodeId::new(Hash::blake3(&[b"a"])));
+        let [(_, abandoned), (key, newer)] = [(&failed, 1_000), (&later, 4_000)].map(|(home, time)| {
+            let next = home.begin_rotation(&present).expect("next keys");
+            record(home, owner, &present, &next, UnixMillis(time)).expect("recorded");
+            (next.command.public(), read(home.root()).expect("the file"))
+        });
+        assert!(install(&failed, owner, [newer, abandoned]).expect("installed"));
+        assert_eq!(failed.next_secrets().expect("read").expect("keys").command.public(), key);
     }
 }
