@@ -65,8 +65,10 @@ def image(maker: str, number: int = 0, tiles: int = 1) -> Dataset:
 def csa(**entries: list[object]) -> bytes:
     out = b"SV10\4\3\2\1" + struct.pack("<2I", len(entries), 77)
     for name, values in entries.items():
-        out += struct.pack("<64sI4s3I", f"{name}\0{PLANTED}".encode(), len(values), b"DS", 3, 6, 77)
-        for value in [f"{it} \0".encode() for it in values] + [b""] * (6 - len(values)):
+        # An entry without a value has no items. For empty ones, dcm2niix reads uninitialised memory.
+        count = 6 if values else 0
+        out += struct.pack("<64sI4s3I", f"{name}\0{PLANTED}".encode(), len(values), b"DS", 3, count, 77)
+        for value in [f"{it} \0".encode() for it in values] + [b""] * (count - len(values)):
             out += struct.pack("<4I", len(value), len(value), 77, len(value)) + value + bytes(-len(value) % 4)
     return out
 

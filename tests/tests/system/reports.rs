@@ -181,7 +181,7 @@ fn a_named_algorithms_pdf_is_no_report(federation: &Federation, image: &str) {
     {
         a.run(&[&["report", "algorithms"], change].concat()).success();
         await_study(&federation.nodes[B], OTHER.uid, |it| {
-            it["objects"] == SLICES + 1 && it["assessment"]["has_report"] == is_report
+            it["objects"] == SLICES + 2 && it["assessment"]["has_report"] == is_report
         });
         let counts = [STUDY, OTHER].map(|it| list(&a.ask(&["report", "show", "--study", it.uid])).len() as u32);
         assert_eq!(counts, [REPORTS, u32::from(is_report)]);
