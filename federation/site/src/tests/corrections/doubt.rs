@@ -33,7 +33,7 @@ fn studies_in_conflict_are_marked_and_not_recognisable_until_it_is_resolved() {
     scene.move_away(MISFILED);
     scene.replicate();
     assert_eq!(obstacles(&scene), [[]]);
-    // The citation stays withdrawn, and the doctor can decide anew.
+    // The citation stays withdrawn, and the doctor can decide again.
     assert!(decisions.find(&doctor, &card).unwrap().may_be_of_other_person());
     assert!(scene.check_order(B).prompt.unwrap().decision.is_none());
 }
