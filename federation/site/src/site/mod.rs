@@ -208,6 +208,7 @@ impl Site {
     /// Constructs the services. Call [`Self::ledger_advanced`] once, and then [`Self::start`].
     pub fn open(setup: SiteSetup) -> Result<Self> {
         setup.store.build_indexes()?;
+        setup.catalogue.upgrade_undecided().or_else(|error| if error.is_disk_full() { Ok(()) } else { Err(error) })?;
         Self::open_with_moves(setup)
     }
 

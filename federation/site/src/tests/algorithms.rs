@@ -453,6 +453,57 @@ fn pages_of_undecided_jobs_have_the_flagged_and_then_the_newest() {
     assert_eq!(Vec::from_iter(runs.iter().map(|it| &it.job.study[4..])), ["72", "73", "73", "72", "71", "71"]);
 }
 
+/// The only job, once it has a harmless result.
+fn answered_job(world: &World, task: Task) -> records::Job {
+    start(world, vec![Algorithm { task, ..algorithm("AI") }]);
+    scan(world, &[1]);
+    answer(world, "AI", result(image(STUDY, 1), 1, "NONE"));
+    records::job(world[A].base.catalogue.view(), STUDY, 1).unwrap().unwrap()
+}
+
+fn put_job(world: &World, job: &records::Job) {
+    let mut batch = Batch::new();
+    records::put_job(world[A].base.catalogue.view(), &mut batch, job).unwrap();
+    world[A].base.catalogue.submit(batch).unwrap();
+}
+
+#[test]
+fn a_flag_changes_no_key_and_no_length_on_the_disk() {
+    for (task, expected) in [(Task::Diagnosis, [1, 1]), (Task::Quality, [0, 1])] {
+        let world = World::new();
+        let job = answered_job(&world, task);
+        let [harmless, flagged] = [false, true].map(|is_flagged| {
+            put_job(&world, &records::Job { is_flagged, ..job.clone() });
+            assert_eq!(undecided(&world, task).len(), expected[usize::from(is_flagged)]);
+            let rows = world[A].base.catalogue.view().scan_prefix(catalogue::CATALOGUE, b"ZA", usize::MAX).unwrap();
+            Vec::from_iter(rows.into_iter().map(|(key, value)| (key, value.len())))
+        });
+        assert_eq!(harmless, flagged);
+    }
+}
+
+#[test]
+fn undecided_jobs_of_earlier_releases_keep_their_order_and_lose_their_old_keys() {
+    let world = World::new();
+    let first = answered_job(&world, Task::Diagnosis);
+    let mut batch = Batch::new();
+    let flagged = [3, 4, 50];
+    for number in 1..=60u32 {
+        let created_ms = first.created_ms - u64::from(number - 1) * 40_000_000;
+        let job = records::Job { number, created_ms, is_flagged: flagged.contains(&number), ..first.clone() };
+        let flag = u8::from(job.is_flagged);
+        let time = created_ms.to_be_bytes();
+        let last = number.to_be_bytes();
+        let index = [&b"ZAuhospital-a"[..], &[0, 0, flag], &time, STUDY.as_bytes(), &last].concat();
+        catalogue::store(&mut batch, index, &(STUDY, number));
+        catalogue::store(&mut batch, [&b"ZAj"[..], STUDY.as_bytes(), &[0], &last].concat(), &job);
+    }
+    world[A].base.catalogue.submit(batch).unwrap();
+    let listed = Vec::from_iter(undecided(&world, Task::Diagnosis).iter().map(|it| it.job.number));
+    assert_eq!(listed, Vec::from_iter(flagged.into_iter().chain((1..=60).filter(|it| !flagged.contains(it)))));
+    assert!(world[A].base.catalogue.view().scan_prefix(catalogue::CATALOGUE, b"ZAu", 1).unwrap().is_empty());
+}
+
 #[test]
 fn an_unreadable_result_is_flagged() {
     let world = World::new();

@@ -218,6 +218,59 @@ async fn the_index_survives_crashes_and_neither_a_start_nor_a_search_reads_all_s
     }
 }
 
+/// What encryption leaves visible of the index: its keys, and the lengths of its values.
+fn visible_index(engine: &dyn Engine) -> Vec<(Vec<u8>, usize)> {
+    let rows = engine.scan_prefix(CATALOGUE, b"I", usize::MAX).expect("a scan");
+    rows.into_iter().map(|(key, value)| (key, value.len())).collect()
+}
+
+#[tokio::test]
+async fn the_disk_does_not_show_which_names_are_alike() {
+    let mut visible = Vec::new();
+    for names in [["王王王", "王王王"], ["李小东", "欧阳修"]] {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let engine = testing::engine();
+        let mut batch = Batch::new();
+        (0..100).for_each(|_| change(&*engine, &mut rng));
+        let studies = catalogue::studies_after(&*engine, "", usize::MAX).expect("a scan");
+        for (mut study, name) in studies.into_iter().zip(names.into_iter().cycle()) {
+            study.description.patient_name = name.into();
+            catalogue::put_study(&mut batch, &study);
+        }
+        engine.submit(batch).expect("a write");
+        let folder = tempfile::tempdir().expect("a folder");
+        build_index(testing::open(engine.clone(), folder.path())).await;
+        visible.push(visible_index(&*engine));
+    }
+    assert!(visible[0].len() > 20);
+    assert_eq!(visible[0], visible[1]);
+}
+
+#[tokio::test]
+async fn an_index_of_an_earlier_release_finds_everything_and_loses_its_tokens() {
+    let mut rng = ChaCha8Rng::seed_from_u64(2);
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = testing::engine();
+    let mut batch = Batch::new();
+    (0..STUDIES).for_each(|_| change(&*engine, &mut rng));
+    build_index(testing::open(engine.clone(), folder.path())).await;
+    let expected = visible_index(&*engine);
+    for (bound, _) in expected.iter().filter(|(key, _)| key.starts_with(b"Ib")) {
+        batch.put(CATALOGUE, bound, []);
+    }
+    batch.put(CATALOGUE, b"Itnamehash20260101\0row-hash", []);
+    engine.submit(batch).expect("a write");
+    let archive = testing::open(engine.clone(), folder.path());
+    let access = Access::new(archive.clone(), Arc::new(Told::default()));
+    for round in 0..40 {
+        if round == 20 {
+            build_index(archive.clone()).await;
+        }
+        compare(&access, &mut rng).await;
+    }
+    assert_eq!(visible_index(&*engine), expected);
+}
+
 #[tokio::test]
 async fn a_copy_is_found_once_until_it_is_evicted() {
     let (engine, folder) = (testing::engine(), tempfile::tempdir().expect("a folder"));

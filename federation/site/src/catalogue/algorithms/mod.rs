@@ -3,7 +3,7 @@
 //!
 //! Catalogue keys, after `ZA`: `l` the algorithms, `f<algorithm>` figures, `j<study>\0<number>` a job,
 //! `r<study>\0<sop>` a result, `a<study>` a study with new images, `w<study>` one with results to read or file.
-//! `q`, `d` and `u` index the jobs that are to be sent, have a deadline, and are undecided. `t<site>\0<user>` is a
+//! `q`, `d` and `U` index the jobs that are to be sent, have a deadline, and are undecided. `t<site>\0<user>` is a
 //! token from which a job has expected results.
 
 mod forwarded;
@@ -12,6 +12,7 @@ mod records;
 mod replay;
 mod source;
 mod uncertain;
+mod undecided;
 
 use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
@@ -21,6 +22,7 @@ pub(super) use forwarded::note_equipment;
 pub use records::{Algorithm, Content, Failure, Figures, Job, Mode, Output, Rule, Task, Verdict};
 pub(crate) use source::{folded, narrow};
 pub(crate) use uncertain::{differs, note_early, review_held};
+pub(crate) use undecided::undecided;
 
 use super::keys::{CATALOGUE, load, read, read_all, store, superseded_key};
 use super::summary::{demographics, is_same_patient};
@@ -124,10 +126,6 @@ fn index_keys(job: &Job) -> Vec<Vec<u8>> {
         keys.push(key(b'd', "", &at(job.due_ms)));
         keys.extend(job.sent_ms.is_none().then(|| key(b'q', &job.algorithm, &at(job.created_ms))));
     }
-    if job.results > 0 && !job.is_shadow && job.verdict.is_none() && (job.task == Task::Diagnosis || job.is_flagged) {
-        let rest = [vec![job.task as u8, u8::from(job.is_flagged)], at(job.created_ms)].concat();
-        keys.push(key(b'u', job.site.as_str(), &rest));
-    }
     keys
 }
 
@@ -138,6 +136,9 @@ pub(crate) fn put_job(view: &dyn View, batch: &mut Batch, new: &Job) -> Result<(
         None => figures.jobs += 1,
         Some(old) => {
             figures.add(&old, new);
+            if undecided::entry_key(&old) != undecided::entry_key(new) {
+                batch.delete(CATALOGUE, undecided::entry_key(&old));
+            }
             for name in index_keys(&old).into_iter().filter(|it| !names.contains(it)) {
                 batch.delete(CATALOGUE, name);
             }
@@ -146,7 +147,7 @@ pub(crate) fn put_job(view: &dyn View, batch: &mut Batch, new: &Job) -> Result<(
     names.into_iter().for_each(|name| store(batch, name, &(&new.study, new.number)));
     store(batch, key(b'f', &new.algorithm, &[]), &figures);
     store(batch, key(b'j', &new.study, &new.number.to_be_bytes()), new);
-    Ok(())
+    undecided::update(view, batch, new)
 }
 
 /// The last jobs of an index, in descending order.
@@ -162,16 +163,6 @@ fn last_jobs(view: &dyn View, prefix: &[u8], limit: usize) -> Result<Vec<Job>> {
 /// Newest first, so that a backlog does not hold up the patient who is being examined.
 pub(crate) fn unsent(view: &dyn View, algorithm: &str, limit: usize) -> Result<Vec<Job>> {
     last_jobs(view, &key(b'q', algorithm, &[]), limit)
-}
-
-/// The undecided jobs at the first position from `from` on. Flagged ones come first, and then the newest.
-pub(crate) fn undecided(view: &dyn View, site: &SiteId, task: Task, from: u64) -> Result<Option<(u64, Vec<Job>)>> {
-    // A position is the inverted flag and time of a key, without the time's highest byte, which is 0.
-    let (prefix, [flag, time @ ..]) = (key(b'u', site.as_str(), &[task as u8]), (!from).to_be_bytes());
-    let end = [&prefix[..], &[flag, 0], &time, &[u8::MAX]].concat();
-    let Some((name, _)) = view.scan_back(CATALOGUE, &prefix, Some(&end), 1)?.pop() else { return Ok(None) };
-    let position = !u64::from_be_bytes(std::array::from_fn(|at| name[prefix.len() + at + usize::from(at > 0)]));
-    Ok(Some((position, last_jobs(view, &name[..prefix.len() + 9], usize::MAX)?)))
 }
 
 /// The open job with the earliest deadline.
@@ -392,6 +383,7 @@ pub(crate) fn file(view: &dyn View, output: Output, at_ms: u64, batch: &mut Batc
 /// Deletes a study's jobs, and frees their results.
 pub(super) fn delete(view: &dyn View, study: &str, batch: &mut Batch) -> Result<()> {
     for job in jobs(view, study)? {
+        batch.delete(CATALOGUE, undecided::entry_key(&job));
         for name in index_keys(&job).into_iter().chain([key(b'j', study, &job.number.to_be_bytes())]) {
             batch.delete(CATALOGUE, name);
         }

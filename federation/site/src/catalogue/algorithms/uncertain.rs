@@ -7,7 +7,7 @@ use tessera_consensus::SiteId;
 use tessera_storage::engine::{Batch, View};
 
 use super::{Backlog, JOB_RESULTS_MAX, Job, Output, Result, STUDY_JOBS_MAX, Task, Verdict};
-use super::{job, jobs, key, last_jobs, origin, output_key, outputs, put_job};
+use super::{job, jobs, key, origin, output_key, outputs, put_job};
 use crate::catalogue::keys::{CATALOGUE, quarantine_key, superseded_key};
 use crate::catalogue::quarantine::{self, Decision, Justification, Outcome};
 use crate::catalogue::summary::{demographics, is_same_patient};
@@ -97,7 +97,7 @@ pub(super) fn has_early(view: &dyn View, study: &str) -> Result<bool> {
 
 /// Queues a site's studies with held series, whose sources may have become trusted.
 pub(crate) fn review_held(view: &dyn View, site: &SiteId, batch: &mut Batch) -> Result<()> {
-    let undecided = last_jobs(view, &key(b'u', site.as_str(), &[Task::Diagnosis as u8]), usize::MAX)?;
+    let undecided = super::undecided::diagnostic_jobs(view, site)?;
     undecided.iter().filter(|it| it.is_uncertain()).for_each(|it| Backlog::RESULTS.insert(batch, &it.study));
     Ok(())
 }

@@ -1,15 +1,16 @@
 //! The index's rows on disk: sorted by key, in blocks, by column, so that a search decrypts only the columns it tests.
 //!
-//! Tokens lead from a whole accession number, patient ID or name, or a fragment of a name, to the dates that have it.
-//! They are keyed hashes.
+//! Each block has a Bloom filter of its tokens: whole accession numbers, patient IDs and names, and fragments of names.
+//! No token may be part of a key. Keys are readable on a stolen disk, where even a hash's frequency would reveal a name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Range;
 
-use memchr::{memchr, memchr_iter};
+use memchr::memchr_iter;
 use serde::{Deserialize, Serialize};
 use tessera_site::catalogue::{self, CATALOGUE};
-use tessera_storage::engine::{Batch, EngineError, View};
+use tessera_storage::engine::{Batch, EngineError, Pairs, View};
 
 use super::filter::{COLUMNS, Cells, EXACT_COLUMNS, Filter, NAMES, Term, fragments};
 
@@ -20,19 +21,21 @@ const END: u8 = 0xFF;
 const KEYS: usize = COLUMNS;
 /// The kind of token for a fragment of a name. The other kinds are columns.
 const FRAGMENT: usize = KEYS + 1;
-/// Each token that a search follows costs one seek for every block that it reads.
-const TOKENS_FOLLOWED_MAX: usize = 8;
-const HASH_BYTES: usize = 8;
+/// With eight distinct tokens in a row, a search reads about one block in 300 needlessly.
+const BLOOM_BYTES_PER_ROW: usize = 12;
+const BLOOM_BYTES_MIN: usize = 1024;
 
 const HEADER: &[u8] = b"Ih";
-/// Followed by a block's lower bound.
+/// Followed by a block's lower bound. The value is its Bloom filter, which releases 0.3 and 0.4 left empty.
 const BOUND: &[u8] = b"Ib";
 /// Followed by the column's number and the block's lower bound.
 const COLUMN: &[u8] = b"Ic";
-/// Followed by the value's hash, the date, NUL and the row's hash.
-const TOKEN: &[u8] = b"It";
+/// The range of keys in which releases 0.3 and 0.4 stored tokens.
+const LEGACY_TOKENS: [&[u8]; 2] = [b"It", b"Iu"];
 
 pub type Rows = BTreeMap<Vec<u8>, Cells>;
+/// A hash that selects eight bits of a Bloom filter.
+type Token = [u8; 32];
 
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Header {
@@ -43,8 +46,8 @@ pub struct Header {
 
 pub struct Blocks {
     pub header: Header,
-    /// Each block's lower bound. The first is empty.
-    pub bounds: BTreeSet<Vec<u8>>,
+    /// Each block's lower bound, with its Bloom filter. The first bound is empty.
+    pub bounds: BTreeMap<Vec<u8>, Vec<u8>>,
 }
 
 pub fn damaged<E>(_: E) -> EngineError {
@@ -64,8 +67,24 @@ fn cells_of(column: &[u8]) -> impl Iterator<Item = &[u8]> {
     memchr_iter(END, column).map(move |end| &column[std::mem::replace(&mut start, end + 1)..end])
 }
 
-fn date_of(key: &[u8]) -> &[u8] {
-    &key[..memchr(0, key).unwrap_or(key.len())]
+/// The offset and mask of each of a token's bits, in a Bloom filter of this length.
+fn bits(token: &Token, bytes: usize) -> impl Iterator<Item = (usize, u8)> {
+    token.as_chunks::<4>().0.iter().map(move |word| {
+        let bit = u32::from_le_bytes(*word) as usize;
+        ((bit / 8) % bytes, 1u8 << (bit % 8))
+    })
+}
+
+fn may_contain(bloom: &[u8], token: &Token) -> bool {
+    bloom.is_empty() || bits(token, bloom.len()).all(|(offset, mask)| (bloom[offset] & mask) != 0)
+}
+
+pub fn delete_legacy_tokens(view: &dyn View, batch: &mut Batch) -> Result<(), EngineError> {
+    let [from, to] = LEGACY_TOKENS;
+    if !view.scan(CATALOGUE, from, Some(to), 1)?.is_empty() {
+        batch.delete_range(CATALOGUE, from, to);
+    }
+    Ok(())
 }
 
 fn rows_with(column: &[u8], term: &Term) -> BTreeSet<usize> {
@@ -107,8 +126,7 @@ fn read_block(view: &dyn View, bound: &[u8]) -> Result<Rows, EngineError> {
     Ok(rows)
 }
 
-fn put_block(batch: &mut Batch, bound: &[u8], rows: &[(Vec<u8>, Cells)]) {
-    batch.put(CATALOGUE, [BOUND, bound].concat(), []);
+fn put_columns(batch: &mut Batch, bound: &[u8], rows: &[(Vec<u8>, Cells)]) {
     for column in 0..=KEYS {
         let mut bytes = Vec::new();
         for (key, cells) in rows {
@@ -124,19 +142,23 @@ impl Header {
         catalogue::store(batch, HEADER.to_vec(), self);
     }
 
-    fn hash(&self, kind: usize, bytes: &[u8]) -> [u8; HASH_BYTES] {
-        let hash = blake3::keyed_hash(&self.token_key, &[&[kind as u8], bytes].concat());
-        *hash.as_bytes().first_chunk().expect("a hash has 32 bytes")
+    fn token(&self, kind: usize, bytes: &[u8]) -> Token {
+        *blake3::keyed_hash(&self.token_key, &[&[kind as u8], bytes].concat()).as_bytes()
     }
 
-    fn tokens(&self, key: &[u8], cells: &Cells) -> Vec<Vec<u8>> {
-        let row = self.hash(KEYS, key);
-        let whole = (0..EXACT_COLUMNS).flat_map(|column| cells[column].split('=').map(move |value| (column, value)));
-        let values =
-            whole.filter(|(_, value)| !value.is_empty()).chain(fragments(&cells[NAMES]).map(|it| (FRAGMENT, it)));
-        values
-            .map(|(kind, value)| [TOKEN, &self.hash(kind, value.as_bytes()), date_of(key), &[0], &row].concat())
-            .collect()
+    /// Stores and returns a block's Bloom filter. Its length depends only on the number of rows.
+    fn put_bloom(&self, batch: &mut Batch, bound: &[u8], rows: &[(Vec<u8>, Cells)]) -> Vec<u8> {
+        let bytes = (rows.len() * BLOOM_BYTES_PER_ROW).max(BLOOM_BYTES_MIN);
+        let mut bloom = vec![0u8; bytes];
+        for (_, cells) in rows {
+            let whole = (0..EXACT_COLUMNS).flat_map(|column| cells[column].split('=').map(move |it| (column, it)));
+            let parts = fragments(&cells[NAMES]).map(|it| (FRAGMENT, it));
+            for (kind, value) in whole.filter(|(_, value)| !value.is_empty()).chain(parts) {
+                bits(&self.token(kind, value.as_bytes()), bytes).for_each(|(offset, mask)| bloom[offset] |= mask);
+            }
+        }
+        batch.put(CATALOGUE, [BOUND, bound].concat(), &bloom);
+        bloom
     }
 }
 
@@ -147,34 +169,39 @@ impl Blocks {
             None => Header { token_key: rand::random(), unbuilt: Some(Vec::new()) },
         };
         let bounds = view.scan_prefix(CATALOGUE, BOUND, usize::MAX)?;
-        Ok(Self { header, bounds: bounds.iter().map(|(key, _)| key[BOUND.len()..].to_vec()).collect() })
+        Ok(Self {
+            header,
+            bounds: bounds.into_iter().map(|(key, bloom)| (key[BOUND.len()..].to_vec(), bloom)).collect(),
+        })
     }
 
     /// The lower bound of the block that a key belongs in.
     pub fn bound_of(&self, key: &[u8]) -> &[u8] {
-        self.bounds.range::<[u8], _>((Unbounded, Included(key))).next_back().map(Vec::as_slice).unwrap_or_default()
+        self.bounds
+            .range::<[u8], _>((Unbounded, Included(key)))
+            .next_back()
+            .map(|it| it.0.as_slice())
+            .unwrap_or_default()
     }
 
-    /// The last block with keys below `end`.
-    pub fn last_below(&self, end: &[u8]) -> Option<&Vec<u8>> {
-        self.bounds.range::<[u8], _>((Unbounded, Excluded(end))).next_back()
-    }
-
-    /// A key from which no row up to `end` passes the filter.
-    pub fn ceiling(&self, view: &dyn View, filter: &Filter, end: &[u8]) -> Result<Vec<u8>, EngineError> {
-        let mut ceiling = end.to_vec();
+    /// The last block with keys in `range` that may have a row which passes the filter.
+    pub fn last_candidate(&self, filter: &Filter, range: &Range<Vec<u8>>) -> Option<&Vec<u8>> {
         let whole = filter.0.iter().filter_map(|term| Some((term.column, term.exact()?)));
         let parts = filter.0.iter().flat_map(Term::fragments).map(|it| (FRAGMENT, it.as_bytes()));
-        for (kind, value) in whole.chain(parts).take(TOKENS_FOLLOWED_MAX) {
-            let from = [TOKEN, &self.header.hash(kind, value)].concat();
-            let to = [from.as_slice(), date_of(&ceiling), &[1]].concat();
-            let Some((token, _)) = view.scan_back(CATALOGUE, &from, Some(&to), 1)?.pop() else { return Ok(Vec::new()) };
-            ceiling = ceiling.min([date_of(&token[from.len()..]), &[1]].concat());
-        }
-        Ok(ceiling)
+        let tokens = Vec::from_iter(whole.chain(parts).map(|(kind, value)| self.header.token(kind, value)));
+        let end = range.end.as_slice();
+        let mut blocks = self.bounds.range::<[u8], _>((Included(self.bound_of(&range.start).min(end)), Excluded(end)));
+        blocks.rfind(|(_, bloom)| tokens.iter().all(|token| may_contain(bloom, token))).map(|(bound, _)| bound)
     }
 
-    /// Merges rows into one block, and returns the bounds of the blocks that replace it. An empty row is removed.
+    /// Gives the newest block without a Bloom filter one. Returns its bound and the filter, or nothing if all have one.
+    pub fn add_bloom(&self, view: &dyn View, batch: &mut Batch) -> Result<Pairs, EngineError> {
+        let Some((bound, _)) = self.bounds.iter().rfind(|(_, bloom)| bloom.is_empty()) else { return Ok(Vec::new()) };
+        let rows = Vec::from_iter(read_block(view, bound)?);
+        Ok(vec![(bound.clone(), self.header.put_bloom(batch, bound, &rows))])
+    }
+
+    /// Merges rows into one block, and returns the bounds and Bloom filters that replace it. An empty row is removed.
     /// Unless the rows `are_newer`, those that the block has already stay.
     pub fn merge(
         &self,
@@ -182,25 +209,22 @@ impl Blocks {
         batch: &mut Batch,
         rows: &[(Vec<u8>, Cells)],
         are_newer: bool,
-    ) -> Result<Vec<Vec<u8>>, EngineError> {
+    ) -> Result<Pairs, EngineError> {
         let Some(bound) = rows.first().map(|(key, _)| self.bound_of(key)) else { return Ok(Vec::new()) };
         let mut block = if self.bounds.is_empty() { Rows::new() } else { read_block(view, bound)? };
         for (key, cells) in rows {
-            if !are_newer && block.contains_key(key) {
-                continue;
+            if are_newer || !block.contains_key(key) {
+                block.insert(key.clone(), cells.clone());
             }
-            if let Some(old) = block.insert(key.clone(), cells.clone()) {
-                self.header.tokens(key, &old).iter().for_each(|token| _ = batch.delete(CATALOGUE, token));
-            }
-            self.header.tokens(key, cells).iter().for_each(|token| _ = batch.put(CATALOGUE, token, []));
         }
         let block = Vec::from_iter(block.into_iter().filter(|(_, cells)| *cells != Cells::default()));
         let part_rows = block.len().div_ceil(block.len().div_ceil(BLOCK_ROWS_MAX).max(1));
-        let (mut parts, mut bounds) = (block.chunks(part_rows.max(1)), vec![bound.to_vec()]);
-        put_block(batch, bound, parts.next().unwrap_or_default());
-        for part in parts {
-            put_block(batch, &part[0].0, part);
-            bounds.push(part[0].0.clone());
+        let mut parts = block.chunks(part_rows.max(1));
+        let mut bounds = Vec::new();
+        let first = (bound, parts.next().unwrap_or_default());
+        for (bound, part) in std::iter::once(first).chain(parts.map(|part| (part[0].0.as_slice(), part))) {
+            put_columns(batch, bound, part);
+            bounds.push((bound.to_vec(), self.header.put_bloom(batch, bound, part)));
         }
         self.header.put(batch);
         Ok(bounds)

@@ -23,7 +23,7 @@ pub const EXACT_COLUMNS: usize = 3;
 const ACCESSIONS: usize = 0;
 /// The column of patient names.
 pub const NAMES: usize = 2;
-/// Two Chinese characters, or six letters. Nearly every day has any shorter piece of pinyin.
+/// Two Chinese characters, or six letters. Nearly every block has any shorter piece of pinyin.
 const FRAGMENT_BYTES: usize = 6;
 
 /// A study's values, in the order of [`TAGS`]. They have no control characters.

@@ -2,7 +2,8 @@
 //! candidates: the catalogue's record decides whether a study matches.
 //!
 //! A changed row is journalled in its study's batch, and later merged into its [block](blocks). Both are in the
-//! catalogue's table, so they are encrypted, backed up and restored with it. Memory holds only the journal and the copies.
+//! catalogue's table, so they are encrypted, backed up and restored with it. Memory holds the journal, the copies
+//! and the blocks' Bloom filters.
 
 mod blocks;
 mod changes;
@@ -68,10 +69,14 @@ impl State {
         Ok(())
     }
 
-    /// Searches the last block below `end`, or skips those that cannot match. Returns how far that went, and the keys.
-    fn find_last(&self, view: &dyn View, filter: &Filter, end: &[u8]) -> Result<(Vec<u8>, Vec<Vec<u8>>), EngineError> {
-        let ceiling = self.blocks.ceiling(view, filter, end)?;
-        match self.blocks.last_below(&ceiling) {
+    /// Searches the last block in `range` that may match. Returns how far that went, and the keys.
+    fn find_last(
+        &self,
+        view: &dyn View,
+        filter: &Filter,
+        range: &Range<Vec<u8>>,
+    ) -> Result<(Vec<u8>, Vec<Vec<u8>>), EngineError> {
+        match self.blocks.last_candidate(filter, range) {
             Some(bound) => Ok((bound.clone(), blocks::find(view, bound, filter)?)),
             None => Ok(Default::default()),
         }
@@ -131,10 +136,32 @@ impl StudyIndex {
 
     /// Indexes the studies that an earlier release stored. Only one build may run at a time. Blocks for the disk.
     fn build(&self, cancellation: &Cancellation) -> Result<(), QueryError> {
-        while self.build_page().map_err(CatalogueError::from)? {
-            cancellation.check_waiting()?;
+        for step in [Self::upgrade_block, Self::build_page] {
+            while step(self).map_err(CatalogueError::from)? {
+                cancellation.check_waiting()?;
+            }
         }
         Ok(())
+    }
+
+    /// Gives one block of release 0.3 or 0.4 its Bloom filter, and at the end deletes that release's tokens. Returns
+    /// whether more may remain.
+    fn upgrade_block(&self) -> Result<bool, EngineError> {
+        let state = self.read();
+        let mut batch = Batch::new();
+        let blooms = state.blocks.add_bloom(&*self.engine, &mut batch)?;
+        drop(state);
+        let has_more = !blooms.is_empty();
+        if !has_more {
+            blocks::delete_legacy_tokens(&*self.engine, &mut batch)?;
+        }
+        // A merge may have given the block a newer filter meanwhile.
+        let mut state = self.write();
+        if !batch.is_empty() && blooms.iter().all(|(bound, _)| state.blocks.bounds[bound].is_empty()) {
+            self.engine.submit(batch)?;
+            state.blocks.bounds.extend(blooms);
+        }
+        Ok(has_more)
     }
 
     /// Returns whether more may remain.
@@ -171,8 +198,7 @@ impl StudyIndex {
     ) -> Result<Vec<Vec<u8>>, CatalogueError> {
         let state = self.read();
         let is_filtered = !filter.0.is_empty() && state.blocks.header.unbuilt.is_none();
-        let (start, stored) =
-            if is_filtered { state.find_last(view, filter, &range.end)? } else { by_date(view, range)? };
+        let (start, stored) = if is_filtered { state.find_last(view, filter, range)? } else { by_date(view, range)? };
         let start = start.max(range.start.clone());
         let taken = start.clone()..std::mem::replace(&mut range.end, start);
         let mut keys = BTreeSet::from_iter(stored.into_iter().filter(|key| taken.contains(key)));

@@ -51,6 +51,10 @@ impl Algorithms {
     }
 
     fn find(&self, caller: &Caller, task: Task, study: Option<&str>, paging: Paging) -> Result<Page<Run>> {
+        if study.is_none() {
+            // A full disk may have prevented this at the start.
+            self.catalogue.upgrade_undecided()?;
+        }
         let (view, mut runs) = (self.catalogue.view(), Vec::new());
         let run = |position, job: Job| {
             let cursor = Cursor::of(position, &(&job.study, job.number));
