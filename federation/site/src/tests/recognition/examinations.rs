@@ -367,6 +367,29 @@ fn a_restore_blames_no_doctor_for_a_lost_check_and_leaves_the_total_unknown() {
 }
 
 #[test]
+fn a_short_tail_leaves_the_total_unknown_until_its_studies_are_back() {
+    let mut world = World::with_assessed_study();
+    let total = |world: &World| {
+        world.register(B);
+        world[B].count_examinations();
+        world[B].examinations.stated().unwrap()[&(MAY, world[B].site_id())].get(Measure::OtherStudies)
+    };
+    let copy = world.copy_of(B);
+    copy.ship();
+    copy.set_link(crate::store::CopyLink::Lagging);
+    scan(&world);
+    assert_eq!(total(&world), Some(0));
+    world.restore_copy(B, &copy);
+    assert_eq!(total(&world), None);
+    world.journal(B);
+    world[B].confirm_restrictions();
+    assert_eq!(total(&world), None);
+    scan(&world);
+    world.register(B);
+    assert_eq!(total(&world), Some(0));
+}
+
+#[test]
 fn a_study_that_is_accepted_twice_for_one_item_saves_once() {
     let world = World::with_assessed_study();
     let (decisions, doctor, first) = (&world[B].recognition.decisions, world[B].caller(), accept(&world));

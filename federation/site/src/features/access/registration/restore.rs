@@ -69,6 +69,16 @@ pub struct MissingStudies {
     pub last: UnixMillis,
 }
 
+impl MissingStudies {
+    pub(crate) fn find(store: &Store, ledger: &Ledger) -> Result<Option<Self>> {
+        let is_erased = |it: &Missing| matches!(kernel::erasure::erased_by(ledger.state(), it.index), Ok(Some(_)));
+        let missing = MISSING_REGISTRATIONS.select(store, |it| !is_erased(it))?;
+        let times = || missing.iter().map(|missing| UnixMillis(missing.registered_ms));
+        let count = missing.len();
+        Ok(times().min().zip(times().max()).map(|(first, last)| Self { count, is_capped: false, first, last }))
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct ScanState {
     /// `None` until the first scan of this process.
@@ -88,11 +98,7 @@ pub struct RestoreCheck {
 
 impl RestoreCheck {
     pub fn missing_studies(&self) -> Result<Option<MissingStudies>> {
-        let is_erased = |it: &Missing| matches!(kernel::erasure::erased_by(self.ledger.state(), it.index), Ok(Some(_)));
-        let missing = MISSING_REGISTRATIONS.select(&self.store, |it| !is_erased(it))?;
-        let times = || missing.iter().map(|missing| UnixMillis(missing.registered_ms));
-        let (count, is_capped) = (missing.len(), false);
-        Ok(times().min().zip(times().max()).map(|(first, last)| MissingStudies { count, is_capped, first, last }))
+        MissingStudies::find(&self.store, &self.ledger)
     }
 
     /// Whether the ledger was ever scanned for this node's entries.

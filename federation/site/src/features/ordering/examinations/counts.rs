@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
 use strum::VariantArray;
-use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_federation::RecognitionId;
 use tessera_storage::engine::Batch;
 
@@ -15,6 +15,7 @@ use super::{CORRECTION_MS_MAX, Examinations};
 use crate::features::indicators::ClinicianGroup;
 use crate::features::measures::{Measure, Measures};
 use crate::features::recognition::{AlertKind, Prompt};
+use crate::features::registration::MissingStudies;
 use crate::store::moving::moves;
 use crate::store::{Ordered, tables};
 use crate::{Caller, Result};
@@ -125,9 +126,10 @@ impl Examinations {
     ///
     /// A month that may have lost studies in a restore lacks [`Measure::OtherStudies`], since the ledger still has them.
     pub fn stated(&self) -> Result<BTreeMap<(u32, SiteId), Measures>> {
+        let gaps = self.gaps()?;
         let mut cells = BTreeMap::new();
         for month in self.counted_months()? {
-            let unknown = self.may_be_incomplete(month)?.then_some(Measure::OtherStudies);
+            let unknown = self.may_be_incomplete(month, &gaps)?.then_some(Measure::OtherStudies);
             for site in &self.checks.config.sites {
                 let cell = (month, site.id.clone());
                 let counts = SITE_EXAMINATIONS.get(&self.store, &cell)?.unwrap_or_else(zeros);
@@ -146,7 +148,7 @@ impl Examinations {
             counts.iter().for_each(|(measure, count)| row.add(measure, count as i64));
         }
         let is_counted = self.counted_months()?.contains(&month);
-        Ok(MonthFigures { month, is_counted, may_be_incomplete: self.may_be_incomplete(month)?, rows })
+        Ok(MonthFigures { month, is_counted, may_be_incomplete: self.may_be_incomplete(month, &self.gaps()?)?, rows })
     }
 
     pub(super) fn clinician(&self, Orderer { department, doctor }: &Orderer) -> Result<Clinician> {
@@ -160,7 +162,7 @@ impl Examinations {
         Ok(months.filter(|it| is_counting && (1..=12).contains(&(it % 100))).collect())
     }
 
-    fn may_be_incomplete(&self, month: u32) -> Result<bool> {
+    fn may_be_incomplete(&self, month: u32, gaps: &[(UnixMillis, UnixMillis)]) -> Result<bool> {
         let settings = self.standards.settings()?;
         let day = |ms| settings.value.day_at(ms);
         for rewind in tessera_consensus::kernel::rewinds::all(self.ledger.state())? {
@@ -171,8 +173,15 @@ impl Examinations {
             }
         }
         // A study that arrived after the backup may be of the day before.
-        let progress = self.progress();
-        Ok(progress.lost.iter().any(|(from, to)| (day(from.0).plus(-1).month()..=day(to.0).month()).contains(&month)))
+        Ok(gaps.iter().any(|(from, to)| (day(from.0).plus(-1).month()..=day(to.0).month()).contains(&month)))
+    }
+
+    /// The periods whose studies may be lost. A short tail is one only until its studies have been sent again.
+    fn gaps(&self) -> Result<Vec<(UnixMillis, UnixMillis)>> {
+        let mut gaps = self.progress().lost.clone();
+        gaps.extend(self.store.restored().filter(|it| it.is_waiting).and_then(|it| Some((it.log?.until, it.at))));
+        gaps.extend(MissingStudies::find(&self.store, &self.ledger)?.map(|it| (it.first, it.last)));
+        Ok(gaps)
     }
 
     /// Replaces a study's record, in one write with the counts.
