@@ -6,6 +6,9 @@ use tessera_policy::{Role, Title, UserAssertion, UserId};
 
 use crate::{InputError, Result};
 
+/// The roles that take part in a patient's care.
+pub(crate) const CARE_ROLES: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
+
 /// The person or program behind a request. The gateway that creates it vouches for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {

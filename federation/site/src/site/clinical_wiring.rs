@@ -180,9 +180,11 @@ impl ExchangeServices {
             messages: messages.clone(),
             audit: audit.clone(),
         });
-        let (origins, catalogue) = (disclosure.origins.clone(), base.catalogue.clone());
-        let (store, clock) = (base.store.clone(), base.clock.clone());
-        let recall_notices = Arc::new(RecallNotices { origins, audit, catalogue, store, clock });
+        let catalogue = base.catalogue.clone();
+        let store = base.store.clone();
+        let clock = base.clock.clone();
+        let recall_notices =
+            Arc::new(RecallNotices { copies: disclosure.copies.clone(), audit, catalogue, store, clock });
         let reconciliation = Reconciliation::new(base, &consultations.exchange, &peer_review, &recalls);
         let referrals = Referrals::new(&consultations, &quality.assessor);
         let teaching = Teaching::new(&copies, &consultations.cases, orders);

@@ -44,7 +44,9 @@ pub(super) fn consultations(
         (&quality.standards, &base.ports.runtime, Arc::new(case_writer(base, quality, messages)));
     let laboratory = Laboratory::new(orders, &disclosure.validity, &base.store, &base.clock);
     services! {
-        cases = Cases(book, writer, laboratory, config, messages, holder, accounts, audit, catalogue, store, ledger);
+        cases = Cases(book, writer, laboratory, config, messages, holder, accounts, audit, catalogue, store, ledger) {
+            copies: disclosure.copies.clone(),
+        };
         experts = Experts(book, config, standards, messages, accounts, ledger, clock);
         routing = Routing(cases, experts, book, writer, config, messages, holder, clock, runtime);
         images = CaseImages(cases, experts, book, config, retrieval, accounts, catalogue, store, clock, runtime) {

@@ -1,5 +1,8 @@
 //! A study that hospital B has open stays open while objects are added, and closes when one is taken away.
 
+use futures::FutureExt;
+use futures::channel::oneshot;
+
 use super::referrals::letter;
 use super::*;
 use crate::catalogue::copies;
@@ -103,6 +106,34 @@ fn a_filed_report_and_later_images_leave_it_open() {
         assert!(all.iter().all(|it| node.disclosure.copies.are_one_patients(it, &all[0]).unwrap()), "{way:?}");
         let history = ok(node.history.of(&reader, &patient(1).reveal_command_form()));
         assert!(history.studies.iter().all(|it| !it.collides), "{way:?}");
+    }
+}
+
+#[test]
+fn an_addition_that_overtakes_the_holders_offer_leaves_it_open() {
+    for way in [Way::Case, Way::Referral] {
+        let screen = Screen::new(way, 4);
+        let (offer, delayed) = oneshot::channel();
+        screen.add(3);
+        screen.alliance.exchange_referrals();
+        *crate::lock(&screen.alliance.network.delayed_offer) = Some(delayed);
+        let node = &screen.alliance[B];
+        let id = screen.id.clone().unwrap();
+        let (service, reader) = screen.alliance.user("resident");
+        let study = service.study(&reader, &id, CHEST).unwrap();
+        let lock = ready(node.base.catalogue.lock_study(CHEST));
+        let retrieval = &node.disclosure.retrieval;
+        let id = id.parse().unwrap();
+        let version = study.reference().unwrap();
+        let mut fetch =
+            retrieval.fetch_for_case(&reader, id, version, Priority::Reader, Arc::new(drop), &lock).boxed_local();
+        assert!(fetch.as_mut().now_or_never().is_none());
+        screen.add(4);
+        screen.alliance.exchange_referrals();
+        drop(offer);
+        ok(fetch);
+        let copy = copies::copy(node.base.catalogue.view(), &study.copy().unwrap()).unwrap().unwrap();
+        assert_eq!(node.disclosure.copies.why_closed_to(&reader, &copy, None).unwrap(), None, "{way:?}");
     }
 }
 

@@ -1,18 +1,25 @@
 //! Hospital B's working copy: who may look, and how corrections reach it.
 
-use tessera_policy::{Level, Purpose, Role, Rules, Title};
+use std::sync::Arc;
+
+use futures::FutureExt;
+use futures::channel::oneshot;
+use tessera_policy::{ConsentId, Level, Purpose, Role, Rules, Title};
 use tessera_storage::engine::Batch;
 
 use super::{PERSON, REPORT, ROW, Scene};
 use crate::DAY_MS;
 use crate::catalogue::copies::Closed;
+use crate::catalogue::feed::Change;
 use crate::features::accounts::AccountChange;
+use crate::features::disclosure::{FetchStudy, RECEIVED_DISCLOSURES};
 use crate::features::film::{IdentityCheck, IssueCredential};
 use crate::features::policy::PolicyDocument;
 use crate::features::recalls::Cause;
+use crate::features::validity::OnScreen;
 use crate::store::{Prefix, VAULT};
 use crate::tests::films;
-use crate::tests::harness::{A, B, EXAMINED, error_code, identifier, ok, treatment_at_b};
+use crate::tests::harness::{A, B, EXAMINED, error_code, identifier, ok, patient, ready, treatment_at_b};
 
 fn fetched() -> Scene {
     let scene = Scene::linked();
@@ -75,6 +82,88 @@ fn the_ledger_alone_or_a_recall_alone_closes_a_copy_for_good() {
             scene.0.restart(B);
             assert_eq!(closed(&scene), Some(expected), "after a restart");
         }
+    }
+}
+
+#[test]
+fn a_recall_that_overtakes_the_holders_offer_ends_the_fetch() {
+    type Step = fn(&Scene);
+    let table: [(Step, Closed, &str); 2] = [
+        (|it| drop(it[A].remove_rows(&[ROW])), Closed::Unlinked, "Phantom^One"),
+        (|it| it.mark(EXAMINED), Cause::Restricted.into(), ""),
+    ];
+    for ((correct, why, kept_name), is_reports_only) in table.into_iter().flat_map(|it| [(it, false), (it, true)]) {
+        let scene = Scene::linked();
+        let (offer, delayed) = oneshot::channel();
+        *crate::lock(&scene.network.delayed_offer) = Some(delayed);
+        let request =
+            FetchStudy { patient: PERSON.into(), study: EXAMINED.into(), purpose: Purpose::Treatment, holder: None };
+        let doctor = scene[B].physician();
+        let retrieval = &scene[B].disclosure.retrieval;
+        let lock = ready(scene[B].base.catalogue.lock_study(EXAMINED));
+        let mut fetch = match is_reports_only {
+            true => retrieval.fetch_reports(&doctor, &request, &lock).boxed_local(),
+            false => retrieval.fetch(&doctor, &request, Arc::new(drop), &lock).boxed_local(),
+        };
+        assert!(fetch.as_mut().now_or_never().is_none());
+        correct(&scene);
+        scene.recall();
+        drop(offer);
+        assert_eq!(error_code(ready(fetch).map(drop)), Some("disclosure.access_ended"));
+        if !is_reports_only {
+            assert_eq!(RECEIVED_DISCLOSURES.all(&scene[B].base.store).unwrap()[0].patient_name, kept_name);
+            assert_eq!([closed(&scene), scene.why_closed_to_device()], [Some(why); 2]);
+        }
+    }
+}
+
+#[test]
+fn the_first_recall_closes_a_copy_that_was_fetched_twice() {
+    let scene = fetched();
+    scene.fetch(&scene[B].physician(), PERSON).unwrap();
+    scene[A].remove_rows(&[ROW]);
+    let exchange = &scene[A].exchange;
+    ok(exchange.recalls.on_change(Change::Study(EXAMINED.into())));
+    let queued = exchange.messages.queued().unwrap();
+    assert!(ok(exchange.messages.deliver(&queued[0])));
+    assert_eq!((queued.len(), closed(&scene)), (2, Some(Closed::Unlinked)));
+}
+
+#[test]
+fn copies_and_reports_under_a_grant_that_their_site_cannot_read_close_when_that_may_have_ended() {
+    // The holder has a row from this ID to the number under which the grant lies, and the link arrives after the fetch.
+    const BY_ID: &str = "hospital:HOSPITAL-A/X";
+    type Step = fn(&Scene, ConsentId);
+    let revoke: Step = |it, grant| _ = it.revoke(A, grant, None).unwrap();
+    let other_grants: Step = |it, _| _ = it.grant(A, &patient(1));
+    let other_revokes: Step = |it, _| _ = it.revoke(A, it.grant(A, &patient(1)), None).unwrap();
+    let wait: Step = |it, _| it.executor.advance(3_600_000);
+    for (typed, step, expected) in [
+        (BY_ID, revoke, Some(Closed::Expired)),
+        (BY_ID, wait, Some(Closed::Expired)),
+        (BY_ID, other_grants, None),
+        (PERSON, other_revokes, None),
+        (PERSON, wait, None),
+    ] {
+        let scene = Scene::new();
+        let grant = scene.agree();
+        scene[A].load_rows(&[ROW]);
+        if typed == PERSON {
+            scene.commit();
+        }
+        let doctor = scene[B].physician();
+        let it = &scene[B].disclosure;
+        let request =
+            FetchStudy { patient: typed.into(), study: EXAMINED.into(), purpose: Purpose::Treatment, holder: None };
+        let read =
+            ok(it.retrieval.fetch_reports(&doctor, &request, &ready(it.retrieval.lock_for_reports(&doctor, EXAMINED))));
+        let stamp = it.copies.stamp(&doctor, EXAMINED, OnScreen::Reports(&read.copy, read.disclosure, read.seen));
+        let both = || [closed(&scene), it.copies.why_outdated(&doctor, EXAMINED, stamp.as_ref().unwrap()).unwrap()];
+        scene.fetch(&doctor, typed).unwrap();
+        assert_eq!(both(), [None; 2]);
+        scene.commit();
+        step(&scene, grant);
+        assert_eq!(both(), [expected; 2], "{typed}");
     }
 }
 
@@ -176,4 +265,25 @@ fn the_holders_own_rule_file_applies_to_a_colleagues_copy() {
     scene.recall();
     let all = [closed(&scene), scene.why_closed(B, &trainee, Purpose::Treatment), scene.why_closed_to_device()];
     assert_eq!(all, [None, Some(Closed::Rules), Some(Closed::Rules)]);
+}
+
+#[test]
+fn a_device_gets_no_copy_that_is_forbidden_to_any_clinical_role() {
+    for role in ["physician", "radiologist", "technologist", "nurse"] {
+        let text = format!(
+            r#"@id("rest") permit (principal, action, resource);
+            @id("not-them") forbid (principal, action in Action::"disclose", resource)
+            when {{ principal.role == Role::"{role}" && principal has title && principal.title == Title::"trainee" }};"#
+        );
+        let governed = fetched();
+        let mut local = fetched();
+        governed.enact(PolicyDocument::ProvincialRules, &text);
+        let rules =
+            Rules::parse(&[(Level::Federation, tessera_policy::FEDERATION_DEFAULT), (Level::Site, &text)]).unwrap();
+        local.0.restart_with(A, |host| host.local_rules = Some(rules.into()));
+        for scene in [governed, local] {
+            scene.recall();
+            assert_eq!([closed(&scene), scene.why_closed_to_device()], [None, Some(Closed::Rules)], "{role}");
+        }
+    }
 }

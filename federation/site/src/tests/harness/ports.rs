@@ -36,6 +36,8 @@ pub struct Network {
     pub not_evaluating: Mutex<BTreeSet<NodeId>>,
     /// Nodes that refuse the topics which release 0.2 lacks, as it does.
     pub old_release: Mutex<BTreeSet<NodeId>>,
+    /// The holder's next offer is delayed until this channel's sender is dropped.
+    pub delayed_offer: Mutex<Option<oneshot::Receiver<()>>>,
     /// The next transfer stops after its first object, and ends with what arrives here; `None` lets it complete.
     pub paused_transfer: Mutex<Option<oneshot::Receiver<Option<RefusalCode>>>>,
     /// Nodes whose link has no room for bulk data.

@@ -26,6 +26,13 @@ impl TestTransfers {
         *lock(&self.changes)
     }
 
+    async fn await_offer(&self) {
+        let delayed = lock(&self.network.delayed_offer).take();
+        if let Some(delayed) = delayed {
+            delayed.await.unwrap_or_default();
+        }
+    }
+
     async fn copy(&self, transfer: Transfer) -> Result<Summary, Failure> {
         let (it, time, requester) = ((transfer.next_intent)(), (transfer.now)(), self.own.node);
         let site = lock(&self.network.sites)[&requester].upgrade().expect("it is running");
@@ -63,6 +70,7 @@ impl TestTransfers {
         let (disclosure, objects) = (DisclosureId::of(&holder, &nonce), manifest.objects.len() as u32);
         other.disclosure.holder.watch(disclosure, &request).expect("a working disk");
         other.users.audit.record_disclosed(&request, objects);
+        self.await_offer().await;
         if !transfer.is_joining {
             site.base.catalogue.begin_copy(&transfer.copy, &manifest, time.0, time.0).expect("a working disk");
             (transfer.offered)(disclosure);

@@ -1,15 +1,14 @@
 //! Confirms an emergency with a second factor or a second person. Wrong guesses count towards the lock-out.
 
-use tessera_policy::{Confirmation, Role};
+use tessera_policy::Confirmation;
 
 use super::directory::key_of;
 use super::hash_queue::Client;
 use super::{AccountError, Accounts, Password, Principal, SignIn, Work};
+use crate::caller::CARE_ROLES;
 use crate::features::audit::{Action, Concerning};
 use crate::features::emergencies::BreakGlassError;
 use crate::{Caller, Result, lock, message};
-
-const CONFIRMING_ROLES: [Role; 4] = [Role::Physician, Role::Radiologist, Role::Technologist, Role::Nurse];
 
 #[derive(Debug)]
 pub enum EmergencyProof {
@@ -93,7 +92,7 @@ impl SignIn {
             return Err(BreakGlassError::SecondPersonCode.into());
         }
         let (user, principal) = (stored.name.clone(), accounts.account(stored).principal);
-        match principal.site == caller.site && CONFIRMING_ROLES.iter().any(|role| principal.roles.contains(role)) {
+        match principal.site == caller.site && CARE_ROLES.iter().any(|role| principal.roles.contains(role)) {
             true => {
                 accounts.admit(Some(&principal.caller()), Work::Emergency).map(|()| Confirmation::SecondPerson(user))
             }

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use tessera_consensus::wire::encode;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_policy::Role;
 
 use super::directory::key_of;
 use super::redaction::fingerprint;
 use super::tokens::{TOKENS, USER_SUFFIX};
 use super::{AccountError, Accounts};
+use crate::caller::CARE_ROLES;
 use crate::finding::Finding;
 use crate::store::journal::wire::Kind;
 use crate::store::node_tables::DEVICES;
@@ -78,8 +78,7 @@ impl Accounts {
     /// Refuses what must wait in restricted mode. `caller` is absent if no credential has been checked.
     pub fn admit(&self, caller: Option<&Caller>, work: Work) -> Result<()> {
         let Some(restore) = self.store.restored().filter(|_| self.is_restricted()) else { return Ok(()) };
-        let is_clinician =
-            |it: &Caller| matches!(it.role, Role::Physician | Role::Radiologist | Role::Technologist | Role::Nurse);
+        let is_clinician = |it: &Caller| CARE_ROLES.contains(&it.role);
         let goes_on = match work {
             Work::SignIn | Work::Ingest => true,
             Work::Viewing | Work::Emergency => caller.is_none_or(is_clinician),

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_consensus::UnixMillis;
 use tessera_federation::DisclosureId;
 use tessera_federation::blind::IdentifierKey;
 use tessera_federation::wire::v2::UNREGISTERED;
@@ -21,7 +22,7 @@ use crate::features::consent::ConsentRecords;
 use crate::features::emergencies::Case;
 use crate::features::patients::Identities;
 use crate::features::persons::Person;
-use crate::features::validity::{CopyOrigins, Validity, Viewer, WITHOUT_CONSENTS};
+use crate::features::validity::{CopyOrigins, Ground, Validity, Viewer, WITHOUT_CONSENTS};
 use crate::ledger::{Ledger, PrunedEntries};
 use crate::patient_keys::PatientKeys;
 use crate::ports::{Images, Runtime};
@@ -31,9 +32,9 @@ use crate::{Caller, Result, SiteConfig};
 
 /// How often expired copies are evicted while there are any copies.
 const EVICTION_INTERVAL: Duration = Duration::from_secs(60);
-/// The lifetime of a copy whose patient has an identifier that could not be searched. A revocation under that identifier
-/// cannot close the copy, so the holder must soon decide again.
-const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
+/// The lifetime of a copy whose patient has an identifier that could not be searched. The consents under that identifier
+/// are unknown, so the holder must soon decide again.
+pub(super) const PARTIAL_LOOKUP_LIFETIME_MS: u64 = 3_600_000;
 /// The lifetime of a copy that no ledger record names. The holder's withdrawal cannot close it.
 const UNREGISTERED_LIFETIME_MS: u64 = 24 * 3_600_000;
 
@@ -117,7 +118,17 @@ impl WorkingCopies {
         let now = self.clock.wall().max(self.clock.lower_bound());
         copy.closed(purpose, now.0, |authorisation| {
             let fetcher = self.origins.fetchers.fetcher_of(&copy.id, authorisation)?;
-            self.validity.check_for(Some(&fetcher), viewer, &self.grounds(copy, authorisation, &fetcher)?)
+            let grounds = self.grounds(copy, authorisation, &fetcher)?;
+            let &Authorisation { purpose, seen, fetched_ms, .. } = authorisation;
+            Ok(match (self.validity.check_for(Some(&fetcher), viewer, &grounds)?, grounds.last()) {
+                (None, Some(Ground::Rules(it))) if it.duty.is_none() && seen != WITHOUT_CONSENTS => {
+                    let requester = fetcher.site.clone();
+                    let at = UnixMillis(fetched_ms);
+                    let scope = FetchScope { requester, holder: &copy.id.holder, study: &it.study, purpose, at };
+                    self.may_have_lost_grant(&copy.id, &scope, seen)?.then_some(Closed::Expired)
+                }
+                (why, _) => why,
+            })
         })
     }
 

@@ -23,8 +23,8 @@ use crate::catalogue::copies::{self, Closed, CopyId, CopyRecord, CopyState};
 use crate::features::audit::{Action, Concerning};
 use crate::features::emergencies::Case;
 use crate::features::persons::Person;
-use crate::features::provenance::{BlockingDenial, DisclosureError};
-use crate::features::validity::Limit;
+use crate::features::provenance::{BlockingDenial, DisclosureError, Ground};
+use crate::features::validity::{Limit, Viewer};
 use crate::ledger::Ledger;
 use crate::ports::{OnProgress, Priority, Progress, Runtime, Stage, Transfer};
 use crate::retry::Trigger;
@@ -115,13 +115,19 @@ impl Download<'_> {
             true => (None, Wanted::Decision),
             false => (self.lock().await, Wanted::Reports),
         };
+        let copies = &self.retrieval.copies;
+        let _listed = (wanted == Wanted::Reports).then(|| copies.running.list(self.uid(), self.copy(), true));
         let fetched = self.fetched(self.transfer(wanted, Arc::new(drop)).await).await?;
+        let disclosed = Ground::Disclosure { copy: self.copy(), id: fetched.disclosure };
+        if let Some(why) = copies.validity.check(Viewer::User(self.caller), &[disclosed])? {
+            return Err(DisclosureError::AccessEnded(why).into());
+        }
         // The page that shows them must learn of a revocation, even if the images are never fetched.
         if let Entitlement::Patient(person, _) = self.entitlement {
-            let copies = &self.retrieval.copies;
             copies.origins.name_patient(&fetched.copy, &person.identifiers)?;
             copies.validity.add_keys(&fetched.copy, &person.keys)?;
-            if let Some(why) = copies.closed_by_patient(self.caller, &fetched.copy, self.uid(), fetched.seen)? {
+            let since = (fetched.disclosure, fetched.seen);
+            if let Some(why) = copies.closed_by_patient(self.caller, &fetched.copy, self.uid(), since)? {
                 return Err(DisclosureError::AccessEnded(why).into());
             }
         }
@@ -144,7 +150,7 @@ impl Download<'_> {
     pub async fn study(&self) -> Result<Fetched> {
         let (copies, joined) = (&self.retrieval.copies, self.join().await?);
         let _lock = self.lock().await;
-        let _listed = copies.running.list(self.uid(), self.copy());
+        let _listed = copies.running.list(self.uid(), self.copy(), false);
         let mut is_open = joined.is_some();
         let fetched = match joined.zip(self.stored()?.filter(|it| it.state == CopyState::Complete)) {
             Some((disclosure, CopyRecord { id: copy, study, .. })) => {

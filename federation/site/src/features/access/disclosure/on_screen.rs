@@ -10,7 +10,8 @@ use tessera_consensus::wire::{DecodeError, encode};
 use tessera_federation::DisclosureId;
 use tessera_federation::wire::Format;
 
-use super::WorkingCopies;
+use super::grants::FetchScope;
+use super::{RECEIVED_DISCLOSURES, Received, WorkingCopies};
 use crate::catalogue::copies::{self, Closed, CopyId};
 use crate::catalogue::retired;
 use crate::catalogue::{self, declared, replaced};
@@ -142,21 +143,34 @@ impl WorkingCopies {
                 if recalled.is_some() || !self.validity.has_keys(&copy.id)? {
                     return Ok(recalled);
                 }
-                self.closed_by_patient(caller, &copy.id, study, seen)
+                self.closed_by_patient(caller, &copy.id, study, (id, seen))
             }
         }
     }
 
-    /// A revocation or opt-out since the certified size `seen`.
+    /// A revocation or opt-out since a disclosure of reports at the certified size `seen`.
     pub(crate) fn closed_by_patient(
         &self,
         caller: &Caller,
         copy: &CopyId,
         study: &str,
-        seen: u64,
+        (disclosure, seen): (DisclosureId, u64),
     ) -> Result<Option<Closed>> {
         let why = self.validity.closed_by_ledger(Some(&caller.site), copy, study, seen)?;
-        Ok(why.filter(|it| matches!(it, Closed::Revoked(_) | Closed::Denied(_))))
+        if matches!(why, Some(Closed::Revoked(_) | Closed::Denied(_))) {
+            return Ok(why);
+        }
+        let Some(Received { request, .. }) = RECEIVED_DISCLOSURES.get(&self.store, &disclosure)? else {
+            return Ok(None);
+        };
+        let scope = FetchScope {
+            requester: request.requester_site,
+            holder: &copy.holder,
+            study: &request.study.study_uid,
+            purpose: request.purpose,
+            at: request.created,
+        };
+        Ok(self.may_have_lost_grant(copy, &scope, seen)?.then_some(Closed::Expired))
     }
 
     fn own_facts(&self, uid: &str) -> Result<Option<OwnFacts>> {

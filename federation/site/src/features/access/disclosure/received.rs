@@ -11,9 +11,10 @@ use tessera_storage::engine::Batch;
 
 use super::{Holder, SIGNED_RECEIPTS};
 use crate::Result;
+use crate::catalogue::copies::CopyId;
 use crate::catalogue::{Description, StudyRecord};
 use crate::features::audit::DISCLOSURES;
-use crate::features::provenance::Recall;
+use crate::features::provenance::{Cause, Recall};
 use crate::features::validity::Validity;
 use crate::store::moving::moves;
 use crate::store::{Ordered, Store, tables};
@@ -74,6 +75,9 @@ impl Received {
     /// At the requester: keeps a disclosure that its holder may lose.
     pub fn keep(validity: &Validity, id: DisclosureId, intent: &Intent, copy: &StudyRecord) -> Result<()> {
         let Intent { id: retrieval, holder, site, user, study, purpose, basis, break_glass, seen, .. } = intent.clone();
+        let copy_id = CopyId { holder: study.site.clone(), record: study.record, revision: study.revision };
+        let _listing = crate::lock(&validity.origins.listing);
+        let may_be_erased = validity.origins.recalls(&copy_id)?.remove(&id) == Some((Cause::Restricted, Vec::new()));
         let request = RetrievalRequest {
             version: v1::VERSION,
             id: retrieval,
@@ -92,7 +96,11 @@ impl Received {
         };
         // No recall would take the name off the disclosure of a case or review.
         let unnamed = Description { patient_id: copy.description.patient_id.clone(), ..Description::default() };
-        let it = if Holder::is_watched(&request) { &copy.description } else { &unnamed };
+        let it = match (may_be_erased, Holder::is_watched(&request)) {
+            (true, _) => &Description::default(),
+            (false, true) => &copy.description,
+            (false, false) => &unnamed,
+        };
         let [patient_id, patient_name, study_date] =
             [&it.patient_id, &it.patient_name, &it.study_date].map(|it| offered_text(it));
         let examination = offered_text(format!("{} {}", it.modality, it.study_description).trim());

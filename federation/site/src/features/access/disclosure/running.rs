@@ -9,7 +9,7 @@ use event_listener::Event;
 use futures::{FutureExt, future};
 use tessera_policy::Purpose;
 
-use super::Retrieval;
+use super::{Retrieval, WorkingCopies};
 use crate::catalogue::StudyGuard;
 use crate::catalogue::copies::{self, CopyId};
 use crate::features::provenance::DisclosureError;
@@ -23,6 +23,7 @@ pub(super) struct RunningTransfer {
     pub copy: CopyId,
     /// The holder has allowed it, and the copy is authorised.
     pub is_open: bool,
+    is_reports_only: bool,
 }
 
 /// By Study Instance UID. Only the holder of a study's lock lists a transfer.
@@ -39,12 +40,13 @@ pub(super) struct Listed<'a> {
 }
 
 impl RunningTransfers {
+    /// The transfer of a study's images.
     pub(super) fn of(&self, study: &str) -> Option<RunningTransfer> {
-        lock(&self.by_study).get(study).cloned()
+        lock(&self.by_study).get(study).filter(|it| !it.is_reports_only).cloned()
     }
 
-    pub(super) fn list<'a>(&'a self, study: &'a str, copy: CopyId) -> Listed<'a> {
-        lock(&self.by_study).insert(study.to_owned(), RunningTransfer { copy, is_open: false });
+    pub(super) fn list<'a>(&'a self, study: &'a str, copy: CopyId, is_reports_only: bool) -> Listed<'a> {
+        lock(&self.by_study).insert(study.to_owned(), RunningTransfer { copy, is_open: false, is_reports_only });
         self.changed.notify(usize::MAX);
         Listed { transfers: self, study }
     }
@@ -59,6 +61,15 @@ impl RunningTransfers {
 impl Drop for Listed<'_> {
     fn drop(&mut self) {
         lock(&self.transfers.by_study).remove(self.study);
+    }
+}
+
+impl WorkingCopies {
+    /// Whether a holder's message about a copy concerns this node. It may overtake the offer that creates the copy.
+    pub(crate) fn is_here_or_requested(&self, study: &str, copy: &CopyId) -> Result<bool> {
+        // In this order, because the transfer may end meanwhile.
+        let is_requested = lock(&self.running.by_study).get(study).is_some_and(|it| it.copy == *copy);
+        Ok(is_requested || copies::copy(self.catalogue.view(), copy)?.is_some())
     }
 }
 

@@ -12,14 +12,14 @@ use tessera_federation::wire::v2::Message;
 use tessera_policy::Identifier;
 use tessera_storage::engine::Batch;
 
-use crate::catalogue::copies::{self, CopyId};
+use crate::catalogue::copies::CopyId;
 use crate::catalogue::{Catalogue, outside};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Audit, Concerning};
-use crate::features::disclosure::{Received, SIGNED_RECEIPTS};
+use crate::features::disclosure::{Received, SIGNED_RECEIPTS, WorkingCopies};
 use crate::features::messages::MessageHandler;
 use crate::features::provenance::{Cause, Recall};
-use crate::features::validity::{COPY_RECALLS, CopyOrigins};
+use crate::features::validity::COPY_RECALLS;
 use crate::store::moving::{ARRIVALS, moves};
 use crate::store::wakeups::{Audience, Topic};
 use crate::store::{Store, tables};
@@ -64,7 +64,7 @@ impl Notice {
 }
 
 pub struct RecallNotices {
-    pub(crate) origins: Arc<CopyOrigins>,
+    pub(crate) copies: Arc<WorkingCopies>,
     pub(crate) audit: Arc<Audit>,
     pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
@@ -160,8 +160,9 @@ impl MessageHandler for RecallNotices {
         };
         let copy =
             CopyId { holder: message.from.clone(), record: recall.study.record, revision: recall.study.revision };
-        let (is_here, mut recalled) =
-            (copies::copy(self.catalogue.view(), &copy)?.is_some(), self.origins.recalls(&copy)?);
+        let _listing = crate::lock(&self.copies.origins.listing);
+        let is_here = self.copies.is_here_or_requested(recall.study.study_uid.as_str(), &copy)?;
+        let mut recalled = self.copies.origins.recalls(&copy)?;
         // Recalls that are repeated after a restore may come out of order, and must not reopen the copy to anybody.
         let would_reopen =
             !recall.only_for.is_empty() && recalled.get(&recall.disclosure).is_some_and(|it| it.1.is_empty());
@@ -190,7 +191,7 @@ impl MessageHandler for RecallNotices {
         }
         // That warning is sent with the disclosure, and may overtake it.
         if (was_received || recall.cause == Cause::Unconfirmed) && recall.cause != Cause::Restricted && !is_told {
-            self.put_notice(&mut batch, &message.to, recall, self.origins.fetchers.identifiers(&copy)?)?;
+            self.put_notice(&mut batch, &message.to, recall, self.copies.origins.fetchers.identifiers(&copy)?)?;
         }
         self.store.submit(batch)?;
         self.store.wakeups.announce(audience, &[Topic::Recalls]);

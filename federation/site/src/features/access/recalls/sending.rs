@@ -10,9 +10,10 @@ use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
 use tessera_federation::retrieve::wire::v1::SignedRequest;
 use tessera_federation::wire::v2::Topic;
-use tessera_policy::{Decision, Level, Role, Title};
+use tessera_policy::{Decision, Level, Title};
 use tessera_storage::engine::Batch;
 
+use crate::caller::CARE_ROLES;
 use crate::catalogue::copies::Closed;
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
@@ -142,7 +143,8 @@ impl Recalls {
 
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
         let Some(uid) = change.study() else { return Ok(()) };
-        for before in self.holder.watched.of(uid)? {
+        // Newest first, because a copy rests on its latest disclosure, and the link may fail after any message.
+        for before in self.holder.watched.of(uid)?.into_iter().rev() {
             let is_erased = self.holder.registrations.has_erasure_decision(uid)?;
             let study = catalogue::study(self.holder.catalogue.view(), uid)?;
             // A disclosure that returned after a restore waits for its study to be sent again.
@@ -232,13 +234,7 @@ impl Recalls {
             return Ok(Vec::new());
         }
         let titles = || Title::ALL.iter().copied().map(Some).chain([None]);
-        let roles = BTreeSet::from([
-            Role::Physician,
-            Role::Radiologist,
-            Role::Technologist,
-            Role::Nurse,
-            watch.request.user.role(),
-        ]);
+        let roles = BTreeSet::from_iter(CARE_ROLES.into_iter().chain([watch.request.user.role()]));
         let all = Vec::from_iter(roles.into_iter().flat_map(|role| titles().map(move |title| (role, title))));
         let is_by_site = |it: &Decision| matches!(it, Decision::Deny { reasons } if reasons.iter().any(|it| it.level == Some(Level::Site)));
         let decided = self.holder.decide_again(&watch.request, study, &all).await?;

@@ -6,9 +6,11 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tessera_consensus::{LedgerIndex, SiteId};
+use tessera_consensus::wire::encode;
+use tessera_consensus::{Lane, LedgerIndex, LedgerSize, SiteId};
 use tessera_federation::blind::IdentifierKey;
-use tessera_federation::history::{self, Cause, FoundStudy, Place, Problem};
+use tessera_federation::history::{self, Cause, FoundConsent, FoundStudy, Place, Problem};
+use tessera_federation::wire::v1::{CONSENT, LINK, REVOCATION};
 use tessera_federation::wire::v2::UNREGISTERED;
 use tessera_federation::{machine, policy_site};
 use tessera_policy::{ConsentDecision, ConsentId, ConsentTerms, Grantee, Uid};
@@ -54,7 +56,7 @@ struct RelevantConsent {
 }
 
 pub(crate) struct CopyFacts {
-    /// The count of access changes when this was read.
+    /// The count of access changes and links when this was read.
     as_of: u64,
     newest_key_year: u16,
     consents: Vec<RelevantConsent>,
@@ -65,6 +67,8 @@ pub(crate) struct CopyFacts {
     is_trimmed: bool,
     /// The newest revision has more objects than the copy's.
     has_grown: bool,
+    /// The consents that were found, if a link leads to an identifier whose keys the copy lacks.
+    pub partly_read: Option<Vec<FoundConsent>>,
 }
 
 impl Validity {
@@ -131,8 +135,27 @@ impl Validity {
         by_patient.or(facts.is_trimmed.then_some(Closed::Revised))
     }
 
-    fn facts(&self, copy: &CopyId, study: &str) -> Result<Arc<CopyFacts>> {
-        let as_of = self.changes.current().access;
+    /// Whether any patient may have revoked a consent or opted out since the ledger size `seen`.
+    pub(crate) fn has_any_restriction_since(&self, seen: u64) -> Result<bool> {
+        self.cached(encode(&(u8::MAX - 1, seen)), 0, || {
+            let replica = self.ledger.replica();
+            let mut from = LedgerSize(seen);
+            let mut has_any = from < replica.kept().entries;
+            while !has_any && from < replica.size() {
+                let leaves = replica.leaves_here(from, replica.size())?;
+                let Some((last, _)) = leaves.last() else { return Ok(true) };
+                // Only denials use the urgent lane.
+                let mut bodies = leaves.iter().map(|(_, leaf)| &leaf.command.body);
+                has_any =
+                    bodies.any(|it| it.kind == REVOCATION || (it.kind == CONSENT && it.stream.lane == Lane::Urgent));
+                from = LedgerSize(last.0 + 1);
+            }
+            Ok(has_any)
+        })
+    }
+
+    pub(crate) fn facts(&self, copy: &CopyId, study: &str) -> Result<Arc<CopyFacts>> {
+        let as_of = self.changes.current().access + machine::count(self.ledger.state(), LINK)?;
         let cached = lock(&self.copy_facts).get(copy).filter(|cached| cached.as_of == as_of).cloned();
         if let Some(cached) = cached {
             // A new revision is no access change, because every registration would then empty the cache.
@@ -179,7 +202,10 @@ impl Validity {
         let is_erased = copy.revision != UNREGISTERED && revisions.is_empty() && found.problems.iter().any(is_erasure);
         let since = revisions.iter().filter(|it| it.details.revision >= copy.revision);
         let counts = Vec::from_iter(since.filter_map(|it| it.details.shown.as_ref()).map(|it| it.objects));
+        // A link is found under each of its two identifiers.
+        let halves = |index: LedgerIndex| found.links.iter().filter(|it| it.place.index == index).count();
         Ok(CopyFacts {
+            partly_read: found.links.iter().any(|it| halves(it.place.index) == 1).then(|| found.consents.clone()),
             as_of,
             newest_key_year: keys.iter().map(IdentifierKey::year).max().unwrap_or(0),
             consents: consents.chain(pending).collect(),

@@ -23,6 +23,7 @@ use tessera_federation::{DisclosureId, machine};
 use tessera_policy::{Identifier, Role};
 use tessera_storage::engine::Batch;
 
+use crate::caller::CARE_ROLES;
 use crate::catalogue::copies::{Closed, CopyId};
 use crate::catalogue::{Catalogue, LocalPatient};
 use crate::clock::Clock;
@@ -61,7 +62,7 @@ moves! {
 #[derive(Clone, Copy, Debug)]
 pub enum Viewer<'a> {
     User(&'a Caller),
-    /// A DICOM device, at which any of its site's doctors may sit.
+    /// A DICOM device, at which any of its site's clinical staff may sit.
     Device(&'a Caller),
     /// Nobody in particular: the node itself, or the holder of a film or credential.
     Node,
@@ -204,7 +205,7 @@ impl Validity {
                 (Some((cause, only_for)), _) if only_for.is_empty() => (false, cause.into()),
                 (Some((_, only_for)), Viewer::User(it)) => (!only_for.contains(&(it.role, it.title)), Closed::Rules),
                 (Some((_, only_for)), Viewer::Device(_)) => {
-                    (only_for.iter().all(|it| it.0 != Role::Physician), Closed::Rules)
+                    (only_for.iter().all(|it| !CARE_ROLES.contains(&it.0)), Closed::Rules)
                 }
                 _ => return Ok(None),
             },

@@ -87,7 +87,7 @@ pub struct CopyOrigins {
     pub(crate) consultations: Arc<dyn CaseAssignments>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) store: Arc<Store>,
-    /// Held while a patient's list of unregistered copies is replaced.
+    /// Held while a patient's list of unregistered copies is replaced, and while a recall is stored or a write depends on one.
     pub(crate) listing: Mutex<()>,
 }
 

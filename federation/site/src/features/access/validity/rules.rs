@@ -12,11 +12,12 @@ use tessera_federation::deciding::{Agreed, Present, Wanted, question};
 use tessera_federation::{ledger_site, policy_site};
 use tessera_policy::{
     ConsentDecision, ConsentId, ConsentTerms, Duty, EvidenceClass, Grantee, Ground, GroundStanding, KnownConsent,
-    PurposeScope, ReleaseState, Request, Role, SensitiveMark, Standing, StudyFacts, StudyScope, Title, UserAssertion,
+    PurposeScope, ReleaseState, Request, SensitiveMark, Standing, StudyFacts, StudyScope, Title, UserAssertion,
     VisibilityClass,
 };
 
 use super::{Validity, Viewer};
+use crate::caller::CARE_ROLES;
 use crate::features::policy::InForce;
 use crate::features::provenance::Permission;
 use crate::{Caller, Result};
@@ -99,8 +100,9 @@ impl Validity {
         let users = match viewer {
             Viewer::User(caller) if caller.is_confined => vec![caller.assertion()?],
             Viewer::Device(device) => {
-                let doctor = |title| Caller { user: "device".into(), role: Role::Physician, title, ..device.clone() };
-                with_none(Title::ALL).map(|title| doctor(title).assertion()).collect::<Result<_>>()?
+                let staff =
+                    |title| CARE_ROLES.map(|role| Caller { user: "device".into(), role, title, ..device.clone() });
+                with_none(Title::ALL).flat_map(staff).map(|it| it.assertion()).collect::<Result<_>>()?
             }
             // Without a sign-in nothing is known of the viewer.
             Viewer::User(_) | Viewer::Node => Vec::from_iter(permission.user.clone()),
@@ -109,7 +111,8 @@ impl Validity {
             let (policy, now) =
                 (self.policy.in_force(&permission.holder)?, self.ledger.certified_at().unwrap_or_default());
             // The built-in rules treat all titles alike.
-            let mut distinct = users.iter().take(if policy.has_default_rules() { 1 } else { users.len() });
+            let mut distinct =
+                users.iter().take(if policy.has_default_rules() { CARE_ROLES.len() } else { users.len() });
             distinct.try_fold(true, |all, user| Ok(all && permission.extends_to(user, &policy, now)?))
         })
     }

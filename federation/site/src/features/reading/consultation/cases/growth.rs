@@ -12,7 +12,7 @@ use tessera_storage::engine::Batch;
 
 use super::Cases;
 use crate::Result;
-use crate::catalogue::copies::{self, Closed, CopyId};
+use crate::catalogue::copies::{Closed, CopyId};
 use crate::features::consultation::CaseBook;
 use crate::features::consultation::referrals::Side;
 use crate::features::consultation::referrals::wire::Referral;
@@ -129,7 +129,7 @@ impl Cases {
     /// An arriving series makes many versions that nobody fetches.
     fn may_be_copied(&self, version: &Study) -> Result<bool> {
         let Some(copy) = version.copy() else { return Ok(false) };
-        Ok(copies::copy(self.catalogue.view(), &copy)?.is_some()
+        Ok(self.copies.is_here_or_requested(version.uid.as_str(), &copy)?
             || self.holder.registrations.manifest(copy.record, copy.revision)?.is_some())
     }
 }

@@ -23,7 +23,7 @@ use super::{AssignmentState, Case, CaseBook, CaseState, CaseWriter, Consultation
 use crate::catalogue::Catalogue;
 use crate::features::accounts::Accounts;
 use crate::features::audit::{Action, Audit};
-use crate::features::disclosure::Holder;
+use crate::features::disclosure::{Holder, WorkingCopies};
 use crate::features::laboratory::Laboratory;
 use crate::features::messages::Messages;
 use crate::ledger::Ledger;
@@ -47,6 +47,7 @@ pub(crate) struct Cases {
     pub config: Arc<SiteConfig>,
     pub messages: Arc<Messages>,
     pub holder: Arc<Holder>,
+    pub copies: Arc<WorkingCopies>,
     pub accounts: Arc<Accounts>,
     pub audit: Arc<Audit>,
     pub catalogue: Arc<Catalogue>,
