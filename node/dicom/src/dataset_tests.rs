@@ -6,6 +6,7 @@
 use proptest::prelude::*;
 
 use super::*;
+use crate::charset::{CharacterSet, CharacterSets};
 use crate::identifiers::Uid;
 use crate::syntax::{DEFLATED, EXPLICIT_BIG, EXPLICIT_LITTLE, IMPLICIT_LITTLE};
 use crate::testing::DataSetBuilder;
@@ -68,6 +69,33 @@ fn every_encoding_gives_the_same_facts() {
         assert_eq!((pixels.length, pixels.fragments), (Some(48), 0));
         assert!(!found.charset.is_flagged());
         assert_eq!(found.damage, None);
+    }
+}
+
+#[test]
+fn a_setting_makes_no_name_of_the_remnants_in_a_listing() {
+    let gb = |text: &str| encoding_rs::GB18030.encode(text).0.into_owned();
+    let setting = CharsetPolicy::Always(CharacterSets::one(CharacterSet::Gb18030));
+    let implicit = syntax(IMPLICIT_LITTLE);
+    for (declared, name, description, expected) in [
+        // What Orthanc leaves of 王小平, 张伟 and 胸部CT平扫.
+        ("ISO_IR 192", gb("小平"), "CT平扫", "Сƽ"),
+        ("ISO_IR 192", gb("伟"), "", "\u{3b0}"),
+        // A whole name looks the same, unless other text disproves the declaration.
+        ("ISO_IR 192", gb("郑伟"), "", "\u{5a3}\u{3b0}"),
+        ("ISO_IR 192", gb("郑伟"), "胸部CT平扫", "郑伟"),
+        ("ISO_IR 192", gb("王小平"), "", "王小平"),
+        ("ISO_IR 192", "王小平".as_bytes().to_vec(), "", "王小平"),
+        ("ISO_IR 100", gb("郑伟"), "", "郑伟"),
+        ("", gb("郑伟"), "", "郑伟"),
+    ] {
+        let mut out = DataSetBuilder::new(implicit.encoding());
+        out.text(0x0008, 0x0005, "CS", declared.as_bytes())
+            .text(0x0008, 0x1030, "LO", &gb(description))
+            .text(0x0010, 0x0010, "PN", &name)
+            .text(0x0020, 0x000D, "UI", b"1.2.3");
+        let found = MatchFacts::of(&out.into_bytes(), &implicit, &setting).expect("a match");
+        assert_eq!(found.object.patient.name.alphabetic, expected, "{declared:?} {description:?}");
     }
 }
 

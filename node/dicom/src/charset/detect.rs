@@ -88,6 +88,13 @@ impl Samples {
         }
     }
 
+    /// Whether UTF-8 is declared and no value contradicts that.
+    pub(crate) fn fit_declared_utf8(&self, declared: &[u8]) -> bool {
+        Declaration::parse(declared).sets().and_then(CharacterSets::family) == Some(Utf8)
+            && self.decode_as(Utf8).is_exact
+            && !self.any_byte(|byte| *byte == ESC)
+    }
+
     fn any_byte(&self, test: impl Fn(&u8) -> bool) -> bool {
         self.values.iter().flat_map(|(value, _)| value).any(test)
     }

@@ -1,7 +1,8 @@
-//! Reads a C-FIND match as an object is read, so that both give the same text.
+//! Reads a C-FIND match as an object is read, except that valid, declared UTF-8 is never overridden.
 
 use super::{DataSetError, Gathered, Tag, Walker, source};
 use crate::charset::CharsetPolicy;
+use crate::elements::SPECIFIC_CHARACTER_SET;
 use crate::facts::ObjectFacts;
 use crate::syntax::TransferSyntax;
 
@@ -21,7 +22,11 @@ impl MatchFacts {
         let mut gathered = Gathered::default();
         let walked = gathered.walk(&mut Walker::new(source::in_memory(bytes, syntax), syntax.encoding()));
         walked.map_err(|error| DataSetError::NotADataSet(Some(error)))?;
-        let values = gathered.judged(policy);
+        // A PACS that takes GBK for UTF-8 lists only the bytes that are valid. Read as GBK, the rest of 王小平 is the
+        // plausible name 小平; read as declared, it is recognised as garbled.
+        let declared = gathered.values.get(&SPECIFIC_CHARACTER_SET);
+        let is_utf8 = declared.is_some_and(|(value, _)| gathered.samples.fit_declared_utf8(value));
+        let values = if is_utf8 { gathered.judged(&CharsetPolicy::Detect) } else { gathered.judged(policy) };
         let study = values.uid(Tag(0x0020, 0x000D), "Study Instance UID")?;
         let count = |element| values.integer(0x0020, element).and_then(|it| it.try_into().ok()).unwrap_or(0);
         let modalities = values.text(0x0008, 0x0061);
