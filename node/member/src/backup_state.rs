@@ -1,6 +1,6 @@
 //! How the last backup ended, and up to when the node could be restored.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tessera_base::home::Home;
@@ -8,6 +8,9 @@ use tessera_base::time::now_ms;
 use tessera_consensus::UnixMillis;
 
 use crate::copy_progress::Copies;
+
+/// The file that makes a directory a backup directory.
+pub(crate) const HEADER: &str = "tessera-backup.json";
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -24,6 +27,17 @@ pub struct BackupState {
 
 pub fn state(home: &Home) -> BackupState {
     std::fs::read(home.backup_state()).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+}
+
+/// How a backup directory's header names its node.
+pub(crate) fn owner(site_key: &[u8; 32]) -> String {
+    hex::encode(blake3::derive_key("tessera backup 1: owner", site_key))
+}
+
+/// It hangs if a share does.
+pub(crate) fn holds_backups_of(directory: &Path, owner: &str) -> bool {
+    let header = std::fs::read(directory.join(HEADER)).unwrap_or_default();
+    serde_json::from_slice::<serde_json::Value>(&header).is_ok_and(|it| it["owner"] == owner)
 }
 
 /// The time up to which a backup or an off-site copy has every image and record; zero without one.

@@ -85,6 +85,31 @@ fn a_backup_passes_the_upgrade_drill_and_outlasts_key_rotations() {
 }
 
 #[test]
+fn earlier_backups_get_new_keys_before_this_machines_first_backup() {
+    let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
+    let backup = federation.scratch.path().join("backup");
+    let node = &mut federation.nodes[1];
+    let from = backup.to_str().expect("a path");
+    node.run(&["backup", "--to", from]).success();
+    node.kill();
+    // As after a takeover, no backup is recorded. An unusable lock keeps the next one from completing.
+    fs::remove_file(node.directory.join("backup.json")).expect("the record");
+    let lock = backup.join("lock");
+    fs::remove_file(&lock).and_then(|()| fs::create_dir(&lock)).expect("a folder in its place");
+    add_section(node, &format!("[backup]\nto = '{from}'\n"));
+    node.start();
+    let secrets = node.directory.join("secrets.json");
+    let before = fs::read(&secrets).expect("keys");
+    node.run(&["rotate-keys"]).success();
+    node.await_status("the node under its new keys", |_| fs::read(&secrets).is_ok_and(|it| it != before));
+    assert!(backup.join("rotated-keys").exists());
+    let keys = fs::read(&secrets).expect("keys");
+    fs::remove_dir(&lock).and_then(|()| fs::write(&lock, "")).expect("the lock");
+    restore(node, from);
+    await_keys(node, &keys);
+}
+
+#[test]
 fn an_off_site_snapshot_from_before_a_rotation_gets_the_new_keys() {
     let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
     federation.settle();

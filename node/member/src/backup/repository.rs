@@ -29,8 +29,8 @@ use zeroize::Zeroizing;
 
 use super::snapshot::{Chunk, ChunkId, Snapshot};
 use super::store::{Directory, Store};
+use crate::backup_state::{self, HEADER};
 
-const HEADER: &str = "tessera-backup.json";
 const OFF_SITE_HEADER: &str = "tessera-off-site.json";
 /// The name of the copy that is set up with the backups, and its default folder among them.
 pub const CONTINUOUS: &str = "continuous";
@@ -206,7 +206,7 @@ impl Repository {
         );
         let file = fs::File::options().append(true).create(true).open(root.join(LOCK));
         let held = lock(root, file.with_context(at(root))?, FlockOperation::NonBlockingLockExclusive)?;
-        let owner = hex::encode(blake3::derive_key("tessera backup 1: owner", site_key));
+        let owner = backup_state::owner(site_key);
         if !Self::exists(root) {
             let salt = hex::encode(rand::random::<[u8; 16]>());
             let keys = passphrase.map(|passphrase| Keys::derive(passphrase, &salt)).transpose()?;

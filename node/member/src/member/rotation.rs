@@ -21,6 +21,7 @@ use tessera_site::{Caller, message};
 use tessera_storage::engine::{Batch, wait_durable};
 
 use super::{claim, rotation_file, seat_keys};
+use crate::backup_state;
 use crate::member::Member;
 
 const DEPOSIT_WAIT: Duration = Duration::from_secs(5);
@@ -129,7 +130,17 @@ impl Member {
         rotation_file::record(&self.home, owner, &self.secrets, &next, certified_at)
             .context("cannot save the new keys")?;
         let (home, (deposited, answer)) = (self.home.clone(), tokio::sync::oneshot::channel());
-        std::thread::spawn(move || deposited.send(directory.and_then(|it| rotation_file::deposit(&home, owner, &it))));
+        // After a takeover, the configured directory has backups although this machine has written none.
+        let configured =
+            self.config.backup.as_ref().map(|it| it.to.clone()).filter(|it| Some(it) != directory.as_ref());
+        let backup_owner = backup_state::owner(&self.secrets.site);
+        std::thread::spawn(move || {
+            let earlier = configured.iter().filter(|it| backup_state::holds_backups_of(it, &backup_owner));
+            for directory in directory.iter().chain(earlier) {
+                rotation_file::deposit(&home, owner, directory);
+            }
+            deposited.send(())
+        });
         // A share that hangs must not hold up a rotation. `tessera rotate-keys` says if the file has not arrived.
         drop(tokio::time::timeout(DEPOSIT_WAIT, answer).await);
         let signs = [&next.command, &next.checkpoint, &next.transport];
