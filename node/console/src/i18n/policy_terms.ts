@@ -76,7 +76,10 @@ export const POLICY_TERMS = {
     hidden: ['Hidden', '对外隐藏'],
   },
   visibilityHelp: {
-    open: ['Other hospitals see its date, modality and body region.', '外院可看到检查日期、类型和部位。'],
+    open: [
+      'Other hospitals see its date, modality, body part, item name, image count, quality result and whether a report exists.',
+      '外院可看到检查日期、类型、部位、项目名称、图像数量、质控结果和有无报告。',
+    ],
     'existence-only': ['Other hospitals see only that this hospital has a restricted study.', '外院只能看到本院有一项受限检查。'],
     hidden: [
       'Other hospitals do not list it. Only a consent that names it opens it, even in an emergency.',
