@@ -231,22 +231,34 @@ fn a_rotten_log_is_not_taken_for_the_end_of_the_ledger() {
 #[test]
 fn a_rotten_archive_database_is_refused_and_what_is_left_can_be_gone_on_with() {
     let mut federation = Federation::found(&ALLIANCE, &[]);
-    large(&federation, D, 41, 1);
-    federation.settle();
     let folder = federation.nodes[D].directory.join("archive/db");
-    let (log, bytes) = kill_with_a_log(&mut federation.nodes[D], &folder);
-    flip(&log, bytes / 2);
+    let (log, before_the_study) = largest(&folder, ".log");
+    let study = large(&federation, D, 41, 1);
+    federation.settle();
+    federation.nodes[D].kill();
+    // Past a block's padding, which is under seven bytes and has no checksum.
+    flip(&log, before_the_study + 7);
     let said = federation.nodes[D].start_in_vain();
     assert!(said.contains("has lost synced writes"), "{said}");
     assert!(said.contains(&folder.display().to_string()), "{said}");
     the_others_go_on(&federation, 42);
     std::fs::remove_file(folder.join("SYNCED")).expect("as the message says");
     federation.nodes[D].start();
+    // The ledger has a registration that the node has forgotten.
+    federation.nodes[D].await_status("the loss to be found", |status| warns(status, "tessera restrictions confirm"));
+    federation.nodes[D].run(&["restrictions", "confirm", "--reason", "none was made"]).success();
     let states = federation.settle();
     let digests: Vec<&Value> = states.iter().map(|status| &status["state_digest"]).collect();
     assert!(digests.iter().all(|digest| *digest == digests[0]), "{digests:?}");
     // The image itself was never lost: it lies in the packs.
     assert_eq!(states[D]["objects"], 1, "{:#}", states[D]);
+    federation.nodes[D].await_status("the study to be whole", |status| !warns(status, "missing or incomplete"));
+    assert_eq!(federation.nodes[A].history(&study.patient).len(), 1, "the study is listed once");
+    federation.allow(D, A, &study.patient);
+    federation.settle();
+    let to = federation.scratch.path().join("recovered");
+    fetch(&federation.nodes[A], &study, &to).success();
+    assert_eq!(data_sets(&files_below(&to)), data_sets(std::slice::from_ref(&study.file)));
 }
 
 fn contents(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {

@@ -1,5 +1,6 @@
 //! End dates are reported and renewed, and the support file discloses nothing.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::process::Command;
 
@@ -13,12 +14,20 @@ fn reports(node: &Node, code: &str) -> bool {
     rows.iter().any(|it| it["code"] == code)
 }
 
+/// Runs a program with a shifted clock. The `faketime` command is unreliable: it fails if a killed process with the same
+/// ID has left libfaketime's semaphore behind.
+fn with_clock(program: impl AsRef<OsStr>, offset: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketime.so.1").env("FAKETIME", offset);
+    command
+}
+
 /// Writes a certificate for a year that began so long ago.
 fn certify(node: &Node, began: &str) {
-    let request = "openssl req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=film -keyout film.key -out film.pem";
-    let mut command = Command::new("faketime");
-    command.args(["-f", began]).args(request.split(' ')).current_dir(&node.directory);
-    assert!(command.output().expect("faketime runs").status.success());
+    let request = "req -x509 -newkey rsa:2048 -nodes -days 365 -subj /CN=film -keyout film.key -out film.pem";
+    let mut command = with_clock("openssl", began);
+    command.args(request.split(' ')).current_dir(&node.directory);
+    run(command).success();
 }
 
 #[test]
@@ -51,8 +60,8 @@ fn an_expired_token_says_so_and_works_again_once_renewed() {
     let program = Client::at(node.url("")).with_header(&format!("Authorization: Bearer {}", token.trim()));
     assert_eq!(node.ask(&["expiries"])[0]["state"], "valid");
     assert!(!node.run(&["token", "list"]).success().stdout.contains("expired"));
-    let mut later = Command::new("faketime");
-    later.args(["-f", "+2d"]).arg(tessera_program()).args(["token", "list", "--dir"]).arg(&node.directory);
+    let mut later = with_clock(tessera_program(), "+2d");
+    later.args(["token", "list", "--dir"]).arg(&node.directory);
     later.env("LC_ALL", "C");
     run(later).success().says("expired: run");
     node.set_clock(2 * 86_400);

@@ -77,28 +77,19 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
 
 /// Starts a late node with nothing, in its role, until it has arrived.
 async fn arrive(federation: &mut Federation, late: usize, role: ReplicaRole, records: u64) -> anyhow::Result<()> {
-    let expected = federation.status(0).await?.state_digest;
     let home = Home::new(&federation.members[late].dir);
     let mut config = Config::read(&home.config())?;
     config.ledger.replica = role;
     replace(&home.config(), config.to_toml().as_bytes(), 0o644)?;
     let begun = Instant::now();
     federation.start(late)?;
-    let status = loop {
-        if let Ok(status) = federation.status(late).await
-            && status.certified_size >= records
-        {
-            break status;
-        }
+    while !federation.status(late).await.is_ok_and(|it| it.certified_size >= records) {
         federation.check_running()?;
         ensure!(begun.elapsed() < ARRIVES_WITHIN, "timed out waiting for the new node to catch up");
         tokio::time::sleep(LOOK_EVERY).await;
-    };
-    ensure!(
-        status.state_digest == expected,
-        "the new node's state digest is {}, expected {expected}",
-        status.state_digest
-    );
+    }
+    // The nodes write entries of their own, so the core's digest keeps changing.
+    federation.wait("all states are equal", |all| all.iter().all(|it| it.state_digest == all[0].state_digest)).await?;
     let seconds = begun.elapsed().as_secs_f64();
     let (memory, disk) = (megabytes(federation.memory_peak(late)?), on_disk(federation, late).await?);
     let name = format!("{role:?}").to_lowercase();
