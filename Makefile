@@ -20,6 +20,12 @@ export ROCKSDB_STATIC := 1
 release test-git-install: ROCKSDB_LIB_DIR = $(call rocksdb,release)
 endif
 export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc.sh
+# Named without its folder, because cargo shares no artifact between wrappers with different paths.
+ifneq ($(shell clippy-driver --version 2>/dev/null),)
+export PATH := $(CURDIR)/tests/lint/bin:$(PATH)
+export RUSTC_WORKSPACE_WRAPPER := rustc-with-clippy.sh
+export TESSERA_CLIPPY_SETTINGS := $(shell cksum <clippy.toml)
+endif
 # For every command that compiles.
 CARGO_FRESH := tests/freshness.sh cargo
 
@@ -117,15 +123,15 @@ screenshots: ## Take the pictures in docs/images from the demo
 
 check: ## Before each commit: formatting, linters and the quick tests
 	@tests/bootstrap.sh lint
-	@$(MAKE) --no-print-directory style clippy all-targets
+	@$(MAKE) --no-print-directory style clippy
 	@tests/run.sh quick
 
 # Cheap checks come first.
 test: ## Everything that continuous integration checks
-	@tests/stages.sh compilers static-checks+rocksdb all-targets suite+campaign
+	@tests/stages.sh compilers static-checks+rocksdb clippy suite+campaign
 
 test-long: ## The tests with their repetitions: every page in both languages and widths, all scenarios, more seeds
-	@TESSERA_LONG=1 tests/stages.sh bootstrap simnet-alone all-targets suite+campaign
+	@TESSERA_LONG=1 tests/stages.sh bootstrap simnet-alone doc all-targets suite+campaign
 
 qualify: ## Everything that CI leaves out, in resumable stages (ARGS=--table, ARGS="--repeat fuzz seeds")
 	@RELEASES="$(RELEASES)" tests/qualify.py $(ARGS)
@@ -136,10 +142,10 @@ cargo: ## Run cargo with this file's settings (ARGS="nextest run --workspace cro
 compilers rocksdb:
 	@tests/bootstrap.sh $@
 
-# They link nothing, so RocksDB can compile meanwhile.
+# They need no compiler, so RocksDB can compile meanwhile.
 static-checks:
 	@tests/bootstrap.sh test-tools
-	@$(MAKE) --no-print-directory style manual clippy doc
+	@$(MAKE) --no-print-directory style manual
 
 all-targets:
 	$(CARGO_FRESH) build --locked --workspace --all-targets
@@ -302,12 +308,11 @@ style:
 	@# The house rules call `cargo tree --offline`.
 	@cargo fetch --locked --quiet --target "$$(rustc -vV | sed -n 's/^host: //p')"
 
+# It also builds everything that the tests run.
 clippy:
-	$(CARGO_FRESH) clippy --locked --workspace --all-targets --features tessera-fuzz/libfuzzer-sys -- -Dwarnings
+	tests/lint/clippy.sh $(CARGO_FRESH) build --locked --workspace --all-targets --features tessera-fuzz/libfuzzer-sys
 
-# With clippy's settings, rustdoc reads our crates as clippy checked them, instead of checking them again.
 doc:
-	RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__ \
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" $(CARGO_FRESH) doc --locked --workspace --no-deps --document-private-items --quiet
 
 # The simulator must build without the network and disk features.

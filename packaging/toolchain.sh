@@ -17,6 +17,8 @@ echo 'GROUP(-lgcc_eh -lgcc)' >"$portable/static/libgcc_s.so"
 unset CFLAGS CXXFLAGS LDFLAGS CARGO_ENCODED_RUSTFLAGS
 export RUSTFLAGS="-Lnative=$portable/static"
 export PATH=$compilers/bin:$PATH RUSTC=$compilers/bin/rustc
+# The Makefile's wrapper would lint with another version of Rust.
+unset RUSTC_WORKSPACE_WRAPPER
 export CARGO_TARGET_DIR=$portable/target CARGO_BUILD_TARGET=$arch-unknown-linux-gnu
 export TESSERA_TOOL_PREFIX=$arch-conda-linux-gnu-
 export "CC_$target=${TESSERA_TOOL_PREFIX}gcc" "CXX_$target=${TESSERA_TOOL_PREFIX}g++" "AR_$target=${TESSERA_TOOL_PREFIX}ar"

@@ -21,7 +21,8 @@ if [ ! -x "$program" ]; then
         git -C "$root" show "$commit:Cargo.toml" | sed '/^\[profile/,$d'
         sed -n '/^\[profile/,$p' "$root/Cargo.toml" | sed '/^tessera-/d'
     } >"$sources/Cargo.toml"
-    (cd "$sources" && CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 cargo build --locked --workspace --bin tessera >&2)
+    (cd "$sources" && CARGO_TARGET_DIR=$target CARGO_INCREMENTAL=0 RUSTC_WORKSPACE_WRAPPER='' \
+        cargo build --locked --workspace --bin tessera >&2)
     mv "$target/debug/tessera" "$program"
     rm -rf "$sources"
 fi

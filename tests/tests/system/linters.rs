@@ -1,4 +1,4 @@
-//! Checks that tests/lint/run.sh rejects a fault in each language, and only in new files.
+//! Checks that the scripts in tests/lint reject a fault in each language, and only in new files.
 
 use std::process::Command;
 
@@ -15,7 +15,7 @@ fn each_linter_rejects_new_code_and_exempt_files_pass() {
         ("page.ts", wrong_type, Some("TS2322")),
         ("page.js", "export function double(number) { return 2 * number; }\n", Some("TS7006")),
         ("tests/page.ts", wrong_type, None),
-        ("tests/run.sh", "#!/bin/sh\nrm $1\n", None),
+        ("tests/bootstrap.sh", "#!/bin/sh\nrm $1\n", None),
     ] {
         let scratch = Scratch::new();
         scratch.folder("tests");
@@ -27,4 +27,26 @@ fn each_linter_rejects_new_code_and_exempt_files_pass() {
             None => run(lint).success(),
         };
     }
+}
+
+#[test]
+fn clippy_rejects_code_that_is_already_compiled_and_never_compiles_a_release() {
+    let scratch = Scratch::new();
+    scratch.folder("src");
+    scratch.file("Cargo.toml", "[workspace]\n[package]\nname = 'sample'\nedition = '2024'\n");
+    scratch.file("src/lib.rs", "pub fn is_blank(text: &str) -> bool { text.len() == 0 }\n");
+    let lint = tests_folder().join("lint");
+    let path = format!("{}:{}", lint.join("bin").display(), std::env::var("PATH").expect("a search path"));
+    let build = |profile: &str| {
+        let mut command = Command::new(lint.join("clippy.sh"));
+        command.args(["cargo", "build", "--offline", "--verbose", "--target-dir", "target", "--profile", profile]);
+        command.env("RUSTC_WORKSPACE_WRAPPER", "rustc-with-clippy.sh").env("TESSERA_CLIPPY_SETTINGS", "default");
+        command.env("PATH", &path).current_dir(scratch.path());
+        run(command)
+    };
+    build("dev").exits_with(1).says("Compiling sample").says("len_zero");
+    build("dev").exits_with(1).says("Fresh sample").says("len_zero");
+    build("release").success();
+    scratch.file("src/lib.rs", "pub fn is_blank(text: &str) -> bool { text.is_empty() }\n");
+    build("dev").success();
 }

@@ -3,7 +3,7 @@
 pub(super) mod corrections;
 
 fn path(page: &str) -> String {
-    format!("{}/../../docs/reference/{page}.md", env!("CARGO_MANIFEST_DIR"))
+    format!("{}/../../docs/reference/{page}.md", std::env::var("CARGO_MANIFEST_DIR").unwrap())
 }
 
 pub(super) fn check_page(page: &str, text: &str) {
