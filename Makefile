@@ -26,6 +26,8 @@ export PATH := $(CURDIR)/tests/lint/bin:$(PATH)
 export RUSTC_WORKSPACE_WRAPPER := rustc-with-clippy.sh
 export TESSERA_CLIPPY_SETTINGS := $(shell cksum <clippy.toml)
 endif
+# The property tests get the same inputs here and in CI.
+export PROPTEST_RNG_SEED ?= 1
 # For every command that compiles.
 CARGO_FRESH := tests/freshness.sh cargo
 
@@ -53,7 +55,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
 	check-api compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-slots bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-follow-ups bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
-	test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign suite fmt deny bootstrap \
+	test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign long-campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
@@ -124,14 +126,16 @@ screenshots: ## Take the pictures in docs/images from the demo
 check: ## Before each commit: formatting, linters and the quick tests
 	@tests/bootstrap.sh lint
 	@$(MAKE) --no-print-directory style clippy
-	@tests/run.sh quick
+	@tests/suite.py quick
 
 # Cheap checks come first.
-test: ## Everything that continuous integration checks
+test: ## The gate: linters, the cheap tests, and one real path for each job and recovery
 	@tests/stages.sh compilers static-checks+rocksdb clippy suite+campaign
 
-test-long: ## The tests with their repetitions: every page in both languages and widths, all scenarios, more seeds
-	@TESSERA_LONG=1 tests/stages.sh bootstrap simnet-alone doc all-targets suite+campaign
+test-long: ## All other tests, in the parts that tests/long.toml lists (PART="2 5")
+	@tests/bootstrap.sh test
+	@$(MAKE) --no-print-directory manual all-targets
+	@tests/suite.py long $(PART:%=--part=%) $(ARGS)
 
 qualify: ## Everything that CI leaves out, in resumable stages (ARGS=--table, ARGS="--repeat fuzz seeds")
 	@RELEASES="$(RELEASES)" tests/qualify.py $(ARGS)
@@ -151,10 +155,13 @@ all-targets:
 	$(CARGO_FRESH) build --locked --workspace --all-targets
 
 suite:
-	@tests/run.sh workspace
+	@tests/suite.py gate
 
 campaign:
-	@$(call campaign,$(SIMNET) --seeds $(if $(TESSERA_LONG),20,1) --twice)
+	@$(call campaign,$(SIMNET) --seeds 1 --twice)
+
+long-campaign:
+	@$(call campaign,$(SIMNET) --seed 2 --seeds 19 --twice)
 
 # Runs a campaign of the simulator, and prints its summary or, if it fails, its whole output.
 campaign = log="$(TESSERA_CACHE)/campaign.txt"; echo "$(1) > $$log"; \
@@ -165,7 +172,7 @@ test-network: ## Only the network fault tests (network namespaces)
 test-browser test-network:
 	@tests/bootstrap.sh $(@:test-%=%)
 	$(CARGO_FRESH) build --locked --workspace --bins
-	@tests/run.sh $(@:test-%=%)
+	@tests/suite.py $(@:test-%=%)
 
 test-release: $(if $(GIVEN),,release) ## Check the release build: compatibility, the demo, and that it ignores test switches
 	@tests/bootstrap.sh test

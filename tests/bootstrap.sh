@@ -421,7 +421,7 @@ playwright() {
     printf '%s\n' "$stamp" >"$folder/.stamp"
 }
 
-# Why tests can't run is kept for tests/run.sh, which says it again.
+# Why tests can't run is kept for tests/suite.py, which says it again.
 left_out() { # which, why
     why=$2
     echo "$2" >"$cache/state/$1-missing"

@@ -12,9 +12,10 @@ import tomllib
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from suite import read_parts
+
 # The stage that builds the program for others.
 PACKAGE = "package"
-SUITE_PARTS = 8
 SEEDS, SEEDS_PER_PIECE = 2000, 400
 FUZZ_SECONDS = 300
 # Through these, the caller could change or weaken a check.
@@ -42,10 +43,13 @@ def release_stages(releases: list[str]) -> list[Stage]:
     major, minor, patch = map(int, version.split("-")[0].split("."))
     # Each version has its own seeds, far above those of `make soak`. A repetition after a fix meets the same ones.
     first = (major * 10_000 + minor * 100 + patch) * 1_000_000
-    simulate = f'make all-targets; "$CARGO_TARGET_DIR/debug/tessera-simnet" --seeds {SEEDS_PER_PIECE}'
+    simulate = (
+        "make compilers cargo ARGS='build --locked --release -p tessera-simnet'; "
+        f'"$CARGO_TARGET_DIR/release/tessera-simnet" --seeds {SEEDS_PER_PIECE}'
+    )
     seeds = {str(it): f"{simulate} --seed {it}" for it in range(first, first + SEEDS, SEEDS_PER_PIECE)}
-    long = "TESSERA_LONG=1 make bootstrap all-targets"
-    suite = {f"suite-{it}": f"TESSERA_PART={it}/{SUITE_PARTS} {long} suite" for it in range(1, SUITE_PARTS + 1)}
+    # As in CI, no part may pass by leaving tests out.
+    parts = {str(part.number): f"CI=true make test-long PART={part.number}" for part in read_parts()}
     parsers = sorted(it.stem for it in Path("fuzz/src/bin").glob("*.rs"))
     package = (
         'rm -rf "$QUALIFY"/{packages,unpacked}; OUT="$QUALIFY/packages" make package; mkdir "$QUALIFY/unpacked"; '
@@ -53,12 +57,12 @@ def release_stages(releases: list[str]) -> list[Stage]:
     )
     install = 'tests/bootstrap.sh browser; packaging/check.sh package "$QUALIFY"/packages/*'
     packaged = 'make PROGRAM="$QUALIFY/unpacked/bin/tessera"'
-    # The optimised builds come last, because a fix for an earlier stage would make them outdated.
+    # The optimised programs come last, because a fix for an earlier stage would make them outdated.
     return [
         Stage("check-api", {"all": "make check-api"}),
         Stage("fuzz", {it: f"make fuzz ARGS='--seconds {FUZZ_SECONDS} {it}'" for it in parsers}),
         Stage("seeds", seeds),
-        Stage("test-long", suite | {"simulator": f"{long} simnet-alone campaign"}),
+        Stage("test-long", {"gate": "CI=true make test"} | parts),
         Stage(PACKAGE, {"all": package}),
         Stage("test-package", {it: f"{install}.{it}" for it in ["deb", "rpm", "tar.gz"]}, needs_package=True),
         Stage("test-release", {"all": f"{packaged} test-release"}, needs_package=True),

@@ -1,10 +1,9 @@
 //! The library of scenarios: each is readable, happens as it is written, and breaks no promise.
 //!
-//! One seed for each here; `tessera-simnet --scenario FILE --seeds 100` runs more. Several threads, for runs share nothing.
+//! One seed for each here; `tessera-simnet --scenario FILE --seeds 100` runs more.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use tessera_simnet::people::{Journey, Purpose};
 use tessera_simnet::plan::{Contract, Ladder, Plan, Timed};
@@ -17,68 +16,67 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SEED: u64 = 1;
 const REGRESSION_SEEDS_MAX: u64 = 12;
-/// The library must have these at least, by what they are about.
-const NAMES: [&str; 38] = [
-    "address-translation",
-    "bookings",
-    "bridge-partition",
-    "changed-core",
-    "clock-in-local-time",
-    "core-node-from-backup",
-    "county-consultations",
-    "county-cut-off",
-    "decisions-cut-off",
-    "flood",
-    "full-disks",
-    "harvest-and-prefetch",
-    "intruders",
-    "last-months-backup",
-    "late-joiner",
-    "leader-in-2099",
-    "majority-partition",
-    "mass-return",
-    "minority-partition",
-    "new-epoch",
-    "new-protocol",
-    "old-consent",
-    "one-way-line",
-    "reading-pool",
-    "referrals",
-    "removed-stranger",
-    "restored-consultations",
-    "revocation-race",
-    "satellite",
-    "shared-keys-bad-dealer",
-    "shared-keys-changed-core",
-    "shared-node",
-    "slow-leader",
-    "stolen-keys",
-    "suspended-member",
-    "township-contract",
-    "two-tongues",
-    "wrong-merge",
-];
+
+/// Declares a test for each file of the library, so that each can have its own place in `tests/long.toml`.
+macro_rules! scenarios {
+    ($($name:ident,)*) => {
+        const TEST_NAMES: &[&str] = &[$(stringify!($name)),*];
+
+        mod scenario {
+            $(
+                #[test]
+                fn $name() {
+                    super::check_scenario(&super::file_of(stringify!($name)));
+                }
+            )*
+        }
+    };
+}
+
+scenarios! {
+    address_translation,
+    bookings,
+    bridge_partition,
+    changed_core,
+    clock_in_local_time,
+    core_node_from_backup,
+    county_consultations,
+    county_cut_off,
+    decisions_cut_off,
+    flood,
+    full_disks,
+    harvest_and_prefetch,
+    intruders,
+    last_months_backup,
+    late_joiner,
+    leader_in_2099,
+    majority_partition,
+    mass_return,
+    minority_partition,
+    new_epoch,
+    new_protocol,
+    old_consent,
+    one_way_line,
+    reading_pool,
+    referrals,
+    removed_stranger,
+    restored_consultations,
+    revocation_race,
+    satellite,
+    shared_keys_bad_dealer,
+    shared_keys_changed_core,
+    shared_node,
+    slow_leader,
+    stolen_keys,
+    suspended_member,
+    township_contract,
+    two_tongues,
+    wrong_merge,
+}
 
 /// Days and weeks, which take minutes: here everything in them goes so many times as fast, what people wait for and how old
-/// knowledge may be included. Only `make test-long` runs them.
+/// knowledge may be included.
 const LONG: [(&str, u64); 3] = [("county-consultations", 2), ("last-months-backup", 720), ("township-contract", 60)];
-
-/// Only `make test-long` runs these too: in `make test`, the swarms of `seeds.rs` meet faults of their kinds.
-const VARIATIONS: [&str; 13] = [
-    "address-translation",
-    "bridge-partition",
-    "clock-in-local-time",
-    "flood",
-    "full-disks",
-    "leader-in-2099",
-    "majority-partition",
-    "mass-return",
-    "one-way-line",
-    "satellite",
-    "slow-leader",
-    "suspended-member",
-    "two-tongues",
-];
 
 fn quickened(plan: Plan, times: u64) -> Plan {
     let journey = |journey: Journey| Journey {
@@ -116,56 +114,31 @@ fn name(file: &Path) -> String {
     file.file_stem().expect("a name").to_string_lossy().into_owned()
 }
 
-/// Runs one; what is wrong with it, in words.
-fn faults_of(file: &Path) -> Result<(), String> {
-    let text = std::fs::read_to_string(file).map_err(|error| error.to_string())?;
-    let scenario = Scenario::parse(&text).map_err(|error| error.to_string())?;
-    if scenario.about.trim().lines().count() < 2 {
-        return Err("it does not say what it is about".into());
-    }
+fn file_of(test_name: &str) -> PathBuf {
+    PathBuf::from(format!("scenarios/{}.toml", test_name.replace('_', "-")))
+}
+
+fn check_scenario(file: &Path) {
+    let text = std::fs::read_to_string(file).expect("a file");
+    let scenario = Scenario::parse(&text).expect("a scenario");
+    assert!(scenario.about.trim().lines().count() >= 2, "it does not say what it is about");
     let plan = scenario.plan(SEED);
     let long = LONG.into_iter().find(|(long, _)| *long == name(file));
-    if (long.is_some() || VARIATIONS.contains(&name(file).as_str())) && std::env::var_os("TESSERA_LONG").is_none() {
-        return Ok(());
-    }
     let plan = match long {
         Some((_, times)) => quickened(plan, times),
         None => plan,
     };
     let report = run(&plan);
-    if !report.passed() {
-        return Err(report.record.story.join("\n"));
-    }
+    assert!(report.passed(), "{}", report.record.story.join("\n"));
     let met: BTreeSet<&str> = report.record.counters.keys().copied().collect();
     let missing = scenario.missing(|name| met.contains(name));
-    if !missing.is_empty() {
-        return Err(format!("it does not show what it is about: no {missing:?}; met were {met:?}"));
-    }
-    if met.contains("fault left out") {
-        return Err("something hit nobody".into());
-    }
-    Ok(())
+    assert!(missing.is_empty(), "it does not show what it is about: no {missing:?}; met were {met:?}");
+    assert!(!met.contains("fault left out"), "something hit nobody");
 }
 
 #[test]
-fn every_scenario_happens_as_written_and_breaks_no_promise() {
-    let files = library("scenarios");
-    assert_eq!(files.iter().map(|file| name(file)).collect::<Vec<_>>(), NAMES);
-    let (left, wrong) = (Mutex::new(files), Mutex::new(Vec::new()));
-    let next = || left.lock().expect("a lock").pop();
-    std::thread::scope(|scope| {
-        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
-            scope.spawn(|| {
-                while let Some(file) = next() {
-                    if let Err(why) = faults_of(&file) {
-                        wrong.lock().expect("a lock").push(format!("{}: {why}", name(&file)));
-                    }
-                }
-            });
-        }
-    });
-    let wrong = wrong.into_inner().expect("a lock");
-    assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
+fn every_scenario_has_a_test() {
+    assert_eq!(library("scenarios"), Vec::from_iter(TEST_NAMES.iter().map(|name| file_of(name))));
 }
 
 /// Each sets up the case of a past bug without the random workload. Only delays differ between seeds, and a case that

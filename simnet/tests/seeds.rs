@@ -22,16 +22,6 @@ const SWARM_SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 /// Each has one of the faults that divide a core for good, or a core node that was put back from an old copy: few have.
 const RARE_SEEDS: [u64; 3] = [13, 29, 42];
 
-/// Whether this is `make test-long`, which repeats more.
-fn is_long() -> bool {
-    std::env::var_os("TESSERA_LONG").is_some()
-}
-
-/// For tests in which every seed must meet the same events.
-fn repeated_seeds() -> impl Iterator<Item = u64> {
-    SEEDS.filter(|seed| *seed == 1 || is_long())
-}
-
 fn must_pass(report: &Report) {
     let story = report.record.story.join("\n");
     assert!(report.passed(), "seed {} broke a promise:\n{story}", report.plan.seed);
@@ -44,9 +34,7 @@ fn promises_hold_and_each_seed_replays_exactly() {
         let plan = Plan::first_page(seed);
         let report = run(&plan);
         must_pass(&report);
-        if seed == 1 || is_long() {
-            assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
-        }
+        assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
         assert!(hashes.insert(report.record.hash.to_hex().to_string()), "seed {seed} has another seed's history");
         met.extend(report.record.counters.into_keys());
     }
@@ -65,9 +53,7 @@ fn a_swarm_of_faults_breaks_no_promise() {
         let plan = Plan::swarm(seed, Size { core: 4, members: 3 }, 1);
         let report = run(&plan);
         must_pass(&report);
-        if seed == 1 || is_long() {
-            assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
-        }
+        assert_eq!(run(&plan), report, "seed {seed}: something outside the seed decided");
         met.extend(report.record.counters.into_keys());
     }
     for kind in kinds() {
@@ -79,14 +65,14 @@ fn a_swarm_of_faults_breaks_no_promise() {
 /// Those that follow hear of a newer certificate before the entries of the last one have reached them, again and again.
 #[test]
 fn wide_lines_and_many_certificates_leave_nobody_behind() {
-    for seed in repeated_seeds().take(2) {
+    for seed in SEEDS.take(2) {
         must_pass(&run(&Plan::wide_area(seed)));
     }
 }
 
 #[test]
 fn the_load_generator_breaks_no_promise() {
-    for seed in repeated_seeds().chain(RARE_SEEDS.into_iter().filter(|_| is_long())) {
+    for seed in SEEDS.chain(RARE_SEEDS) {
         must_pass(&run_capacity(&Plan::swarm(seed, DEFAULT_SIZE, 1)));
     }
 }
@@ -157,7 +143,7 @@ fn a_holder_that_is_cut_off_stops_by_itself() {
 /// The others' logs lose what is old, and keep what it lacks, whoever leads.
 #[test]
 fn a_core_node_that_was_away_finds_what_it_lacks() {
-    for seed in repeated_seeds() {
+    for seed in SEEDS {
         let report = run(&Plan::long_away(seed));
         must_pass(&report);
         assert_eq!(report.record.counters.get("Raft log shortened"), Some(&3), "seed {seed}");
@@ -166,7 +152,7 @@ fn a_core_node_that_was_away_finds_what_it_lacks() {
 
 #[test]
 fn liars_and_old_copies_break_no_promise() {
-    for seed in repeated_seeds() {
+    for seed in SEEDS {
         let report = run(&Plan::lying_core(seed));
         must_pass(&report);
         for event in ["lie: checkpoint", "lie: cosignature", "liar accused"] {
@@ -178,16 +164,36 @@ fn liars_and_old_copies_break_no_promise() {
     }
 }
 
-/// An instrument that finds nothing proves nothing.
-#[test]
-fn faults_in_the_world_are_found() {
+/// An instrument that finds nothing proves nothing. All trials together take too long for one test.
+fn check_quarter_of_trials(quarter: usize) {
     let wrong: Vec<String> = TRIALS
         .into_iter()
-        .step_by(if is_long() { 1 } else { 8 })
+        .skip(quarter)
+        .step_by(4)
         .filter(|(mutation, plan, promise)| find_breach(*mutation, *plan, *promise).is_none())
         .map(|(mutation, _, promise)| format!("{mutation:?} must break {promise}"))
         .collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn the_first_quarter_of_planted_faults_is_found() {
+    check_quarter_of_trials(0);
+}
+
+#[test]
+fn the_second_quarter_of_planted_faults_is_found() {
+    check_quarter_of_trials(1);
+}
+
+#[test]
+fn the_third_quarter_of_planted_faults_is_found() {
+    check_quarter_of_trials(2);
+}
+
+#[test]
+fn the_last_quarter_of_planted_faults_is_found() {
+    check_quarter_of_trials(3);
 }
 
 fn drill_meets(drill: Drill, seed: u64, events: &[&str]) {

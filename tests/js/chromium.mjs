@@ -1,4 +1,4 @@
-// Launches Chromium for the browser tests, and decides how much of a walk is repeated and photographed.
+// Launches Chromium for the browser tests, and decides whether a walk is photographed.
 
 import { createRequire } from 'node:module';
 import { homedir } from 'node:os';
@@ -13,8 +13,6 @@ export const WAIT_MS = 120_000;
 export const POLL_MS = 50;
 /** Whether somebody wants to look at screenshots, which take much of a walk's time. */
 export const isWatched = !!process.env.TESSERA_SHOTS;
-/** Whether every page is also checked in the second language and at the second width. */
-export const isThorough = isWatched || !!process.env.TESSERA_LONG;
 
 /** No host but `hosts` resolves, so Chromium's own requests stay on this machine too. */
 export function launchBrowser(hosts = ['127.0.0.1']) {

@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { eventually, isThorough, screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import {
   button, choose, chooseFile, closeDialog, confirmed, dialog, downloaded, field, fieldError, go, handle, menuCount, row, search, see, startDriver, studyMenu, submit, tab, task,
 } from './console_driver.mjs';
@@ -285,7 +285,7 @@ async function reading() {
   await captureBoth(resident, 'reading');
   await measure(resident);
   await fitsScreens(resident, shots);
-  if (isThorough) await secondScreen(resident);
+  await secondScreen(resident);
   await hideImages(resident);
   await material(resident, doctor);
   await ownTemplate(resident);

@@ -5,7 +5,7 @@
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isThorough, launchBrowser, screenshot, WAIT_MS } from './chromium.mjs';
+import { launchBrowser, screenshot, WAIT_MS } from './chromium.mjs';
 import { closeViewer, lightImage, opensLightViewer, shownImages, viewerFrame } from './viewer_driver.mjs';
 import { watchForEnglish } from './english.mjs';
 
@@ -104,7 +104,6 @@ export async function downloaded(page, control) {
 /** `shots` is the folder for screenshots. No address may contain one of the `patients`' IDs. */
 export async function startDriver(shots, patients, otherOrigins = []) {
   const faults = [];
-  let hasCaptured = false;
   const browser = await launchBrowser();
   mkdirSync(shots, { recursive: true });
 
@@ -138,14 +137,8 @@ export async function startDriver(shots, patients, otherOrigins = []) {
     return page;
   }
 
-  /** Whether to check this page at the second width and language: in `make test`, only the first page of a process. */
-  function isDue() {
-    const isFirst = !hasCaptured;
-    hasCaptured = true;
-    return isFirst || isThorough;
-  }
-
-  async function atBothWidths(page, name, fullPage) {
+  /** Shows the page at both widths, and fails if it is wider than a phone. */
+  async function capture(page, name, fullPage = false) {
     await screenshot(page, shots, name, { fullPage });
     await page.setViewportSize(PHONE);
     await page.waitForFunction(() => document.documentElement.scrollWidth <= window.innerWidth);
@@ -153,17 +146,11 @@ export async function startDriver(shots, patients, otherOrigins = []) {
     await page.setViewportSize(DESKTOP);
   }
 
-  /** Shows the page at both widths, and fails if it is wider than a phone. */
-  async function capture(page, name, fullPage = false) {
-    if (isDue()) await atBothWidths(page, name, fullPage);
-  }
-
   /** Captures the page in its own language and in the other one, also while a dialog covers the switch. */
   async function captureBoth(page, name) {
-    if (!isDue()) return;
     for (let turn = 0; turn < 2; turn++) {
       const other = await page.locator('header button[lang]').getAttribute('lang');
-      await atBothWidths(page, `${name}-${other === 'zh' ? 'en' : 'zh'}`, !(await page.getByRole('dialog').count()));
+      await capture(page, `${name}-${other === 'zh' ? 'en' : 'zh'}`, !(await page.getByRole('dialog').count()));
       await page.locator(`header button[lang=${other}]`).dispatchEvent('click');
       await page.locator(`header button:not([lang=${other}])[lang]`).waitFor();
     }

@@ -3,7 +3,7 @@
 // tests/tests/system/browser/viewer.rs prepares the node. The patient has one CT study.
 
 import assert from 'node:assert/strict';
-import { isThorough, screenshot } from './chromium.mjs';
+import { screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, see, startDriver } from './console_driver.mjs';
 import { closeViewer, painted, removeWebGl, viewerFrame } from './viewer_driver.mjs';
 import { knownTexts, namedFrame, outdatedPatches, readingLayouts } from './viewer_layouts.mjs';
@@ -110,7 +110,7 @@ async function measureShapes(viewer, factor, shapes = SHAPES) {
 }
 
 /** On a tilted image whose pixels are not square: as stored, calibrated by hand, and in an ultrasound region. */
-async function knownMeasurements(page, isComplete) {
+async function knownMeasurements(page) {
   await page.route(/\/metadata$/, async route => {
     const instances = await (await route.fetch()).json();
     const geometry = { '00280030': { vr: 'DS', Value: [0.8, 0.5] }, '00200037': { vr: 'DS', Value: [1, 0, 0, 0, 0.96, 0.28] } };
@@ -135,7 +135,7 @@ async function knownMeasurements(page, isComplete) {
         window.cornerstoneTools.utilities.calibrateImageSpacing(viewport.getCurrentImageId(), renderingEngine, it);
       });
     }, calibration);
-    await measureShapes(viewer, factor, isComplete ? SHAPES : SHAPES.slice(0, 1));
+    await measureShapes(viewer, factor, SHAPES);
   }
   await page.unrouteAll();
   return viewer;
@@ -144,16 +144,14 @@ async function knownMeasurements(page, isComplete) {
 async function drawing(hasWebGl) {
   const page = await driver.signIn({ url, name: 'doctor', password }, 'zh-CN');
   if (!hasWebGl) await page.addInitScript(removeWebGl);
-  // WebGL is emulated and slow, so only `make test-long` repeats every combination with it.
-  const isComplete = isThorough || !hasWebGl;
-  const viewer = await knownMeasurements(page, isComplete);
+  const viewer = await knownMeasurements(page);
   assert.equal(await viewer.evaluate(() => window.cornerstone.getShouldUseCPURendering()), !hasWebGl);
-  await sideMarkers(viewer, isComplete);
+  await sideMarkers(viewer);
   if (!hasWebGl) await changesAfterMoves(viewer);
   await comparisons(viewer, shots, hasWebGl ? 'comparison' : 'comparison-without-webgl');
   await viewer.getByRole('button', { name: '多平面重建', disabled: !hasWebGl }).waitFor();
   if (!hasWebGl) await lateAnswers(viewer);
-  if (isComplete) for (const check of [namedFrame, readingLayouts]) await check(viewer, shots);
+  for (const check of [namedFrame, readingLayouts]) await check(viewer, shots);
   if (!hasWebGl) await outdatedPatches(viewer);
 }
 

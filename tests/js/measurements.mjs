@@ -2,7 +2,7 @@
 // `node measurements.mjs URL PASSWORD PATIENT_ID SCREENSHOT_DIR EXPECTED`, the last of which tests/py/calibrated.py prints.
 
 import assert from 'node:assert/strict';
-import { eventually, isThorough, screenshot } from './chromium.mjs';
+import { eventually, screenshot } from './chromium.mjs';
 import { button, enterCredentials, search, startDriver } from './console_driver.mjs';
 import { lightImage, lightMeasure, removeWebGl, shownImages, viewerFrame } from './viewer_driver.mjs';
 
@@ -119,4 +119,4 @@ async function inBothViewers(hasWebGl) {
 const withoutWebGl = () => inBothViewers(false);
 const withWebGl = () => inBothViewers(true);
 
-await driver.run(isThorough ? [withoutWebGl, withWebGl] : [withoutWebGl]);
+await driver.run([withoutWebGl, withWebGl]);

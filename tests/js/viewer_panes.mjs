@@ -43,12 +43,11 @@ async function wheel(viewer, at, steps) {
   }
 }
 
-/** Unless `isComplete`, only the oblique series is also flipped and rotated. */
-export async function sideMarkers(viewer, isComplete) {
+export async function sideMarkers(viewer) {
   const moves = [['flipViewportHorizontal', 'left'], ['resetViewport', 'right'], ['rotateViewportCW', 'bottom'], ['flipViewportVertical', 'top'], ['resetViewport', 'right']];
   for (const [series, ...markers] of [['1.2', 'L 左', 'P 后'], ['3.1', 'P 后', 'F 足'], ['4.1', 'L 左', 'P 后'], ['5.1', 'L 左', 'F 足'], ['5.2', 'A 前', 'FR 足右'], ['5.3', '', '']]) {
     await open(viewer, [series], `${series}.1`);
-    for (const [command, edge] of [[undefined, 'right'], ...(isComplete || series === '5.2' ? moves : [])]) {
+    for (const [command, edge] of [[undefined, 'right'], ...moves]) {
       if (command) await run(viewer, command);
       await viewer.waitForFunction(hasSpots, [edge, ...markers]).catch(() => assert.fail(`series ${series} is wrong after ${command ?? 'opening'}`));
     }

@@ -120,7 +120,7 @@ mod tests {
     use crate::state::STATE;
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("TESSERA_LONG").is_some() { 256 } else { 24 }))]
+        #![proptest_config(ProptestConfig::with_cases(256))]
 
         /// Whatever is changed, refused by a full disk, or read again by another life.
         #[test]

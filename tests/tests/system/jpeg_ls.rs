@@ -11,8 +11,8 @@ fn real_files_come_exactly_as_jpeg_ls_or_fall_back() {
     for title in ["SLOW", "FAST"] {
         node.run(&["ae", "add", title, "--address", &format!("127.0.0.1:{port}"), "--allow", "move,get"]).success();
     }
-    let is_long = std::env::var_os("TESSERA_LONG").is_some_and(|it| !it.is_empty());
-    let (folder, pixels_max) = (scratch.path().display().to_string(), if is_long { "99000000" } else { "20000" });
+    let folder = scratch.path().display().to_string();
+    let pixels_max = "99000000";
     let arguments = [node.url(""), node.dicom.to_string(), port.to_string(), folder, pixels_max.into()];
     let results = python("retrieve_jpeg_ls.py", &arguments).success().json_lines().remove(0);
     // When JPEG-LS is preferred, required, and preferred for frames.

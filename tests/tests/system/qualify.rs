@@ -1,4 +1,4 @@
-//! Checks the runner of `make qualify`.
+//! Checks the runners of `make qualify` and `make test-long`.
 
 use std::process::Command;
 
@@ -8,5 +8,12 @@ use tessera_tests::{run, tests_folder};
 fn qualification_resumes_and_credits_each_result_to_its_commit() {
     let mut command = Command::new("python3");
     command.arg(tests_folder().join("py/qualify_cases.py"));
+    run(command).success();
+}
+
+#[test]
+fn each_test_has_one_place_and_the_long_parts_take_turns() {
+    let mut command = Command::new("python3");
+    command.arg(tests_folder().join("py/suite_cases.py"));
     run(command).success();
 }

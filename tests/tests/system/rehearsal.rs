@@ -7,7 +7,7 @@ use tessera_tests::{Scratch, cache_folder};
 fn a_small_county_s_day_agrees_with_the_truth_and_planted_faults_do_not() {
     let scratch = Scratch::new();
     let seed = std::env::var("TESSERA_SEED").map_or(1, |seed| seed.parse().expect("TESSERA_SEED is a number"));
-    // tests/run.sh says so when SeaweedFS could not be installed.
+    // tests/suite.py says so when SeaweedFS could not be installed.
     let deaths = if cache_folder().join("state/s3-missing").exists() { 0 } else { Options::small().deaths };
     let options = Options { seed, deaths, out: scratch.path().join("rehearsal.html"), ..Options::small() };
     let report = rehearse(&options);

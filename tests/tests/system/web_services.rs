@@ -31,8 +31,7 @@ fn objects_are_uploaded_and_retrieved_in_every_form() {
 fn real_files_are_transcoded_and_rendered_as_pydicom_does() {
     let scratch = Scratch::new();
     let node = started(&scratch);
-    let pixels_max =
-        if std::env::var_os("TESSERA_LONG").is_some_and(|it| !it.is_empty()) { 4_000_000 } else { 310_000 };
+    let pixels_max = 4_000_000;
     let arguments = [node.url("/dicom-web"), scratch.path().display().to_string(), pixels_max.to_string()];
     let results = python("web_transcoding.py", &arguments).success().json_lines().remove(0);
     let mut results: BTreeMap<String, String> = serde_json::from_value(results).expect("texts by name");

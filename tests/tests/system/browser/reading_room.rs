@@ -1,4 +1,4 @@
-//! Two townships' studies go from registration to signed PDFs on the county's node: 4, or 30 with `TESSERA_LONG`.
+//! Two townships' studies go from registration to signed PDFs on the county's node.
 //!
 //! `tests/js/console_reading_room.mjs` has the walks. `TESSERA_SHOTS=FOLDER` keeps the screenshots.
 
@@ -19,7 +19,15 @@ const SIDE_PIXELS: u32 = 16;
 
 #[test]
 fn browser_takes_two_townships_studies_from_registration_to_signed_pdfs() {
-    let count = if std::env::var_os("TESSERA_LONG").is_some_and(|it| !it.is_empty()) { 30 } else { 4 };
+    read_studies(4);
+}
+
+#[test]
+fn browser_reads_thirty_studies_in_a_row() {
+    read_studies(30);
+}
+
+fn read_studies(count: usize) {
     let county = County::found(TOWNSHIPS);
     let bookings = register(&county, count);
     let studies = Vec::from_iter(bookings.iter().map(|it| &it.details));
