@@ -217,7 +217,9 @@ fn a_single_hospital_is_restored_from_scheduled_encrypted_backups_with_its_key_f
     node.run(&["status"]).success().says("the last backup failed");
     fs::write(&passphrase, "a generated passphrase").expect("written");
     node.run(&["backup"]).success();
-    assert!(!warns(&node.status().expect("running"), "backup"));
+    assert!(!warns(&node.status().expect("running"), "the last backup failed"));
+    // The folder is checked periodically, so a check may have seen the empty mount point.
+    node.await_status("the folder's next check", |status| !warns(status, "backup"));
 
     node.process().signal("STOP");
     fs::rename(&node.directory, beside(&node, "moved")).expect("renamed");
