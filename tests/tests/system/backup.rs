@@ -59,7 +59,8 @@ fn fetch(federation: &Federation, holder: usize, requester: usize, examination: 
     assert_eq!(done["objects"], examination.files.len());
 }
 
-/// Backs a node up twice while a device keeps sending to it.
+/// Backs a node up twice while a device keeps sending to it. Only the second backup is kept, so a restore needs every
+/// chunk that remains.
 fn back_up_during_ingest(node: &Node, examinations: &[Examination]) {
     let is_done = AtomicBool::new(false);
     std::thread::scope(|scope| {
@@ -68,7 +69,7 @@ fn back_up_during_ingest(node: &Node, examinations: &[Examination]) {
                 node.send(&examination.files);
             }
         });
-        let outcomes = [(); 2].map(|()| node.run(&["backup", "--to", &beside(node, "backup")]));
+        let outcomes = [(); 2].map(|()| node.run(&["backup", "--to", &beside(node, "backup"), "--keep", "1"]));
         is_done.store(true, Ordering::Relaxed);
         outcomes.into_iter().for_each(|outcome| drop(outcome.success().says("not encrypted")));
     });
