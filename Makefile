@@ -49,7 +49,7 @@ ARCH := x86_64
 ARGS ?=
 DATA ?=
 # The released commits, oldest first.
-RELEASES ?= 8905e2b 35aa1ad fc1cb8f1
+RELEASES ?= 8905e2b 35aa1ad fc1cb8f1 dcb9a69c
 
 .PHONY: help build release install install-files manual demo check test test-browser test-network test-release soak \
 	check-api compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
@@ -193,7 +193,7 @@ check-api: ## Compare the library crates' public items with those of the latest 
 	@tests/bootstrap.sh api
 	tests/freshness.sh tests/api/check.py $(lastword $(RELEASES))
 
-compat-fixture: ## Build a release and rewrite its stored federation for the compatibility test (COMMIT=fc1cb8f1)
+compat-fixture: ## Build a release and rewrite its stored federation for the compatibility test (COMMIT=dcb9a69c)
 	@test -n "$(filter $(RELEASES),$(COMMIT))" || { echo "Set COMMIT to one of: $(RELEASES)"; exit 1; }
 	@tests/bootstrap.sh test
 	released=$$(tests/build-released.sh $(COMMIT)); \

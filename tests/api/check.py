@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Compares the library crates with a release: `check.py COMMIT [CRATE...]`. `make check-api` runs it.
 
-Fails on every finding of cargo-semver-checks that permitted.txt does not list. That tool would compile each crate's
-dependencies separately, so it is given descriptions from one `cargo doc` of each workspace.
+Fails on every finding of cargo-semver-checks. That tool would compile each crate's dependencies separately, so it is
+given descriptions from one `cargo doc` of each workspace.
 """
 
 import os
@@ -19,8 +19,6 @@ CACHE = Path(os.environ["TESSERA_CACHE"]) / "api"
 OUTPUT = Path(os.environ["CARGO_TARGET_DIR"]) / "doc"
 FLAGS = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow"
 TEST_CRATES = {"tessera_tests", "tessera_fuzz"}
-# Only these findings can be permitted.
-GROWTH = {"constructible_struct_adds_field", "enum_variant_added"}
 
 
 def describe(sources, folder, **environment):
@@ -53,7 +51,7 @@ def findings(released, current):
     """One crate's breaking changes, each as `CRATE LINT ITEM`."""
     if not current.exists():
         return {f"{released.stem} crate_missing"}
-    # By the version numbers, 0.3 to 0.4 is a major release, in which anything may break.
+    # By the version numbers, 0.4 to 0.5 is a major release, in which anything may break.
     command = [CACHE / "bin/cargo-semver-checks", "semver-checks", "--release-type=minor", "--color=never"]
     command += ["--baseline-rustdoc", released, "--current-rustdoc", current]
     result = subprocess.run(command, capture_output=True, text=True)
@@ -66,25 +64,17 @@ def findings(released, current):
     return found
 
 
-def permitted():
-    lines = {line for line in (HERE / "permitted.txt").read_text().splitlines() if line and not line.startswith("#")}
-    if others := [line for line in lines if GROWTH.isdisjoint(line.split())]:
-        sys.exit(f"permitted.txt may only list new fields and variants; remove: {others}")
-    return lines
-
-
 def compare(released, current, crates):
-    allowed, breaks = permitted(), 0
+    breaks = 0
     crates = crates or sorted({file.stem for file in released.iterdir()} - TEST_CRATES)
     if not crates:
         sys.exit(f"{released} describes no crate; delete it and run the check again")
     for crate in crates:
-        found = findings(released / f"{crate}.json", current / f"{crate}.json")
-        broken = sorted(found - allowed)
-        print(f"{crate}: {len(broken)} breaks, {len(found & allowed)} permitted", *broken, sep="\n  ", flush=True)
+        broken = sorted(findings(released / f"{crate}.json", current / f"{crate}.json"))
+        print(f"{crate}: {len(broken)} breaks", *broken, sep="\n  ", flush=True)
         breaks += len(broken)
     if breaks:
-        sys.exit(f"{breaks} changes break the released API. Undo them, or see tests/api/permitted.txt.")
+        sys.exit(f"{breaks} changes break the released API. Undo them; see docs/internals/contributing.md.")
 
 
 if __name__ == "__main__":
