@@ -7,6 +7,7 @@
 //! if the test panics.
 
 mod browser;
+mod calendar;
 mod cases;
 mod chance;
 mod clients;
@@ -31,6 +32,7 @@ mod wait;
 mod web;
 
 pub use browser::{Browser, Visit};
+pub use calendar::{compact_days_ago, days_ago, days_ahead};
 pub use cases::{Case, run_cases};
 pub use chance::Chance;
 pub use clients::{

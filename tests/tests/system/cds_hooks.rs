@@ -4,7 +4,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, WORK_DEADLINE, objects, run, wait_until,
+    A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, WORK_DEADLINE, compact_days_ago, days_ago, objects,
+    run, wait_until,
 };
 
 const DISCOVERY: &str = "/cds-services";
@@ -126,7 +127,8 @@ fn alliance() -> (Federation, Signer) {
     let nodes = [ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)].map(|seat| Node::init(&scratch, seat));
     let signer = Signer::trusted_by(&nodes[B], &scratch);
     let federation = Federation::of(scratch, nodes.into(), &[]);
-    let (holder, yesterday) = (&federation.nodes[A], output("date", &["--date=yesterday", "+%Y%m%d"]));
+    let holder = &federation.nodes[A];
+    let yesterday = compact_days_ago(1);
     let study = |number: usize| {
         json!({"StudyInstanceUID": format!("2.25.330{number}"), "PatientID": format!("M70{number}"), "Modality": "CT",
             "SOPClassUID": "1.2.840.10008.5.1.4.1.1.2",
@@ -302,7 +304,7 @@ fn an_unreachable_core_never_blocks_an_order() {
 
 #[test]
 fn a_billed_order_is_checked_line_by_line_and_its_offer_names_a_newer_study() {
-    use crate::recognition::studies::{PATIENT, Study, check, chest, days_ago, store, text};
+    use crate::recognition::studies::{PATIENT, Study, check, chest, store, text};
     let federation = Federation::found(&[ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)], &[]);
     let b = &federation.nodes[B];
     store(&federation, A, &[chest("2.25.3401")]);

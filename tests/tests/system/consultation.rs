@@ -16,13 +16,13 @@ use std::sync::mpsc::{Receiver, channel};
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    ALLIANCE, Client, Federation, Node, REGULATOR, Reply, Role, Scratch, Seat, WORK_DEADLINE, dcmtk, files_with,
-    objects, run, stored_below, stored_with, tests_folder,
+    ALLIANCE, Client, Federation, Node, REGULATOR, Reply, Role, Scratch, Seat, WORK_DEADLINE, days_ago, dcmtk,
+    files_with, objects, run, stored_below, stored_with, tests_folder,
 };
 
 use crate::hl7::PID;
 use crate::hl7::feed::{Feed, segment};
-use crate::recognition::studies::{SLICES, Study, await_value, base64, chest, days_ago, file, list, store, text};
+use crate::recognition::studies::{SLICES, Study, await_value, base64, chest, file, list, store, text};
 
 /// The province is the whole core, and takes part in no case.
 pub const SEATS: [Seat; 4] = [

@@ -10,12 +10,12 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Orthanc, Role, Scratch, Seat, WORK_DEADLINE, objects, stored_below,
-    stored_with, warns,
+    A, ALLIANCE, B, Client, Federation, Node, Orthanc, Role, Scratch, Seat, WORK_DEADLINE, compact_days_ago, objects,
+    stored_below, stored_with, warns,
 };
 
 use self::feed::{Feed, append_config, order, report, segment, visit};
-use crate::recognition::studies::{PATIENT, Study, await_study, await_value, chest, days_ago, list, store, text};
+use crate::recognition::studies::{PATIENT, Study, await_study, await_value, chest, list, store, text};
 
 /// The patient of [`chest`], with the resident ID number in PID-19.
 pub const PID: &str = "PID|||P1||CESHI^HUANZHE~測試^東診||19800101|F|||||||||||000000198001010021\n";
@@ -230,9 +230,11 @@ fn reports_reach_their_study(node: &Node, scratch: &Scratch, feed: &Feed) {
 }
 
 fn reports_avoid_other_examinations(node: &Node, scratch: &Scratch, feed: &Feed) {
-    let (pid, day) = ("PID|||P8\n", |ago| days_ago(ago).replace('-', ""));
+    let pid = "PID|||P8\n";
+    let today = compact_days_ago(0);
+    let yesterday = compact_days_ago(1);
     examine(node, scratch, "2.25.11", &json!({"PatientID": "P8", "AccessionNumber": "R8"}));
-    examine(node, scratch, "2.25.13", &json!({"PatientID": "P8", "AccessionNumber": "ICU", "StudyDate": day(1)}));
+    examine(node, scratch, "2.25.13", &json!({"PatientID": "P8", "AccessionNumber": "ICU", "StudyDate": yesterday}));
     let both = [pid, &order("NW", "R8", CHEST_CT), "ZDS|2.25.11\n", &order("NW", "R8", "CT02"), "ZDS|2.25.12\n"];
     let result = |obr: &[(usize, &str)], more: &str| {
         feed.message("ORU^R01", &[pid, &segment("OBR", obr), "OBX||TX|||未见异常||||||F\n", more])
@@ -243,8 +245,8 @@ fn reports_avoid_other_examinations(node: &Node, scratch: &Scratch, feed: &Feed)
         (&result(&[(18, "R8"), (4, "CT02")], ""), "AA", "has not arrived"),
         (&result(&[(18, "R8")], ""), "AA", "has not arrived"),
         (&result(&[(18, "R8"), (4, CHEST_CT)], ""), "AA", ""),
-        (&result(&[(18, "ICU"), (7, &day(0))], ""), "AA", "has not arrived"),
-        (&result(&[(18, "ICU"), (7, &day(1))], ""), "AA", ""),
+        (&result(&[(18, "ICU"), (7, &today)], ""), "AA", "has not arrived"),
+        (&result(&[(18, "ICU"), (7, &yesterday)], ""), "AA", ""),
     ]);
 }
 

@@ -1,10 +1,10 @@
 //! Peer review between real nodes: the draw, what an assignment opens, findings, and the delivery of its messages.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, B, C, Client, Federation, Node, Reply, Scratch};
+use tessera_tests::{A, B, C, Client, Federation, Node, Reply, Scratch, days_ago};
 
 use crate::recognition::SEATS;
-use crate::recognition::studies::{PATIENT, SLICES, await_value, chest, days_ago, list, store, text};
+use crate::recognition::studies::{PATIENT, SLICES, await_value, chest, list, store, text};
 
 const ASSIGNMENTS: &str = "/api/v1/peer-review/assignments";
 const STUDIES: [&str; 6] = ["2.25.1", "2.25.2", "2.25.3", "2.25.4", "2.25.5", "2.25.6"];

@@ -6,11 +6,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{Client, Federation, Role, Seat, objects, run, tests_folder};
+use tessera_tests::{Client, Federation, Role, Seat, days_ago, objects, run, tests_folder};
 
-use crate::recognition::studies::{
-    PATIENT, SLICES, Study, await_study, await_value, chest, days_ago, file, store, text,
-};
+use crate::recognition::studies::{PATIENT, SLICES, Study, await_study, await_value, chest, file, store, text};
 
 const SEATS: [Seat; 3] = [
     Seat::new("county", "COUNTY", Role::Core),

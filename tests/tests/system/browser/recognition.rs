@@ -8,7 +8,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    A, ALLIANCE, Federation, Node, REGULATOR, Role, Seat, WORK_DEADLINE, objects, run, tests_folder, wait_until,
+    A, ALLIANCE, Federation, Node, REGULATOR, Role, Seat, WORK_DEADLINE, compact_days_ago, objects, run, tests_folder,
+    wait_until,
 };
 
 /// The holder A is the whole core, so that the ordering hospital B can lose it.
@@ -31,15 +32,8 @@ const UNMAPPED: Study = ("2.25.305", 3, "", "体检套餐三", 5);
 const UNDESCRIBED: Study = ("2.25.306", 4, "", "", 5);
 const OWN: Study = ("2.25.307", 40, "NECK", "颈部CT平扫", 5);
 
-/// YYYYMMDD in China.
-fn days_ago(days: u32) -> String {
-    let mut date = Command::new("date");
-    date.env("TZ", "CST-8").args(["-d", &format!("{days} days ago"), "+%Y%m%d"]);
-    run(date).success().stdout.trim().to_owned()
-}
-
 fn slices(issuer: &str, (study, age, part, description, thickness): Study) -> Vec<Value> {
-    let date = days_ago(age);
+    let date = compact_days_ago(age);
     let slice = |number: u32| {
         json!({
             "SOPClassUID": "1.2.840.10008.5.1.4.1.1.2", "Modality": "CT", "ImageType": ["ORIGINAL", "PRIMARY", "AXIAL"],
@@ -194,7 +188,7 @@ fn the_console_grades_maps_and_takes_a_peer_review_from_draw_to_rectification() 
         (B, "reviewer-b", "quality-reviewer"),
         (B, "admin-b", "administrator"),
     ];
-    let setup = json!({"recent_date": days_ago(RECENT.1), "failed_date": days_ago(FAILED.1)});
+    let setup = json!({"recent_date": compact_days_ago(RECENT.1), "failed_date": compact_days_ago(FAILED.1)});
     let walks = Walks::new(&federation, "console_quality.mjs", &accounts, setup);
 
     for name in ["technologist", "grading", "mapping", "peerReview", "catalogue", "figures"] {

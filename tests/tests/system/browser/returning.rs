@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{Client, Federation, MEETING_SEATS, cache_folder, objects, run, tests_folder};
+use tessera_tests::{Client, Federation, MEETING_SEATS, cache_folder, days_ago, objects, run, tests_folder};
 
-use crate::recognition::studies::{PATIENT, Study, await_study, await_value, chest, days_ago, file, store};
+use crate::recognition::studies::{PATIENT, Study, await_study, await_value, chest, file, store};
 
 const TOWNSHIP: usize = 0;
 const COUNTY: usize = 1;

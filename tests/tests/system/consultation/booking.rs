@@ -1,9 +1,7 @@
 //! A township's booking reaches the county's list of registrations, and leaves it when it is cancelled.
 
-use std::process::Command;
-
 use serde_json::json;
-use tessera_tests::{Client, Node, run};
+use tessera_tests::{Client, Node, days_ahead};
 
 use crate::recognition::studies::{await_value, text};
 
@@ -16,9 +14,7 @@ pub(super) fn a_slot_becomes_an_order(county: &Node, desk: &Client, doctor: &Cli
     let administrator = Client::new_user(county, "scheduler", &["--role", "administrator"]);
     let saved = administrator.send("PUT", "/api/v1/site/timetable", Some(&timetable));
     assert!(saved.status < 300, "{}", saved.text);
-    let mut later = Command::new("date");
-    later.args(["-d", "3 days", "+%F"]);
-    let date = run(later).success().stdout.trim().to_owned();
+    let date = days_ahead(3);
     let search = json!({"to": "county", "item": "CT-CHEST-C", "date": date});
     let free = || doctor.post("/api/v1/slots/search", &search).json()["devices"][0]["times"].clone();
     assert_eq!(free(), json!(["09:00", "09:30"]));

@@ -1,10 +1,10 @@
 //! What a node knows of a reader's viewing, and an open study that gets another series.
 
 use serde_json::{Value, json};
-use tessera_tests::{Federation, objects};
+use tessera_tests::{Federation, days_ago, objects};
 
 use super::{CASES, COUNTY, Expert, FINDINGS, PRIOR, SEATS, STUDY, TOWNSHIP, enrol, request};
-use crate::recognition::studies::{PATIENT, SLICES, Study, await_value, days_ago, list, store, text};
+use crate::recognition::studies::{PATIENT, SLICES, Study, await_value, list, store, text};
 
 fn get(expert: &Expert, study: Study, path: &str) -> Value {
     expert.client.get(&format!("/dicom-web/studies/{}/{path}", study.uid)).json()

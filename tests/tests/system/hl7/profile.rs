@@ -1,11 +1,11 @@
 //! A sender that has its own patient IDs and time zone, and puts every value in a field of its own.
 
 use serde_json::json;
-use tessera_tests::{A, ALLIANCE, Client, Federation, Node, Scratch};
+use tessera_tests::{A, ALLIANCE, Client, Federation, Node, Scratch, compact_days_ago};
 
 use super::feed::{Feed, segment, visit};
 use super::{CHEST_CT, encounters, examine, order_of, rows};
-use crate::recognition::studies::{PATIENT, await_value, days_ago, list};
+use crate::recognition::studies::{PATIENT, await_value, list};
 
 const PROFILE: &str = "issuer = 'EMR'\npatient_ids_differ = true\ntime_zone = 'UTC'\ncharacter_set = 'GBK'\n\
     facility = 'H'\npatient_id_field = 'PID-4'\npatient_id_type = 'ZY'\nresident_id_field = 'ZPI-1'\n\
@@ -21,7 +21,8 @@ fn a_senders_profile_applies_to_samples_visits_orders_and_picture_reports() {
     let node = Node::init(&scratch, ALLIANCE[A]);
     let feed = Feed::listed_at(&node, PROFILE);
     let federation = Federation::of(scratch, vec![node], &[]);
-    let (node, day) = (&federation.nodes[0], days_ago(0).replace('-', ""));
+    let node = &federation.nodes[0];
+    let day = compact_days_ago(0);
     node.run(&["user", "add", "li", "--role", "physician"]).success();
     let administrator = Client::new_user(node, "root", &["--role", "administrator"]);
     let preview = |text: &str| {

@@ -1,10 +1,10 @@
 //! The catalogue, the accreditation list, the quality rules and the mappings, as a hospital's staff load them.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, B, Client, Federation, Node, Outcome};
+use tessera_tests::{A, B, Client, Federation, Node, Outcome, days_ago};
 
 use super::SEATS;
-use super::studies::{Study, await_study, await_value, base64, check, chest, days_ago, file, list, reasons, store};
+use super::studies::{Study, await_study, await_value, base64, check, chest, file, list, reasons, store};
 use crate::crosswalk_files::workbook;
 
 const HEAD: &str = "项目编码,项目名称,检查类型,检查部位,平扫/增强,有效期,质量要求,是否互认,价格";

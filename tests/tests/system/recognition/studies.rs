@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{Federation, Node, WORK_DEADLINE, objects, poll, run};
+use tessera_tests::{Federation, Node, WORK_DEADLINE, compact_days_ago, objects, poll, run};
 
 /// A generated resident number, whose holder is patient P1 at every hospital.
 pub const PATIENT: &str = "resident:000000198001010021";
@@ -29,16 +29,10 @@ pub const fn chest(uid: &'static str) -> Study {
     }
 }
 
-/// YYYY-MM-DD in China.
-pub fn days_ago(days: u32) -> String {
-    let mut date = Command::new("date");
-    date.env("TZ", "CST-8").args(["-d", &format!("{days} days ago"), "+%F"]);
-    run(date).success().stdout.trim().to_owned()
-}
-
 impl Study {
     pub fn slices(&self, issuer: &str) -> Vec<Value> {
-        let (uid, date) = (self.uid, days_ago(self.days_ago).replace('-', ""));
+        let uid = self.uid;
+        let date = compact_days_ago(self.days_ago);
         let slice = |number: u32| {
             json!({
                 "SOPClassUID": "1.2.840.10008.5.1.4.1.1.2", "Modality": "CT", "StudyInstanceUID": uid,
