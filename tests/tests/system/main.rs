@@ -91,6 +91,7 @@ mod restoration;
 mod restore;
 mod restricted_mode;
 mod retention;
+mod same_day;
 mod search;
 mod send_to_pacs;
 mod setup;
