@@ -17,6 +17,7 @@ use tessera_archive::{Archive, scrubbing, space};
 use tessera_base::config::Config;
 use tessera_base::ending::{self, Ending};
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::{accounts_marker, connections, fallback, say, setup_link};
 use tessera_gateways::dicom::listeners;
 use tessera_gateways::monitoring::Endpoints;
@@ -125,7 +126,7 @@ async fn start(home: Home) -> anyhow::Result<Running> {
     let (own, genesis) = founding::installed(&home)?;
     let archive = {
         let (home, config, key) = (home.clone(), config.clone(), secrets.site.clone());
-        tokio::task::spawn_blocking(move || {
+        spawn_blocking(move || {
             tessera_member::off_site::keep_changes(&home, &config, &home.database())?;
             let engine: Arc<dyn Engine> = Arc::new(databases::open_archive(&home, &key)?);
             let remotes = tessera_member::tiers::direct_remotes(&home, &config, &key);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use tessera_base::home::{Home, replace};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_member::rotation::BeginAnew;
 use tessera_member::standby::{Folder, Follower, drill, promotion};
@@ -41,7 +42,7 @@ pub async fn until_promoted(home: &Home) -> anyhow::Result<()> {
     if folder.is_promoting() {
         tracing::info!("promoting the standby");
         let home = home.clone();
-        return tokio::task::spawn_blocking(move || promotion::finish(&home, standby::localise)).await?;
+        return spawn_blocking(move || promotion::finish(&home, standby::localise)).await?;
     }
     let (follower, mut threads) = Follower::start(home, |home| standby::findings(home, GATEWAY_CHECKS))?;
     let following = Following(follower);

@@ -4,7 +4,7 @@
 //! [`Caller`] and a typed request, and returns a typed result or a [`SiteError`] with a stable code.
 //!
 //! The crate has no sockets, files, threads, ambient time or randomness: these come in through [`ports`] and the
-//! storage engine.
+//! storage engine. Only a development build reads files: its texts, from the checkout.
 
 mod caller;
 pub mod catalogue;
@@ -16,6 +16,9 @@ mod error;
 pub mod expiry;
 pub mod features;
 pub mod finding;
+mod idleness;
+#[doc(hidden)]
+pub mod internal;
 pub mod ledger;
 pub mod patient_keys;
 pub mod ports;

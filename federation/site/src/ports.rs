@@ -28,6 +28,7 @@ use crate::catalogue::corrections::Corrected;
 use crate::catalogue::quarantine::Justification;
 use crate::catalogue::{LocalPatient, ObjectRecord, StudyRecord};
 use crate::copy_port::CopyImages;
+use crate::idleness::Busy;
 use crate::ledger::Changes;
 use crate::request_scope::Scope;
 
@@ -58,11 +59,18 @@ impl dyn Runtime {
         let ((sender, receiver), scope) = (oneshot::channel(), Scope::current());
         let work = move || scope.run(work);
         self.spawn_blocking(Box::new(move || drop(sender.send(catch_unwind(AssertUnwindSafe(work))))));
+        let _busy = Busy::current();
         match receiver.await {
             Ok(result) => result.unwrap_or_else(|panic| resume_unwind(panic)),
             // The runtime is shutting down, and is about to drop this task too.
             Err(oneshot::Canceled) => future::pending().await,
         }
+    }
+
+    /// A worker's pause between two rounds. Unlike in `sleep`, the worker counts as busy, because work may be due.
+    pub(crate) async fn pace(&self, pause: Duration) {
+        let _busy = Busy::current();
+        self.sleep(pause).await;
     }
 
     /// The output of `work`, or `None` if it takes longer than `limit`.

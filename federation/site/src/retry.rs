@@ -93,7 +93,7 @@ pub(crate) async fn run_rounds<F: Future<Output = Result<Round>>>(
             Err(error) if error.is_disk_failure() => return Err(error),
             Err(error) => tracing::warn!(%error, "failed to scan a retry queue; will retry"),
         }
-        runtime.sleep(ROUND_PAUSE).await;
+        runtime.pace(ROUND_PAUSE).await;
         runtime.timeout(backoff.next_pause(), future::select(grew, Box::pin(trigger.fired()))).await;
     }
 }
@@ -135,7 +135,7 @@ pub(crate) async fn run_checks<F: Future<Output = Result<bool>>>(
             continue;
         }
         let pause = Duration::from_millis(19 * runtime.monotonic().since(began));
-        runtime.sleep(pause.clamp(ROUND_PAUSE, INTERVAL)).await;
+        runtime.pace(pause.clamp(ROUND_PAUSE, INTERVAL)).await;
         runtime.timeout(INTERVAL, busy).await;
     }
 }

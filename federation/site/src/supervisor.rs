@@ -12,8 +12,10 @@ use std::time::Duration;
 
 use event_listener::Event;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use tessera_consensus::UnixMillis;
 
+use crate::idleness::Idleness;
 use crate::ports::Runtime;
 use crate::request_scope::Scope;
 use crate::retry::Backoff;
@@ -44,6 +46,14 @@ pub struct Supervisor {
     panics: Mutex<BTreeMap<&'static str, Panics>>,
     failure: Mutex<Option<WorkerFailed>>,
     failed: Event,
+    pub(crate) idleness: Arc<Idleness>,
+}
+
+/// One run of a worker, and the text of its error. It is boxed so that the supervising code is compiled once.
+type Run = BoxFuture<'static, Result<(), String>>;
+
+fn boxed_run<E: Display>(work: impl Future<Output = Result<(), E>> + Send + 'static) -> Run {
+    Box::pin(async move { work.await.map_err(|error| format!("{error:#}")) })
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> &str {
@@ -53,7 +63,13 @@ fn panic_message(panic: &(dyn Any + Send)) -> &str {
 
 impl Supervisor {
     pub fn new(runtime: Arc<dyn Runtime>) -> Arc<Self> {
-        Arc::new(Self { runtime, panics: Mutex::default(), failure: Mutex::default(), failed: Event::new() })
+        Arc::new(Self {
+            runtime,
+            panics: Mutex::default(),
+            failure: Mutex::default(),
+            failed: Event::new(),
+            idleness: Arc::default(),
+        })
     }
 
     /// Runs `work(service)` until it returns.
@@ -67,14 +83,19 @@ impl Supervisor {
         F: Future<Output = Result<(), E>> + Send + 'static,
         E: Display,
     {
-        let (this, service) = (self.clone(), service.clone());
-        self.runtime.spawn(Box::pin(async move {
+        let service = service.clone();
+        self.spawn_restarting(worker, Box::new(move || boxed_run(work(service.clone()))));
+    }
+
+    fn spawn_restarting(self: &Arc<Self>, worker: &'static str, run: Box<dyn Fn() -> Run + Send>) {
+        let this = self.clone();
+        let task = Box::pin(async move {
             let mut backoff = Backoff::new(RESTART_PAUSE_MIN, RESTART_PAUSE_MAX);
             loop {
                 let started = this.runtime.monotonic();
-                match AssertUnwindSafe(Scope::begin().around(work(service.clone()))).catch_unwind().await {
+                match AssertUnwindSafe(Scope::begin().around(run())).catch_unwind().await {
                     Ok(Ok(())) => return,
-                    Ok(Err(error)) => return this.fail(WorkerFailed { worker, cause: format!("{error:#}") }),
+                    Ok(Err(cause)) => return this.fail(WorkerFailed { worker, cause }),
                     Err(panic) => this.record_panic(worker, &*panic),
                 }
                 if Duration::from_millis(this.runtime.monotonic().since(started)) > RESTART_PAUSE_MAX {
@@ -82,7 +103,8 @@ impl Supervisor {
                 }
                 this.runtime.sleep(backoff.next_pause()).await;
             }
-        }));
+        });
+        self.runtime.spawn(self.idleness.track(worker, task));
     }
 
     /// Runs a worker whose queue a repeatable panic would block for good. Its panic is fatal.
@@ -92,14 +114,15 @@ impl Supervisor {
         work: impl Future<Output = Result<(), E>> + Send + 'static,
     ) {
         let this = self.clone();
-        self.runtime.spawn(Box::pin(async move {
+        let task = Box::pin(async move {
             let cause = match AssertUnwindSafe(Scope::begin().around(work)).catch_unwind().await {
                 Ok(Ok(())) => return,
                 Ok(Err(error)) => format!("{error:#}"),
                 Err(panic) => format!("it panicked: {}", panic_message(&*panic)),
             };
             this.fail(WorkerFailed { worker, cause });
-        }));
+        });
+        self.runtime.spawn(self.idleness.track(worker, task));
     }
 
     /// Waits for the first fatal error of any worker.

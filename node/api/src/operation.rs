@@ -190,7 +190,7 @@ macro_rules! operations {
     };
 
     (@run async $work:expr) => { $work.await };
-    (@run blocking $work:expr) => { tokio::task::spawn_blocking(move || $work).await? };
+    (@run blocking $work:expr) => { tessera_base::internal::spawn_blocking(move || $work).await? };
 
     (@socket ($path:literal)) => { $crate::operation::SocketPath { path: $path, names_operator: true } };
     (@socket ($path:literal, anonymous)) => { $crate::operation::SocketPath { path: $path, names_operator: false } };

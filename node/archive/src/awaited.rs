@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::is_report;
@@ -26,7 +27,7 @@ impl Archive {
         }
         let (archive, sop) = (self.clone(), sop_instance.to_owned());
         let copying = async {
-            if tokio::task::spawn_blocking(move || archive.carry_if_signed(&sop)).await?? {
+            if spawn_blocking(move || archive.carry_if_signed(&sop)).await?? {
                 self.catalogue.await_copy().await?;
             }
             anyhow::Ok(())

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::charset::CharsetPolicy;
 use tessera_dicom::facts::ObjectFacts;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::Part10;
 use tessera_dicom::syntax::TransferSyntax;
 use tessera_storage::pixels::LargeWriter;
-use tokio::task::{JoinError, spawn_blocking};
+use tokio::task::JoinError;
 
 use crate::Archive;
 use crate::ingest::{Filed, IngestError, Origin};

@@ -20,8 +20,8 @@ use futures::{Stream, StreamExt};
 use input::{Input, Object};
 use tessera_api::archive::{ImportCall, ImportDone};
 use tessera_api::progress::{Progress, Reporter};
+use tessera_base::internal::spawn_blocking;
 use tessera_site::catalogue::Disposition;
-use tokio::task::spawn_blocking;
 use tokio_stream::wrappers::ReceiverStream;
 use unzip::{ZIP_LIMITS, Zip};
 

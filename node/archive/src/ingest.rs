@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_consensus::SiteId;
 use tessera_consensus::wire::encode;
@@ -149,8 +150,7 @@ impl Archive {
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let (archive, bytes) = (self.clone(), data_set.len() as u64);
         let turn = self.sealing.acquire().await.map_err(|error| died(&error.to_string()))?;
-        let begun =
-            tokio::task::spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
+        let begun = spawn_blocking(move || archive.begin(origin, &transfer_syntax, announced, &data_set, sender));
         let Some((record, facts)) = begun.await.map_err(|error| died(&error.to_string()))?? else {
             return Ok(Filed { disposition: Disposition::Known, is_damaged: false, is_too_deep: false, bytes });
         };
@@ -159,7 +159,7 @@ impl Archive {
         let (archive, is_damaged) = (self.clone(), record.is_damaged);
         let (is_too_deep, observation) = (facts.damage == Some(Damage::TooDeep), facts.charset_observation);
         // Whoever closes a study holds the catalogue for as long as it takes to read it.
-        let filed = tokio::task::spawn_blocking(move || archive.file_received(&record, receipt.id, observation));
+        let filed = spawn_blocking(move || archive.file_received(&record, receipt.id, observation));
         let disposition = filed.await.map_err(|error| died(&error.to_string()))??;
         Ok(Filed { disposition, is_damaged, is_too_deep, bytes })
     }

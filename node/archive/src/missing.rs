@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use tessera_api::images::{IncompleteStudy, MissingImages};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_base::{locked, say};
 use tessera_site::catalogue::copies::{self, CopyId, CopyRecord, CopyState};
@@ -236,7 +237,7 @@ impl Archive {
 async fn persist(archive: &Arc<Archive>, work: fn(&Archive) -> anyhow::Result<()>) -> anyhow::Result<()> {
     loop {
         let archive = archive.clone();
-        let Err(error) = tokio::task::spawn_blocking(move || work(&archive)).await? else { return Ok(()) };
+        let Err(error) = spawn_blocking(move || work(&archive)).await? else { return Ok(()) };
         tracing::warn!(error = say::whole(&error), "failed to list the missing images; will retry");
         tokio::time::sleep(RETRY_PAUSE).await;
     }

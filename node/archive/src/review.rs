@@ -13,6 +13,7 @@ use tessera_api::archive::{
 };
 use tessera_api::progress::{Progress, Reporter};
 use tessera_api::{Error, Result, require};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::catalogue::quarantine::{self, Decision, Item, ItemId, Justification, Outcome, Reason, Selection};
 use tessera_site::catalogue::{self, Description, Disposition, ObjectRecord, Quarantine};
@@ -57,13 +58,13 @@ impl Archive {
             let is_visible = |item: &Item| site.as_ref().is_none_or(|site| quarantine::is_of_site(view, item, site));
             quarantine::selected_where(view, &selection, limit, is_visible)
         };
-        let (items, count) = tokio::task::spawn_blocking(selected).await??;
+        let (items, count) = spawn_blocking(selected).await??;
         Ok(QuarantineListDone { count, items: items.iter().map(shown).collect() })
     }
 
     pub async fn look(self: &Arc<Self>, call: QuarantineShowCall) -> anyhow::Result<QuarantineShowDone> {
         let archive = self.clone();
-        tokio::task::spawn_blocking(move || {
+        spawn_blocking(move || {
             let item = archive.items(&[call.item])?.pop().context("no quarantined item has this ID")?;
             if let Some(to) = &call.to {
                 let named = || to.display().to_string();
@@ -123,8 +124,7 @@ impl Archive {
         let justification = Justification::new(&call.by, &call.reason).map_err(Error::refused)?;
         let action = if call.release { Action::Release } else { Action::Discard };
         let archive = self.clone();
-        let done =
-            tokio::task::spawn_blocking(move || archive.decide_all(&call.items, action, &justification, &reporter));
+        let done = spawn_blocking(move || archive.decide_all(&call.items, action, &justification, &reporter));
         done.await?
     }
 
@@ -179,7 +179,7 @@ impl Archive {
         let archive = self.clone();
         let limit = (call.limit as usize).min(ITEMS_MAX);
         let (decisions, count) =
-            tokio::task::spawn_blocking(move || quarantine::decisions(archive.catalogue.view(), limit)).await??;
+            spawn_blocking(move || quarantine::decisions(archive.catalogue.view(), limit)).await??;
         let decisions = decisions.into_iter().map(|(id, decision)| decision_shown(&id, &decision));
         Ok(QuarantineDecisionsDone { count, decisions: decisions.collect() })
     }

@@ -12,13 +12,13 @@ mod round;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::tables::TABLES;
 use tessera_base::time::now_ms;
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
 use tessera_storage::pixels::{ScrubCursor, ScrubReport};
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 pub use self::names::DamagedStudy;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::sink::{Incoming, LargeObject, Sender, StoreOutcome, StoreSink};
 use tessera_site::catalogue::{Disposition, Quarantine};
 use tessera_storage::pixels::LargeWriter;
@@ -139,7 +140,7 @@ impl LargeObject for Large {
         async move {
             self.room.take(piece.len() as u64).map_err(|error| refused(&error))?;
             let mut writer = self.writer.take().ok_or_else(gone)?;
-            let written = tokio::task::spawn_blocking(move || {
+            let written = spawn_blocking(move || {
                 let result = writer.write(&piece);
                 (writer, result)
             });
@@ -155,7 +156,7 @@ impl LargeObject for Large {
         async move {
             let Some(writer) = self.writer.take() else { return gone() };
             let (archive, origin, incoming) = (self.archive.clone(), self.origin.clone(), self.incoming.clone());
-            let finished = tokio::task::spawn_blocking(move || {
+            let finished = spawn_blocking(move || {
                 let announced = (incoming.sop_class.clone(), incoming.sop_instance.clone());
                 archive.finish_large(origin, &incoming.transfer_syntax, Some(announced), writer)
             });

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::time::now_ms;
 use tessera_site::catalogue::{CATALOGUE, cache, objects_of, quarantine};
@@ -71,7 +72,7 @@ pub async fn give_back(archive: Arc<Archive>, stop: CancellationToken) {
     let interval = Duration::from_millis(archive.config.archive.compaction_interval_ms);
     let mut round = Round::default();
     let shared = archive.clone();
-    if let Ok(Err(error)) = tokio::task::spawn_blocking(move || shared.refetch_lost()).await {
+    if let Ok(Err(error)) = spawn_blocking(move || shared.refetch_lost()).await {
         tracing::warn!(error = format!("{error:#}"), "failed to check the images that are cached from a PACS");
     }
     loop {
@@ -80,7 +81,7 @@ pub async fn give_back(archive: Arc<Archive>, stop: CancellationToken) {
             () = stop.cancelled() => return,
         }
         let (archive, stop) = (archive.clone(), stop.clone());
-        let given_back = tokio::task::spawn_blocking(move || {
+        let given_back = spawn_blocking(move || {
             let result = archive.give_back_some(&mut round, &stop);
             (round, result)
         });

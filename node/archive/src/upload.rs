@@ -8,6 +8,7 @@ use std::io::{self, BufWriter, Read, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::SiteId;
 use tessera_dicom::charset::CharsetPolicy;
 use tessera_dicom::correction::{Correction, CorrectionError, correct};
@@ -239,7 +240,7 @@ impl Archive {
         match received {
             Received::Small(syntax, data_set) => Ok(self.take(origin, syntax, None, data_set).await?),
             Received::Large(syntax, writer) => {
-                let finishing = tokio::task::spawn_blocking(move || self.finish_large(origin, &syntax, None, *writer));
+                let finishing = spawn_blocking(move || self.finish_large(origin, &syntax, None, *writer));
                 Ok(finishing.await.map_err(|error| UploadError::Interrupted(error.to_string()))??)
             }
             Received::Repeated => {

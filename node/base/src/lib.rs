@@ -1,6 +1,7 @@
 //! What every layer of the node shares: configuration, the node directory, encryption at rest, time and output.
 
 pub mod accounts_marker;
+mod blocking;
 pub mod cache;
 pub mod capacity;
 pub mod config;
@@ -11,6 +12,8 @@ pub mod exposition;
 pub mod fallback;
 pub mod home;
 pub mod http_client;
+#[doc(hidden)]
+pub mod internal;
 pub mod password;
 pub mod ports;
 pub mod restart;

@@ -8,6 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, State};
@@ -26,9 +27,10 @@ use tokio_stream::wrappers::ReceiverStream;
 
 /// Lines that wait for a slow reader.
 const LINES_WAITING_MAX: usize = 64;
+const IDLE_WAIT: Duration = Duration::from_secs(2);
 
 pub fn router(node: Arc<Node>) -> Router {
-    let mut router = Router::new();
+    let mut router = Router::new().route("/internal/idle", post(await_idle));
     for operation in tessera_services::operations().into_iter().map(Arc::new) {
         let Some(socket) = operation.socket else { continue };
         let handler = move |State(node), headers: axum::http::HeaderMap, Json(request)| async move {
@@ -38,6 +40,19 @@ pub fn router(node: Arc<Node>) -> Router {
         router = router.route(socket.path, post(handler));
     }
     router.layer(DefaultBodyLimit::max(FILE_BODY_BYTES_MAX)).with_state(node)
+}
+
+/// For the tests only: waits until the workers have handled what is due, and names those that stay busy.
+async fn await_idle(State(node): State<Arc<Node>>) -> Json<serde_json::Value> {
+    let idleness = tessera_site::internal::idleness(&node.site.supervisor);
+    // Read first, so that idle workers have handled at least this much.
+    let certified_size = node.site.base.ledger.progress().certified_size;
+    let messages = idleness.messages();
+    let busy = match tokio::time::timeout(IDLE_WAIT, idleness.idle()).await {
+        Ok(()) => Vec::new(),
+        Err(_) => idleness.busy_workers(),
+    };
+    Json(serde_json::json!({"done": {"busy": busy, "certified_size": certified_size, "messages": messages}}))
 }
 
 /// Runs an operation to its end, also if the caller goes away. Fails if the request is malformed.

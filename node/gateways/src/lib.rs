@@ -2,6 +2,7 @@
 
 mod acknowledgement;
 pub mod api;
+mod bundle;
 mod cds;
 pub mod control;
 pub mod dicom;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tessera_api::index_keys::{IndexKeys, KeyHolder, KeySharing};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_consensus::kernel::{self, custody};
 use tessera_federation::machine::index_keys;
@@ -58,6 +59,6 @@ pub async fn report_backups(member: Arc<Member>) -> anyhow::Result<()> {
         // First, so that the off-site copies have loaded their state.
         tokio::time::sleep(CHECK_INTERVAL).await;
         let member = member.clone();
-        tokio::task::spawn_blocking(move || member.site.base.dealer.report_backup(has_recent_backup(&member))).await?;
+        spawn_blocking(move || member.site.base.dealer.report_backup(has_recent_backup(&member))).await?;
     }
 }

@@ -71,7 +71,7 @@ impl Stopped {
 }
 
 pub async fn run(command: arguments::Recovery) -> anyhow::Result<()> {
-    use tokio::task::spawn_blocking;
+    use tessera_base::internal::spawn_blocking;
     match command {
         arguments::Recovery::Survey(options) => survey::run(&options).await,
         arguments::Recovery::Statement(options) => spawn_blocking(move || statement(options)).await?,

@@ -12,6 +12,7 @@ use tessera_archive::access::{Access, RequestContext};
 use tessera_archive::charsets::charset_policy;
 use tessera_archive::devices::Device;
 use tessera_base::http_client::HttpClient;
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::identifiers::Uid;
 use tessera_dicom::part10::file_head;
 use tessera_dicom::report;
@@ -111,7 +112,7 @@ impl Link {
         while !objects.is_empty() {
             let boundary = hex::encode(rand::random::<[u8; 16]>());
             let media_type = format!("multipart/related; type=\"application/dicom\"; boundary={boundary}");
-            let (body, rest) = tokio::task::spawn_blocking(move || multipart(objects, &boundary)).await??;
+            let (body, rest) = spawn_blocking(move || multipart(objects, &boundary)).await??;
             objects = rest;
             let request = Request::post(format!("{scheme}://{}{path}", device.address()))
                 .header(header::CONTENT_TYPE, media_type)

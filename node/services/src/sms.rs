@@ -11,6 +11,7 @@ use openidconnect::url::{Url, form_urlencoded};
 use tessera_api::setup::SmsKind;
 use tessera_base::config::{Config, ConsultationConfig, PortalConfig, SmsConfig, mobile_number};
 use tessera_base::http_client::HttpClient;
+use tessera_base::internal::spawn_blocking;
 use tessera_site::Site;
 use tessera_site::finding::Finding;
 use tessera_site::message;
@@ -250,7 +251,7 @@ impl SmsGateway {
             true => Ok(()),
             false => tessera_base::home::replace(&file, why.as_bytes(), 0o600),
         };
-        if let Ok(Err(error)) = tokio::task::spawn_blocking(record).await {
+        if let Ok(Err(error)) = spawn_blocking(record).await {
             tracing::warn!(%error, "failed to record the SMS gateway's answer");
         }
         refusal.map_or(Ok(()), |why| bail!(why))

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::time::now_ms;
 use tessera_base::trust::{EndDate, Inventory, Reloader, Revocations};
@@ -48,7 +49,7 @@ impl Trust {
     async fn reload_files(self: Arc<Self>) -> anyhow::Result<()> {
         loop {
             let this = self.clone();
-            let findings = tokio::task::spawn_blocking(move || this.reload()).await?;
+            let findings = spawn_blocking(move || this.reload()).await?;
             *locked(&self.of_files) = findings;
             tokio::time::sleep(RELOAD_PAUSE).await;
         }

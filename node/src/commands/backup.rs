@@ -5,6 +5,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use tessera_api::{self as api, client};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::say::tell;
 use tessera_base::time::now_ms;
@@ -15,7 +16,6 @@ use tessera_member::backup::source::{Checkpointing, lock_stopped};
 use tessera_site::message;
 use tessera_site::text::Message;
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
 
 use crate::cli;
 use crate::locale::Size;

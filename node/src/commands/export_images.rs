@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use tessera_base::ending::Ending;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::say::tell;
 use tessera_base::time::beijing;
@@ -30,7 +31,7 @@ pub async fn run(options: cli::ExportImages) -> anyhow::Result<()> {
     (export.site, export.journals) = (options.site.clone(), options.restrictions_from.clone());
     let (progress, scratch, mut ending) = (super::backup::progress(), export.scratch.clone(), Ending::listen()?);
     let (bar, to) = (progress.clone(), options.to.display().to_string());
-    let mut running = tokio::task::spawn_blocking(move || export.run(origin(&options)?, &bar));
+    let mut running = spawn_blocking(move || export.run(origin(&options)?, &bar));
     let exported = loop {
         tokio::select! {
             ended = &mut running => break ended?,

@@ -20,6 +20,7 @@ use data_encoding::BASE64;
 use tessera_api::ledger::WitnessesDone;
 use tessera_api::{self as api, client};
 use tessera_base::home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say::say;
 use tessera_base::time::rfc3339;
 use tessera_consensus::LedgerSize;
@@ -100,7 +101,7 @@ pub async fn export(options: cli::Export) -> anyhow::Result<()> {
 }
 
 pub async fn verify(options: cli::Verify) -> anyhow::Result<()> {
-    tokio::task::spawn_blocking(move || verify_files(&options.exported, options.witnesses_min)).await?
+    spawn_blocking(move || verify_files(&options.exported, options.witnesses_min)).await?
 }
 
 fn verify_files(dir: &Path, witnesses_min: usize) -> anyhow::Result<()> {

@@ -7,6 +7,7 @@ use anyhow::{Context, bail, ensure};
 use tessera_api::standby::{self as api, StandbyDrill, StandbyStatus, Standbys};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say::{say, tell};
 use tessera_base::time::beijing_text;
 use tessera_member::off_site::sheet::Location;
@@ -15,7 +16,6 @@ use tessera_services::standby;
 use tessera_site::finding::Severity;
 use tessera_site::message;
 use tessera_site::text::Message;
-use tokio::task::spawn_blocking;
 
 use super::{call, json};
 use crate::cli::{Dir, FromSheet, Listing, NewStandby, Standby};

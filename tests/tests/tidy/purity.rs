@@ -7,6 +7,7 @@
 use crate::tree::Tree;
 
 /// Crate sources, and the modules in them that are drivers (compiled only with the feature of that name).
+/// `checkout` reads constant texts, in development builds only.
 const PURE: [(&str, &str); 8] = [
     ("policy/pki/src/", "-"),
     ("policy/src/", "-"),
@@ -14,7 +15,7 @@ const PURE: [(&str, &str); 8] = [
     ("consensus/src/", "grpc"),
     ("federation/src/", "net"),
     ("federation/codec/src/", "-"),
-    ("federation/site/src/", "-"),
+    ("federation/site/src/", "checkout"),
     ("node/hl7/src/", "-"),
 ];
 

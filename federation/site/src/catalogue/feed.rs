@@ -308,7 +308,7 @@ impl Feed {
             }
             // The images of one study then share a round.
             if Duration::from_millis(runtime.monotonic().since(ended)) < ROUND_PAUSE {
-                runtime.sleep(ROUND_PAUSE).await;
+                runtime.pace(ROUND_PAUSE).await;
             }
         }
     }

@@ -59,7 +59,7 @@ impl KeyDealer {
         loop {
             let (news, this) = (future::select(self.ledger.on_advance(), self.commands.on_outcomes()), self.clone());
             retry_on_error(self.runtime.offload(move || this.step()).await, "a step of key sharing")?;
-            self.runtime.sleep(STEP_PAUSE).await;
+            self.runtime.pace(STEP_PAUSE).await;
             news.await;
         }
     }

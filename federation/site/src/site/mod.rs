@@ -448,7 +448,11 @@ impl Site {
                 self.exchange.inbox.answer(from, &it, async { self.staff_names().answer(&it) }).await
             }
             SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
-            SiteRequest::Deliver(message) => self.exchange.inbox.receive(from, &message).await,
+            SiteRequest::Deliver(message) => {
+                let reply = self.exchange.inbox.receive(from, &message).await;
+                self.supervisor.idleness.count_message();
+                reply
+            }
         }
     }
 

@@ -47,6 +47,7 @@ pub use table::{NodeValue, Table};
 pub use vault::{NameHash, VAULT, Vault, VaultError};
 
 use crate::Result;
+use crate::idleness::Busy;
 
 pub struct Store {
     pub(crate) journal: journal::Journal,
@@ -120,6 +121,7 @@ impl Store {
     }
 
     async fn synced(&self, ticket: Ticket) -> Result<()> {
+        let _busy = Busy::current();
         let (sender, receiver) = oneshot::channel();
         self.engine.on_durable(ticket, Box::new(move |result| drop(sender.send(result))));
         let closed = |_| EngineError::Dead { cause: "closed before the batch was durable".to_owned() };

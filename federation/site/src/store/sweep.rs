@@ -57,7 +57,7 @@ impl<K: ?Sized, V: Serialize + DeserializeOwned> Table<K, V> {
             if sweep == Sweep::Done {
                 return Ok(());
             }
-            runtime.sleep(ROUND_PAUSE).await;
+            runtime.pace(ROUND_PAUSE).await;
         }
     }
 }

@@ -20,6 +20,7 @@ use tessera_storage::engine::{Batch, EngineError};
 
 use super::pacing::{Pacing, Refused, Starved, limit_bytes};
 use super::{CommandContext, Commands, OutcomeHandler};
+use crate::idleness::Busy;
 use crate::ledger::Ledger;
 use crate::ports::{Peers, Runtime};
 use crate::{Result, lock};
@@ -189,6 +190,7 @@ impl Submitter {
     /// A reported command leaves the outbox, so a crash must not take its entry from the replica.
     async fn sync_ledger(&self) -> Result<()> {
         let (engine, (sender, receiver)) = (self.ledger.replica().engine(), oneshot::channel());
+        let _busy = Busy::current();
         engine.on_durable(engine.submit(Batch::new())?, Box::new(move |result| drop(sender.send(result))));
         let closed = |_| EngineError::Dead { cause: "closed before the ledger was durable".to_owned() };
         Ok(receiver.await.map_err(closed)??)

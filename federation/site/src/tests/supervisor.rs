@@ -9,6 +9,7 @@ use tessera_storage::engine::EngineError;
 use super::harness::{A, CLINIC, Executor, HOUR_MS, SECOND_MS, START, World, image, patient, ready};
 use crate::lock;
 use crate::ports::Runtime;
+use crate::retry::Trigger;
 use crate::supervisor::{Panics, Supervisor};
 
 /// A worker that panics on each of its first ten runs. The ninth works for 100 s before that.
@@ -105,4 +106,34 @@ fn the_panic_of_a_critical_worker_is_the_failure() {
     executor.advance(HOUR_MS);
     assert_eq!(*lock(&flaky.runs), [0]);
     assert_eq!(ready(supervisor.failure()).to_string(), "the flaky task failed: it panicked: run 1 failed");
+}
+
+#[test]
+fn a_worker_is_busy_from_its_wakeup_until_it_waits_for_an_event_or_a_deadline() {
+    let executor = Executor::default();
+    let runtime: Arc<dyn Runtime> = executor.runtime();
+    let supervisor = Supervisor::new(runtime.clone());
+    let idleness = &supervisor.idleness;
+    let trigger = Arc::new(Trigger::default());
+    let awaited = trigger.clone();
+    supervisor.spawn_critical("paced", async move {
+        awaited.fired().await;
+        runtime.pace(Duration::from_secs(1)).await;
+        runtime.sleep(Duration::from_secs(10)).await;
+        Ok::<(), String>(())
+    });
+    assert_eq!(idleness.busy_workers(), ["paced"], "it has not started");
+    executor.run_until_stalled();
+    assert!(idleness.idle().now_or_never().is_some(), "it waits for an event");
+
+    trigger.fire();
+    assert_eq!(idleness.busy_workers(), ["paced"], "it is woken, and has not run");
+    let mut idle = Box::pin(idleness.idle());
+    assert!(idle.as_mut().now_or_never().is_none());
+    executor.advance(SECOND_MS - 1);
+    assert!(idle.as_mut().now_or_never().is_none(), "it pauses between rounds");
+    executor.advance(1);
+    assert!(idle.now_or_never().is_some(), "it waits for a deadline");
+    executor.advance(HOUR_MS);
+    assert!(idleness.busy_workers().is_empty(), "it has ended");
 }

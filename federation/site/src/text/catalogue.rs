@@ -3,10 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-const MESSAGES: &str = include_str!("../../messages/messages.txt");
-const INDIRECT: &str = include_str!("../../messages/indirect.txt");
-const COMMANDS: &str = include_str!("../../messages/commands.txt");
-const ERRORS: &str = include_str!("../../messages/errors.txt");
+use super::checkout::read_from_checkout;
+
+/// One of the files that `build.rs` lists.
+macro_rules! catalogue_file {
+    ($name:literal) => {
+        LazyLock::new(|| match read_from_checkout(concat!("federation/site/messages/", $name)) {
+            Some(content) => String::from_utf8(content).expect("the catalogue is UTF-8").leak(),
+            None => include_str!(concat!(env!("OUT_DIR"), "/", $name)),
+        })
+    };
+}
+
+static MESSAGES: LazyLock<&str> = catalogue_file!("messages.txt");
+static INDIRECT: LazyLock<&str> = catalogue_file!("indirect.txt");
+static COMMANDS: LazyLock<&str> = catalogue_file!("commands.txt");
+static ERRORS: LazyLock<&str> = catalogue_file!("errors.txt");
 /// The placeholders whose parameters are messages themselves.
 const MESSAGE_KINDS: [&str; 4] = ["phrase", "known", "list", "refusal"];
 
@@ -17,7 +29,7 @@ pub(super) struct Entry {
 }
 
 static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
-    let entries = [COMMANDS, INDIRECT, MESSAGES].into_iter().flat_map(rows).map(|[code, english, _]| {
+    let entries = [*COMMANDS, *INDIRECT, *MESSAGES].into_iter().flat_map(rows).map(|[code, english, _]| {
         let takes_message = pieces(english).skip(1).step_by(2).map(|it| MESSAGE_KINDS.contains(&it)).collect();
         (Vec::from_iter(pieces(english).step_by(2)).join("{}"), Entry { code, takes_message })
     });
@@ -26,7 +38,7 @@ static ENTRIES: LazyLock<BTreeMap<String, Entry>> = LazyLock::new(|| {
 
 /// The English and the Chinese, by code. Of two files with one code, the later counts.
 static CHINESE: LazyLock<BTreeMap<&str, (&str, &str)>> = LazyLock::new(|| {
-    [ERRORS, COMMANDS, INDIRECT, MESSAGES]
+    [*ERRORS, *COMMANDS, *INDIRECT, *MESSAGES]
         .into_iter()
         .flat_map(rows)
         .map(|[code, english, chinese]| (code, (english, chinese)))
@@ -89,7 +101,7 @@ fn parameters<'a>(template: &str, text: &'a str) -> Option<Vec<&'a str>> {
 pub(super) fn with_chinese_os_errors(text: &str) -> String {
     let translated = |piece: &str| {
         let (before, number) = piece.strip_suffix(')')?.rsplit_once(" (os error ")?;
-        rows(INDIRECT).find_map(|[_, english, chinese]| {
+        rows(&INDIRECT).find_map(|[_, english, chinese]| {
             let before = before.strip_suffix(english.strip_suffix(" (os error {count})")?)?;
             Some(format!("{before}{}", chinese.replace("{1}", number)))
         })

@@ -8,6 +8,7 @@
 //! For an error whose released field is a `String`, see [`Message::carried`].
 
 mod catalogue;
+pub(crate) mod checkout;
 mod lower;
 mod recorder;
 #[cfg(test)]

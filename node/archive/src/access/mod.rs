@@ -32,6 +32,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use tessera_api::history::{HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::{Purpose, Role};
 use tessera_site::Caller;
 use tessera_site::catalogue::{self, CatalogueError, StudyRecord};
@@ -259,7 +260,7 @@ impl Access {
         work: impl FnOnce(&Self) -> Result<T, AccessError> + Send + 'static,
     ) -> Result<T, AccessError> {
         let access = self.clone();
-        let done = tokio::task::spawn_blocking(move || work(&access)).await;
+        let done = spawn_blocking(move || work(&access)).await;
         done.map_err(|error| AccessError::Internal(error.to_string()))?
     }
 }

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
+use tessera_base::internal::spawn_blocking;
+
 use super::QueryError;
 
 /// The task that waits for a search.
@@ -19,7 +21,7 @@ pub(super) async fn run<T: Send + 'static>(
 ) -> Result<T, QueryError> {
     let waiting = Arc::new(());
     let cancellation = Cancellation(Arc::downgrade(&waiting));
-    let done = tokio::task::spawn_blocking(move || work(&cancellation)).await;
+    let done = spawn_blocking(move || work(&cancellation)).await;
     drop(waiting);
     done.map_err(|error| QueryError::Internal(error.to_string()))?
 }

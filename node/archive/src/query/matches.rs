@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use tessera_base::internal::spawn_blocking;
 use tokio::task::JoinHandle;
 
 use super::cancellation::Cancellation;
@@ -66,8 +67,7 @@ impl<T: Send + 'static> Matches<T> {
             && let Some(source) = self.source.take()
         {
             let cancellation = Cancellation(Arc::downgrade(&self.waiting));
-            let (read, listing) =
-                (tokio::task::spawn_blocking(move || read_batch(source, &cancellation)), self.listing.clone());
+            let (read, listing) = (spawn_blocking(move || read_batch(source, &cancellation)), self.listing.clone());
             self.reading = Some(tokio::spawn(async move {
                 let batch = read.await.map_err(|error| QueryError::Internal(error.to_string()))??;
                 if let Some(listing) = listing {

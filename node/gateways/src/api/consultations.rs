@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use tessera_api::consultation::ConsultationFigureApi;
 use tessera_api::permission::Permission;
+use tessera_base::internal::spawn_blocking;
 use tessera_services::Context;
 use tessera_services::operations::settlement_table;
 use tessera_services::reporting::PAGE_POLICY;
@@ -58,7 +59,7 @@ pub async fn case_attachment(context: Context, path: Pair<String>) -> Result<Res
 pub async fn report_page(context: Context, path: Pair<u32>) -> Result<Response> {
     let (id, version) = pair(path)?;
     let issued = context.operations.issued_report(&id, Some(version)).await?;
-    let page = tokio::task::spawn_blocking(move || issued.page()).await.map_err(anyhow::Error::from)?;
+    let page = spawn_blocking(move || issued.page()).await.map_err(anyhow::Error::from)?;
     Ok(([(header::CONTENT_TYPE, "text/html; charset=utf-8"), (header::CONTENT_SECURITY_POLICY, PAGE_POLICY)], page)
         .into_response())
 }

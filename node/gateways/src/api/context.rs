@@ -12,6 +12,7 @@ use serde::de::DeserializeOwned;
 use tessera_api::operation;
 use tessera_api::progress::Reporter;
 use tessera_api::quality::FILE_BODY_BYTES_MAX;
+use tessera_base::internal::spawn_blocking;
 use tessera_services::Context;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -86,5 +87,5 @@ pub fn invalid_path(rejection: PathRejection) -> Problem {
 
 /// Runs work that reads the disk.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> tessera_api::Result<T> + Send + 'static) -> Result<T> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(anyhow::Error::from)??)
+    Ok(spawn_blocking(work).await.map_err(anyhow::Error::from)??)
 }

@@ -9,6 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, header};
 use tessera_api::progress::Reporter;
 use tessera_base::config::{CdsClientConfig, CdsConfig};
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::Role;
 use tessera_services::Node;
 use tessera_services::operations::Operations;
@@ -125,7 +126,7 @@ impl FromRequestParts<Arc<Gateway>> for Client {
         let (node, caller) = (&gateway.node.operations, gateway.admission.caller(request)?);
         if gateway.admission.verifier.is_some() {
             let gateway = gateway.clone();
-            _ = tokio::task::spawn_blocking(move || gateway.admission.verifier.iter().for_each(Verifier::sync)).await;
+            _ = spawn_blocking(move || gateway.admission.verifier.iter().for_each(Verifier::sync)).await;
         }
         let claimed = request.headers.get("tessera-user").map(|name| String::from_utf8_lossy(name.as_bytes()));
         let anonymous = || node.for_user(claimed.unwrap_or_default().trim(), Reporter::silent());

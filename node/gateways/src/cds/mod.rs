@@ -25,6 +25,7 @@ use axum::{Json, Router};
 use serde_json::{Value, json};
 use tessera_api::recognition::{CatalogueApi, RecognitionCatalogue};
 use tessera_base::config::CdsConfig;
+use tessera_base::internal::spawn_blocking;
 use tessera_services::Node;
 use tessera_site::features::audit::Concerning;
 use tessera_site::message;
@@ -80,7 +81,7 @@ fn parsed<T>(body: Body<T>) -> Result<T> {
 
 async fn catalogue(client: &Client) -> tessera_api::Result<RecognitionCatalogue> {
     let operations = client.operations.clone();
-    tokio::task::spawn_blocking(move || operations.catalogue()).await?
+    spawn_blocking(move || operations.catalogue()).await?
 }
 
 async fn discover(State(gateway): State<Arc<Gateway>>, _: Client, headers: HeaderMap) -> Json<Value> {

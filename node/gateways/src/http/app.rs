@@ -5,7 +5,6 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use axum::Router;
-use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderName, Method, StatusCode, header};
 use axum::middleware::Next;
@@ -13,34 +12,30 @@ use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
 
 use super::auth::{Gate, launch_in, launch_of};
+use crate::bundle::{Bundle, built};
 use crate::web_files;
 
 const HOME: &str = "/console/";
-/// Empty if the program was built without the console.
-const PAGE: &str = include_str!(concat!(env!("OUT_DIR"), "/index.html"));
-const SCRIPT_GZIP: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/app.js.gz"));
-const STYLE_GZIP: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/app.css.gz"));
 
-#[derive(Clone)]
 struct Files {
-    page: String,
-    script_gzip: Bytes,
-    style_gzip: Bytes,
+    page: Bundle,
+    script: Bundle,
+    style: Bundle,
 }
 
 impl Files {
     fn read(folder: &Path) -> anyhow::Result<Self> {
         ensure!(web_files::console_fits(folder), "the installed console is for another version of this program");
-        let read = |name: &str| std::fs::read(folder.join(name)).with_context(|| format!("cannot read {name}"));
-        let page = String::from_utf8(read("index.html")?)?;
-        Ok(Self { page, script_gzip: read("app.js.gz")?.into(), style_gzip: read("app.css.gz")?.into() })
+        let read = |name| Bundle::installed(folder, name);
+        Ok(Self { page: read("index.html")?, script: read("app.js.gz")?, style: read("app.css.gz")? })
     }
 }
 
 /// These files hold no data, so they need no credentials.
 pub fn routes() -> Router {
-    routes_of(match PAGE.is_empty() {
-        false => Ok(Files { page: PAGE.into(), script_gzip: SCRIPT_GZIP.into(), style_gzip: STYLE_GZIP.into() }),
+    let built = Files { page: built!("index.html"), script: built!("app.js.gz"), style: built!("app.css.gz") };
+    routes_of(match built.page.bytes().is_empty() {
+        false => Ok(built),
         true => web_files::console().context("the console is not installed").and_then(|folder| Files::read(&folder)),
     })
 }
@@ -48,11 +43,11 @@ pub fn routes() -> Router {
 fn routes_of(files: anyhow::Result<Files>) -> Router {
     let routes = Router::new().route("/console", get(async || Redirect::to(HOME)));
     match files {
-        Ok(Files { page: html, script_gzip, style_gzip }) => routes
-            .route(HOME, get(move || ready(page(&html))))
+        Ok(Files { page: html, script, style }) => routes
+            .route(HOME, get(move || ready(page(&html.text()))))
             .route("/console/fonts/{block}", get(crate::fonts::block))
-            .route("/console/app.js", get(move || ready(asset("text/javascript; charset=utf-8", &script_gzip))))
-            .route("/console/app.css", get(move || ready(asset("text/css; charset=utf-8", &style_gzip)))),
+            .route("/console/app.js", script.asset("text/javascript; charset=utf-8"))
+            .route("/console/app.css", style.asset("text/css; charset=utf-8")),
         Err(error) => {
             let text = format!("{error:#}: run `tessera install-web`, and restart the node");
             tracing::warn!("{text}");
@@ -75,12 +70,6 @@ fn page(html: &str) -> Response {
         (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
     ];
     (headers, html.replace("{{nonce}}", &nonce)).into_response()
-}
-
-/// The page names each asset with a hash of its content, so browsers may keep them. All browsers accept gzip.
-fn asset(media_type: &'static str, gzip: &Bytes) -> Response {
-    let caching = (header::CACHE_CONTROL, "max-age=31536000, immutable");
-    ([(header::CONTENT_TYPE, media_type), (header::CONTENT_ENCODING, "gzip"), caching], gzip.clone()).into_response()
 }
 
 /// Where sign-in is required, the console replaces the first page, and the viewer is entered through it.

@@ -10,6 +10,7 @@ use axum::response::Response;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures::stream::{self, StreamExt};
+use tessera_base::internal::spawn_blocking;
 
 pub use super::header_values::accepts_gzip;
 
@@ -62,7 +63,7 @@ async fn next_piece(encoding: Encoding) -> io::Result<Option<(Vec<u8>, Encoding)
     let Some(piece) = body.next().await else { return Ok(Some((encoder.finish()?, None))) };
     let piece = piece.map_err(io::Error::other)?;
     let encode = move || encoder.write_all(&piece).and_then(|()| encoder.flush()).map(|()| encoder);
-    let mut encoder = tokio::task::spawn_blocking(encode).await??;
+    let mut encoder = spawn_blocking(encode).await??;
     let compressed = std::mem::take(encoder.get_mut());
     Ok(Some((compressed, Some((body, encoder)))))
 }

@@ -36,6 +36,7 @@ use axum::body::Body;
 use axum::middleware::{from_fn, from_fn_with_state};
 use tessera_archive::Archive;
 use tessera_archive::access::{Access, StudyAccess};
+use tessera_base::internal::spawn_blocking;
 use tessera_site::Caller;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -138,7 +139,7 @@ pub fn router(gate: &Gate, api: Router, viewer: Option<PathBuf>) -> Router {
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, error::HttpError> + Send + 'static,
 ) -> Result<T, error::HttpError> {
-    match tokio::task::spawn_blocking(work).await {
+    match spawn_blocking(work).await {
         Ok(result) => result,
         Err(error) => Err(error::HttpError::Internal(error.to_string())),
     }

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use futures::future::ready;
 use futures::stream::{self, Stream, StreamExt};
 use tessera_archive::access::CopyUnavailable;
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::frames::FrameReadError;
 use tessera_dicom::pixels::PixelError;
 use tessera_dicom::source::SourceError;
@@ -175,7 +176,7 @@ impl Streams {
     ) -> Result<Body, HttpError> {
         let (pieces, mut receiver) = mpsc::channel(QUEUE_PIECES);
         let mut sink = Sink { judge: Box::new(judge), pieces, client_wait: self.client_wait };
-        let writing = tokio::task::spawn_blocking(move || {
+        let writing = spawn_blocking(move || {
             let _turn = turn;
             write(&mut sink).inspect_err(|error| match error {
                 StreamError::Gone => {}

@@ -12,9 +12,11 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
+use tessera_base::internal::spawn_blocking;
 use tokio::sync::OnceCell;
 
 use super::compression;
+use crate::bundle::{Bundle, built};
 
 /// Files of a viewer; OHIF has about 200.
 const FILES_MAX: usize = 20_000;
@@ -40,8 +42,8 @@ const ISOLATION: [(HeaderName, &str); 3] = [
 ];
 
 /// The bundles of `node/console/ohif`. They are in the repository, so that a build without Node.js can serve OHIF.
-const SCRIPTS: &str = include_str!("../../../console/dist/ohif.js");
-const PORTAL_SCRIPTS: &str = include_str!("../../../console/dist/ohif_film.js");
+static SCRIPTS: Bundle = built!("ohif.js");
+static PORTAL_SCRIPTS: Bundle = built!("ohif_film.js");
 /// By a file's ending, what precedes the addresses that OHIF's build has fixed to the root.
 const ROOTED: [(&str, &str); 5] = [
     (".html", "src=\""),
@@ -78,7 +80,7 @@ impl Viewer {
 
     /// For invited experts, under the portal's path.
     pub fn for_portal(folder: Option<&Path>, path: &str) -> Arc<Self> {
-        Self::with(folder, Box::new(|| PORTAL_SCRIPTS.to_owned()), format!("{path}viewer"))
+        Self::with(folder, Box::new(|| PORTAL_SCRIPTS.text()), format!("{path}viewer"))
     }
 
     fn with(folder: Option<&Path>, configuration: Configuration, base: String) -> Arc<Self> {
@@ -191,7 +193,7 @@ fn rebased(mut bytes: Vec<u8>, name: &str, base: &str) -> Vec<u8> {
 
 async fn read_compressed(file: &Path, name: String, base: String) -> std::io::Result<Bytes> {
     let bytes = read(file).await?;
-    tokio::task::spawn_blocking(move || compression::gzip(&rebased(bytes, &name, &base))).await?.map(Bytes::from)
+    spawn_blocking(move || compression::gzip(&rebased(bytes, &name, &base))).await?.map(Bytes::from)
 }
 
 /// An empty cell for each file that is worth compressing.
@@ -242,7 +244,7 @@ fn caching(name: &str) -> &'static str {
 fn configuration(title: &str) -> String {
     // Inside a script element as well as in a file of its own the title stays a title.
     let title = serde_json::Value::from(title).to_string().replace('<', "\\u003c");
-    SCRIPTS.replace("\"{{title}}\"", &title)
+    SCRIPTS.text().replace("\"{{title}}\"", &title)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tessera_base::config::Config;
 use tessera_base::exposition;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_services::Node;
 use tokio::sync::Mutex;
@@ -98,7 +99,7 @@ impl Endpoints {
             return (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Bearer")], why).into_response();
         }
         let turn = self.scraping.clone().lock_owned().await;
-        let collected = tokio::task::spawn_blocking(move || {
+        let collected = spawn_blocking(move || {
             let _turn = turn;
             metrics::collect(&self.node, &self.traffic, self.started_ms, self.stop.is_cancelled())
         });

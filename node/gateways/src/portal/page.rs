@@ -5,58 +5,46 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use axum::Router;
-use axum::body::Bytes;
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::response::Html;
-use axum::routing::{MethodRouter, get};
+use axum::routing::get;
 
+use crate::bundle::{Bundle, built};
 use crate::web_files;
 
 /// The page, its script and its style sheet.
-type Files = [Bytes; 3];
+type Files = [Bundle; 3];
 
-/// Empty if the program was built without npm.
-const EMBEDDED: [&[u8]; 3] = [
-    include_bytes!(concat!(env!("OUT_DIR"), "/portal.html")),
-    include_bytes!(concat!(env!("OUT_DIR"), "/portal.js.gz")),
-    include_bytes!(concat!(env!("OUT_DIR"), "/portal.css.gz")),
-];
 const NOT_INSTALLED: &str = "<!doctype html><meta name=viewport content='width=device-width'><title>云胶片</title>\
     <p>医院尚未安装云胶片页面，请到医院服务台求助。\
     <p>The hospital has not installed the cloud film page. Ask at the hospital's desk.";
 
 pub fn routes() -> Router {
-    routes_of(match EMBEDDED[0].is_empty() {
-        false => Ok(EMBEDDED.map(Bytes::from_static)),
+    let page = built!("portal.html");
+    routes_of(match page.bytes().is_empty() {
+        false => Ok([page, built!("portal.js.gz"), built!("portal.css.gz")]),
         true => web_files::console().context("it is not installed").and_then(|folder| read(&folder)),
     })
 }
 
 fn read(folder: &Path) -> anyhow::Result<Files> {
     ensure!(web_files::console_fits(folder), "the installed one is for another version of this program");
-    let read = |name: &str| std::fs::read(folder.join(name)).with_context(|| format!("cannot read {name}"));
-    Ok([read("portal.html")?, read("portal.js.gz")?, read("portal.css.gz")?].map(Bytes::from))
+    let read = |name| Bundle::installed(folder, name);
+    Ok([read("portal.html")?, read("portal.js.gz")?, read("portal.css.gz")?])
 }
 
 fn routes_of(files: anyhow::Result<Files>) -> Router {
     match files {
         Ok([page, script, style]) => Router::new()
-            .route("/", get(Html(page)))
+            .route("/", get(move || ready(Html(page.bytes()))))
             .route("/fonts/{block}", get(crate::fonts::block))
-            .route("/portal.js", asset("text/javascript; charset=utf-8", script))
-            .route("/portal.css", asset("text/css; charset=utf-8", style)),
+            .route("/portal.js", script.asset("text/javascript; charset=utf-8"))
+            .route("/portal.css", style.asset("text/css; charset=utf-8")),
         Err(error) => {
             tracing::warn!("cannot serve the patient's page: {error:#}; run `tessera install-web` and restart");
             Router::new().route("/", get((StatusCode::SERVICE_UNAVAILABLE, Html(NOT_INSTALLED))))
         }
     }
-}
-
-/// The page names each asset with a hash of its content, so browsers may keep them. All browsers accept gzip.
-fn asset(media_type: &'static str, gzip: Bytes) -> MethodRouter {
-    let caching = (header::CACHE_CONTROL, "max-age=31536000, immutable");
-    let headers = [(header::CONTENT_TYPE, media_type), (header::CONTENT_ENCODING, "gzip"), caching];
-    get(move || ready((headers.clone(), gzip.clone())))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use tessera_archive::Archive;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_services::film::Desk;
 use tessera_site::catalogue::StudyRecord;
@@ -98,7 +99,7 @@ impl Workload {
     pub async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
         let waited = timeout(THREAD_WAIT, self.threads.clone().acquire_owned()).await;
         let place = waited.map_err(|_| self.overloaded("requests for images"))?;
-        let done = tokio::task::spawn_blocking(move || {
+        let done = spawn_blocking(move || {
             let _place = place;
             work()
         });

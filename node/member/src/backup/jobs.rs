@@ -10,10 +10,10 @@ use tessera_api::storage::{BackupJob, BackupJobKind, BackupJobOutcome as Outcome
 use tessera_api::{Error, Kind};
 use tessera_base::config::BackupConfig;
 use tessera_base::home::replace;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::shares::{self, SHORT};
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_base::{locked, say};
-use tokio::task::spawn_blocking;
 
 use super::repository::{Passphrase, Repository, names_in};
 use super::restore::Backup;

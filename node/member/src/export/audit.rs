@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tessera_base::home::{Home, replace};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::shares::{self, LONG};
 use tessera_base::time::{now_ms, rfc3339};
@@ -86,7 +87,7 @@ pub async fn collect_records(member: Arc<Member>) -> anyhow::Result<()> {
             }
             undeleted
         };
-        undeleted = tokio::task::spawn_blocking(step).await?;
+        undeleted = spawn_blocking(step).await?;
         tokio::time::sleep(INTERVAL).await;
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
+use tessera_base::internal::spawn_blocking;
 
 use crate::member::Member;
 use crate::off_site;

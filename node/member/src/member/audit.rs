@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tessera_archive::scrubbing::pace;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::audit::{AuditFault, StatePass, leaves};
 use tessera_consensus::{FederationId, LedgerIndex};
 use tessera_storage::engine::EngineError;
@@ -56,7 +57,7 @@ async fn round(member: &Arc<Member>) -> anyhow::Result<Result<(), AuditFault>> {
     let mut next = Some(LedgerIndex(0));
     while let Some(from) = next {
         let reading = member.clone();
-        match tokio::task::spawn_blocking(move || leaves(&reading.replica, from)).await? {
+        match spawn_blocking(move || leaves(&reading.replica, from)).await? {
             Ok(step) => {
                 next = step.next;
                 tokio::time::sleep(pace(step.bytes)).await;
@@ -66,7 +67,7 @@ async fn round(member: &Arc<Member>) -> anyhow::Result<Result<(), AuditFault>> {
     }
     let mut pass = StatePass::begin(&member.replica);
     loop {
-        let stepped = tokio::task::spawn_blocking(move || {
+        let stepped = spawn_blocking(move || {
             let bytes = pass.step();
             (pass, bytes)
         });

@@ -20,6 +20,7 @@ use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use tessera_base::connections::Places;
 use tessera_base::home::{replace, sync_entry_of};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{clocks, monotonic, now_ms};
 use tessera_base::{locked, runtimes};
 use tessera_consensus::certify::{Certifier, CosignResult, Identity, Input, Output, ReplyFault, View};
@@ -613,7 +614,7 @@ impl Driver {
         loop {
             // The runtime's threads are not for fsync.
             let (path, bytes) = (self.guard.clone(), guard.to_bytes());
-            match tokio::task::spawn_blocking(move || replace(&path, &bytes, 0o600)).await? {
+            match spawn_blocking(move || replace(&path, &bytes, 0o600)).await? {
                 Ok(()) => break,
                 Err(error) if error.is_for_now() => {
                     if !std::mem::replace(&mut waited, true) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::time::monotonic;
 use tessera_consensus::checkpoint::Certificate;
@@ -182,7 +183,7 @@ async fn carry_out(
         Output::Apply { .. } | Output::TakeOver { .. } if !follows(member).await? => {}
         Output::Apply { from, entries } => {
             let applying = member.clone();
-            let done = tokio::task::spawn_blocking(move || applying.replica.apply_entries(from, &entries)).await?;
+            let done = spawn_blocking(move || applying.replica.apply_entries(from, &entries)).await?;
             match done {
                 Ok(_) => {
                     member.ledger_waits.clear();
@@ -238,7 +239,7 @@ async fn carry_out(
 /// Keeps a piece of a ledger that others give as a whole.
 async fn keep(member: &Arc<Member>, piece: Piece) -> anyhow::Result<Option<Input>> {
     let keeping = member.clone();
-    match tokio::task::spawn_blocking(move || keeping.replica.keep(&piece)).await? {
+    match spawn_blocking(move || keeping.replica.keep(&piece)).await? {
         Ok(_) => Ok(None),
         Err(error @ ReplicaError::Engine(EngineError::DiskFull { .. })) => not_kept(member, &error),
         Err(error) => Err(error.into()),
@@ -262,7 +263,7 @@ async fn take_over(member: &Arc<Member>, certificate: Certificate) -> anyhow::Re
         );
         return Ok(Some(Input::NotKept(member.replica.arrived(member.replica.core()?.epoch())?)));
     }
-    match tokio::task::spawn_blocking(move || taking.replica.take_over(&certificate)).await? {
+    match spawn_blocking(move || taking.replica.take_over(&certificate)).await? {
         Ok(true) => {
             tracing::info!(entries, "installed a ledger snapshot");
             let is_known = kernel::incarnation(member.replica.view(), &member.node)?.is_some();

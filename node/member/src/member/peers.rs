@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_consensus::NodeId;
 use tessera_consensus::checkpoint::{Cosignature, SignedCheckpoint};
@@ -188,7 +189,7 @@ pub async fn start(
     let answer_site = move |from, request| {
         let (site, runtime) = (site.clone(), tokio::runtime::Handle::current());
         // It reads the catalogue and evaluates rules for each of a patient's studies.
-        let answering = tokio::task::spawn_blocking(move || runtime.block_on(site.answer(from, request)));
+        let answering = spawn_blocking(move || runtime.block_on(site.answer(from, request)));
         async { answering.await.unwrap_or(SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }) }
     };
     let cases = member.site.exchange.consultations.clone();
@@ -277,7 +278,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
     match request {
         PeerRequest::Follow(request) => {
             let serving = member.clone();
-            let served = tokio::task::spawn_blocking(move || follow::serve(&serving.replica, &request)).await;
+            let served = spawn_blocking(move || follow::serve(&serving.replica, &request)).await;
             match served {
                 Ok(Ok(reply)) => PeerReply::Follow(reply),
                 Ok(Err(error)) => {
@@ -306,7 +307,7 @@ async fn serve(member: &Arc<Member>, from: NodeId, request: PeerRequest) -> Peer
         },
         PeerRequest::Witness(signed) => {
             let (witness, signed) = (member.clone(), signed);
-            let answered = tokio::task::spawn_blocking(move || witness.cosign_as_witness(&signed)).await;
+            let answered = spawn_blocking(move || witness.cosign_as_witness(&signed)).await;
             answered.ok().flatten().map_or(PeerReply::Refused(RequestRefusal::Fault), PeerReply::Witness)
         }
         PeerRequest::Blind(request) => match member.site.base.evaluator.evaluate(from, &request).await {

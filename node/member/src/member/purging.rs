@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tessera_base::home::replace;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 
 use super::epochs;
@@ -26,7 +27,7 @@ struct Purged {
 pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
     loop {
         let member = member.clone();
-        if let Err(error) = tokio::task::spawn_blocking(move || purge_due(&member)).await? {
+        if let Err(error) = spawn_blocking(move || purge_due(&member)).await? {
             tracing::warn!(error = format!("{error:#}"), "failed to purge deleted records from the disk; will retry");
         }
         tokio::time::sleep(CHECK_INTERVAL).await;

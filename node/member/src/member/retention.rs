@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::follow::{Bundle, FollowRequest};
 use tessera_consensus::replica::ReplicaError;
 use tessera_consensus::replica::keeping::{ReplicaRole, Thin};
@@ -105,7 +106,7 @@ pub async fn run(member: Arc<Member>) -> anyhow::Result<()> {
         }
         if uncompacted >= COMPACT_AFTER_ENTRIES {
             let replica = member.replica.clone();
-            tokio::task::spawn_blocking(move || replica.tidy()).await??;
+            spawn_blocking(move || replica.tidy()).await??;
             uncompacted = 0;
         }
         member.contact_core_if_lagging(attempt).await?;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::restart;
 use tessera_consensus::Lane;
 use tessera_consensus::kernel::rotation::{NextKeys, may_rotate};
@@ -169,7 +170,7 @@ pub async fn take_next_keys(member: Arc<Member>) -> anyhow::Result<()> {
     restart::announce(&member.home.socket()).await;
     // The next life must find the ledger that knows these keys.
     let ledger = member.replica.engine().clone();
-    tokio::task::spawn_blocking(move || wait_durable(&*ledger, ledger.submit(Batch::new())?)).await??;
+    spawn_blocking(move || wait_durable(&*ledger, ledger.submit(Batch::new())?)).await??;
     if member.replica.core()?.member(&member.node).is_some() {
         seat_keys::retain(&member.home, &member.secrets)?;
     }

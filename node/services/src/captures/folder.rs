@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use tessera_api::captures::{CaptureKind, StoredCapture, WaitingCapture};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::shares::{self, LONG};
 use tessera_base::time::rfc3339;
 use tessera_consensus::SiteId;
@@ -19,7 +20,6 @@ use tessera_policy::Role;
 use tessera_site::features::orders::NewCapture;
 use tessera_site::{Caller, message};
 use tessera_table::decode_text;
-use tokio::task::spawn_blocking;
 
 use super::Captures;
 

@@ -12,6 +12,7 @@ use tessera_api::{Error, Kind, Result};
 use tessera_archive::Archive;
 use tessera_archive::reports::subject_from;
 use tessera_archive::upload::{Received, Upload, UploadError};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::capture::CaptureKind;
 use tessera_dicom::wrap::{Capture, Instance, WrapError};
@@ -21,7 +22,6 @@ use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders::NewCapture;
 use tessera_site::{Caller, Site};
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 
 pub use self::folder::Waiting;
 

@@ -11,6 +11,7 @@ use serde_json::json;
 use tessera_api::checks::{HealthFinding, HealthSeverity};
 use tessera_base::config::Config;
 use tessera_base::home::replace;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{monotonic, now_ms, rfc3339};
 
 use super::report::CHECK_FAILED;
@@ -109,7 +110,7 @@ impl Alerts {
             self.webhook.post(&format!("{event}-{id:016x}"), &body).await?;
             self.tracker.acknowledge(key, level);
             let (file, told) = (self.file.clone(), serde_json::to_vec(&Vec::from_iter(&self.tracker.told))?);
-            if let Err(error) = tokio::task::spawn_blocking(move || replace(&file, &told, 0o600)).await? {
+            if let Err(error) = spawn_blocking(move || replace(&file, &told, 0o600)).await? {
                 tracing::warn!(%error, "failed to record an alert; a restart will repeat it");
             }
         }

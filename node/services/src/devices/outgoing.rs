@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use tessera_archive::access::{Access, AccessError, StudyAccess};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::SiteId;
 use tessera_dicom::correction::Correction;
 use tessera_dicom::pixels::Demand;
@@ -39,7 +40,7 @@ pub async fn prepare(
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, ExportError> + Send + 'static,
 ) -> Result<T, ExportError> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| AccessError::Internal(error.to_string()))?
+    spawn_blocking(work).await.map_err(|error| AccessError::Internal(error.to_string()))?
 }
 
 /// What the objects of one study share on their way to a device.

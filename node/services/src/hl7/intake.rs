@@ -4,9 +4,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_hl7::{Charset, Condition, Fault, Flagged, Header, Message, Profile, Reading, Zone};
-use tokio::task::spawn_blocking;
 
 use super::kept::{Kept, KeptId, State};
 use super::merges;

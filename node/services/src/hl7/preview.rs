@@ -2,6 +2,7 @@
 
 use tessera_api::hl7::{Hl7Action, Hl7Effect, Hl7Preview, Hl7Remark, Hl7Sample, Hl7Sender, Hl7Value};
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::now_ms;
 use tessera_hl7::{
     Charset, Condition, Event, Fault, Merge, Order, Patient, REMOVED, Reading, Report, ReportContent, ReportStatus,
@@ -209,7 +210,7 @@ pub async fn preview(gateway: &Gateway, caller: &Caller, sample: Hl7Sample) -> R
     profile.local_zone = Some(Zone::from_hours(gateway.site.orders.utc_offset_hours()?));
     // Pasted text is already decoded, whatever MSH-18 says.
     let parse = move || intake::parse(sample.text.as_bytes(), Some(Charset::Utf8), &profile);
-    let Parsed { header, content, reading, .. } = tokio::task::spawn_blocking(parse).await?;
+    let Parsed { header, content, reading, .. } = spawn_blocking(parse).await?;
     let translation = Translation::new(gateway, sender, &header, now_ms());
     let mut trial =
         Trial { gateway, sender, translation, sent: &header.time, effects: Vec::new(), patients: Vec::new() };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_api::hl7::{Hl7Message, Hl7Retry, ImagingOrder, MessageState};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_hl7::Message;
 use tessera_site::features::audit::{Action, Concerning};
@@ -75,7 +76,7 @@ async fn patients(gateway: &Gateway, kept: &Kept) -> Result<Concerning> {
     let sender = gateway.sender(kept.address, &message);
     let site = sender.map_or(&gateway.site.base.config.default_site().id, |it| &it.caller.site);
     let (issuer, charset) = (sender.map_or("", |it| &it.issuer), sender.and_then(|it| it.config.charset()));
-    let text = tokio::task::spawn_blocking(move || Message::display(&message, charset)).await?;
+    let text = spawn_blocking(move || Message::display(&message, charset)).await?;
     let fields = text.lines().filter_map(|line| line.strip_prefix("PID|")?.split('|').nth(2));
     let ids = fields.flat_map(|it| it.split('~')).filter_map(|it| it.split('^').next()).take(NAMED_MAX);
     let locals = ids.filter_map(|id| gateway.site.identity.input.local_patient(site, issuer, id).ok());
@@ -122,7 +123,7 @@ pub async fn show(gateway: &Gateway, caller: &Caller, id: &str) -> Result<Hl7Mes
         Some((at, _)) => format!("{}… ({} more bytes)\n", &line[..at], line.len() - at),
         None => format!("{line}\n"),
     };
-    let text = tokio::task::spawn_blocking(move || Message::display(&message, charset).lines().map(shorten).collect());
+    let text = spawn_blocking(move || Message::display(&message, charset).lines().map(shorten).collect());
     Ok(Hl7Message { text: Some(text.await?), ..kept.as_ref().into() })
 }
 

@@ -1,5 +1,6 @@
 //! Translates an event into calls of the site's services, and their answers into errors and warnings.
 
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::report::{Content, Document};
 use tessera_hl7::{
     Condition, Event, Fault, Header, Merge, Order, OrderAction, Patient, REMOVED, Reading, Report, ReportContent,
@@ -438,7 +439,7 @@ impl<'a> Translation<'a> {
             return;
         }
         let (archive, objects) = (self.gateway.archive.clone(), replaces.to_vec());
-        let read = tokio::task::spawn_blocking(move || archive.read_reports(objects)).await.unwrap_or_default();
+        let read = spawn_blocking(move || archive.read_reports(objects)).await.unwrap_or_default();
         let earlier = read.into_iter().find_map(|(_, document)| match document {
             Ok(Document { content: Content::Text(earlier), title, .. }) => Some((title, earlier)),
             _ => None,

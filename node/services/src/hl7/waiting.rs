@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tessera_base::internal::spawn_blocking;
 use tessera_hl7::{Condition, Fault};
 use tessera_site::features::orders::{AccessionCache, ReportSubject};
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use super::Gateway;

@@ -4,6 +4,7 @@ use tessera_api::captures::{
     CaptureApi, CapturePatient, CaptureTarget, CaptureTargets, CaptureWithdrawal, FiledCapture, WaitingCapture,
 };
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::catalogue::ObjectRecord;
 use tessera_site::features::audit::{Action, Concerning};
@@ -35,7 +36,7 @@ impl CaptureApi for Context {
         self.require_uploader()?;
         let about = Concerning::Patient(self.operations.patient(&body.patient));
         let (orders, caller) = (self.site().orders.clone(), self.caller.clone());
-        let found = tokio::task::spawn_blocking(move || orders.capture_targets(&caller, &body.patient)).await?;
+        let found = spawn_blocking(move || orders.capture_targets(&caller, &body.patient)).await?;
         let found = self.operations.answer(found)?;
         self.record(Action::Search, about, "orders").await?;
         let mut targets = Vec::from_iter(found.orders.iter().map(|it| CaptureTarget {
@@ -49,7 +50,7 @@ impl CaptureApi for Context {
         for study in found.studies {
             let it = study.description;
             let (reports, uid) = (self.site().reports.clone(), it.study.clone());
-            let files = tokio::task::spawn_blocking(move || reports.captures(&uid)).await?;
+            let files = spawn_blocking(move || reports.captures(&uid)).await?;
             targets.push(CaptureTarget {
                 study_uid: it.study,
                 accession: it.accession,

@@ -10,6 +10,7 @@ use tessera_api::history::{HistoryApi, HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_archive::access::{Federated, RequestContext, Unsynced};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::SiteId;
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
@@ -200,6 +201,6 @@ impl Federated for Federation {
     fn status(&self) -> BoxFuture<'_, anyhow::Result<StatusDone>> {
         let (node, caller) = (self.node.upgrade(), self.operations.caller());
         let status = move || node.context("the node is shutting down")?.status_for(&caller);
-        async move { tokio::task::spawn_blocking(status).await? }.boxed()
+        async move { spawn_blocking(status).await? }.boxed()
     }
 }

@@ -7,6 +7,7 @@ use tessera_api::transfers::{
 };
 use tessera_api::{Error, Result};
 use tessera_archive::access::{AccessError, RequestContext};
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::{Purpose, Uid};
 
 use super::Context;
@@ -24,7 +25,7 @@ impl ViewerFetchApi for Context {
         let context = self.clone().acting_in(encounter.as_deref(), &patient).await?;
         let stated = RequestContext { patient, purpose, user: context.caller.user.clone(), holder };
         let (copies, caller, uid) = (self.node.site.disclosure.copies.clone(), context.caller.clone(), study.clone());
-        let lacks_additions = tokio::task::spawn_blocking(move || copies.lacks_additions(&caller, &uid)).await??;
+        let lacks_additions = spawn_blocking(move || copies.lacks_additions(&caller, &uid)).await??;
         let fetch = async {
             // If the holder cannot send them, the copy that is here still opens, and the viewer says what it lacks.
             if lacks_additions && !refresh && context.access.fetch(&study, &stated, true).await.is_ok() {

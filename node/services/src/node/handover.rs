@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tessera_api::handover::{HandoverApi, HandoverReport, HandoverRequest};
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::SiteId;
 use tessera_federation::blind::SealingKey;
 use tessera_site::features::handover::{Contents, Folder, Handover};
@@ -96,7 +97,7 @@ impl Context {
         let running = self.node.handing_over.clone().try_lock_owned().map_err(busy)?;
         let (node, caller) = (self.node.clone(), self.caller.clone());
         self.site().base.store.sync().await?;
-        let done = tokio::task::spawn_blocking(move || (step(&node.site.handover(), &node, &caller), running));
+        let done = spawn_blocking(move || (step(&node.site.handover(), &node, &caller), running));
         let (done, _running) = done.await?;
         self.site().handover().sync().await?;
         Ok(done?)

@@ -6,6 +6,7 @@ use tessera_api::insurance::{InsuranceApi, InsuranceImageRow, InsuranceImageRows
 use tessera_api::{Error, Kind, Result};
 use tessera_archive::access::RequestContext;
 use tessera_archive::query::{self, Query};
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::CalendarDate;
 use tessera_site::catalogue::{self, Phase, SeriesRecord, StudyRecord, declared};
 use tessera_site::{Site, message};
@@ -80,7 +81,7 @@ impl InsuranceApi for Context {
             return Err(Error::invalid("rpotc_no", message!("a report number has 1 to {TEXT_CHARS_MAX} characters")));
         }
         let (gateway, caller, site) = (self.node.hl7.clone(), self.caller.clone(), self.node.site.clone());
-        let study = tokio::task::spawn_blocking(move || find_study(&gateway, &caller, &body)).await??;
+        let study = spawn_blocking(move || find_study(&gateway, &caller, &body)).await??;
         let ((study, is_part), mut query) = (study.ok_or_else(not_found)?, Query::default());
         // The search decides whether the caller may see the study, and audits that.
         query.add_condition("StudyInstanceUID", &study.description.study, false)?;
@@ -88,6 +89,6 @@ impl InsuranceApi for Context {
         if found.matches.is_empty() {
             return Err(not_found());
         }
-        tokio::task::spawn_blocking(move || rows_of(&site, &study, number, is_part)).await?
+        spawn_blocking(move || rows_of(&site, &study, number, is_part)).await?
     }
 }

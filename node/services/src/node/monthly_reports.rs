@@ -6,6 +6,7 @@ use tessera_api::monthly_reports::{
 };
 use tessera_api::paging::{Page, Window};
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::report::typeset::TypesetError;
 use tessera_site::SiteError;
 use tessera_site::features::monthly_report::{Document, MonthlyReportError};
@@ -66,7 +67,7 @@ impl MonthlyReportApi for Context {
     ) -> Result<MonthlyReportFile> {
         let (area, month) = subject(area, &month)?;
         let document = self.site().monthly_reports.preview(&self.caller, area, month).await?;
-        tokio::task::spawn_blocking(move || render(&document, format.as_deref())).await?
+        spawn_blocking(move || render(&document, format.as_deref())).await?
     }
 
     fn verify_monthly_report(&self, number: u64) -> Result<MonthlyReportCheck> {

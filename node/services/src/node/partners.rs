@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use tessera_api::partners::{GrantCall, PartnerApi, PartnerShown, UndeleteCall};
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_member::{Member, hosting};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
@@ -20,7 +21,7 @@ impl Context {
     ) -> Result<T> {
         let pending = self.operations.begin(Action::ContractChanged, Concerning::Nobody, detail.clone()).await?;
         let member = self.node.member.clone();
-        let done = tokio::task::spawn_blocking(move || change(&member)).await?;
+        let done = spawn_blocking(move || change(&member)).await?;
         let done = done.map_err(|error| Error::refused(format_args!("{error:#}")));
         settle(pending, done, |_| vec![detail]).await
     }

@@ -11,6 +11,7 @@ use tessera_api::patients::{
 use tessera_api::{Error, Result};
 use tessera_archive::access::RequestContext;
 use tessera_archive::query::{self, LocalStudy, Query, StudyMatch};
+use tessera_base::internal::spawn_blocking;
 use tessera_site::{Caller, Site, catalogue, message};
 
 use super::Context;
@@ -39,7 +40,7 @@ impl PatientApi for Context {
         let (found, _) = query::studies(&self.access, query, &RequestContext::default()).await?;
         let (site, is_truncated) = (self.node.site.clone(), !found.warnings.is_empty());
         let caller = self.caller.clone();
-        let patients = tokio::task::spawn_blocking(move || patients_of(&site, &caller, found.matches)).await??;
+        let patients = spawn_blocking(move || patients_of(&site, &caller, found.matches)).await??;
         Ok(paging.page(patients, is_truncated))
     }
 

@@ -4,6 +4,7 @@ use tessera_api::Result;
 use tessera_api::restrictions::{
     CarriedApi, CarriedRestrictions, RestoreConfirmation, RestrictionApi, RestrictionStatus,
 };
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::message;
 use tessera_site::text::Message;
@@ -52,13 +53,13 @@ impl Node {
 impl RestrictionApi for Context {
     async fn restriction_status(&self) -> Result<RestrictionStatus> {
         let node = self.node.clone();
-        let has_copy = tokio::task::spawn_blocking(move || node.are_restrictions_copied()).await??;
+        let has_copy = spawn_blocking(move || node.are_restrictions_copied()).await??;
         let catalogue = self.site().base.catalogue.clone();
-        let lost = tokio::task::spawn_blocking(move || catalogue.lost_reports()).await??.into_iter();
+        let lost = spawn_blocking(move || catalogue.lost_reports()).await??.into_iter();
         let (retention, caller) = (self.site().retention.clone(), self.caller.clone());
-        let disputes = tokio::task::spawn_blocking(move || retention.lost_disputes(&caller)).await??;
+        let disputes = spawn_blocking(move || retention.lost_disputes(&caller)).await??;
         let (referrals, caller) = (self.site().exchange.referrals.clone(), self.caller.clone());
-        let referrals = tokio::task::spawn_blocking(move || referrals.lost(&caller)).await??.into_iter();
+        let referrals = spawn_blocking(move || referrals.lost(&caller)).await??.into_iter();
         let restore = self.site().base.store.restored();
         Ok(RestrictionStatus {
             awaits_confirmation: restore.is_some_and(|it| it.is_waiting),

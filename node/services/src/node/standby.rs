@@ -6,11 +6,11 @@ use anyhow::{Context as _, ensure};
 use tessera_api::Result;
 use tessera_api::standby::{OldImages, StandbyApi, Standbys};
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
 use tessera_site::text::Message;
 use tessera_storage::pixels::{Salvage, SiteKey};
-use tokio::task::spawn_blocking;
 
 use super::{Context, Node};
 

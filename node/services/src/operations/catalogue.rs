@@ -11,6 +11,7 @@ use tessera_api::recognition::{
     TableImport,
 };
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_clinical::accreditation::Accreditation;
 use tessera_clinical::catalogue::{Catalogue, Item};
 use tessera_clinical::import::TableKind;
@@ -140,7 +141,7 @@ impl CatalogueApi for Operations {
                 false => Ok((accreditation_text(rows, &sites, &catalogue?.value)?, skipped)),
             }
         };
-        let (text, skipped) = tokio::task::spawn_blocking(move || convert().map_err(invalid_file)).await??;
+        let (text, skipped) = spawn_blocking(move || convert().map_err(invalid_file)).await??;
         let outcome =
             self.propose_policy(PolicyDraft { name, site: None, text, note, replaces: None, dry_run }).await?;
         Ok(PolicyOutcome { skipped: Some(skipped), ..outcome })

@@ -2,6 +2,7 @@
 
 use tessera_api::Result;
 use tessera_api::identity::{CrosswalkApi, CrosswalkCall, CrosswalkDone};
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::{CrosswalkRowError, Defect};
 use tessera_site::features::identity::{Contradiction, CrosswalkReport, IdentityError, LoadCrosswalk, RowWarning};
 use tessera_site::{InputError, SiteError};
@@ -76,7 +77,7 @@ fn worded<T>(lines: &Lines<T>, text: impl Fn(&T) -> String) -> Lines<String> {
 impl CrosswalkApi for Operations {
     async fn load_crosswalk(&self, call: CrosswalkCall) -> Result<CrosswalkDone> {
         let CrosswalkCall { csv, lines, remove, dry_run } = call;
-        let (mut rows, unreadable) = tokio::task::spawn_blocking(move || csv_records(&csv)).await?;
+        let (mut rows, unreadable) = spawn_blocking(move || csv_records(&csv)).await?;
         rows.extend(lines.into_iter().map(|line| (line.line, line.fields.into())));
         let count = (rows.len() + unreadable.len()) as u64;
         let report = self.site.identity.crosswalk.load(&self.caller(), LoadCrosswalk { rows, remove, dry_run }).await;

@@ -6,6 +6,7 @@ use tessera_api::directory::{
 use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
 use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_clinical::directory::to_spreadsheet;
 use tessera_clinical::import::TableKind;
 use tessera_consensus::SiteId;
@@ -37,7 +38,7 @@ impl DirectoryApi for Operations {
             let kept = policies.keep_members(&mut directory)?;
             Ok((directory, skipped, kept))
         };
-        let (directory, skipped, kept) = tokio::task::spawn_blocking(convert).await??;
+        let (directory, skipped, kept) = spawn_blocking(convert).await??;
         let mut preview = self.directory_shown(&directory, directory.sites())?;
         preview.warnings.extend(kept);
         let (name, text) = (PolicyDocument::Directory.name().into(), directory.to_text());

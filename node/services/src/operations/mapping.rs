@@ -5,6 +5,7 @@ use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
 use tessera_api::recognition::{
     LocalMapping, MappingApi, MappingImport, MappingReview, NewMapping, SharedMappings, Unmapped,
 };
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_clinical::import::TableKind;
@@ -90,7 +91,7 @@ impl MappingApi for Operations {
             let pairs = Vec::from_iter(aliases.iter().map(|(text, code)| (code.as_str(), text.as_str())));
             review.catalogue_sharing(&caller, &pairs)
         };
-        let (version, text) = self.answer(tokio::task::spawn_blocking(extend).await?)?;
+        let (version, text) = self.answer(spawn_blocking(extend).await?)?;
         let name = "catalogue".to_owned();
         self.propose_policy(PolicyDraft { name, site: None, text, note, replaces: Some(version), dry_run: false }).await
     }
@@ -106,7 +107,7 @@ impl MappingApi for Operations {
             let (rows, _) = read_rows(&import.file, import.sheet.as_deref(), TableKind::LocalCodes)?;
             code_table(&rows)?.into_iter().map(change).collect()
         };
-        let changes = tokio::task::spawn_blocking(move || read().map_err(invalid_file)).await??;
+        let changes = spawn_blocking(move || read().map_err(invalid_file)).await??;
         let count = changes.len() as u64;
         self.answer(self.site.quality.review.map(&self.caller(), site, changes).await).map(|()| count)
     }

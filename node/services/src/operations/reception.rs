@@ -2,6 +2,7 @@
 
 use tessera_api::Result;
 use tessera_api::reception::{Booking, Bookings, NewBooking, ReceptionApi, Referral, SitePhone};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::features::orders::{self as site, Contacts, StatedPatient};
 
@@ -62,7 +63,7 @@ impl ReceptionApi for Operations {
             is_reported.map(|is_reported| Booking { is_reported, ..shown(it) })
         };
         let read = move || items.into_iter().map(listed).collect::<tessera_site::Result<Vec<_>>>();
-        let items = tokio::task::spawn_blocking(read).await?;
+        let items = spawn_blocking(read).await?;
         Ok(Bookings { items: self.answer(items)?, truncated })
     }
 

@@ -8,6 +8,7 @@ use tessera_api::recognition::{
     PromptStanding, RecallNotice, RecognitionAlert, RecognitionApi, RecognitionDecision, ViewedStudy,
 };
 use tessera_archive::export::export_objects;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_clinical::recognition::Obstacle;
@@ -179,7 +180,7 @@ impl RecognitionApi for Operations {
     async fn export_evidence(&self, id: String, to: PathBuf) -> Result<Vec<PathBuf>> {
         let objects = self.answer(self.site.recognition.decisions.evidence(&self.caller(), &id).await)?;
         let archive = self.archive.clone();
-        Ok(tokio::task::spawn_blocking(move || export_objects(&archive, objects, &to)).await??)
+        Ok(spawn_blocking(move || export_objects(&archive, objects, &to)).await??)
     }
 }
 

@@ -14,6 +14,7 @@ use tessera_api::{Error, Kind, Result};
 use tessera_archive::Archive;
 use tessera_archive::access::{Access, AccessError, RequestContext, StudyAccess};
 use tessera_archive::reports::StoredReport;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_clinical::facts::is_report;
 use tessera_dicom::report::{Content, Document};
@@ -25,7 +26,6 @@ use tessera_site::features::disclosure::FetchStudy;
 use tessera_site::features::reports::{DEFAULT_TITLE, Standing};
 use tessera_site::features::validity::OnScreen;
 use tessera_site::message;
-use tokio::task::spawn_blocking;
 
 use super::catalogue::{decode_file, invalid_file};
 use super::patient_details::stated_in;

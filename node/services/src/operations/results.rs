@@ -2,6 +2,7 @@
 
 use tessera_api::results::{ResultApi, UndeliveredResult};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consultation::CaseBook;
@@ -30,10 +31,10 @@ impl ResultApi for Operations {
         let (caller, queue) = (self.caller(), self.site.base.results.clone());
         let detail = "undelivered results".to_owned();
         self.site.users.audit.record_access(&caller, Action::TransferList, Concerning::Nobody, detail).await?;
-        let all = tokio::task::spawn_blocking(move || queue.undelivered()).await??;
+        let all = spawn_blocking(move || queue.undelivered()).await??;
         let listed = all.into_iter().filter(move |it| caller.may_see(it.0.site.as_str()));
         let cases = self.site.exchange.consultations.book.clone();
-        Ok(tokio::task::spawn_blocking(move || Vec::from_iter(listed.map(|it| shown(it, &cases)))).await?)
+        Ok(spawn_blocking(move || Vec::from_iter(listed.map(|it| shown(it, &cases)))).await?)
     }
 
     async fn retry_result(&self, id: String) -> Result<()> {

@@ -8,6 +8,7 @@ use tessera_api::progress::{Progress, Reporter};
 use tessera_api::transfers::{FetchApi, FetchCall, FetchDone};
 use tessera_api::{Error, Result};
 use tessera_archive::export::export;
+use tessera_base::internal::spawn_blocking;
 use tessera_federation::wire::v2;
 use tessera_policy::{Identifier, Uid};
 use tessera_site::catalogue::StudyGuard;
@@ -163,7 +164,7 @@ impl Operations {
         if let Some(directory) = call.to {
             self.record_for(&call.user, Action::Export, about, "to files".into()).await;
             let archive = self.archive.clone();
-            done.files = tokio::task::spawn_blocking(move || export(&archive, &fetched.copy, &directory)).await??;
+            done.files = spawn_blocking(move || export(&archive, &fetched.copy, &directory)).await??;
         }
         Ok(done)
     }

@@ -5,6 +5,7 @@ use tessera_api::quality::TABLE_BYTES_MAX;
 use tessera_api::staff::{Colleague, StaffApi, StaffImport, StaffImported, StaffLine, StaffTemplate};
 use tessera_api::users::role_names;
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_site::features::accounts::{Account, Employee, INITIAL_PASSWORD_DAYS, ImportOptions, Imported};
 use tessera_table::staff::{self, StaffError, StaffRow};
 
@@ -68,7 +69,7 @@ impl StaffApi for Operations {
             let file = decode_file(&file, TABLE_BYTES_MAX).map_err(invalid_file)?;
             staff::read(file, sheet.as_deref()).map_err(refusal)
         };
-        let (rows, skipped) = tokio::task::spawn_blocking(read).await??;
+        let (rows, skipped) = spawn_blocking(read).await??;
         let valid: Vec<Employee> = rows.iter().filter(|row| row.fault.is_none()).map(employee).collect();
         let imported =
             self.site.users.accounts.import(&self.caller(), &valid, ImportOptions { dry_run, reissue }).await;

@@ -4,6 +4,7 @@ use tessera_api::transfers::{
     FetchCall, Transfer, TransferApi, TransferKind, TransferPriority, TransferState, Transfers,
 };
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{monotonic, now_ms, rfc3339};
 use tessera_policy::Uid;
 use tessera_site::Caller;
@@ -53,7 +54,7 @@ impl TransferApi for Operations {
         let (caller, queue) = (self.caller(), self.queue.clone());
         let viewer = caller.clone();
         let list = move || queue.list(&viewer, |it| is_unfinished_only != Some(true) || it.record.end.is_none());
-        Ok(Transfers { transfers: self.transfers_shown(&caller, tokio::task::spawn_blocking(list).await?).await? })
+        Ok(Transfers { transfers: self.transfers_shown(&caller, spawn_blocking(list).await?).await? })
     }
 
     async fn transfer(&self, id: String) -> Result<Transfer> {

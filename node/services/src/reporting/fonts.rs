@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 use std::time::SystemTime;
 
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::report::typeset::web_font;
 use tokio::sync::Mutex;
 
@@ -60,7 +61,7 @@ pub async fn rare_font(block: u32) -> Option<Vec<u8>> {
     let characters = char::from_u32(first)?..=char::from_u32(first + 255)?;
     let mut made = MADE.lock().await;
     let make = move || made.entry(block).or_insert_with(|| web_font(&installed_fonts(), characters)).clone();
-    tokio::task::spawn_blocking(make).await.ok()?
+    spawn_blocking(make).await.ok()?
 }
 
 /// Style rules that embed the text's rare characters as the family `Rare`. Blocks for the disk if it has any.

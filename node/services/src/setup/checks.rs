@@ -14,6 +14,7 @@ use tessera_api::users::UserApi;
 use tessera_base::config::ResultsConfig;
 use tessera_base::config::address::Endpoint;
 use tessera_base::http_client::HttpClient;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_member::status::CERTIFICATE_LATE_MS;
@@ -53,7 +54,7 @@ pub async fn run(context: &Context, step: SetupStep) -> Checks {
 
 async fn blocking(context: &Context, checks: fn(&Context) -> Checks) -> Checks {
     let context = context.clone();
-    tokio::task::spawn_blocking(move || checks(&context)).await?
+    spawn_blocking(move || checks(&context)).await?
 }
 
 async fn connect(address: &str) -> anyhow::Result<()> {

@@ -18,6 +18,7 @@ use tessera_api::setup::{
 use tessera_api::users::{User, UserApi};
 use tessera_api::{Error, Kind, Result};
 use tessera_base::config::mobile_number;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::{fallback, setup_link};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::message;
@@ -51,7 +52,7 @@ impl Context {
         }
         let node = self.node.clone();
         let pending = self.operations.begin(action, Concerning::Nobody, "set-up in the browser".into()).await?;
-        settle(pending, tokio::task::spawn_blocking(move || change(&node)).await?, Vec::clone).await?;
+        settle(pending, spawn_blocking(move || change(&node)).await?, Vec::clone).await?;
         self.node.restart.cancel();
         Ok(Restarting { origin: settings::stored(&self.node)?.http.origin() })
     }

@@ -9,13 +9,13 @@ use std::time::Instant;
 use anyhow::{bail, ensure};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_base::say::{say, tell};
 use tessera_member::backup::drill::{self, Drilled};
 use tessera_member::backup::repository::Repository;
 use tessera_site::message;
 use tessera_site::text::Message;
-use tokio::task::spawn_blocking;
 
 use crate::cli;
 

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use tessera_base::config::Config;
 use tessera_base::home::{Home, replace};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::LedgerSize;
 use tessera_consensus::replica::TABLES;
 use tessera_consensus::replica::keeping::ReplicaRole;
@@ -50,7 +51,7 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     for home in homes.iter().map(tessera_base::home::Home::new) {
         drop(tessera_member::databases::open_archive(&home, &home.load_secrets()?.site)?);
     }
-    tokio::task::spawn_blocking(move || fill(&homes, records)).await??;
+    spawn_blocking(move || fill(&homes, records)).await??;
     for core in 0..CORE {
         federation.start(core)?;
     }
@@ -95,7 +96,7 @@ async fn arrive(federation: &mut Federation, late: usize, role: ReplicaRole, rec
     let name = format!("{role:?}").to_lowercase();
     println!("{name:<24} {seconds:>8.1} s {:>12.0} {memory:>10} {disk:>10}", records as f64 / seconds);
     federation.kill(late).await?;
-    tokio::task::spawn_blocking(move || print_tables(&home, records)).await?
+    spawn_blocking(move || print_tables(&home, records)).await?
 }
 
 /// What takes the room: bytes of each table for each record, before the database packs them.

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::digest::{Delta, StateDigest};
 use tessera_consensus::kernel::gates::PROTOCOL_VERSION;
 use tessera_consensus::kernel::{self, Outcome, VERIFIED_TOGETHER, Verified};
@@ -32,7 +33,7 @@ const BYTES_AT_ONCE: usize = 2 * 1024 * 1024;
 pub async fn run(records: u64) -> anyhow::Result<()> {
     let root = scratch()?;
     let home = query::found(root.path()).await?;
-    tokio::task::spawn_blocking(move || measure(&home, records)).await?
+    spawn_blocking(move || measure(&home, records)).await?
 }
 
 fn measure(node: &Path, records: u64) -> anyhow::Result<()> {

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use tessera_base::config::{Config, SiteConfig};
 use tessera_base::home::{Home, replace};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::checkpoint::threshold;
 use tessera_consensus::kernel::KIND_MEMBERSHIP;
 use tessera_consensus::kernel::membership::{Change, Proposed};
@@ -43,7 +44,7 @@ pub async fn run(records: u64) -> anyhow::Result<()> {
     ensure!(records >= least, "--records must be at least {least}, the number of records of the measured patients");
     let root = scratch()?;
     let home = found(root.path()).await?;
-    tokio::task::spawn_blocking(move || measure(&home, records)).await?
+    spawn_blocking(move || measure(&home, records)).await?
 }
 
 /// The directory of a node that hosts all sites and is a federation of its own. It is not started.

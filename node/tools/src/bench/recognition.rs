@@ -13,6 +13,7 @@ use tessera_api::identity::{CrosswalkCall, CrosswalkDone};
 use tessera_api::quality::{Severity, StudyQuality};
 use tessera_api::recognition::{OrderCheck, OrderQuery, RecognitionStatistics};
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_member::databases;
 
 use super::spread::Spread;
@@ -98,7 +99,7 @@ async fn found(root: &Path, records: u64, decisions: u64) -> anyhow::Result<Fede
     decisions::add_sites(&holder)?;
     federation.exchange_tickets(root, &[]).await?;
     let homes = [HOLDER, ORDERER, REGULATOR].map(|node| federation.members[node].dir.clone());
-    tokio::task::spawn_blocking(move || {
+    spawn_blocking(move || {
         // A node that has a ledger and no archive database takes the database for lost.
         let home = Home::new(&holder);
         drop(databases::open_archive(&home, &home.load_secrets()?.site)?);

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tessera_api::devices::Service;
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::SiteId;
 use tessera_dicom::dimse::commitment::{REQUEST_COMMITMENT, Reference, Request, SOP_CLASS, SOP_INSTANCE};
 use tessera_dicom::dimse::identifier::{self, Identifier, TextEncoding};
@@ -96,7 +97,7 @@ impl Commitments {
             let (event_type, data) = request.report(&failures.collect::<anyhow::Result<Vec<_>>>()?, &pending.called_ae);
             anyhow::Ok((event_type, identifier::encode(&data, &syntax, TextEncoding::Utf8)?))
         };
-        let report = tokio::task::spawn_blocking(check).await??;
+        let report = spawn_blocking(check).await??;
         // A catalogue entry is visible before it is durable.
         self.node.site.base.store.sync().await?;
         Ok(report)

@@ -8,6 +8,7 @@ use dicom_dictionary_std::tags;
 use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
 use tessera_archive::query::attributes::{self, ISSUER_OF_PATIENT_ID, PATIENT_ID, STUDY_DATE, STUDY_INSTANCE_UID};
 use tessera_archive::query::{self, Matches, Query, QueryError, RemoteStudy, StudyMatch, Warning, matching};
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::dimse::identifier::{self, Identifier};
 use tessera_dicom::dimse::status;
 use tessera_policy::Sex;
@@ -15,7 +16,6 @@ use tessera_site::catalogue::{Description, LocalPatient, copies};
 use tessera_site::features::completeness;
 use tessera_site::features::disclosure::Holding;
 use tessera_site::features::orders::Treating;
-use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
 use super::keys::{self, Level, Model, PATIENT_KEYS, PatientKeys, single_value};

@@ -16,6 +16,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use dicom_dictionary_std::uids;
+use tessera_base::internal::spawn_blocking;
 use tessera_policy::Role;
 use tessera_site::features::audit::Concerning;
 use tessera_site::{Caller, message};
@@ -123,7 +124,7 @@ impl Services {
         })?;
         requester.admit()?;
         let (syntax, sets) = (exchange.context.transfer_syntax.clone(), requester.character_sets.clone());
-        let decoded = tokio::task::spawn_blocking(move || identifier::decode_as(&data_set, &syntax, sets)).await?;
+        let decoded = spawn_blocking(move || identifier::decode_as(&data_set, &syntax, sets)).await?;
         let invalid = if service == Service::Commit { status::INVALID_ARGUMENT } else { status::INVALID_IDENTIFIER };
         let request = decoded.map_err(|error| Outcome::new(invalid, error))?;
         match service {

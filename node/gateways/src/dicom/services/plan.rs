@@ -9,12 +9,12 @@ use dicom_object::InMemDicomObject;
 use tessera_archive::access::{AccessError, RequestContext, StudyAccess};
 use tessera_archive::query::matching::list;
 use tessera_archive::query::{self, Query, StudyMatch};
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::dimse::{identifier, status};
 use tessera_services::devices::outgoing;
 use tessera_services::dimse::scu::Outgoing;
 use tessera_site::catalogue::{Description, ObjectRecord};
 use tessera_site::message;
-use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Outcome};
 use super::keys::{Level, Model, PatientKeys, single_value, tag_number};

@@ -7,13 +7,13 @@ use dicom_dictionary_std::tags::*;
 use dicom_object::InMemDicomObject;
 use tessera_archive::query::audit_term;
 use tessera_archive::query::matching::{Rule, date_and_time_match};
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::dimse::identifier::{self, Identifier, sequence, text_element};
 use tessera_dicom::elements::vr_of;
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::orders::{Order, worklist_accession};
 use tessera_site::message;
 use tessera_site::text::Message;
-use tokio::task::spawn_blocking;
 
 use super::exchange::{End, Exchange, Outcome};
 use super::find::BATCH_MAX;

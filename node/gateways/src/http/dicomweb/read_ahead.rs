@@ -5,10 +5,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tessera_base::internal::{Blocking, spawn_blocking};
 use tessera_site::catalogue::ObjectRecord;
 use tessera_storage::pixels::{GROUP_BYTES, ObjectHash, PixelStore, StoreError};
 use tokio::runtime::Handle;
-use tokio::task::JoinHandle;
 
 use crate::http::error::HttpError;
 
@@ -19,7 +19,7 @@ pub struct ReadAhead<'a> {
     store: &'a Arc<PixelStore>,
     /// Each group's object, offset and length.
     unread: Box<dyn Iterator<Item = (ObjectHash, u64, u64)> + 'a>,
-    reading: VecDeque<JoinHandle<Result<Vec<u8>, StoreError>>>,
+    reading: VecDeque<Blocking<Result<Vec<u8>, StoreError>>>,
 }
 
 /// The offsets of an object's groups.
@@ -40,7 +40,7 @@ impl<'a> ReadAhead<'a> {
         let first = if self.reading.is_empty() { self.unread.next() } else { None };
         for (hash, at, bytes) in self.unread.by_ref().take(GROUPS_AHEAD_MAX - self.reading.len()) {
             let store = self.store.clone();
-            self.reading.push_back(tokio::task::spawn_blocking(move || store.read_range(&hash, at, bytes)));
+            self.reading.push_back(spawn_blocking(move || store.read_range(&hash, at, bytes)));
         }
         if let Some((hash, at, bytes)) = first {
             return Ok(self.store.read_range(&hash, at, bytes)?.into());

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use anyhow::Context;
 use futures::future::BoxFuture;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_consensus::follow::{FollowReply, FollowRequest};
@@ -15,6 +16,7 @@ use tessera_federation::net::NetError;
 use tessera_federation::outbox::SubmitOutcome;
 use tessera_federation::wire::v1::{BlindAnswer, BlindRequest, HpkeSealed};
 use tessera_federation::wire::v2::{SiteReply, SiteRequest};
+use tessera_site::internal::Busy;
 use tessera_site::ports::{self, PeerError, PeerReply};
 use tessera_site::text::Message;
 use tessera_site::{in_english, message};
@@ -132,6 +134,7 @@ impl Network {
         F: Future<Output = Result<T, AskError>> + Send,
     {
         Box::pin(async move {
+            let _busy = Busy::current();
             let peers = self.peers().map_err(|error| PeerError(error.to_string()))?;
             send(peers).await.map_err(|error| {
                 self.request_failed(peer, &error);
@@ -172,7 +175,7 @@ impl ports::Peers for Network {
             return Box::pin(async move {
                 let runtime = tokio::runtime::Handle::current();
                 let answer = move || runtime.block_on(member.site.answer(node, request));
-                tokio::task::spawn_blocking(answer).await.map_err(|error| PeerError(error.to_string()))
+                spawn_blocking(answer).await.map_err(|error| PeerError(error.to_string()))
             });
         }
         self.request(node, move |peers| async move { Ok(peers.net().ask_site(node, &request).await?) })

@@ -20,6 +20,7 @@ use holding::{DAY_MS, Holding, Limits};
 use serde::{Deserialize, Serialize};
 use tessera_api::partners::{GrantCall, PartnerShown};
 use tessera_base::home::replace;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::locked;
 use tessera_base::shares::{self, LONG, SHORT};
 use tessera_base::time::now_ms;
@@ -196,7 +197,7 @@ pub fn approve(member: &Member, name: &str) -> anyhow::Result<String> {
 }
 
 pub(super) async fn answer(member: Arc<Member>, owner: NodeId, request: StorageRequest) -> StorageReply {
-    let answered = tokio::task::spawn_blocking(move || {
+    let answered = spawn_blocking(move || {
         let Some(grant) = grants(&member)?.remove(&owner.to_string()) else {
             return Ok(StorageReply::Refused(StorageRefusal::NotGranted));
         };
@@ -240,7 +241,7 @@ pub async fn expire(member: Arc<Member>) -> anyhow::Result<()> {
                 }
             }
         };
-        tokio::task::spawn_blocking(round).await?;
+        spawn_blocking(round).await?;
         tokio::time::sleep(EXPIRY_INTERVAL).await;
     }
 }

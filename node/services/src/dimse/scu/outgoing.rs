@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tessera_base::internal::spawn_blocking;
 use tessera_dicom::pixels::Demand;
 use tokio::sync::mpsc;
 
@@ -42,7 +43,7 @@ pub struct Chunks {
 /// Starts reading an object at once.
 pub fn chunks(object: Arc<dyn Outgoing>, syntax: String) -> Chunks {
     let ((sender, receiver), read) = (mpsc::channel(1), object.clone());
-    tokio::task::spawn_blocking(move || {
+    spawn_blocking(move || {
         let last = read.read_whole(&syntax, CHUNK_BYTES).unwrap_or_else(|| {
             let mut writer = ChunkWriter { buffer: Vec::with_capacity(CHUNK_BYTES), sender: sender.clone() };
             read.write(&syntax, &mut writer).map(|()| writer.buffer)

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use tessera_api::intake::{IntakeOutcome, PatientRow};
 use tessera_api::{Error, Kind, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::{now_ms, rfc3339};
 use tessera_hl7::Fault;
 use tessera_hl7::v3::{Call, Record};
 use tessera_site::Caller;
 use tessera_site::text::Message;
-use tokio::task::spawn_blocking;
 
 use super::platform::{Document, Merge, Request, Visit, patient};
 use super::{sender_of, submit};

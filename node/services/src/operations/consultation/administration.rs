@@ -7,6 +7,7 @@ use tessera_api::consultation::{
 };
 use tessera_api::critical_wording::{CriticalWording, CriticalWordingApi};
 use tessera_api::policy::{PolicyApi, PolicyDraft, PolicyOutcome};
+use tessera_base::internal::spawn_blocking;
 use tessera_clinical::Day;
 use tessera_clinical::consultation::hosting::{Entry, Hosting};
 use tessera_clinical::consultation::roster::{Certificate, Expert, Roster};
@@ -117,7 +118,7 @@ impl RosterApi for Operations {
             );
             Ok((roster.to_text(), skipped))
         };
-        let (text, skipped) = tokio::task::spawn_blocking(move || convert().map_err(invalid_file)).await??;
+        let (text, skipped) = spawn_blocking(move || convert().map_err(invalid_file)).await??;
         let name = PolicyDocument::ExpertRoster.name().into();
         let outcome = self.propose_policy(PolicyDraft { name, site, text, note, replaces: None, dry_run }).await?;
         Ok(PolicyOutcome { skipped: Some(skipped), ..outcome })

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tessera_api::{Error, Result};
 use tessera_archive::reports::consultation_report_uids;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_site::features::consultation::wire::{Annotation, Event, Person};
 use tessera_site::features::consultation::{
@@ -111,7 +112,7 @@ impl Operations {
             )
         })?;
         let archive = self.archive.clone();
-        Ok(tokio::task::spawn_blocking(move || archive.report_file(&object)).await??)
+        Ok(spawn_blocking(move || archive.report_file(&object)).await??)
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tessera_api::{Error, Result};
 use tessera_archive::Archive;
 use tessera_archive::reports::consultation_report_uids;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::say;
 use tessera_dicom::frames::FrameTable;
 use tessera_dicom::identifiers::Uid;
@@ -85,7 +86,7 @@ impl Operations {
                 error => Error::internal(error),
             })
         };
-        tokio::task::spawn_blocking(write).await?
+        spawn_blocking(write).await?
     }
 
     /// One version with its present notices, and a name for the file. An expert's access to the images ends with the
@@ -116,7 +117,7 @@ impl Operations {
         }
         let objects = catalogue::objects_of(self.archive.catalogue().view(), study, None)?;
         let archive = self.archive.clone();
-        let shown = tokio::task::spawn_blocking(move || archive.with_current_reports(objects)).await?;
+        let shown = spawn_blocking(move || archive.with_current_reports(objects)).await?;
         cases.sort_by_key(|it| std::cmp::Reverse(it.state.signed().map(|it| it.at)));
         for case in cases {
             let Some(version) = case.state.signed().and_then(|it| it.version) else { continue };

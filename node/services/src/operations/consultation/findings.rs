@@ -4,6 +4,7 @@ use tessera_api::critical_findings::{
     CriticalFindingApi, DirectFinding, DirectFindingAction, DirectFindingEvent, DirectFindingList, NewDirectFinding,
 };
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_site::features::consultation::findings::{self, FindingStep, NewFinding};
 use tessera_site::features::identity::PatientRecord;
@@ -87,7 +88,7 @@ impl CriticalFindingApi for Operations {
             let items = page.items.into_iter().map(|it| this.shown_finding(it)).collect();
             Ok((DirectFindingList { items, next: page.next.map(|it| it.to_string()) }, subjects))
         };
-        let (list, subjects) = tokio::task::spawn_blocking(read).await??;
+        let (list, subjects) = spawn_blocking(read).await??;
         if !subjects.is_empty() {
             self.record_list(subjects).await?;
         }

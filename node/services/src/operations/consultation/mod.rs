@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use data_encoding::BASE64;
 use tessera_api::{Error, Result, require};
+use tessera_base::internal::spawn_blocking;
 use tessera_consensus::{SiteId, UnixMillis};
 use tessera_site::features::audit::{Action, Concerning};
 use tessera_site::features::consultation as service;
@@ -229,10 +230,7 @@ impl ConsultationApi for Operations {
         let export = move |(number, objects): (u32, _)| {
             tessera_archive::export::export_objects(&archive, objects, &to.join(number.to_string()))
         };
-        tokio::task::spawn_blocking(move || {
-            Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())
-        })
-        .await?
+        spawn_blocking(move || Ok((1..).zip(copies).map(export).collect::<anyhow::Result<Vec<_>>>()?.concat())).await?
     }
 }
 
@@ -311,7 +309,7 @@ impl Operations {
             let subjects = subjects.chain(page.cases.iter().map(|it| it.subject())).collect();
             Result::Ok((CaseList { items, next: page.next, held, unsent }, subjects))
         };
-        let read: Result<_> = tokio::task::spawn_blocking(read).await?;
+        let read: Result<_> = spawn_blocking(read).await?;
         let (cases, shown) = read?;
         self.record_list(shown).await.map(|()| cases)
     }

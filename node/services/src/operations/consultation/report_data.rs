@@ -6,6 +6,7 @@ use tessera_api::report_data::{
     ReportScore, SignedImpression,
 };
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_clinical::consultation::report::data::Condition;
 use tessera_site::Caller;
@@ -69,8 +70,7 @@ impl ReportDataApi for Operations {
         let paging = Paging::new(after.map_err(|_| Error::invalid("cursor", "invalid cursor"))?, window.limit);
         let (service, caller, filter) = (self.consultations().report_data(), self.caller(), filter(call)?);
         let (truncated, searcher) = (!self.answer(service.is_complete())?, caller.clone());
-        let found =
-            self.answer(tokio::task::spawn_blocking(move || service.search(&searcher, &filter, paging)).await?)?;
+        let found = self.answer(spawn_blocking(move || service.search(&searcher, &filter, paging)).await?)?;
         let subjects = Vec::from_iter(found.items.iter().map(|it| it.case.subject()));
         if !subjects.is_empty() {
             self.record_list(subjects).await?;

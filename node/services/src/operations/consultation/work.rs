@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tessera_api::work::{DeviceDay, DeviceLoad, OverdueCase, WaitingCases, WorkApi, Workload, WorkloadRow};
 use tessera_api::{Error, Result};
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::rfc3339;
 use tessera_clinical::Day;
 use tessera_dicom::report::Content;
@@ -61,7 +62,7 @@ impl Operations {
 impl WorkApi for Operations {
     async fn waiting_cases(&self) -> Result<WaitingCases> {
         let this = self.clone();
-        let (cases, subjects) = tokio::task::spawn_blocking(move || this.read_waiting_cases()).await??;
+        let (cases, subjects) = spawn_blocking(move || this.read_waiting_cases()).await??;
         if !subjects.is_empty() {
             self.record_list(subjects).await?;
         }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use tessera_base::connections::allow_open_files;
 use tessera_base::ending::end_with;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::time::monotonic;
 use tessera_consensus::checkpoint::{Certificate, Core};
 use tessera_consensus::follow::{
@@ -183,7 +184,7 @@ pub async fn run(genesis: &Path, keys: &Path, parent: u32) -> anyhow::Result<()>
         lights.push(light);
     }
     println!("{LISTENING}");
-    tokio::task::spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await??;
+    spawn_blocking(|| std::io::stdin().read_line(&mut String::new())).await??;
     let mut tasks = JoinSet::new();
     for (light, events, replies) in lights {
         let net = light.net.clone();

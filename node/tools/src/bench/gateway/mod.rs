@@ -12,6 +12,7 @@ mod workloads;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use tessera_base::internal::spawn_blocking;
 
 use self::floor::Floor;
 use self::servers::Server;
@@ -265,7 +266,7 @@ async fn measure(
         if round > 0 {
             servers::wait_until_idle(servers).await?;
             let ((floor, requests), root) = (workloads.floor(work), root.to_owned());
-            let time = tokio::task::spawn_blocking(move || floor.measure(&root)).await??;
+            let time = spawn_blocking(move || floor.measure(&root)).await??;
             floor_milliseconds.push(time.as_secs_f64() * 1e3 / requests as f64);
         }
     }

@@ -103,7 +103,7 @@ impl Receipts {
                 continue;
             }
             let pause = if round == Round::Retry { RETRY_PAUSE_MAX } else { EXPIRY_CHECK };
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
             self.runtime.timeout(pause, future::select(grew, Box::pin(self.added.fired()))).await;
         }
     }

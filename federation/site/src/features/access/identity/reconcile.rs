@@ -137,7 +137,7 @@ impl Reconciler {
             changed.await;
             changed = self.catalogue.on_holds_changed();
             self.changes.local_change();
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
         }
     }
 
@@ -147,7 +147,7 @@ impl Reconciler {
             let (changed, began, this) = (self.changes.on_change(), self.runtime.monotonic(), self.clone());
             retry_on_error(self.runtime.offload(move || this.update_doubts()).await, "the studies in doubt")?;
             let pause = Duration::from_millis(self.runtime.monotonic().since(began).saturating_mul(PAUSE_FACTOR));
-            self.runtime.sleep(pause.max(ROUND_PAUSE)).await;
+            self.runtime.pace(pause.max(ROUND_PAUSE)).await;
             changed.await;
         }
     }

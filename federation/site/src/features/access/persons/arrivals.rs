@@ -285,7 +285,7 @@ impl Arrivals {
             if is_idle {
                 self.added.fired().await;
             } else {
-                runtime.sleep(ROUND_PAUSE).await;
+                runtime.pace(ROUND_PAUSE).await;
                 future::select(grew, Box::pin(self.added.fired())).await;
             }
         }

@@ -75,13 +75,13 @@ impl Recalls {
             let (changed, this) = (validity.changes.on_change(), self.clone());
             for page in runtime.offload(move || this.due_sweep()).await?.chunks(SWEEP_PAGE) {
                 catalogue.feed.remind(Follower::Recalls, page.to_vec());
-                runtime.sleep(ROUND_PAUSE).await;
+                runtime.pace(ROUND_PAUSE).await;
                 while catalogue.feed.has_reminders(Follower::Recalls) {
                     runtime.sleep(ROUND_PAUSE).await;
                 }
             }
             if crate::lock(&self.swept).progress == Sweep::Done {
-                runtime.sleep(ROUND_PAUSE).await;
+                runtime.pace(ROUND_PAUSE).await;
                 changed.await;
             }
         }

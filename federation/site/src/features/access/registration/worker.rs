@@ -116,7 +116,7 @@ impl Registrar {
                 .await
                 .unwrap_or_else(|error| Remaining { failure: Some(error), ..Remaining::default() });
             self.set_stalled(failure.as_ref());
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
             let mut pause = next_quiet.map(|time| Duration::from_millis(time.since(self.clock.wall())));
             if is_waiting || failure.is_some() {
                 events.extend([outcomes, self.store.on_replay()]);

@@ -114,7 +114,7 @@ impl Assessor {
                 }
                 false => backoff.reset(),
             }
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
             let events = select_all([changed.boxed(), grew.boxed(), self.scan_restarted.fired().boxed()]);
             match remaining.pause_ms {
                 Some(ms) => drop(self.runtime.timeout(Duration::from_millis(ms), events).await),

@@ -26,7 +26,7 @@ impl Examinations {
             }
             let taken = Duration::from_millis(self.runtime.monotonic().since(began));
             if let Some(rest) = (BURST * ROUND_PAUSE).checked_sub(taken) {
-                self.runtime.sleep(rest).await;
+                self.runtime.pace(rest).await;
             }
         }
     }

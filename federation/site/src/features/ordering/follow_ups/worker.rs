@@ -65,7 +65,7 @@ impl FollowUps {
             } else if self.is_unused().unwrap_or(false) {
                 changed.await;
             } else {
-                self.assessor.runtime.sleep(ROUND_PAUSE).await;
+                self.assessor.runtime.pace(ROUND_PAUSE).await;
                 let due =
                     future::select(Box::pin(self.edited.fired()), Box::pin(self.ledger.wait_for(|| self.due_by())));
                 future::select(future::select(changed, grew), due).await;

@@ -270,8 +270,10 @@ impl Alerts {
                     Some(RETRY_PAUSE_MAX)
                 }
             };
-            self.runtime.sleep(pause.unwrap_or(ROUND_PAUSE)).await;
-            if pause.is_none() {
+            if let Some(pause) = pause {
+                self.runtime.sleep(pause).await;
+            } else {
+                self.runtime.pace(ROUND_PAUSE).await;
                 future::select(grew, Box::pin(self.added.fired())).await;
             }
         }

@@ -41,7 +41,7 @@ impl Algorithms {
                 retry_on_error(self.audit.store.sync().await, "an algorithm's job")?;
             }
             self.wait(next_ms, changed).await;
-            self.runtime.sleep(PAUSE).await;
+            self.runtime.pace(PAUSE).await;
         }
     }
 

@@ -102,7 +102,7 @@ impl Reconciliation {
                 result => {
                     retry_on_error(result.map(drop), "the answer to a restored site")?;
                     self.runtime.timeout(RETRY_PAUSE_MAX, attempted).await;
-                    self.runtime.sleep(ROUND_PAUSE).await;
+                    self.runtime.pace(ROUND_PAUSE).await;
                 }
             }
         }

@@ -265,7 +265,7 @@ impl Restrictions {
             }
             future::select(grew, Box::pin(self.store.journal.recorded.fired())).await;
             // An entry is announced before its batch is submitted.
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
         }
     }
 }

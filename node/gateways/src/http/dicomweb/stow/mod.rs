@@ -17,6 +17,7 @@ use axum::http::HeaderMap;
 use axum::response::Response;
 use bytes::Bytes;
 use tessera_archive::upload::{Upload, UploadError};
+use tessera_base::internal::spawn_blocking;
 use tessera_site::features::audit::PendingChange;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinHandle;
@@ -141,14 +142,13 @@ async fn receive(
     };
     let (sender, mut rest) = Rest::channel();
     let (archive, rules) = (service.archive.clone(), upload.clone());
-    let receiving =
-        tokio::task::spawn_blocking(move || match archive.identify_upload(&rules, &Bytes::from(beginning)) {
-            Ok(file) => {
-                let received = archive.receive_upload(&rules, &file, if is_whole { None } else { Some(&mut rest) });
-                (Some(Reference::from(file.description)), received)
-            }
-            Err(error) => (None, Err(error)),
-        });
+    let receiving = spawn_blocking(move || match archive.identify_upload(&rules, &Bytes::from(beginning)) {
+        Ok(file) => {
+            let received = archive.receive_upload(&rules, &file, if is_whole { None } else { Some(&mut rest) });
+            (Some(Reference::from(file.description)), received)
+        }
+        Err(error) => (None, Err(error)),
+    });
     if !is_whole {
         parts.forward(sender).await?;
     }

@@ -44,7 +44,7 @@ impl CaseExchange {
             [self.messages.on_attempt()].into_iter().chain((!is_idle).then(|| self.book.on_change())).collect()
         };
         let check = || async {
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
             self.check_deliveries()
         };
         run_checks(&*self.runtime, wake, check).await

@@ -197,7 +197,7 @@ impl CaseImages {
                     Some(at) => drop(self.runtime.timeout(Duration::from_millis(at - now), changed).await),
                     None => changed.await,
                 }
-                self.runtime.sleep(ROUND_PAUSE).await;
+                self.runtime.pace(ROUND_PAUSE).await;
             });
             if running.is_empty() {
                 woken.await;

@@ -35,7 +35,7 @@ impl Monitor {
                 Some(pause_ms) => drop(self.runtime.timeout(Duration::from_millis(pause_ms), changed).await),
                 None => changed.await,
             }
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
         }
     }
 

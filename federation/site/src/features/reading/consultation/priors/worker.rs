@@ -63,7 +63,7 @@ impl Priors {
             if let Some(Either::Left((result, _))) = woken {
                 result?;
             }
-            runtime.sleep(ROUND_PAUSE).await;
+            runtime.pace(ROUND_PAUSE).await;
         }
     }
 

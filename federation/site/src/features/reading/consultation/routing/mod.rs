@@ -91,7 +91,7 @@ impl Routing {
                 Some(pause_ms) => drop(self.runtime.timeout(Duration::from_millis(pause_ms), changed).await),
                 None => changed.await,
             }
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
         }
     }
 
@@ -104,7 +104,7 @@ impl Routing {
                 true => drop(self.runtime.timeout(Duration::from_millis(TICK_MS), changed).await),
                 false => changed.await,
             }
-            self.runtime.sleep(ROUND_PAUSE).await;
+            self.runtime.pace(ROUND_PAUSE).await;
         }
     }
 
