@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::node::{Node, Role, Seat, WORK_DEADLINE, entries_of, warns};
-use crate::{Scratch, dcmtk, files_below, poll, socket, tessera};
+use crate::node::{Node, Role, Seat, WORK_DEADLINE, entries_of};
+use crate::{Scratch, dcmtk, files_below, socket, tessera};
 
 /// Three core hospitals, one that follows, and a regulator: what most tests need.
 pub const ALLIANCE: [Seat; 5] = [
@@ -27,9 +26,6 @@ pub const B: usize = 1;
 pub const C: usize = 2;
 pub const D: usize = 3;
 pub const REGULATOR: usize = 4;
-
-/// How long a settled federation has stayed so: a certified entry may make a node's workers submit another.
-const REST: Duration = Duration::from_millis(250);
 
 pub struct Federation {
     /// In the order of the seats. Dropped before the scratch folder, which holds their directories.
@@ -63,26 +59,11 @@ impl Federation {
         federation
     }
 
-    /// Waits until all running nodes have registered what they hold and know the same certified ledger.
+    /// Waits until all running nodes know the same certified ledger, and their workers have handled what is due.
     /// Returns their states, in the order of the seats.
     #[track_caller]
     pub fn settle(&self) -> Vec<Value> {
-        let mut last = Vec::new();
-        let mut resting: Option<(Option<Value>, Instant)> = None;
-        let settled = poll(WORK_DEADLINE, || {
-            let running = self.nodes.iter().filter(|node| node.is_running());
-            last = running.map(Node::poll_status).collect();
-            let all: Option<Vec<Value>> = last.iter().cloned().collect();
-            let Some(all) = all.filter(|all| agree(all)) else {
-                resting = None;
-                return None;
-            };
-            let size = all.first().map(|status| status["ledger_size"].clone());
-            resting.take_if(|(before, _)| *before != size);
-            let (_, since) = resting.get_or_insert_with(|| (size, Instant::now()));
-            (since.elapsed() >= REST).then_some(all)
-        });
-        settled.unwrap_or_else(|| panic!("the federation did not come to rest: {last:#?}"))
+        crate::settling::settle(&self.nodes)
     }
 
     /// `tessera phantom` in the scratch folder: a folder of examinations for each issuer.
@@ -103,14 +84,6 @@ impl Federation {
         let grant = ["consent", "grant", "--id", id, "--to-site", node.seat.name, "--patient-code", code];
         node.run(&grant).success().says("certified");
     }
-}
-
-fn agree(all: &[Value]) -> bool {
-    all.iter().all(|status| {
-        let at_rest = status["receiving"] == 0 && status["outbox_pending"] == 0 && !warns(status, "not caught up");
-        let certified = !status["certified_at"].is_null() && status["certified_size"] == status["ledger_size"];
-        at_rest && certified && status["ledger_size"] == all[0]["ledger_size"]
-    })
 }
 
 /// Founds a federation of these nodes and makes each of them join it. They must not be running.

@@ -27,6 +27,7 @@ pub mod rehearsal;
 mod s3;
 mod samples;
 mod scratch;
+mod settling;
 mod socket;
 mod wait;
 mod web;
