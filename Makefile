@@ -26,6 +26,10 @@ export PATH := $(CURDIR)/tests/lint/bin:$(PATH)
 export RUSTC_WORKSPACE_WRAPPER := rustc-with-clippy.sh
 export TESSERA_CLIPPY_SETTINGS := $(shell cksum <clippy.toml)
 endif
+# A development build reads the messages and the console through this link, which tests/freshness.sh points at the
+# clone. A program that leaves the clone embeds them.
+export TESSERA_CHECKOUT := $(CARGO_TARGET_DIR)/checkout
+install package test-git-install: TESSERA_CHECKOUT :=
 # The property tests get the same inputs here and in CI.
 export PROPTEST_RNG_SEED ?= 1
 # For every command that compiles.
@@ -55,7 +59,7 @@ RELEASES ?= 8905e2b 35aa1ad fc1cb8f1 dcb9a69c
 	check-api compat-fixture bench bench-ingest bench-query bench-fetch bench-ledger bench-join bench-parts bench-failover \
 	bench-followers bench-crosswalk bench-recognition bench-consultation bench-backup bench-slots bench-access bench-gateway \
 	bench-wan bench-console bench-corrections bench-follow-ups bench-research bench-scale test-upgrade package test-package test-portable test-git-install fuzz \
-	test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign long-campaign suite fmt deny bootstrap \
+	test-one test-long qualify cargo lint style clippy doc simnet-alone all-targets campaign long-campaign suite fmt deny bootstrap \
 	compilers rocksdb static-checks screenshots bench-cloud bench-keys bench-film bench-algorithms bench-meeting bench-oversight rehearsal
 
 help: ## List the commands
@@ -109,10 +113,12 @@ test-git-install: ## Install the committed program with cargo, run the demo with
 	@tests/bootstrap.sh browser
 	packaging/check.sh git
 
+# Optimising the site crate takes minutes, which the tests repay and one demo does not.
 demo: ## Run three hospitals and a regulator on this machine (ARGS=--once, DATA=DIR)
 	@tests/bootstrap.sh demo
 	-@$(MAKE) --no-print-directory manual
-	$(if $(wildcard $(TESSERA)),,TESSERA_SINGLE_BUILD=1) $(CARGO_FRESH) build --locked --workspace --bin tessera
+	$(if $(wildcard $(TESSERA)),,TESSERA_SINGLE_BUILD=1) $(CARGO_FRESH) build --locked --workspace --bin tessera \
+		--config profile.dev.package.tessera-site.opt-level=0
 	@if [ -d "$(VIEWER)" ]; then export TESSERA_VIEWER_DIR="$(VIEWER)"; fi; \
 	TESSERA_MANUAL_DIR="$(MANUAL)" exec $(TESSERA) demo $(if $(DATA),--data "$(DATA)") $(ARGS)
 
@@ -131,6 +137,9 @@ check: ## Before each commit: formatting, linters and the quick tests
 # Cheap checks come first.
 test: ## The gate: linters, the cheap tests, and one real path for each job and recovery
 	@tests/stages.sh compilers static-checks+rocksdb clippy suite+campaign
+
+test-one: ## Build and run only the tests whose name contains a text (TEST=tests::supervisor)
+	@tests/one.py
 
 test-long: ## All other tests, in the parts that tests/long.toml lists (PART="2 5")
 	@tests/bootstrap.sh test

@@ -9,6 +9,11 @@ cd "$root"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+if grep -qF 'this development program needs its checkout' "$program"; then
+    echo "package: $program reads its pages from a checkout; build it with 'make build TESSERA_CHECKOUT='" >&2
+    exit 1
+fi
+
 elf=$(LC_ALL=C readelf --wide --file-header --dynamic --version-info "$program")
 case $elf in
 *Machine:*X86-64*) arch=x86_64 debian_arch=amd64 ;;

@@ -12,6 +12,8 @@ record=$target/sources.tsv
 mkdir -p "$target"
 exec 9>"$record.lock"
 flock -n 9 || { echo "Waiting for another build in $target" >&2 && flock 9; }
+# The Makefile's TESSERA_CHECKOUT.
+[ "$(readlink "$target/checkout")" = "$root" ] || ln -sfn "$root" "$target/checkout"
 
 # Applies a find action to what cargo may read. Large files are data.
 sources() {

@@ -1,4 +1,4 @@
-"""Checks how tests/suite.py assigns tests to parts, and which parts it starts."""
+"""Checks how tests/suite.py assigns tests to parts, and which parts it starts, and how tests/one.py finds a test."""
 
 import contextlib
 import io
@@ -10,6 +10,7 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).parents[1]))
+import one
 import suite
 
 PARTS = [suite.Part(1, "first", ["a"]), suite.Part(2, "second", ["b"]), suite.Part(3, "third", ["c"])]
@@ -30,6 +31,16 @@ def rotate(rotation, minutes, failing):
 
 
 class Cases(unittest.TestCase):
+    def test_a_name_leads_to_its_executable_alone(self):
+        names = {target: target.test_names() for target in one.read_targets()}
+        for name, expected in [
+            ("tests::supervisor::the_first_error_of_any_worker_is_the_failure", "tessera_site"),
+            ("blocking::tests::blocking_work_returns_its_output_or_its_panic", "tessera_base"),
+            ("freshness::only_contents_decide_what_is_recompiled", "system"),
+            ("scenario::late_joiner", "scenarios"),
+        ]:
+            self.assertEqual([target.name for target in names if name in names[target]], [expected])
+
     def test_parts_take_turns_until_the_deadline_and_the_rest_are_named(self):
         for rotation, minutes, failing, expected in [
             (0, 99, None, ([1, 2, 3], [], True)),

@@ -59,3 +59,15 @@ fn only_contents_decide_what_is_recompiled() {
         assert_eq!(run(command).success().stdout.trim(), expected, "{script}");
     }
 }
+
+#[test]
+fn messages_and_pages_are_sources_only_of_a_program_that_embeds_them() {
+    let embeds = !cfg!(debug_assertions) || option_env!("TESSERA_CHECKOUT").is_none_or(str::is_empty);
+    let test = std::env::current_exe().expect("a running program has a path");
+    let build_folder = test.ancestors().nth(2).expect("cargo puts tests two folders down");
+    let sources = std::fs::read_to_string(build_folder.join("tessera.d")).expect("cargo lists the program's sources");
+    assert!(sources.contains("text/catalogue.rs"));
+    for folder in ["site/messages", "console/dist"] {
+        assert_eq!(sources.contains(folder), embeds, "{folder}");
+    }
+}
