@@ -19,6 +19,7 @@ use tessera_base::home::Home;
 use tessera_base::say;
 use tessera_base::say::say;
 use tessera_gateways::{monitoring, portal};
+use tessera_services::internal::check_clock;
 use tessera_services::{StartupCheck, check_from_outside};
 use tessera_site::finding::Finding;
 use tessera_site::message;
@@ -91,8 +92,10 @@ async fn examine(home: &Home) -> Vec<CheckResult> {
     let findings = match &status {
         Some(Ok(status)) => match timeout(CHECKS_TIME, call(&socket, api::checks::run_checks(), |_| {})).await {
             Ok(Ok(mut all)) => {
-                let passed = all.partition_point(|it| it.finding.is_none());
-                all.insert(passed, CheckResult::passed("node", "running and responding"));
+                // The node judges its clock by the certified time, and has no such row. Scripts read it.
+                all.extend(check_clock(home));
+                all.push(CheckResult::passed("node", "running and responding"));
+                all.sort_by_key(|result| result.finding.is_some());
                 return all;
             }
             _ => {

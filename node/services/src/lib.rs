@@ -9,6 +9,8 @@ pub mod dimse;
 pub mod film;
 pub mod harvest;
 pub mod hl7;
+#[doc(hidden)]
+pub mod internal;
 pub mod media;
 mod node;
 pub mod operations;

@@ -5,8 +5,9 @@
 use std::fs::{self, Permissions};
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, SystemTime};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tessera_tests::{A, ALLIANCE, D, Federation, Node, Scratch};
 
 #[test]
@@ -47,4 +48,26 @@ fn a_node_that_is_alone_is_told_whom_it_does_not_reach() {
     node.await_status("that the other is gone", |status| is_connected(status, false));
     let gone = format!("{name}: connection to 127.0.0.1:{} refused", other.peer);
     node.run(&["doctor"]).exits_with(1).says(&gone);
+}
+
+#[test]
+fn a_running_node_has_the_rows_that_scripts_read() {
+    let scratch = Scratch::new();
+    let mut node = Node::init(&scratch, ALLIANCE[A]);
+    node.start();
+    let rows = |exit_code| -> Vec<Value> {
+        serde_json::from_str(&node.run(&["doctor", "--json"]).exits_with(exit_code).stdout).expect("JSON")
+    };
+    let healthy = rows(0);
+    for check in ["configuration", "keys", "room", "clock", "port", "node", "network"] {
+        assert!(healthy.iter().any(|row| row["check"] == check && row["finding"] == "good"), "{check}: {healthy:#?}");
+    }
+    let clock = |rows: &[Value], field: &str| -> Value {
+        rows.iter().filter(|row| row["check"] == "clock").map(|row| row[field].clone()).collect()
+    };
+    assert_eq!(clock(&healthy, "says"), json!(["not behind the node's last write"]));
+
+    let config = fs::File::open(node.directory.join("tessera.toml")).expect("a configuration");
+    config.set_modified(SystemTime::now() + Duration::from_secs(3600)).expect("a time");
+    assert_eq!(clock(&rows(1), "finding"), json!(["wrong"]));
 }

@@ -9,6 +9,7 @@ use tessera_api::security::SecurityControl;
 use tessera_api::status::{PeerShown, StatusDone};
 use tessera_base::config::Config;
 use tessera_base::home::Home;
+use tessera_base::internal::spawn_blocking;
 use tessera_base::{locked, say};
 use tessera_member::backup::schedule;
 use tessera_member::databases;
@@ -85,7 +86,6 @@ pub async fn check_from_outside(home: &Home, runs: bool, gateways: &'static [Sta
     probes.extend(certificates::probes(&config, home.root(), move || files.end_dates()));
     join_all(probes.iter().map(Probe::refresh)).await;
     probes.iter().for_each(|probe| all.merge(probe.last()));
-    // A running node judges its clock by the certified time instead.
     all.add([machine::room(&config, home), machine::clock(home)].into_iter().chain(machine::ports(&config, runs)));
     check_settings(&mut all, &config, home);
     if config.is_level_3() {
@@ -190,7 +190,7 @@ impl CheckApi for Context {
         let (node, caller) = (self.node.clone(), self.caller.clone());
         node.health.started.cancelled().await;
         join_all(Vec::from_iter(node.health.probes().iter().map(|probe| probe.refresh()))).await;
-        Ok(tokio::task::spawn_blocking(move || node.status_and_report(&caller, true)).await??.1.into_results())
+        Ok(spawn_blocking(move || node.status_and_report(&caller, true)).await??.1.into_results())
     }
 
     fn vacant_duties(&self) -> tessera_api::Result<VacantDuties> {

@@ -1,0 +1,13 @@
+//! Items for Tessera's other crates. They are no part of the API, and may change at any time.
+
+use tessera_api::checks::CheckResult;
+use tessera_base::home::Home;
+
+use crate::checks::{Report, machine};
+
+/// Checks that the system clock is not behind the node's last write.
+pub fn check_clock(home: &Home) -> Vec<CheckResult> {
+    let mut report = Report::default();
+    report.add([machine::clock(home)]);
+    report.into_results()
+}
