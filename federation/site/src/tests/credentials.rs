@@ -140,6 +140,10 @@ fn restricted_mode_allows_care_and_points_out_what_proves_revoked() {
     let renewed = ready(users.sign_in.change_password(&wang, OLD.to_owned().into(), NEW.to_owned().into()));
     let confirmed = ready(world[A].restrictions().confirm(&world[A].signed_in("it", Role::Administrator), "checked"));
     assert_eq!([renewed, confirmed].map(error_code), [RESTRICTED; 2]);
+    let refusal = users.accounts.admit(Some(&callers[0]), Work::Other).unwrap_err();
+    let says = crate::text::Message::of(&refusal).or_code(refusal.code());
+    assert!(says.as_str().contains("Without a core to reach, it stays restricted"), "{says}");
+    assert!(says.chinese().contains("连不上联盟的核心节点"), "{}", says.chinese());
     assert_eq!(findings(&world), ["credentials.restricted_mode"]);
 
     world.journal(A);

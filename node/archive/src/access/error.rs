@@ -83,7 +83,9 @@ impl AccessError {
             Self::AmbiguousStudy => {
                 message!("{self}: specify the patient (?patient=resident:NUMBER) or the holder (?holder=SITE)")
             }
-            Self::NotHeld => message!("{self}. If another site does, {HOW_TO_FETCH}"),
+            Self::NotHeld => message!(
+                "{self}. If another site does, {HOW_TO_FETCH}. A routed case must be accepted before its images come"
+            ),
             Self::CopyClosed(_) => message!("{self}; {HOW_TO_FETCH}"),
             Self::Internal(_) => "cannot read the archive; see the node's log".into(),
             _ => Message::of(self),
@@ -136,5 +138,17 @@ impl From<AccessError> for Error {
             E::Internal(_) => Kind::Internal,
         };
         Self::new(kind, error.code(), error.advised()).for_operator(error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reader_who_misses_a_study_is_told_to_accept_its_case() {
+        let advice = AccessError::NotHeld.advised();
+        assert!(advice.as_str().contains("must be accepted before its images come"), "{advice}");
+        assert!(advice.chinese().contains("须先接诊"), "{}", advice.chinese());
     }
 }

@@ -52,6 +52,27 @@ fn a_hospital_that_declines_never_has_the_patient_and_one_that_accepts_has_every
 }
 
 #[test]
+fn an_expert_who_has_not_accepted_is_told_to_do_so() {
+    let alliance = upgraded();
+    let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
+    let placeholder = stored(&alliance, B, &id).state.study().uid.to_string();
+    let note = Step::Note { text: "请看右肺".into(), key_image: None };
+    for (answer, code) in [
+        (alliance.fetch("resident", &id, CHEST), "consultation.not_found"),
+        (alliance.fetch("resident", &id, &placeholder), "consultation.not_allowed"),
+        (alliance.act("resident", &id, note), "consultation.not_allowed"),
+    ] {
+        let error = answer.unwrap_err();
+        assert_eq!(error.code(), code);
+        let says = crate::text::Message::of(&error).or_code(code);
+        assert!(says.as_str().contains("must be accepted before its images come"), "{says}");
+        assert!(says.chinese().contains("须先接诊"), "{}", says.chinese());
+    }
+    alliance.act("resident", &id, Step::Accept).unwrap();
+    alliance.fetch("resident", &id, CHEST).unwrap();
+}
+
+#[test]
 fn a_named_expert_an_emergency_and_an_offer_from_before_protocol_4_wait_for_no_acceptance() {
     for (service, is_named, protocol) in
         [(Service::Hosted, true, 4), (Service::Emergency, false, 4), (Service::Hosted, false, 3)]

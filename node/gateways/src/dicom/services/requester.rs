@@ -58,7 +58,7 @@ impl Requester {
             _ => (Work::Other, status::CANNOT_PERFORM_SUB_OPERATIONS),
         };
         let admitted = self.node.site.users.accounts.admit(Some(&self.caller), work);
-        admitted.map_err(|_| Outcome::new(status, "restricted mode after a restore; try again later"))
+        admitted.map_err(|_| Outcome::new(status, "restricted mode after a restore; needs the core or the operator"))
     }
 
     /// Fails once the device has been removed or has lost the permission.

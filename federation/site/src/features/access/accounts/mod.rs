@@ -151,7 +151,10 @@ pub enum AccountError {
     PasswordLost,
     #[error("a restore lost this account's newest authenticator; ask an administrator to remove it")]
     AuthenticatorLost,
-    #[error("the node was restored, and is in restricted mode; try again later, or ask its operator to confirm")]
+    #[error(
+        "the node was restored, and is in restricted mode; try again later, or ask its operator to confirm. Without a \
+         core to reach, it stays restricted until `tessera restrictions confirm --without-ledger --reason TEXT`"
+    )]
     RestrictedMode,
 }
 

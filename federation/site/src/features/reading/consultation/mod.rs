@@ -107,9 +107,12 @@ pub enum ConsultationError {
     Incomplete(Vec<&'static str>),
     #[error("{}", message!("{field}: {why}"))]
     Invalid { field: &'static str, why: String },
-    #[error("no such consultation, or no such part of it")]
+    #[error("no such consultation, or no such part of it. A routed case must be accepted before its images come")]
     NotFound,
-    #[error("you cannot {0} in this consultation now; it may have been closed or reassigned")]
+    #[error(
+        "you cannot {0} in this consultation now; it may have been closed or reassigned. A routed case must be \
+         accepted before its images come"
+    )]
     NotAllowed(&'static str),
     #[error("{}", message!("consultation {_0} is already open for this study and service"))]
     AlreadyOpen(ConsultationId),
