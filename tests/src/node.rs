@@ -403,6 +403,14 @@ impl Node {
         crate::run(command)
     }
 
+    /// The same in the node's environment, so that the command sees the time of [`Self::set_clock`].
+    #[track_caller]
+    pub fn run_on_its_clock(&self, arguments: &[&str]) -> Outcome {
+        let mut command = self.command();
+        command.envs(self.environment.iter().cloned()).args(arguments).arg("--dir").arg(&self.directory);
+        crate::run(command)
+    }
+
     /// A command whose answer is JSON.
     #[track_caller]
     pub fn ask(&self, arguments: &[&str]) -> Value {

@@ -14,11 +14,13 @@ mod script;
 mod scripted;
 mod wrong_links;
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 use tessera_tests::{A, B, Client, Federation, Node, Scratch, files_with, stored_below, stored_with};
 
 use release::{Fixture, Release};
-use scripted::{V0_2, V0_3};
+use scripted::{V0_2, V0_3, V0_4};
 
 fn mode() -> String {
     std::env::var("TESSERA_COMPAT").unwrap_or_default()
@@ -148,22 +150,30 @@ fn a_federation_of_release_fc1cb8f1_and_its_copies_open_and_answer_compatibly() 
 }
 
 #[test]
+fn a_federation_of_release_dcb9a69c_and_its_continuous_copy_open_and_answer_compatibly() {
+    replay_or_rewrite(&V0_4, Release::create);
+}
+
+#[test]
 fn the_backups_of_releases_pass_the_upgrade_drill() {
-    for release in [&V0_2, &V0_3] {
+    for release in [&V0_2, &V0_3, &V0_4] {
         let federation = release.fixture().unpack();
         let from = federation.scratch.path().join("backups/plain").display().to_string();
-        federation.nodes[A].run(&["restore", "--from", &from, "--drill", "--upgrade"]).success().says("drill passed");
+        federation.nodes[A]
+            .run_on_its_clock(&["restore", "--from", &from, "--drill", "--upgrade"])
+            .success()
+            .says("drill passed");
     }
 }
 
 #[test]
 fn the_nodes_and_backups_of_releases_are_exported() {
-    for (release, has_backup) in [(&fixture::RELEASE, false), (&V0_2, true), (&V0_3, true)] {
+    for (release, has_backup) in [(&fixture::RELEASE, false), (&V0_2, true), (&V0_3, true), (&V0_4, true)] {
         let federation = release.fixture().unpack();
         let [from, to] = ["backups/plain", "plain"].map(|it| federation.scratch.path().join(it).display().to_string());
         for options in [&[][..], &["--from", &from]].into_iter().take(1 + usize::from(has_backup)) {
             let command = [&["export-images", "--to", &to], options].concat();
-            federation.nodes[A].run(&command).success().says("files in images");
+            federation.nodes[A].run_on_its_clock(&command).success().says("files in images");
             std::fs::remove_dir_all(&to).expect("removed");
         }
     }
@@ -195,9 +205,14 @@ fn started(fixture: &Fixture) -> Federation {
 
 #[test]
 fn commands_and_flags_of_later_releases_are_still_accepted() {
-    for release in [&V0_2, &V0_3] {
-        let released = &release.fixture().answers["commands"];
-        let current = interface::commands(released.as_object().expect("commands by name").keys().map(String::as_str));
+    let fixtures = [&V0_2, &V0_3, &V0_4].map(Release::fixture);
+    // The releases share most commands, and each costs a run of the program.
+    let commands =
+        fixtures.iter().flat_map(|fixture| fixture.answers["commands"].as_object().expect("commands by name"));
+    let names: BTreeSet<&str> = commands.map(|(name, _)| name.as_str()).collect();
+    let current = interface::commands(names.into_iter());
+    for Fixture { release, answers, .. } in &fixtures {
+        let released = &answers["commands"];
         assert_compatible_with(release, &["required"], released, &current);
         assert_no_more_flags_required(released, &current);
     }
@@ -205,7 +220,7 @@ fn commands_and_flags_of_later_releases_are_still_accepted() {
 
 #[test]
 fn configuration_keys_and_defaults_of_later_releases_keep_their_meaning() {
-    for release in [&V0_2, &V0_3] {
+    for release in [&V0_2, &V0_3, &V0_4] {
         let current = interface::configuration(&release.text("every-key.toml"));
         assert_compatible_with(release, &[], &release.fixture().answers["configuration"], &current);
     }
@@ -217,7 +232,7 @@ fn the_api_of_later_releases_is_still_described() {
     let mut node = Node::init(&scratch, V0_2.seats[A]);
     node.start();
     let current = Client::anonymous(&node).get("/api/v1/openapi.json").json();
-    for release in [&V0_2, &V0_3] {
+    for release in [&V0_2, &V0_3, &V0_4] {
         let mut released = scripted::stored(&release.fixture().unpack(), "openapi.json");
         // Release 0.2 answered this route with JSON, but described the answer as text.
         let content = &mut released["paths"]["/recognition/mapping-imports"]["post"]["responses"]["200"]["content"];

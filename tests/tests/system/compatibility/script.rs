@@ -12,7 +12,7 @@
 //! | Step | Meaning |
 //! | --- | --- |
 //! | `NODE /ROUTE JSON` | A call on the control socket |
-//! | `NODE tessera WORDS` | A command |
+//! | `NODE tessera WORDS` | A command, on the node's clock |
 //! | `BROWSER@PLACE METHOD PATH [JSON]` | An HTTP request to a node or port. A relative path starts at `/api/v1/` |
 //! | `BROWSER@PLACE header TEXT` | Adds a header to that browser's requests |
 //! | `NODE start`, `NODE stop`, `settle` | As in the harness |
@@ -146,7 +146,9 @@ impl Script {
             ("pacs", _) => self.start_pacs(rest),
             (_, ("header", text)) => self.set_header(who, text),
             (_, (method, rest)) if who.contains('@') => return self.request(who, method, rest),
-            (_, ("tessera", words)) => return printed(self.node(who).run(&Vec::from_iter(words.split(' '))), false),
+            (_, ("tessera", words)) => {
+                return printed(self.node(who).run_on_its_clock(&Vec::from_iter(words.split(' '))), false);
+            }
             (_, ("start", _)) => self.node(who).start(),
             (_, ("stop", _)) => {
                 assert!(self.node(who).process().end().success(), "{who} stops cleanly");

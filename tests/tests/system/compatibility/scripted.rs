@@ -24,6 +24,17 @@ pub static V0_3: Release = Release {
     first_port: 19_480,
 };
 
+pub static V0_4: Release = Release {
+    commit: "dcb9a69c",
+    seats: &[
+        Seat::new("hospital-a", "SITEA", Role::Member),
+        Seat::new("hospital-b", "SITEB", Role::Core),
+        ALLIANCE[REGULATOR],
+    ],
+    // The nodes of release 0.1 use only the first four of each ten ports.
+    first_port: 19_405,
+};
+
 /// Fields with sentences for people, and the program's newest protocol. Only their JSON type is compared.
 pub const PROSE: &[&str] = &[
     "citation",
@@ -52,16 +63,21 @@ pub fn found(release: &Release) -> Federation {
     federation
 }
 
-/// Writes the stored federation, with the program that `TESSERA_BIN` names.
+/// Writes the stored federation, with the program that `TESSERA_BIN` names. A script that leaves the nodes'
+/// clocks altered saves the difference as `ahead_s`.
 pub fn write(release: &'static Release, federation: Federation) {
     let mut script = Script::new(federation, Map::new());
     script.run(&release.text("write.txt"));
     script.saved.remove("scratch");
+    let ahead_s: i64 = match script.saved.remove("ahead_s") {
+        Some(saved) => saved.as_str().and_then(|text| text.parse().ok()).expect("seconds"),
+        None => 0,
+    };
     script.federation.scratch.file("saved.json", Value::from(script.saved.clone()).to_string());
     script.federation.scratch.folder("pacs");
     release.pack(&script.federation, &["backups", "openapi.json", "pacs", "saved.json", "systems"]);
     drop(script);
-    record(release, now_s());
+    record(release, now_s() + ahead_s);
 }
 
 /// Writes the answers on the stored federation. It is asked twice, with different clocks, to find the values that are
