@@ -1,6 +1,6 @@
-//! Consultations in both directions between hospital A, which is upgraded, and hospital B on release 0.3.
+//! Consultations in both directions between hospital A, which is upgraded, and hospital B on release 0.3 or 0.4.
 //!
-//! That release reads a dispute from a note's heading, so a note that merely looks like one must not act there.
+//! Release 0.3 reads a dispute from a note's heading, so a note that merely looks like one must not act there.
 
 use serde_json::{Value, json};
 use tessera_tests::{A, B, C, Client, Federation, Node, WORK_DEADLINE, objects, wait_until};
@@ -23,9 +23,11 @@ impl Case {
         let proposed = a.run(&contract).success().stdout;
         federation.settle();
         b.run(&["contract", "agree", proposed.split(' ').next().expect("an ID")]).success();
+        let has_outlines = a.ask(&["members"])["protocol"].as_u64() >= Some(4);
         let cases = [(A, B), (B, A)].map(|(requester, reader)| {
             let expert = enrol_expert(federation, reader);
             let case = Case::request(federation, requester, date);
+            case.accept(&expert, has_outlines);
             case.report(&expert);
             case.discuss_and_dispute(federation, &expert);
             case
@@ -55,9 +57,19 @@ impl Case {
         wait_until(what, WORK_DEADLINE, || serde_json::from_str(&expert.get(&self.path("")).text).ok().filter(&holds));
     }
 
-    fn report(&self, expert: &Client) {
-        self.await_at(expert, "the images", |case| case["studies"][0]["here"] == true);
+    /// From protocol 4 the images follow the acceptance. Before, they come with the offer.
+    fn accept(&self, expert: &Client, has_outlines: bool) {
+        let has_images = |case: &Value| case["studies"][0]["here"] == true;
+        if has_outlines {
+            self.await_at(expert, "the outline", |case| case["outline"] == true && !has_images(case));
+        } else {
+            self.await_at(expert, "the images", has_images);
+        }
         expert.post(&self.path("/actions"), &json!({"action": "accept"})).json();
+        self.await_at(expert, "the images", has_images);
+    }
+
+    fn report(&self, expert: &Client) {
         let report = json!({"text": {"findings": "两肺纹理清晰。", "impression": "胸部未见异常。"}});
         assert_eq!(expert.post(&self.path("/reports"), &report).json()["submitted"], true);
         self.await_at(expert, "the report", |case| case["summary"]["state"] == "reported");

@@ -115,7 +115,11 @@ fn main() {
             from_fc1cb8f1(federation, &current);
             partner::restore_from_old_partner(&current);
         }
-        _ => panic!("TESSERA_BIN must be release 8905e2b, 35aa1ad or fc1cb8f1"),
+        Some(4) => {
+            from_dcb9a69c(federation, &current);
+            partner::restore_from_old_partner(&current);
+        }
+        _ => panic!("TESSERA_BIN must be release 8905e2b, 35aa1ad, fc1cb8f1 or dcb9a69c"),
     }
 }
 
@@ -209,7 +213,7 @@ fn activate_protocol_4(federation: &Federation) {
 }
 
 fn from_35aa1ad(mut federation: Federation, current: &Path) {
-    upgrade_hospitals(&mut federation, current, "3", |_| {});
+    upgrade_hospitals(&mut federation, current, Some("3"), |_| {});
     activate_protocol_3(&federation, CHEST_CTS[0]);
     upgrade_stopped_regulator(&mut federation, current);
     protect_index(&federation);
@@ -221,7 +225,9 @@ fn from_35aa1ad(mut federation: Federation, current: &Path) {
 /// The release shares the index keys, so old and new core nodes evaluate each new patient's key together.
 fn from_fc1cb8f1(mut federation: Federation, current: &Path) {
     let mut cases = None;
-    upgrade_hospitals(&mut federation, current, "4", |mixed| cases = Some(Case::across_releases(mixed, &today())));
+    upgrade_hospitals(&mut federation, current, Some("4"), |mixed| {
+        cases = Some(Case::across_releases(mixed, &today()))
+    });
     activate_protocol_4(&federation);
     upgrade_stopped_regulator(&mut federation, current);
     exchange(&federation, 30, A, D);
@@ -232,18 +238,36 @@ fn from_fc1cb8f1(mut federation: Federation, current: &Path) {
     assert_same_state(&federation);
 }
 
-/// Calls `while_mixed` when hospital A is upgraded and B is not.
+/// Both programs have protocol 4, so nothing is activated, and the old regulator follows to the end.
+fn from_dcb9a69c(mut federation: Federation, current: &Path) {
+    let mut cases = None;
+    upgrade_hospitals(&mut federation, current, None, |mixed| cases = Some(Case::across_releases(mixed, &today())));
+    federation.nodes[REGULATOR].replace_program(current);
+    let members = federation.nodes[A].ask(&["members"]);
+    assert_eq!([&members["protocol"], &members["known_protocol"]], [4, 4]);
+    exchange(&federation, 30, A, D);
+    assert_stored_cts_are_recognisable(&federation);
+    for case in cases.expect("the cases") {
+        case.assert_survived(&federation);
+    }
+    assert_same_state(&federation);
+    println!("every node is upgraded, and protocol 4 stays active");
+}
+
+/// Calls `while_mixed` when hospital A is upgraded and B is not. `next_protocol` is the first that the release lacks.
 fn upgrade_hospitals(
     federation: &mut Federation,
     current: &Path,
-    next_protocol: &str,
+    next_protocol: Option<&str>,
     mut while_mixed: impl FnMut(&Federation),
 ) {
     let (study, patient) = exchange(federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(federation, &date);
     for (number, node) in (0..).zip([A, D, B, C]) {
-        if node == C {
+        if node == C
+            && let Some(next_protocol) = next_protocol
+        {
             assert_old_core_node_blocks(federation, next_protocol);
         }
         upgrade_hospital(federation, node, current);

@@ -1,4 +1,4 @@
-//! An upgraded node keeps its continuous copy at a partner that runs release 0.3, and is restored from there.
+//! An upgraded node keeps its continuous copy at a partner that runs release 0.3 or 0.4, and is restored from there.
 
 use std::fs;
 use std::path::Path;
