@@ -1,4 +1,4 @@
-// Walks a consultation from its request to a corrected report: `node console_consultation.mjs SETUP SCREENSHOT_DIR WALK`.
+// Walks a consultation from its request to a corrected report: `node console_consultation.mjs SETUP SCREENSHOT_DIR WALK,...`.
 //
 // tests/tests/system/browser/consultation.rs prepares the federation and runs the walks in order; each builds on the
 // earlier ones. The township holds two chest CTs of one patient, and the county's roster has a resident and a senior.
@@ -14,7 +14,7 @@ import { nextImage, viewed } from './reading_driver.mjs';
 import { fitsScreens, measure, readsOnPhone, secondScreen } from './reading_viewer.mjs';
 
 const [setupFile, shots, chosen] = process.argv.slice(2);
-assert(chosen, 'usage: node console_consultation.mjs SETUP SCREENSHOT_DIR WALK');
+assert(chosen, 'usage: node console_consultation.mjs SETUP SCREENSHOT_DIR WALK,...');
 const { accounts, patient } = JSON.parse(readFileSync(setupFile, 'utf8'));
 const driver = await startDriver(shots, [patient]);
 const { captureBoth } = driver;
@@ -469,5 +469,6 @@ async function doubt() {
 }
 
 const walks = { figuresBefore, nobodyEligible, reading, audit, figuresAfter, panelRequest, panel, administration, doubt };
-assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
-await driver.run([walks[chosen]]);
+const names = chosen.split(',');
+assert(names.every(name => Object.hasOwn(walks, name)), `the walks are: ${Object.keys(walks).join(', ')}`);
+await driver.run(names.map(name => walks[name]));

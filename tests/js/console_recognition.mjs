@@ -1,4 +1,4 @@
-// Walks through order checks, decisions, reports and their figures: `node console_recognition.mjs SETUP SCREENSHOT_DIR WALK`.
+// Walks through order checks, decisions, reports and their figures: `node console_recognition.mjs SETUP SCREENSHOT_DIR WALK,...`.
 //
 // tests/tests/system/browser/recognition.rs prepares the federation and runs the walks in order; each builds on the
 // earlier ones. Hospital A holds a recent, an expired and a failed chest CT and a head CT, and the doctor is at B.
@@ -11,7 +11,7 @@ import {
 } from './console_driver.mjs';
 
 const [setupFile, shots, chosen] = process.argv.slice(2);
-assert(chosen, 'usage: node console_recognition.mjs SETUP SCREENSHOT_DIR WALK');
+assert(chosen, 'usage: node console_recognition.mjs SETUP SCREENSHOT_DIR WALK,...');
 const { accounts, patient, code } = JSON.parse(readFileSync(setupFile, 'utf8'));
 const driver = await startDriver(shots, [patient]);
 const { captureBoth, openViewer } = driver;
@@ -285,5 +285,6 @@ async function lateReason() {
 }
 
 const walks = { figuresBefore, accept, ownReport, alert, outdatedCopy, repeatWithoutCore, figuresAfter, correction, lateReason };
-assert(Object.hasOwn(walks, chosen), `the walks are: ${Object.keys(walks).join(', ')}`);
-await driver.run([walks[chosen]]);
+const names = chosen.split(',');
+assert(names.every(name => Object.hasOwn(walks, name)), `the walks are: ${Object.keys(walks).join(', ')}`);
+await driver.run(names.map(name => walks[name]));

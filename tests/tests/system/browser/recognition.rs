@@ -130,9 +130,7 @@ fn the_console_prompts_a_doctor_who_reads_and_accepts_and_the_regulator_counts_i
     ];
     let walks = Walks::new(&federation, "console_recognition.mjs", &accounts, json!({"code": issued.lines().next()}));
 
-    for name in ["figuresBefore", "accept", "ownReport"] {
-        walks.walk(name);
-    }
+    walks.walk("figuresBefore,accept,ownReport");
     a.run(&["quality", "grade", RECENT.0, "D", "--note", "呼吸伪影", "--user", "reviewer"]).success();
     wait_until("an alert", WORK_DEADLINE, || b.ask(&["recognition", "alerts"]).get(0).map(drop));
     walks.walk("alert");
@@ -149,8 +147,7 @@ fn the_console_prompts_a_doctor_who_reads_and_accepts_and_the_regulator_counts_i
         let statistics = federation.nodes[OBSERVER].ask(&["recognition", "statistics"]);
         statistics["recognition"].as_array()?.iter().any(|counts| counts["repeated"] == 1).then_some(())
     });
-    walks.walk("figuresAfter");
-    walks.walk("correction");
+    walks.walk("figuresAfter,correction");
     store(&federation, B, &[("2.25.308", 0, "CHEST", "胸部CT平扫", 5)]);
     walks.walk("lateReason");
 }
