@@ -3,13 +3,8 @@
 //! Not here: what `tessera status` tells of it, and that work goes on meanwhile, which is `partition`'s.
 
 use serde_json::Value;
-use tessera_tests::{Federation, Role, Seat, WORK_DEADLINE, wait_until};
+use tessera_tests::{Federation, WORK_DEADLINE, wait_until};
 
-const CORE: [Seat; 3] = [
-    Seat::new("hospital-a", "SITEA", Role::Core),
-    Seat::new("hospital-b", "SITEB", Role::Core),
-    Seat::new("hospital-c", "SITEC", Role::Core),
-];
 /// Seconds for which one of them is away: at four calls a second, some eighty to it from the leader alone.
 const AWAY_S: u64 = 20;
 /// Lines that each of the others may log in that time and until it is back: the loss, the return, a change of leaders.
@@ -26,9 +21,7 @@ fn certified_s(status: &Value) -> u64 {
     parts.fold(0, |all, part| all * 60 + part)
 }
 
-#[test]
-fn a_core_node_that_is_away_is_told_once_and_so_is_its_return() {
-    let mut federation = Federation::found(&CORE, &[]);
+pub fn a_core_node_that_is_away_is_told_once_and_so_is_its_return(federation: &mut Federation) {
     federation.nodes[2].kill();
     let before: Vec<String> = federation.nodes[..2].iter().map(|node| node.log()).collect();
     let since = |federation: &Federation, node: usize| federation.nodes[node].log()[before[node].len()..].to_owned();
@@ -36,16 +29,16 @@ fn a_core_node_that_is_away_is_told_once_and_so_is_its_return() {
     federation.nodes[0].await_status("certificates of a core of two", |status| {
         (certified_s(status) + 86_400 - start) % 86_400 >= AWAY_S
     });
-    let lost: usize = (0..2).map(|node| lines_with(&since(&federation, node), "core node unreachable")).sum();
-    assert!(lost > 0, "nobody told that hospital-c is lost:\n{}{}", since(&federation, 0), since(&federation, 1));
+    let lost: usize = (0..2).map(|node| lines_with(&since(federation, node), "core node unreachable")).sum();
+    assert!(lost > 0, "nobody told that hospital-c is lost:\n{}{}", since(federation, 0), since(federation, 1));
 
     federation.nodes[2].start();
     federation.settle();
     wait_until("its return to be told", WORK_DEADLINE, || {
-        (0..2).any(|node| since(&federation, node).contains("core node reachable again")).then_some(())
+        (0..2).any(|node| since(federation, node).contains("core node reachable again")).then_some(())
     });
     for node in 0..2 {
-        let log = since(&federation, node);
+        let log = since(federation, node);
         assert!(log.lines().count() <= LINES_MAX, "{} lines:\n{log}", log.lines().count());
         assert!(lines_with(&log, "core node unreachable") <= 1, "{log}");
     }

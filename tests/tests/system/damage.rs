@@ -8,8 +8,8 @@ use std::process::Command;
 
 use serde_json::Value;
 use tessera_tests::{
-    A, ALLIANCE, B, C, D, Federation, Node, Scratch, WORK_DEADLINE, files_below, flip, largest, python, python_program,
-    run, study_entries, wait_until, warns,
+    A, ALLIANCE, B, C, D, Federation, Node, Scratch, WORK_DEADLINE, cases, files_below, flip, largest, python,
+    python_program, run, run_cases, study_entries, wait_until, warns,
 };
 
 struct Large {
@@ -64,16 +64,15 @@ fn get(node: &Node, large: &Large, below: &str) -> (u64, String) {
     (answer["status"].as_u64().expect("a status"), answer["body"].as_str().expect("text").to_owned())
 }
 
-#[test]
-fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_heals_it() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_heals_it(federation: &mut Federation) {
+    let earlier_studies = study_entries(&federation.settle());
     let packs = federation.nodes[A].directory.join("archive/pixels/packs");
     let pack = packs.join("0000000001.pack");
     let length = || std::fs::metadata(&pack).map_or(0, |metadata| metadata.len());
     let before = length();
-    let rotten = large(&federation, A, 11, 2);
+    let rotten = large(federation, A, 11, 2);
     let middle = before + (length() - before) / 2;
-    let sound = large(&federation, A, 12, 2);
+    let sound = large(federation, A, 12, 2);
     federation.settle();
     [&rotten, &sound].into_iter().for_each(|study| federation.allow(A, D, &study.patient));
     federation.settle();
@@ -119,7 +118,7 @@ fn a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_h
     fetch(&federation.nodes[D], &rotten, &to).success();
     assert_eq!(data_sets(&files_below(&to)), data_sets(std::slice::from_ref(&rotten.file)));
     let states = federation.settle();
-    assert_eq!(study_entries(&states), 2, "a healed image is no new version");
+    assert_eq!(study_entries(&states), earlier_studies + 2, "a healed image is no new version");
 }
 
 /// The folder of a node's ledger database.
@@ -154,11 +153,9 @@ fn the_others_go_on(federation: &Federation, seed: u32) {
     federation.settle();
 }
 
-#[test]
-fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
-    large(&federation, A, 21, 1);
-    large(&federation, D, 22, 1);
+fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on(federation: &mut Federation) {
+    large(federation, A, 21, 1);
+    large(federation, D, 22, 1);
     federation.settle();
     // A hospital that follows, and one of the core.
     for (seed, who) in [(23, D), (24, C)] {
@@ -174,7 +171,7 @@ fn a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on() 
             tables.iter().any(is_named) || said.contains("properties unsorted"),
             "none of the damaged files is named: {said}"
         );
-        the_others_go_on(&federation, seed);
+        the_others_go_on(federation, seed);
 
         std::fs::remove_dir_all(&folder).expect("as the message says");
         federation.nodes[who].start();
@@ -295,10 +292,8 @@ fn assert_every_damage_is_refused(node: &mut Node, database: &Path, remedy: &str
     }
 }
 
-#[test]
-fn no_damaged_database_is_replaced_or_touched() {
-    let mut federation = Federation::found(&ALLIANCE[..=C], &[]);
-    let study = large(&federation, C, 51, 1);
+fn no_damaged_database_is_replaced_or_touched(federation: &mut Federation) {
+    let study = large(federation, C, 51, 1);
     federation.settle();
     let node = &mut federation.nodes[C];
     restart_twice(node);
@@ -377,4 +372,17 @@ fn a_crash_while_the_first_database_is_created_does_not_block_the_next_start() {
     }
     node.start();
     assert_eq!(node.status().expect("it runs")["objects"], 0);
+}
+
+/// The first case counts all studies, and the last costs hospital C its seat.
+#[test]
+fn damaged_ledgers_images_and_databases_are_named_and_their_remedies_work() {
+    run_cases(
+        Federation::found(&ALLIANCE, &[]),
+        cases![
+            a_rotten_ledger_ends_its_node_which_says_what_helps_while_the_others_go_on,
+            a_rotten_image_is_named_and_neither_shown_nor_sent_and_the_same_image_again_heals_it,
+            no_damaged_database_is_replaced_or_touched
+        ],
+    );
 }

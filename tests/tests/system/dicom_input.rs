@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 use tessera_tests::{Federation, Node, Role, Scratch, Seat, files_with, page, python, warns};
 
 const HOLDER: Seat = Seat::new("hospital-a", "SITEA", Role::Core);
-const REQUESTER: Seat = Seat::new("hospital-d", "SITED", Role::Member);
 const LATIN1: Option<&str> = Some("ISO_IR 100");
 
 /// Writes files into a new folder; see `tests/py/make_defective.py`.
@@ -35,8 +34,7 @@ fn described(node: &Node, study: &str) -> [Value; 2] {
     })
 }
 
-#[test]
-fn text_reads_the_same_in_the_catalogue_the_metadata_and_a_working_copy() {
+pub fn text_reads_the_same_in_the_catalogue_the_metadata_and_a_working_copy(federation: &Federation) {
     // In the order of sending. `X线` and `XÏß` are the same bytes; what the device sent before decides.
     let rows = [
         (None, "gbk", "李玥", "CT"),
@@ -52,7 +50,6 @@ fn text_reads_the_same_in_the_catalogue_the_metadata_and_a_working_copy() {
             "StudyInstanceUID": format!("2.25.{number}"), "PatientID": format!("P100{number}"), "PatientName": name,
             "StudyDescription": description})
     };
-    let federation = Federation::found(&[HOLDER, REQUESTER], &[]);
     let [holder, requester] = [&federation.nodes[0], &federation.nodes[1]];
     let folder = write(&federation.scratch, "files", &rows.iter().enumerate().map(file).collect::<Vec<_>>());
     holder.send(&(0..rows.len()).map(|number| folder.join(format!("{number}.dcm"))).collect::<Vec<_>>());

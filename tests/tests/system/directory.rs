@@ -10,9 +10,7 @@ const SHEET: &str = "成员单位名录\n序号,站点ID,机构名称,联系电�
                      2,hospital-b,乙医院,13900000001,乙市,城关区,影像联盟\n\
                      3,hospital-c,丙医院,,甲市,市直,\n合计,3家\n";
 
-#[test]
-fn a_countys_regulator_is_sent_only_that_countys_figures() {
-    let mut federation = Federation::found(&ALLIANCE[..3], &[]);
+pub fn a_countys_regulator_is_sent_only_that_countys_figures(federation: &mut Federation) {
     let path = |name: &str| federation.scratch.path().join(name).display().to_string();
     let [sheet, exported, invitation, ticket] = ["sites.csv", "exported.csv", "invitation", "county.ticket"].map(path);
     let [a, b, c] = [A, B, C].map(|at| &federation.nodes[at]);

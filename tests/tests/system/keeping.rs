@@ -4,7 +4,7 @@
 //! Real processes. What proves what came is in `consensus/tests/integration/roles.rs`.
 
 use serde_json::Value;
-use tessera_tests::{A, ALLIANCE, D, Federation, Node, small_objects};
+use tessera_tests::{A, D, Federation, Node, small_objects};
 
 /// The first ones are looked up when so many others have come behind them.
 const EARLY: u32 = 6;
@@ -21,9 +21,7 @@ fn begins_anew(node: &mut Node, replica: &str) {
     node.start();
 }
 
-#[test]
-fn a_light_node_finds_what_it_gave_up_and_becomes_an_archive_again() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+pub fn a_light_node_finds_what_it_gave_up_and_becomes_an_archive_again(federation: &mut Federation) {
     begins_anew(&mut federation.nodes[D], "\"light\"");
     let folder = |name: &str| federation.scratch.path().join(name);
     let early = small_objects(&folder("early"), 1, EARLY, 1, "SITEA");
@@ -44,6 +42,6 @@ fn a_light_node_finds_what_it_gave_up_and_becomes_an_archive_again() {
     }
     begins_anew(&mut federation.nodes[D], "\"archive\"");
     federation.nodes[D].await_status("it has everything again", |status| kept_from(status) == 0);
-    let exported = folder("exported").display().to_string();
+    let exported = folder("whole-ledger").display().to_string();
     federation.nodes[D].run(&["export", &exported]).success();
 }

@@ -1,18 +1,16 @@
 //! A hospital leaves the federation.
 
 use serde_json::{Value, json};
-use tessera_tests::{A, ALLIANCE, B, Client, Federation, Node, Role, Seat, entries_of, small_objects};
+use tessera_tests::{A, ALLIANCE, B, Client, Federation, Node, Role, Seat, small_objects};
 
-use crate::recognition::studies::{PATIENT, chest, store, text};
+use crate::recognition::studies::{PATIENT, await_value, chest, store, text};
 
-#[test]
-fn a_removed_hospitals_study_is_unavailable_and_its_custodian_lifts_its_opt_out() {
-    let federation = Federation::found(&[ALLIANCE[A], Seat { role: Role::Member, ..ALLIANCE[B] }], &[]);
+pub fn a_removed_hospitals_study_is_unavailable_and_its_custodian_lifts_its_opt_out(federation: &Federation) {
     let (core, leaver) = (&federation.nodes[A], &federation.nodes[B]);
-    let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 1, "SITEB").remove(0);
+    let sample = small_objects(&federation.scratch.folder("leaver"), 2, 1, 1, "SITEB").remove(0);
     let patient = format!("hospital:SITEB/{}", sample.patient_id);
     leaver.send(&[&sample.file]);
-    core.await_status("the study is registered", |status| entries_of(status, "study") == 1);
+    await_value("the study to be registered", || core.history(&patient).len().into(), |count| *count == 1);
     leaver.run(&["consent", "opt-out", "--id", &patient]).success();
     federation.settle();
     core.run(&["remove", leaver.seat.name]).success();

@@ -3,9 +3,7 @@
 use serde_json::{Value, json};
 use tessera_tests::{A, ALLIANCE, B, D, Federation, Node, Scratch};
 
-#[test]
-fn status_shows_the_budget_and_the_core_raises_it() {
-    let federation = Federation::found(&ALLIANCE[..=D], &[]);
+pub fn status_shows_the_budget_and_the_core_raises_it(federation: &Federation) {
     let (member, name) = (&federation.nodes[D], ALLIANCE[D].name);
     let pool = |pool: &str| member.ask(&["status"])["lookup_budget"][pool].clone();
     assert!(member.history("hospital:SITEA/P1").is_empty() && member.history("hospital:SITEA/P1").is_empty());

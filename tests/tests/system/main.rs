@@ -95,6 +95,7 @@ mod same_day;
 mod search;
 mod send_to_pacs;
 mod setup;
+mod shared_federations;
 mod shared_node;
 mod sign_in;
 mod soap;

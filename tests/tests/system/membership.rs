@@ -207,9 +207,7 @@ fn the_core_changes_while_hospitals_go_on() {
     federation.nodes[e].await_status("its registrations", registered);
 }
 
-#[test]
-fn a_hospital_changes_its_keys_and_stays_the_same() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+pub fn a_hospital_changes_its_keys_and_stays_the_same(federation: &mut Federation) {
     let phantom = Phantom::generate(federation.scratch.path(), &["SITED"], &["--patients", "2", "--slices", "2"]);
     let studies = phantom.examinations("SITED");
     let d = &federation.nodes[D];
@@ -221,8 +219,10 @@ fn a_hospital_changes_its_keys_and_stays_the_same() {
     // Whoever signs the core's certificates, or may not write, is told what to do instead.
     federation.nodes[A].run(&["rotate-keys"]).exits_with(1).says("--instead-of hospital-a");
     federation.nodes[REGULATOR].run(&["rotate-keys"]).exits_with(1).says("join --anew");
+    let starts = || d.log().matches("the node is running").count();
+    let earlier_starts = starts();
     d.run(&["rotate-keys"]).success().says("new keys");
-    let has_begun_anew = || d.log().matches("the node is running").count() == 2;
+    let has_begun_anew = || starts() == earlier_starts + 1;
     d.await_status("the node under its new keys", |status| has_begun_anew() && status["node"] == node);
     assert_ne!(keys(), before);
     d.send(&studies[1].files);
@@ -299,6 +299,7 @@ fn the_core_decides_on_quotas_and_members() {
     run_cases(
         Federation::found(&ALLIANCE[..=D], &[]),
         cases![
+            crate::lookup_budget::status_shows_the_budget_and_the_core_raises_it,
             a_hospital_gets_a_larger_quota_from_the_core_and_not_from_itself,
             a_hospital_joins_a_federation_at_work_and_is_sent_away_again
         ],

@@ -148,9 +148,7 @@ fn a_holder_that_hears_of_no_certificate_refuses_and_says_that_it_is_cut_off() {
     fetch(&federation, second).success();
 }
 
-#[test]
-fn without_any_core_node_a_new_patients_study_is_in_a_partial_history_and_opens() {
-    let mut federation = Federation::found(&[ALLIANCE[A], ALLIANCE[D]], &[]);
+pub fn without_any_core_node_a_new_patients_study_is_in_a_partial_history_and_opens(federation: &mut Federation) {
     let study = &federation.phantom(&["--patients", "2", "--slices", "2"]).examinations("SITED")[0];
     let patient = study.patient("SITED");
     federation.nodes[A].kill();

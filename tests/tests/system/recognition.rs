@@ -1,7 +1,7 @@
 //! Mutual recognition between real nodes: order checks, decisions, their figures, evidence copies and alerts.
 
 mod citation;
-mod standards;
+pub mod standards;
 pub mod studies;
 
 use std::path::PathBuf;

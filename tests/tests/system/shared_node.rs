@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Scratch, Seat, dcmtk, entries_of, objects, small_objects,
-    warns,
+    A, ALLIANCE, B, Client, Federation, Node, Role, Sample, Scratch, Seat, cases, dcmtk, entries_of, objects,
+    run_cases, small_objects, warns,
 };
 
 use crate::hl7::feed::{Feed, append_config};
@@ -74,9 +74,7 @@ fn an_added_site_waits_for_the_core_and_then_registers_its_studies() {
     });
 }
 
-#[test]
-fn a_site_fetches_its_siblings_study_with_consent_and_has_every_page() {
-    let (federation, sample) = two_sites_and_a_study();
+fn a_site_fetches_its_siblings_study_with_consent_and_has_every_page((federation, sample): &(Federation, Sample)) {
     let node = &federation.nodes[A];
     let desk = Client::new_user(node, "desk", &["--role", "registrar"]);
     let doctor = Client::new_user(node, "li", &["--role", "physician,registrar,administrator", "--site", "clinic"]);
@@ -164,9 +162,7 @@ fn a_site_neither_sees_nor_changes_what_its_sibling_must_review() {
     }
 }
 
-#[test]
-fn the_status_counts_only_the_consultations_of_the_users_site() {
-    let (federation, sample) = two_sites_and_a_study();
+fn the_status_counts_only_the_consultations_of_the_users_site((federation, sample): &(Federation, Sample)) {
     let node = &federation.nodes[A];
     node.await_status("documents are active", |_| node.ask(&["members"])["protocol"] != 1);
     let users = ["hospital-a", "clinic"]
@@ -178,4 +174,15 @@ fn the_status_counts_only_the_consultations_of_the_users_site() {
     let warning = "1 consultations have no expert";
     node.await_status("the operator is warned", |status| tessera_tests::warns(status, warning));
     assert_eq!(users.map(|it| tessera_tests::warns(&it.get("/api/v1/status").json(), warning)), [true, false]);
+}
+
+#[test]
+fn siblings_share_a_study_by_consent_and_count_their_own_consultations() {
+    run_cases(
+        two_sites_and_a_study(),
+        cases![
+            a_site_fetches_its_siblings_study_with_consent_and_has_every_page,
+            the_status_counts_only_the_consultations_of_the_users_site
+        ],
+    );
 }

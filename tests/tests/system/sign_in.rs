@@ -3,9 +3,7 @@
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tessera_tests::{
-    A, ALLIANCE, B, Client, Federation, Node, Role, Scratch, Seat, dcmtk, run, small_objects, tessera_program,
-};
+use tessera_tests::{A, ALLIANCE, B, Client, Federation, Node, Scratch, dcmtk, run, small_objects, tessera_program};
 
 const PASSWORD: &str = "长城 correct horse";
 
@@ -55,9 +53,7 @@ fn the_first_account_closes_the_node_for_good() {
     assert_eq!(program.get("/dicom-web/studies").code(), "account.invalid_token");
 }
 
-#[test]
-fn a_fetch_is_the_signed_in_users_at_both_hospitals() {
-    let federation = Federation::found(&[ALLIANCE[A], Seat::new("hospital-b", "SITEB", Role::Member)], &[]);
+pub fn a_fetch_is_the_signed_in_users_at_both_hospitals(federation: &Federation) {
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
     let sample = small_objects(&federation.scratch.folder("images"), 1, 1, 2, "SITEA").remove(0);
     holder.send(&[&sample.file]);

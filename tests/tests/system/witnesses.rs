@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use tessera_tests::{A, ALLIANCE, D, Federation, REGULATOR, tessera};
+use tessera_tests::{A, D, Federation, REGULATOR, tessera};
 
 /// The line that a signer added to a note, with its newline.
 fn line_of(note: &str, signer: &str) -> String {
@@ -62,9 +62,7 @@ fn changes_are_found(exported: &str) {
     verify("2").success();
 }
 
-#[test]
-fn members_sign_as_witnesses_and_anybody_can_check_whose_signatures_count() {
-    let mut federation = Federation::found(&ALLIANCE, &[]);
+pub fn members_sign_as_witnesses_and_anybody_can_check_whose_signatures_count(federation: &mut Federation) {
     let exported = federation.scratch.path().join("exported").display().to_string();
     let export = ["export", "--witnesses", &exported];
     let states = federation.settle();
@@ -92,4 +90,7 @@ fn members_sign_as_witnesses_and_anybody_can_check_whose_signatures_count() {
     federation.nodes[A].run(&["export", &exported]).success();
     let unsigned = tessera(&["verify", &exported]).success();
     assert!(!unsigned.stdout.contains("Witness"), "{}", unsigned.stdout);
+
+    federation.nodes[D].start();
+    federation.settle();
 }

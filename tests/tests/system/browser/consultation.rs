@@ -7,7 +7,8 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tessera_tests::{
-    ALLIANCE, Federation, REGULATOR, Role, Seat, WORK_DEADLINE, objects, run, tests_folder, wait_until,
+    ALLIANCE, Federation, REGULATOR, Role, Seat, WORK_DEADLINE, cases, objects, run, run_cases, tests_folder,
+    wait_until,
 };
 
 const SEATS: [Seat; 3] =
@@ -86,15 +87,13 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
     prepare(&federation);
     let setup = write_setup(&federation);
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
-    let walk = |name: &str| {
+    let walk = |names: &str| {
         let mut node = Command::new("node");
-        node.arg(tests_folder().join("js/console_consultation.mjs")).args([&setup, &shots]).arg(name);
+        node.arg(tests_folder().join("js/console_consultation.mjs")).args([&setup, &shots]).arg(names);
         run(node).success();
     };
 
-    for name in ["figuresBefore", "nobodyEligible", "reading", "audit"] {
-        walk(name);
-    }
+    walk("figuresBefore,nobodyEligible,reading,audit");
     // A start sends the tally of critical findings, which is otherwise due the next day.
     federation.nodes[TOWNSHIP].kill();
     federation.nodes[TOWNSHIP].start();
@@ -104,13 +103,9 @@ fn the_console_takes_a_township_ct_to_a_signed_report_and_back() {
         let rows = statistics["rows"].as_array()?;
         ["corrected", "critical_in_time"].into_iter().all(|name| rows.iter().any(|it| it[name] == 1)).then_some(())
     });
-    for name in ["figuresAfter", "panelRequest"] {
-        walk(name);
-    }
+    walk("figuresAfter,panelRequest");
     federation.nodes[TOWNSHIP].run(&["erase", STUDIES[1][0], "--reason", "registered by mistake"]).success();
-    for name in ["panel", "administration"] {
-        walk(name);
-    }
+    walk("panel,administration");
 
     let township = &federation.nodes[TOWNSHIP];
     township
@@ -141,11 +136,9 @@ fn the_console_takes_a_referral_to_the_county_and_its_result_back() {
     run(node).success();
 }
 
-#[test]
-fn a_readers_images_stay_on_the_screen_while_a_series_is_added() {
-    let federation = Federation::found(&SEATS, &[]);
-    prepare(&federation);
-    let (setup, township, study) = (write_setup(&federation), &federation.nodes[TOWNSHIP], STUDIES[1][0]);
+fn a_readers_images_stay_on_the_screen_while_a_series_is_added((federation, setup): &(Federation, PathBuf)) {
+    let township = &federation.nodes[TOWNSHIP];
+    let study = STUDIES[1][0];
     let request = "consult request --service hosted --question 请阅片 --history 咳嗽 --agreement verbal --study";
     let case = township.ask(&Vec::from_iter(request.split(' ').chain([study, "--expert", "resident@county"])));
     let mut slice = slices(STUDIES[1]).remove(0);
@@ -154,21 +147,32 @@ fn a_readers_images_stay_on_the_screen_while_a_series_is_added() {
     let later = objects(&federation.scratch.folder("later"), &[slice]).remove(0).file;
     federation.settle();
     let mut node = Command::new("node");
-    node.arg(tests_folder().join("js/console_later_series.mjs")).args([setup, federation.scratch.folder("shots")]);
+    node.arg(tests_folder().join("js/console_later_series.mjs")).args([setup, &federation.scratch.folder("shots")]);
     node.arg(case["summary"]["id"].as_str().expect("an ID")).arg(township.command().get_program());
     node.arg("import").arg(later).arg("--dir").arg(&township.directory);
     run(node).success();
 }
 
-#[test]
-fn a_resident_at_another_hospital_completes_a_teaching_exercise() {
-    let federation = Federation::found(&SEATS, &[]);
-    prepare(&federation);
+fn a_resident_at_another_hospital_completes_a_teaching_exercise((federation, setup): &(Federation, PathBuf)) {
     let added = federation.nodes[TOWNSHIP].run(&["user", "add", "checker", "--role", "radiologist"]).success().stdout;
     let password = added.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
     let shots = std::env::var_os("TESSERA_SHOTS").map_or_else(|| federation.scratch.folder("shots"), PathBuf::from);
     let mut node = Command::new("node");
-    node.arg(tests_folder().join("js/console_teaching.mjs")).args([write_setup(&federation), shots]).arg(password);
+    node.arg(tests_folder().join("js/console_teaching.mjs")).args([setup, &shots]).arg(password);
     run(node).success();
     assert_eq!(federation.nodes[COUNTY].status().expect("a status")["objects"], 0, "a teaching copy counts nowhere");
+}
+
+#[test]
+fn a_resident_completes_an_exercise_and_reads_a_study_that_grows() {
+    let federation = Federation::found(&SEATS, &[]);
+    prepare(&federation);
+    let setup = write_setup(&federation);
+    run_cases(
+        (federation, setup),
+        cases![
+            a_resident_at_another_hospital_completes_a_teaching_exercise,
+            a_readers_images_stay_on_the_screen_while_a_series_is_added
+        ],
+    );
 }

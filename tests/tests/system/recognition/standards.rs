@@ -119,12 +119,10 @@ fn quality_rules_are_validated(federation: &Federation) {
     await_reasons(b, "LM001", CHEST.uid, &[]);
 }
 
-#[test]
-fn unknown_descriptions_and_order_codes_await_a_person_and_are_never_guessed() {
-    let federation = Federation::found(&SEATS[..2], &[]);
+pub fn unknown_descriptions_and_order_codes_await_a_person_and_are_never_guessed(federation: &Federation) {
     let (a, b) = (&federation.nodes[A], &federation.nodes[B]);
     let package = Study { description: "体检套餐三", body_part: "", ..CHEST };
-    store(&federation, A, &[package]);
+    store(federation, A, &[package]);
     let waiting = |node: &Node| -> Value {
         let review = node.ask(&["recognition", "unmapped"]);
         list(&review["unmapped"]).iter().map(|it| json!([it["text"], it["studies"]])).collect()
@@ -146,7 +144,7 @@ fn unknown_descriptions_and_order_codes_await_a_person_and_are_never_guessed() {
         b.run(&[
             "recognition",
             "import-codes",
-            &file(&federation, "codes.csv", gbk(&format!("院内编码,互认项目编码\n{rows}"))),
+            &file(federation, "codes.csv", gbk(&format!("院内编码,互认项目编码\n{rows}"))),
         ])
     };
     load("YZ210300001,CT-CHEST\nYZ210300002,CT-NOTHING\n").exits_with(1).says("line 3");
