@@ -27,6 +27,9 @@ const QUIET_PERIOD_MS: u64 = 500;
 /// Folders of a node that a test may put on small disks: its ledger, and what a core node has beside it.
 pub const SMALL_DISKS: [&str; 2] = ["federation", "core"];
 
+/// Environment variables and their values.
+pub(crate) type Environment = Vec<(&'static str, OsString)>;
+
 /// What a node is in its federation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -103,7 +106,10 @@ pub struct Node {
     logs: PathBuf,
     /// Where it runs and hospital devices reach it, if not on loopback.
     place: Option<Place>,
-    environment: Vec<(&'static str, OsString)>,
+    /// For the node and all its commands.
+    machine_environment: Environment,
+    /// For the node alone. It overrides the machine's.
+    environment: Environment,
     /// Replaces the program that the tests run by default.
     program: Option<PathBuf>,
     /// Folders on file systems of their own, and the size of each in MiB.
@@ -134,6 +140,19 @@ impl Node {
         node
     }
 
+    /// The same on loopback, with variables for the node and all its commands.
+    #[track_caller]
+    pub(crate) fn init_in(environment: &Environment, scratch: &Scratch, seat: Seat) -> Node {
+        let node = Node::existing(scratch, seat, Ports::free(seat)).in_environment(environment);
+        node.create(viewer_folder().as_deref());
+        node
+    }
+
+    /// Sets variables for the node and all its commands.
+    pub(crate) fn in_environment(self, environment: &Environment) -> Node {
+        Node { machine_environment: environment.clone(), ..self }
+    }
+
     /// A handle for the node whose directory is, or will be, in the scratch folder. Nothing is created or started.
     pub fn existing(scratch: &Scratch, seat: Seat, ports: Ports) -> Node {
         let Ports { dicom, http, core, peer } = ports;
@@ -146,6 +165,7 @@ impl Node {
             peer,
             logs: scratch.path().to_path_buf(),
             place: None,
+            machine_environment: Vec::new(),
             environment: Vec::new(),
             program: None,
             small_disks: None,
@@ -225,7 +245,9 @@ impl Node {
 
     /// Its program, without arguments.
     pub fn command(&self) -> Command {
-        Command::new(self.program.clone().unwrap_or_else(tessera_program))
+        let mut command = Command::new(self.program.clone().unwrap_or_else(tessera_program));
+        command.envs(self.machine_environment.iter().cloned());
+        command
     }
 
     /// Its program is replaced by one that knows the next version of the protocol.

@@ -3,23 +3,34 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use crate::node::Environment;
 use crate::{Process, START_DEADLINE, Scratch, free_port, run, tests_folder, wait_until};
 
 pub struct S3 {
     process: Option<Process>,
     folder: PathBuf,
     ports: [u16; 8],
+    /// The variables that shift its clients' clock, if any do.
+    client_clock: Environment,
 }
 
 impl S3 {
     /// Starts a server with the empty bucket `images`.
     #[track_caller]
     pub fn start(scratch: &Scratch) -> S3 {
-        let mut s3 = S3 { process: None, folder: scratch.folder("s3"), ports: [(); 8].map(|()| free_port()) };
+        S3::start_for_clock(scratch, &Environment::new())
+    }
+
+    /// The same for clients whose clock these variables shift. Its certificate is valid by that clock. SeaweedFS reads
+    /// the real clock and would refuse their signatures, so it then runs without authentication.
+    #[track_caller]
+    pub(crate) fn start_for_clock(scratch: &Scratch, clock: &Environment) -> S3 {
+        let ports = [(); 8].map(|()| free_port());
+        let mut s3 = S3 { process: None, folder: scratch.folder("s3"), ports, client_clock: clock.clone() };
         let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=s3 -keyout key.pem \
             -out ca.pem -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE";
         let mut openssl = Command::new("openssl");
-        openssl.args(request.split(' ')).current_dir(&s3.folder);
+        openssl.args(request.split(' ')).current_dir(&s3.folder).envs(clock.iter().cloned());
         run(openssl).success();
         s3.resume();
         s3
@@ -37,17 +48,32 @@ impl S3 {
         let mut command = Command::new(tests_folder().join("s3-server.sh"));
         command.arg(&self.folder).args(self.ports.map(|port| port.to_string()));
         command.args(["-s3.key.file=key.pem", "-s3.cert.file=ca.pem"]);
+        let is_anonymous = !self.client_clock.is_empty();
+        if is_anonymous {
+            command.args(["-s3.config=", "-s3.iam=false"]);
+            // SeaweedFS would also take an identity from these variables.
+            command.env_remove("AWS_ACCESS_KEY_ID").env_remove("AWS_SECRET_ACCESS_KEY");
+        }
         self.process = Some(Process::start("s3", &self.folder, command));
-        // An administrator's first upload creates the bucket.
         wait_until("the S3 server stores an object", START_DEADLINE, || {
-            let secret = std::fs::read_to_string(self.secret_key_file()).ok()?;
-            let mut curl = Command::new("curl");
-            curl.args(["--fail", "--noproxy", "*", "--max-time", "10", "--aws-sigv4", "aws:amz:us-east-1:s3"]);
-            curl.args(["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-X", "PUT", "--data", "ready"]);
-            curl.args(["--user", &format!("tester:{}", secret.trim()), "--cacert"]).arg(self.ca_file());
-            curl.arg(format!("{}/images/ready", self.endpoint()));
-            (run(curl).code == Some(0)).then_some(())
+            // Only an administrator's first upload creates the bucket. This request fails once it exists.
+            if is_anonymous {
+                self.put("images", "");
+            }
+            self.put("images/ready", "ready").then_some(())
         });
+    }
+
+    /// Returns whether the server accepted the request.
+    fn put(&self, path: &str, content: &str) -> bool {
+        let Ok(secret) = std::fs::read_to_string(self.secret_key_file()) else { return false };
+        let mut curl = Command::new("curl");
+        curl.envs(self.client_clock.iter().cloned());
+        curl.args(["--fail", "--noproxy", "*", "--max-time", "10", "--aws-sigv4", "aws:amz:us-east-1:s3"]);
+        curl.args(["-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "-X", "PUT", "--data", content]);
+        curl.args(["--user", &format!("tester:{}", secret.trim()), "--cacert"]).arg(self.ca_file());
+        curl.arg(format!("{}/{path}", self.endpoint()));
+        run(curl).code == Some(0)
     }
 
     pub fn endpoint(&self) -> String {

@@ -1,15 +1,17 @@
-//! The rehearsal's clock, which can move to a later day, and its dates in the federation's time zone.
+//! The rehearsal's clock, which begins at a fixed time and can move to a later day, and its dates in China.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::calendar::{CHINA_OFFSET_HOURS, dashed_date, utc_seconds};
+use crate::calendar::{CHINA_OFFSET_HOURS, dashed_date, utc_seconds as real_seconds};
 pub(super) use crate::calendar::{DAY_SECONDS, date};
 
-/// China's, except in the two hours before its midnight: a rehearsal is one day. Both zones then have the same date.
-pub static UTC_OFFSET_HOURS: LazyLock<usize> =
-    LazyLock::new(|| if (14..16).contains(&(utc_seconds() / 3600 % 24)) { 0 } else { CHINA_OFFSET_HOURS });
-static TODAY: LazyLock<usize> = LazyLock::new(|| local_seconds() / DAY_SECONDS);
+/// Tuesday, 13 January 2026, at 09:00 in China. Recent studies lie on both sides of a year's end, and no day, budget or
+/// backup turns for 15 hours.
+const START_SECONDS: usize = 1_768_266_000;
+const FIRST_DAY: usize = (START_SECONDS + CHINA_OFFSET_HOURS * 3600) / DAY_SECONDS;
+
+static REAL_START_SECONDS: LazyLock<usize> = LazyLock::new(real_seconds);
 static DAYS_PASSED: AtomicUsize = AtomicUsize::new(0);
 
 /// Moves the clock of the HIS and the modalities to this many days after the first.
@@ -17,8 +19,20 @@ pub fn go_to(day: usize) {
     DAYS_PASSED.store(day, Ordering::Relaxed);
 }
 
+/// How far the clock is ahead of the real one, this many days after the first.
+pub fn shift_seconds(day: usize) -> i32 {
+    let shift = (START_SECONDS + day * DAY_SECONDS) as i64 - *REAL_START_SECONDS as i64;
+    shift.try_into().expect("less than 68 years")
+}
+
+/// Seconds since 1970, on the first day.
+pub fn utc_seconds() -> usize {
+    let real_start = *REAL_START_SECONDS;
+    START_SECONDS + real_seconds() - real_start
+}
+
 fn local_seconds() -> usize {
-    utc_seconds() + *UTC_OFFSET_HOURS * 3600
+    utc_seconds() + CHINA_OFFSET_HOURS * 3600
 }
 
 /// Counts back from the first day.
@@ -27,7 +41,7 @@ pub fn days_ago(days: usize) -> String {
 }
 
 pub fn days_before(day: usize, days: usize) -> String {
-    date(*TODAY + day - days)
+    date(FIRST_DAY + day - days)
 }
 
 /// `YYYY-MM`.

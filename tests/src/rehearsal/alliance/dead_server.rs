@@ -6,16 +6,17 @@ use std::time::Instant;
 use serde_json::Value;
 
 use super::Alliance;
+use crate::node::Environment;
 use crate::rehearsal::driver::{Driver, Host};
 use crate::rehearsal::population::Successor;
-use crate::rehearsal::{Attempt, count, list, text};
+use crate::rehearsal::{Attempt, calendar, count, list, text};
 use crate::{Node, Ports, S3, Scratch, Seat, free_port};
 
 const COUNTY: Host = Host::County;
 const SHEET: &str = "sheet.txt";
 
-pub fn add_copy(scratch: &Scratch, county: &Node) -> S3 {
-    let s3 = S3::start(scratch);
+pub fn add_copy(scratch: &Scratch, clock: &Environment, county: &Node) -> S3 {
+    let s3 = S3::start_for_clock(scratch, clock);
     let mut section: toml::Table = s3.section("cloud").parse().expect("TOML");
     section["off_site"][0].as_table_mut().expect("a section").remove("interval_ms");
     edit_configuration(county, |all| all.extend(section));
@@ -34,6 +35,7 @@ impl Alliance {
     fn machine(&self, name: &'static str) -> Node {
         let Node { seat, dicom, http, core, peer, .. } = *self.node(COUNTY);
         Node::existing(&self.federation.scratch, Seat { name, ..seat }, Ports { dicom, http, core, peer })
+            .in_environment(&self.clock)
     }
 
     fn ca_file(&self) -> String {
@@ -49,7 +51,7 @@ impl Alliance {
         standby
     }
 
-    /// S3 refuses a client whose clock is months ahead.
+    /// The S3 server's certificate expires after a month.
     pub(super) fn remove_copy(&mut self) {
         self.s3 = None;
         edit_configuration(self.node(COUNTY), |all| drop(all.remove("off_site")));
@@ -77,7 +79,7 @@ impl Alliance {
     /// marks its own overview as partial, which the truth allows only for the promotion.
     pub fn isolate_county(&mut self, driver: &Driver) -> Attempt {
         self.links.cut(Some(COUNTY as usize));
-        let cut = std::time::UNIX_EPOCH.elapsed().expect("a clock").as_secs();
+        let cut = calendar::utc_seconds() as u64;
         self.await_county(driver, "off_site", |it| it[0]["records_copied_at"].as_u64() > Some(cut))?;
         self.s3.iter_mut().for_each(S3::stop);
         Ok(())

@@ -1,5 +1,6 @@
 //! Sets up the nodes and the PACS, and causes their outages. Only this module uses the command line.
 
+mod clock;
 mod dead_server;
 mod procedures;
 
@@ -10,14 +11,18 @@ use rocksdb::DB;
 use serde_json::json;
 
 use super::Attempt;
-use super::calendar::UTC_OFFSET_HOURS;
 use super::driver::{Account, CORE_DOCTOR, Driver, Endpoint, Host, PASSWORD, office, reader};
 use super::options::{Options, seconds};
 use super::oversight::directory;
 use super::truth::{Doctor, Site};
 use super::wire::dicom::modality_title;
 use super::wire::links::Links;
-use crate::{Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, free_port, let_pass};
+use crate::federation::ticket;
+use crate::node::Environment;
+use crate::{
+    Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, WORK_DEADLINE, free_port, let_pass, run, socket,
+    wait_until,
+};
 
 /// In the order of [`Host`]. The core is a node of its own, so that both hospitals can lose it.
 const SEATS: [Seat; 4] = [
@@ -48,12 +53,15 @@ pub struct Alliance {
     pub federation: Federation,
     pub pacs: Orthanc,
     links: Links,
+    /// Every machine needs these variables to be on the rehearsal's calendar.
+    clock: Environment,
 }
 
 impl Alliance {
     pub fn found(options: &Options, doctors: &[Doctor]) -> (Alliance, Driver) {
         let scratch = Scratch::new();
-        let nodes = Vec::from(SEATS.map(|seat| Node::init(&scratch, seat)));
+        let clock = clock::first_day(&scratch);
+        let nodes = Vec::from(SEATS.map(|seat| Node::init_in(&clock, &scratch, seat)));
         let round_trip = Duration::from_millis(options.round_trip_ms as u64);
         let mut links = Links::new(round_trip);
         let endpoints = Vec::from(Host::ALL.map(|host| {
@@ -63,8 +71,8 @@ impl Alliance {
         // Orthanc collects all matches before it sends one, and a node cancels after this many.
         let settings = json!({"LimitFindResults": 1000});
         let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
-        let s3 = (options.deaths > 0).then(|| dead_server::add_copy(&scratch, &nodes[Host::County as usize]));
-        let mut alliance = Alliance { standby: None, s3, federation: Federation::of(scratch, nodes, &[]), pacs, links };
+        let s3 = (options.deaths > 0).then(|| dead_server::add_copy(&scratch, &clock, &nodes[Host::County as usize]));
+        let mut alliance = Alliance { standby: None, s3, federation: federate(scratch, nodes), pacs, links, clock };
         let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
         let sites = sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string())));
         let accounts = sites.flat_map(|(host, site)| alliance.add_accounts(host, &site, options, doctors)).collect();
@@ -103,17 +111,7 @@ impl Alliance {
         accounts
     }
 
-    fn set_time_zone(&self) {
-        let default = self.run(Host::Core, "policy show recognition-settings");
-        let text = default.replace("utc_offset_hours = 8", &format!("utc_offset_hours = {}", *UTC_OFFSET_HOURS));
-        if text != default {
-            let file = self.federation.scratch.file("settings.toml", text).display().to_string();
-            self.node(Host::Core).run(&["policy", "propose", "recognition-settings", &file]).success();
-        }
-    }
-
     fn prepare(&self, options: &Options) {
-        self.set_time_zone();
         self.run(Host::Core, "policy set --encounter-access true");
         self.run(Host::Core, &format!("quota city {}", 2 + options.backlog / 20_000));
         self.run(Host::City, &format!("ae add PACS --address {} --allow store", self.pacs.address()));
@@ -195,6 +193,28 @@ impl Alliance {
         self.federation.nodes[host as usize].start();
         self.publish_process(driver, host);
     }
+}
+
+/// Like [`Federation::of`], but dates the genesis by the core's clock.
+fn federate(scratch: Scratch, nodes: Vec<Node>) -> Federation {
+    let genesis = scratch.path().join("genesis").display().to_string();
+    let mut found = nodes[Host::Core as usize].command();
+    found.args(["found", "--name", "Test alliance", "--out", &genesis]).args(nodes.iter().map(ticket));
+    run(found).success();
+
+    let mut federation = Federation { nodes, scratch };
+    for node in &mut federation.nodes {
+        node.run(&["join", &genesis]).success();
+        node.start();
+    }
+    let core = &federation.nodes[Host::Core as usize];
+    wait_until("the new federation to activate its protocol", WORK_DEADLINE, || {
+        let members = socket::call(&core.directory, "/members")?;
+        (members["protocol"] == members["known_protocol"]).then_some(())
+    });
+    core.await_status("the index keys", |status| status["index_keys"]["pending_years"][0].is_null());
+    federation.settle();
+    federation
 }
 
 /// As the operator of a stopped node can. The values are encrypted, so they can only be deleted.

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use super::{Alliance, configure};
+use super::{Alliance, clock, configure};
 use crate::rehearsal::driver::{Account, Driver, Host, office};
 use crate::rehearsal::oversight::directory;
 use crate::rehearsal::truth::{Doctor, Exam, Site};
@@ -41,7 +41,7 @@ impl Alliance {
     }
 
     fn install(&mut self, driver: &mut Driver, seat: Seat, site: Site) {
-        let node = Node::init(&self.federation.scratch, seat);
+        let node = Node::init_in(&self.clock, &self.federation.scratch, seat);
         driver.endpoints.push(configure(&node, [site], &mut self.links, &driver.options));
         self.federation.nodes.push(node);
     }
@@ -210,11 +210,9 @@ impl Alliance {
 
     /// The nodes restart on that day, and their operators confirm the time (docs/operate/clocks.md).
     pub fn go_to(&mut self, driver: &Driver, hosts: &[Host], day: usize) -> Attempt {
-        let ahead_s = (day * calendar::DAY_SECONDS) as i32;
         for &host in hosts {
             self.stop(driver, host);
-            self.federation.nodes[host as usize].own_clock();
-            self.node(host).set_clock(ahead_s);
+            clock::set_day(&mut self.federation.nodes[host as usize], day);
         }
         self.remove_copy();
         calendar::go_to(day);
@@ -223,7 +221,7 @@ impl Alliance {
         if clock["state"] != "held" {
             return Err(format!("the core does not hold its clock on day {day}: {clock}"));
         }
-        hosts.iter().for_each(|host| self.node(*host).confirm_clock(ahead_s));
+        hosts.iter().for_each(|host| self.node(*host).confirm_clock(calendar::shift_seconds(day)));
         Ok(())
     }
 }
