@@ -68,8 +68,10 @@ impl dyn Runtime {
     }
 
     /// A worker's pause between two rounds. Unlike in `sleep`, the worker counts as busy, because work may be due.
+    /// A long pause, which follows a slow round, is a deadline like any other.
     pub(crate) async fn pace(&self, pause: Duration) {
-        let _busy = Busy::current();
+        const BUSY_MAX: Duration = Duration::from_secs(4);
+        let _busy = if pause <= BUSY_MAX { Busy::current() } else { None };
         self.sleep(pause).await;
     }
 

@@ -119,7 +119,8 @@ fn a_worker_is_busy_from_its_wakeup_until_it_waits_for_an_event_or_a_deadline() 
     supervisor.spawn_critical("paced", async move {
         awaited.fired().await;
         runtime.pace(Duration::from_secs(1)).await;
-        runtime.sleep(Duration::from_secs(10)).await;
+        runtime.sleep(Duration::from_secs(1)).await;
+        runtime.pace(Duration::from_secs(60)).await;
         Ok::<(), String>(())
     });
     assert_eq!(idleness.busy_workers(), ["paced"], "it has not started");
@@ -134,6 +135,8 @@ fn a_worker_is_busy_from_its_wakeup_until_it_waits_for_an_event_or_a_deadline() 
     assert!(idle.as_mut().now_or_never().is_none(), "it pauses between rounds");
     executor.advance(1);
     assert!(idle.now_or_never().is_some(), "it waits for a deadline");
+    executor.advance(2 * SECOND_MS);
+    assert!(idleness.busy_workers().is_empty(), "a long pause is a deadline");
     executor.advance(HOUR_MS);
     assert!(idleness.busy_workers().is_empty(), "it has ended");
 }

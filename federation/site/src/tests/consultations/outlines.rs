@@ -57,19 +57,23 @@ fn an_expert_who_has_not_accepted_is_told_to_do_so() {
     let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
     let placeholder = stored(&alliance, B, &id).state.study().uid.to_string();
     let note = Step::Note { text: "请看右肺".into(), key_image: None };
-    for (answer, code) in [
-        (alliance.fetch("resident", &id, CHEST), "consultation.not_found"),
-        (alliance.fetch("resident", &id, &placeholder), "consultation.not_allowed"),
-        (alliance.act("resident", &id, note), "consultation.not_allowed"),
+    for answer in [
+        alliance.fetch("resident", &id, CHEST),
+        alliance.fetch("resident", &id, &placeholder),
+        alliance.act("resident", &id, note),
     ] {
         let error = answer.unwrap_err();
-        assert_eq!(error.code(), code);
-        let says = crate::text::Message::of(&error).or_code(code);
-        assert!(says.as_str().contains("must be accepted before its images come"), "{says}");
+        assert_eq!(error.code(), "consultation.not_allowed");
+        let says = crate::text::Message::of(&error);
+        assert_eq!(says.as_str(), "a routed case must be accepted before its details and images come");
         assert!(says.chinese().contains("须先接诊"), "{}", says.chinese());
     }
     alliance.act("resident", &id, Step::Accept).unwrap();
     alliance.fetch("resident", &id, CHEST).unwrap();
+    let other = alliance.act("resident", &id, Step::Accept).unwrap_err();
+    let says = crate::text::Message::of(&other).or_code(other.code());
+    assert!(says.as_str().starts_with("you cannot accept"), "{says}");
+    assert!(says.chinese().starts_with("当前无法执行此操作"), "{}", says.chinese());
 }
 
 #[test]

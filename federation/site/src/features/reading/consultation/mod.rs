@@ -107,12 +107,9 @@ pub enum ConsultationError {
     Incomplete(Vec<&'static str>),
     #[error("{}", message!("{field}: {why}"))]
     Invalid { field: &'static str, why: String },
-    #[error("no such consultation, or no such part of it. A routed case must be accepted before its images come")]
+    #[error("no such consultation, or no such part of it")]
     NotFound,
-    #[error(
-        "you cannot {0} in this consultation now; it may have been closed or reassigned. A routed case must be \
-         accepted before its images come"
-    )]
+    #[error("{}", not_allowed(.0))]
     NotAllowed(&'static str),
     #[error("{}", message!("consultation {_0} is already open for this study and service"))]
     AlreadyOpen(ConsultationId),
@@ -144,6 +141,16 @@ pub enum ConsultationError {
     ReferralNotFound,
     #[error("the referral has changed, and no longer allows this")]
     ReferralChanged,
+}
+
+/// What [`ConsultationError::NotAllowed`] names for any step in a case of which this site has only the outline.
+const BEFORE_ACCEPTANCE: &str = "work before acceptance";
+
+fn not_allowed(step: &str) -> crate::text::Message {
+    match step {
+        BEFORE_ACCEPTANCE => message!("a routed case must be accepted before its details and images come"),
+        _ => format!("you cannot {step} in this consultation now; it may have been closed or reassigned").into(),
+    }
 }
 
 fn invalid(field: &'static str, why: impl Into<String>) -> SiteError {

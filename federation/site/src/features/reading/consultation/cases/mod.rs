@@ -141,7 +141,9 @@ impl Cases {
             && !case.appraisals_open_to(caller).contains(&step)
             && !case.diagnosis_steps_open_to(caller).contains(&step)
         {
-            return Err(ConsultationError::NotAllowed(step).into());
+            let must_accept = case.state.request.is_outline() && self.steps_open_to(caller, case).contains(&"accept");
+            let refused = if must_accept { super::BEFORE_ACCEPTANCE } else { step };
+            return Err(ConsultationError::NotAllowed(refused).into());
         }
         let limit = match step {
             "note" | "supplement" | "request-material" | "return" | "reopen" | "correct" => ENTRIES_MAX,

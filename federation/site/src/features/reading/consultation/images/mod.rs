@@ -40,6 +40,9 @@ const RETRY_MS_MAX: u64 = 120_000;
 type Job = (ConsultationId, EntryId, String, Option<CopyId>);
 
 fn listed(case: &Case, uid: &str) -> Result<Study> {
+    if case.state.request.is_outline() {
+        return Err(ConsultationError::NotAllowed(super::BEFORE_ACCEPTANCE).into());
+    }
     let found = case.state.studies.iter().find(|it| it.uid.as_str() == uid.trim());
     Ok(found.cloned().ok_or(ConsultationError::NotFound)?)
 }
