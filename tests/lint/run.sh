@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints the shell, Python, JavaScript, TypeScript and OpenAPI files below a directory: `run.sh [DIR]`, by default the repository.
+# Lints the shell, C, Python, JavaScript, TypeScript and OpenAPI files below a directory: `run.sh [DIR]`, by default the repository.
 # Python, JavaScript and TypeScript outside tests are also type-checked. Files listed in exempt.txt are skipped.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -32,6 +32,7 @@ project_of() {
 
 scripts='\.([cm]?[jt]s|[jt]sx)$'
 check shellcheck < <(files_matching '\.sh$|^\.ci/')
+check cc -fsyntax-only -Wall -Wextra -Werror < <(files_matching '\.c$')
 check "$tools/python/bin/ruff" check --quiet --no-cache --config "$here/ruff.toml" < <(files_matching '\.py$')
 check "$tools/python/bin/mypy" --strict --no-error-summary --python-version 3.11 --cache-dir "$cache/mypy" \
     < <(files_matching '^(node|packaging)/.*\.py$')

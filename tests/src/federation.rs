@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::node::{Node, Role, Seat, WORK_DEADLINE, entries_of};
-use crate::{Scratch, dcmtk, files_below, socket, tessera};
+use crate::{Scratch, dcmtk, files_below, run, socket, tessera};
 
 /// Three core hospitals, one that follows, and a regulator: what most tests need.
 pub const ALLIANCE: [Seat; 5] = [
@@ -90,11 +90,10 @@ impl Federation {
 #[track_caller]
 pub fn join_all(genesis: &Path, nodes: &[Node], options: &[&str]) {
     let genesis = genesis.display().to_string();
-    let tickets: Vec<String> = nodes.iter().map(|node| ticket(node).display().to_string()).collect();
-    let mut found = vec!["found", "--name", "Test alliance", "--out", &genesis];
-    found.extend(options);
-    found.extend(tickets.iter().map(String::as_str));
-    tessera(&found).success();
+    // The first node's clock dates the genesis.
+    let mut found = nodes[A].command();
+    found.args(["found", "--name", "Test alliance", "--out", &genesis]).args(options).args(nodes.iter().map(ticket));
+    run(found).success();
     for node in nodes {
         node.run(&["join", &genesis]).success();
     }

@@ -17,12 +17,8 @@ use super::oversight::directory;
 use super::truth::{Doctor, Site};
 use super::wire::dicom::modality_title;
 use super::wire::links::Links;
-use crate::federation::ticket;
 use crate::node::Environment;
-use crate::{
-    Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, WORK_DEADLINE, free_port, let_pass, run, socket,
-    wait_until,
-};
+use crate::{Client, Federation, Node, Orthanc, Role, S3, Scratch, Seat, free_port, let_pass};
 
 /// In the order of [`Host`]. The core is a node of its own, so that both hospitals can lose it.
 const SEATS: [Seat; 4] = [
@@ -72,7 +68,8 @@ impl Alliance {
         let settings = json!({"LimitFindResults": 1000});
         let pacs = Orthanc::start("PACS", &[("TESSERA", nodes[Host::City as usize].dicom)], settings);
         let s3 = (options.deaths > 0).then(|| dead_server::add_copy(&scratch, &clock, &nodes[Host::County as usize]));
-        let mut alliance = Alliance { standby: None, s3, federation: federate(scratch, nodes), pacs, links, clock };
+        let mut alliance =
+            Alliance { standby: None, s3, federation: Federation::of(scratch, nodes, &[]), pacs, links, clock };
         let sites = Site::all(options.townships).into_iter().map(|site| (Host::of(site), site.to_string()));
         let sites = sites.chain([Host::Core, Host::Regulator].map(|host| (host, host.to_string())));
         let accounts = sites.flat_map(|(host, site)| alliance.add_accounts(host, &site, options, doctors)).collect();
@@ -193,28 +190,6 @@ impl Alliance {
         self.federation.nodes[host as usize].start();
         self.publish_process(driver, host);
     }
-}
-
-/// Like [`Federation::of`], but dates the genesis by the core's clock.
-fn federate(scratch: Scratch, nodes: Vec<Node>) -> Federation {
-    let genesis = scratch.path().join("genesis").display().to_string();
-    let mut found = nodes[Host::Core as usize].command();
-    found.args(["found", "--name", "Test alliance", "--out", &genesis]).args(nodes.iter().map(ticket));
-    run(found).success();
-
-    let mut federation = Federation { nodes, scratch };
-    for node in &mut federation.nodes {
-        node.run(&["join", &genesis]).success();
-        node.start();
-    }
-    let core = &federation.nodes[Host::Core as usize];
-    wait_until("the new federation to activate its protocol", WORK_DEADLINE, || {
-        let members = socket::call(&core.directory, "/members")?;
-        (members["protocol"] == members["known_protocol"]).then_some(())
-    });
-    core.await_status("the index keys", |status| status["index_keys"]["pending_years"][0].is_null());
-    federation.settle();
-    federation
 }
 
 /// As the operator of a stopped node can. The values are encrypted, so they can only be deleted.
