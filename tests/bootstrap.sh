@@ -353,7 +353,9 @@ console() {
     have_npm || fail "the console is built with npm, which is missing. Install with: $advice"
     node -e 'process.exit(parseInt(process.versions.node) < 18 ? 1 : 0)' || fail "the console needs Node.js 18 or newer"
     say "building the console (log: $cache/logs/console.log)"
-    logged console "$script" build || fail "cannot build the console; see $cache/logs/console.log"
+    logged console "$script" build && return 0
+    sed -n '/: ERROR: /s|^|node/console/|p' "$cache/logs/console.log" >&2
+    fail "cannot build the console; see $cache/logs/console.log"
 }
 
 # Installs shellcheck, ruff, mypy, openapi-spec-validator, ESLint and tsc, for tests/lint/run.sh. The stamp holds the versions that were installed.
