@@ -43,11 +43,18 @@ const ASSOCIATIONS_END_MAX: Duration = Duration::from_secs(5);
 /// Time for the answer to the request that asked for a restart.
 const RESTART_DELAY: Duration = Duration::from_millis(500);
 
+/// A development build reads the catalogue at its first use, when the node may have no file descriptor left.
+/// Translating any code loads all of it.
+fn load_messages() {
+    drop(tessera_site::text::Message::from("").or_code("account.locked").chinese());
+}
+
 pub async fn run(options: cli::Node) -> anyhow::Result<()> {
     if let Some(parent) = options.until_parent_ends {
         ending::end_with(parent)?;
     }
     connections::allow_open_files();
+    load_messages();
     let mut ending = Ending::listen()?;
     let home = Home::new(&options.dir.dir);
     // Never released before the process ends, because the databases close last. Their own lock refuses a second node.

@@ -27,6 +27,15 @@ fn half_a_request(from: Ipv4Addr, port: u16) -> Option<TcpStream> {
     Some(stream)
 }
 
+fn await_page(node: &Node) {
+    let page = node.url("/");
+    wait_until("a page", WORK_DEADLINE, || {
+        let mut curl = std::process::Command::new("curl");
+        curl.args(["--silent", "--fail", "--max-time", "5", "--output", "/dev/null", &page]);
+        (run(curl).code == Some(0)).then_some(())
+    });
+}
+
 #[test]
 fn unfinished_requests_take_nothing_from_senders_and_the_ledger() {
     let scratch = Scratch::new();
@@ -43,12 +52,7 @@ fn unfinished_requests_take_nothing_from_senders_and_the_ledger() {
     let studies = phantom.examinations("SITEA").len() as u64;
     node.await_status("its studies", |status| entries_of(status, "study") == studies && status["outbox_pending"] == 0);
     // Those that said nothing are let go, whether they leave or not.
-    let page = node.url("/");
-    wait_until("a page", WORK_DEADLINE, || {
-        let mut curl = std::process::Command::new("curl");
-        curl.args(["--silent", "--fail", "--max-time", "5", "--output", "/dev/null", &page]);
-        (run(curl).code == Some(0)).then_some(())
-    });
+    await_page(&node);
     drop(held);
 }
 
@@ -59,6 +63,8 @@ fn a_system_without_open_files_ends_no_core_node() {
     node.start();
     let time = |status: &serde_json::Value| status["certified_at"].as_str().map(str::to_owned);
     let before = time(&node.await_status("a certificate", |status| time(status).is_some()));
+    // The status answers before the start is complete.
+    await_page(&node);
     // Standard input, output and errors: it has more already, and gets none.
     node.open_files_max(3);
     let_pass(STARVED_FOR);
