@@ -57,11 +57,8 @@ fn an_expert_who_has_not_accepted_is_told_to_do_so() {
     let id = alliance.request(new_case(CHEST, Service::Hosted)).unwrap();
     let placeholder = stored(&alliance, B, &id).state.study().uid.to_string();
     let note = Step::Note { text: "请看右肺".into(), key_image: None };
-    for answer in [
-        alliance.fetch("resident", &id, CHEST),
-        alliance.fetch("resident", &id, &placeholder),
-        alliance.act("resident", &id, note),
-    ] {
+    assert_eq!(error_code(alliance.fetch("resident", &id, CHEST)), Some("consultation.not_found"));
+    for answer in [alliance.fetch("resident", &id, &placeholder), alliance.act("resident", &id, note)] {
         let error = answer.unwrap_err();
         assert_eq!(error.code(), "consultation.not_allowed");
         let says = crate::text::Message::of(&error);

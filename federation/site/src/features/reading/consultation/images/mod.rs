@@ -40,7 +40,7 @@ const RETRY_MS_MAX: u64 = 120_000;
 type Job = (ConsultationId, EntryId, String, Option<CopyId>);
 
 fn listed(case: &Case, uid: &str) -> Result<Study> {
-    if case.state.request.is_outline() {
+    if case.state.request.is_outline() && case.state.study().uid.as_str() == uid.trim() {
         return Err(ConsultationError::NotAllowed(super::BEFORE_ACCEPTANCE).into());
     }
     let found = case.state.studies.iter().find(|it| it.uid.as_str() == uid.trim());
