@@ -25,9 +25,17 @@ struct Report {
 
 impl Report {
     fn of(node: &Node) -> Option<Self> {
-        let workers = socket::call(&node.directory, "/internal/idle");
-        let status = node.poll_status()?;
-        Some(Self { status, workers })
+        let idle_response = socket::post(&node.directory, "/internal/idle", &Value::Null)?;
+        Self::parse(&idle_response, node.poll_status()?)
+    }
+
+    /// `None` if the query failed: a node that is still starting may have busy workers.
+    fn parse(idle_response: &str, status: Value) -> Option<Self> {
+        if socket::is_not_found(idle_response) {
+            return Some(Self { status, workers: None });
+        }
+        let workers = socket::result_in(idle_response)?;
+        Some(Self { status, workers: Some(workers) })
     }
 
     fn is_idle_at(&self, ledger_size: &Value) -> bool {
@@ -97,6 +105,20 @@ mod tests {
             ("an entry that no worker has seen", report(5, 4, 1, &[]), report(5, 4, 1, &[]), false),
         ] {
             assert_eq!(is_settled(&[earlier], &[later]), expected, "{what}");
+        }
+    }
+
+    #[test]
+    fn only_a_node_without_the_idle_query_counts_as_released() {
+        for (response, expected) in [
+            ("HTTP/1.0 200 OK\r\n\r\n{\"done\":{\"busy\":[]}}", Some(Some(json!({"busy": []})))),
+            ("HTTP/1.0 404 Not Found\r\n\r\n", Some(None)),
+            ("HTTP/1.0 500 Internal Server Error\r\n\r\n", None),
+            ("HTTP/1.0 200 OK\r\n\r\n{\"done\":{\"bu", None),
+            ("", None),
+        ] {
+            let workers = Report::parse(response, Value::Null).map(|report| report.workers);
+            assert_eq!(workers, expected, "{response}");
         }
     }
 }

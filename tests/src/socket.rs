@@ -15,6 +15,11 @@ pub fn call(directory: &Path, path: &str) -> Option<Value> {
 
 /// The same with an argument.
 pub fn call_socket(directory: &Path, path: &str, argument: &Value) -> Option<Value> {
+    result_in(&post(directory, path, argument)?)
+}
+
+/// The whole HTTP response, or `None` if the node does not answer.
+pub(crate) fn post(directory: &Path, path: &str, argument: &Value) -> Option<String> {
     let body = argument.to_string();
     let mut stream = UnixStream::connect(directory.join("node.sock")).ok()?;
     stream.set_read_timeout(Some(WORK_DEADLINE)).ok()?;
@@ -26,6 +31,16 @@ pub fn call_socket(directory: &Path, path: &str, argument: &Value) -> Option<Val
     stream.write_all(request.as_bytes()).ok()?;
     let mut response = String::new();
     stream.read_to_string(&mut response).ok()?;
+    Some(response)
+}
+
+/// The result in a response, or `None` if the operation failed or the response is incomplete.
+pub(crate) fn result_in(response: &str) -> Option<Value> {
     let mut last_line: Value = serde_json::from_str(response.lines().last()?).ok()?;
     last_line.get_mut("done").map(Value::take)
+}
+
+/// Whether a response says that the node has no such operation.
+pub(crate) fn is_not_found(response: &str) -> bool {
+    response.split(' ').nth(1) == Some("404")
 }
