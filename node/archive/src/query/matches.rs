@@ -67,7 +67,8 @@ impl<T: Send + 'static> Matches<T> {
             && let Some(source) = self.source.take()
         {
             let cancellation = Cancellation(Arc::downgrade(&self.waiting));
-            let (read, listing) = (spawn_blocking(move || read_batch(source, &cancellation)), self.listing.clone());
+            let read = spawn_blocking(move || read_batch(source, &cancellation));
+            let listing = self.listing.clone();
             self.reading = Some(tokio::spawn(async move {
                 let batch = read.await.map_err(|error| QueryError::Internal(error.to_string()))??;
                 if let Some(listing) = listing {
