@@ -93,9 +93,9 @@ lose_server() {
     on "${server##*/}"
 }
 
-# The package's generated patient.
+# The package's generated patient, examined today so that the studies never become too old to recognise.
 sample() {
-    [ -d "$share/sample" ] || tessera phantom "$share/sample" --issuer COUNTY-A --patients 1 --slices 8 >/dev/null
+    [ -d "$share/sample" ] || tessera phantom "$share/sample" --issuer COUNTY-A --patients 1 --slices 8 --today >/dev/null
 }
 
 # Creates the node of county-a to county-f without starting it, and goes to its server. Server a has the default ports.
