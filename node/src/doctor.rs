@@ -59,6 +59,18 @@ fn as_json(it: &CheckResult) -> Value {
     row
 }
 
+/// Further lines, such as an excerpt of the configuration, are indented, so that none reads as another check's row.
+fn print_row(result: &CheckResult) {
+    // `room` is a released JSON value.
+    let check = if result.check == "room" { "disk" } else { &result.check };
+    let text = localised(&result.says);
+    let mut lines = text.lines();
+    say!("{}  {} {}", column(verdict(result).1, 4), column(check, 14), lines.next().unwrap_or_default());
+    for line in lines {
+        say!("      {line}");
+    }
+}
+
 pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
     if let Some(file) = &options.bundle {
         return bundle::write(&Home::new(&options.dir.dir), file).await;
@@ -67,11 +79,7 @@ pub async fn run(options: cli::Doctor) -> anyhow::Result<()> {
     if options.json {
         say::json(&Vec::from_iter(checks.iter().map(as_json)))?;
     } else {
-        for it in &checks {
-            // `room` is a released JSON value.
-            let check = if it.check == "room" { "disk" } else { &it.check };
-            say!("{}  {} {}", column(verdict(it).1, 4), column(check, 14), localised(&it.says));
-        }
+        checks.iter().for_each(print_row);
     }
     let count = |wanted| checks.iter().filter(|it| severity(it) == Some(wanted)).count();
     let (wrong, warnings) = (count(HealthSeverity::Error), count(HealthSeverity::Warning));

@@ -30,6 +30,9 @@ fn a_node_that_does_not_start_is_told_why() {
     let text = fs::read_to_string(&config).expect("a configuration");
     fs::write(&config, text.replace("associations_max = 64", "associations_max = 0")).expect("written");
     node.run(&["doctor"]).exits_with(1).says("dicom.associations_max: must be between 1 and 4096");
+    fs::write(&config, text.replace("associations_max = 64", "associations_max = 6O")).expect("written");
+    let mistyped = node.run(&["doctor"]).exits_with(1).says(" | associations_max = 6O\n      ");
+    assert!(!mistyped.stdout.contains(char::REPLACEMENT_CHARACTER), "{}", mistyped.stdout);
 }
 
 #[test]
