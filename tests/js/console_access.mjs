@@ -20,6 +20,7 @@ const { capture, openViewer } = driver;
 const [EN, ZH] = ['en-GB', 'zh-CN'];
 const ALLOW_ALL = '@id("all")\npermit (principal, action, resource);\n';
 const HIDDEN_STUDY = '2.25.103';
+const KNEE_STUDY = '2.25.104';
 
 const account = name => accounts.find(it => it.name === name);
 const signIn = (name, locale) => driver.signIn(account(name), locale);
@@ -185,6 +186,16 @@ async function restricted() {
   await openViewer(page, button(study(dialog(page), '妇科超声'), 'Open'), 'viewer-hidden');
 }
 
+/** Lets the page watch a transfer of the study end. A real one on loopback is over between two polls. */
+async function watchTransferEnd(page, uid) {
+  const running = { id: 'earlier', study: uid, state: 'running', objects_done: 0, objects_total: 1, bytes_done: 0, bytes_total: 1 };
+  const completed = { ...running, state: 'completed', ended: new Date().toISOString(), objects_done: 1, bytes_done: 1 };
+  await page.route('**/transfers/earlier', route => route.fulfill({ json: completed }));
+  const ended = page.waitForResponse('**/transfers/earlier');
+  await page.route(/\/transfers\?unfinished=true$/, route => route.fulfill({ json: { transfers: [running] } }), { times: 1 });
+  await ended;
+}
+
 async function optOut() {
   const desk = await openPatient('desk-c', ZH, '患者授权');
   await button(desk, '登记禁止调阅').click();
@@ -193,10 +204,12 @@ async function optOut() {
   await button(desk, '解除禁止').waitFor();
   await capture(desk, 'opted-out-zh');
 
-  const page = await openPatient('colleague', ZH);
+  const page = await signIn('colleague', ZH);
+  await Promise.all([watchTransferEnd(page, KNEE_STUDY), search(page, patient)]);
   await button(study(page, 'DX'), '调阅').click();
   await button(page, '确认并调阅').click();
   await see(dialog(page), '办理解除');
+  assert.equal(await dialog(page).getByText('影像已传输完成').count(), 0, 'an earlier transfer is no news beside a refusal');
   assert.equal(await dialog(page).getByText('凭患者授权码调阅').count(), 0, 'no code overrides an opt-out');
   await button(dialog(page), '紧急调阅').click();
   await eventually(async () => assert.equal(await field(page, '身份证号或患者号').inputValue(), patient));

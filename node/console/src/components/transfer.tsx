@@ -1,4 +1,5 @@
 // A transfer's progress, and the mark of a study that has not arrived completely.
+import { useState } from 'react';
 import { type Transfer, useTransferOf } from '../api/transfers';
 import { formatBytes } from '../format';
 import { useText } from '../i18n';
@@ -45,7 +46,10 @@ export function TransferProgress({ transfer, isDetailed }: { transfer: Transfer;
 export function Continuing({ study }: { study: string }) {
   const { t } = useText();
   const transfer = useTransferOf()(study);
+  const [awaitedId, setAwaitedId] = useState<Transfer['id']>();
   if (!transfer || transfer.state === 'failed' || transfer.state === 'cancelled') return null;
-  if (transfer.ended) return <Notice type="success" title={t('transferArrived')} />;
+  // A transfer that ended before the failure says nothing about it: access may have ended since.
+  if (transfer.ended) return transfer.id === awaitedId ? <Notice type="success" title={t('transferArrived')} /> : null;
+  if (transfer.id !== awaitedId) setAwaitedId(transfer.id);
   return <div className="stack tight"><Notice type="info" title={t('transferContinues')} /><TransferProgress transfer={transfer} /></div>;
 }
