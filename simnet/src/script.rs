@@ -119,7 +119,27 @@ pub(crate) struct WrongMerge {
     pub survivor: Person,
 }
 
+/// A holder loads a person's row after another hospital has fetched under the patient ID, and the person then opts out.
+#[derive(Clone, Copy)]
+pub(crate) struct LateLink {
+    /// When the row is loaded.
+    pub at_ms: u64,
+    pub holder: Host,
+    pub person: Person,
+}
+
 impl Script {
+    /// A script that has any tests the leases, so all its recalls are dropped.
+    pub(crate) fn late_links(&self) -> impl Iterator<Item = LateLink> {
+        let rows = self.steps.iter().filter(|step| step.action == Action::LoadRow);
+        let late = rows.filter(|row| {
+            let mut steps = self.steps.iter().filter(|step| step.person == row.person);
+            steps.clone().any(|step| step.action == Action::Fetch && step.at_ms < row.at_ms)
+                && steps.any(|step| step.action == Action::OptOut && step.host == row.host && step.at_ms > row.at_ms)
+        });
+        late.map(|row| LateLink { at_ms: row.at_ms, holder: row.host, person: row.person })
+    }
+
     pub(crate) fn steps_of(&self, host: Host) -> impl DoubleEndedIterator<Item = &Step> {
         self.steps.iter().filter(move |step| step.host == host)
     }

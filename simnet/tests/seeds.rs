@@ -9,6 +9,7 @@ use tessera_simnet::journal::Promise;
 use tessera_simnet::mutation::{Mutation, TRIALS, find_breach};
 use tessera_simnet::network::Host;
 use tessera_simnet::plan::{Fault, Plan, Size, Timed, Who, kinds};
+use tessera_simnet::script::{Action, Person, Script, Step};
 use tessera_simnet::world::{Report, run, run_capacity, run_drill};
 
 /// As in the program: a run spends much of its time allocating.
@@ -92,6 +93,46 @@ fn twenty_seeds_catch_a_freshness_limit_that_is_too_long() {
 #[test]
 fn a_check_that_ignores_corrections_is_caught() {
     assert_eq!(find_breach(Mutation::IgnoresCorrections, Plan::undone_merge, Promise::RightPerson), Some(1));
+}
+
+/// Two hospitals fetch two people's studies. One of the people then opts out under a new identifier, and the second
+/// hospital loses its link to the holder while its lease ends.
+#[test]
+fn a_refused_copy_closes_within_one_lease_although_every_recall_is_dropped() {
+    let [holder, connected, cut_off] = [2, 3, 4].map(Host);
+    let [refusing, willing] = [0, 1].map(Person);
+    let step = |at_ms, host, person, action| Step { at_ms, when: None, host, person, action, to: None };
+    for seed in 1..=2 {
+        let mut steps = Vec::new();
+        for person in [refusing, willing] {
+            steps.push(step(2_000, holder, person, Action::Examine { study: 0 }));
+            for requester in [connected, cut_off] {
+                steps.push(Step { to: Some(requester), ..step(5_000, holder, person, Action::Grant) });
+                steps.push(step(15_000, requester, person, Action::Fetch));
+            }
+        }
+        steps.push(step(25_000, holder, refusing, Action::LoadRow));
+        steps.push(step(30_000 + seed * 5_000, holder, refusing, Action::OptOut));
+        steps.push(step(780_000, connected, willing, Action::Fetch));
+        steps.sort_by_key(|step| step.at_ms);
+        let fault = Fault::Bridge { between: [holder, cut_off].map(Who::Host) };
+        let report = run(&Plan {
+            size: Size { core: 1, members: 3 },
+            commands: 0,
+            faults: vec![Timed { at_ms: 590_000, lasts_ms: 100_000, fault }],
+            script: Script { steps, ..Script::default() },
+            ..Plan::first_page(seed)
+        });
+        must_pass(&report);
+        for event in [
+            "refused copy open within its lease",
+            "refused copy closed without a recall",
+            "refused copy open in an outage",
+            "allowed copy outlasts a lease",
+        ] {
+            assert!(report.record.counters.contains_key(event), "not met: {event}; met {:?}", report.record.counters);
+        }
+    }
 }
 
 /// Desks work in this seed. Besides a power cut and a partition, one clock jumps past the end of its hospital's films.

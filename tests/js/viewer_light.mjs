@@ -84,6 +84,7 @@ export async function lightComparison(page, shots) {
   for (const [json, text] of [
     [{ state: 'interrupted', objects_here: 3, objects_total: 20 }, '传输已中断，已收到 3/20'],
     [{ state: 'complete', outgrown: true }, '有新增图像或报告'],
+    [{ state: 'complete', unconfirmed_since: '2026-03-01T04:00:00Z' }, '起未能向影像所在医院再次确认授权'],
     [{ state: 'closed', reason: 'revoked' }, '患者已撤回授权'],
   ]) {
     await page.route('**/2.25.2/arrival?stamp=*', route => route.fulfill({ json }));

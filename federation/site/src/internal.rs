@@ -1,9 +1,18 @@
 //! What the node's other crates need of this one. It is no part of the public interface, and may change at any time.
 
+use std::sync::Arc;
+
+use crate::Site;
+pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
+pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::idleness::{Busy, Idleness};
 use crate::supervisor::Supervisor;
 pub use crate::text::checkout::read_from_checkout;
 
 pub fn idleness(supervisor: &Supervisor) -> &Idleness {
     &supervisor.idleness
+}
+
+pub fn leases(site: &Site) -> &Arc<Leases> {
+    &site.exchange.inbox.leases
 }

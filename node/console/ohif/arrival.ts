@@ -14,6 +14,7 @@ interface Study {
   lacks_images?: boolean;
   deleted_in_pacs?: boolean;
   outgrown?: boolean;
+  unconfirmed_since?: string;
   isAsking?: boolean;
   /** The query of the address under which it was opened. */
   page?: string;
@@ -33,7 +34,7 @@ function makeCover() {
     revised: ['部分图像或报告已撤除，或患者信息已更正，请在控制台重新调阅。', 'Images or reports were removed, or patient details corrected. Open the study again from the console.'],
     'report-corrected': ['该检查的报告已更正，请在控制台重新调阅，以更正后的报告为准。', 'A report was corrected. Open the study again from the console, and read the new one.'],
     'report-withdrawn': ['该检查的报告已撤回，请勿再引用其结论，并请在控制台重新调阅。', 'A report was withdrawn. Do not rely on its conclusion, and open the study again from the console.'],
-    revoked: ['患者已撤回授权。', 'The patient has withdrawn consent.'],
+    revoked: ['患者已撤回授权或拒绝调阅。', 'The patient has withdrawn consent or refused access.'],
     expired: ['本次调阅已失效，请在控制台重新调阅。', 'This copy is no longer valid. Open the study again from the console.'],
     restricted: ['您对该检查的调阅权限已终止。', 'Your access to this study has ended.'],
     'signed-out': ['登录已失效。在控制台重新登录后可继续查看。', 'Your session has ended. Sign in to the console again to continue.'],
@@ -79,13 +80,17 @@ function arrivalBanner() {
   banner.style.cssText = `position: fixed; bottom: 40px; left: 50%; transform: translateX(-50%); z-index: 2147483647;
     width: max-content; max-width: 90vw; padding: 6px 14px; border-radius: 6px; pointer-events: none;
     text-align: center; white-space: pre-line; font: 600 14px/1.4 sans-serif`;
-  const texts: Record<string, (count: string) => string> = {
+  const texts: Record<string, (count: string, study: Study) => string> = {
     arriving: count => say(`检查不完整：正在传输，已收到 ${count} 个文件`, `Incomplete study: ${count} files have arrived`),
     interrupted: count =>
       say(`检查不完整：传输已中断，已收到 ${count} 个文件`, `Incomplete study: the transfer was interrupted at ${count} files`),
     lacking: () => say('图像不完整：部分图像尚未收到，阅片时请注意', 'Incomplete study: some images have not been received'),
     deleted: () => say('该检查已在 PACS 中删除，可能已改归其他患者，使用前请核实', 'This study was deleted in the PACS and may have been refiled for another patient. Check before you use it'),
     outgrown: () => say('该检查有新增图像或报告，请重新打开以查看全部内容', 'Images or reports were added to this study; open it again to see all of them'),
+    unconfirmed: (_, study) => {
+      const since = new Date(study.unconfirmed_since ?? 0).toLocaleString('sv').slice(0, 16);
+      return say(`自 ${since} 起未能向影像所在医院再次确认授权，当前显示本院副本`, `Its hospital has not confirmed access since ${since}. This is the copy stored here`);
+    },
     unknown: () => say('暂时无法确认该检查是否已被更正或撤回', 'Cannot check whether this study has been corrected or withdrawn'),
   };
   return (statuses: Study[]) => {
@@ -93,11 +98,12 @@ function arrivalBanner() {
     const lacking = statuses.filter(it => it.lacks_images).map(it => ({ ...it, state: 'lacking' }));
     const outgrown = statuses.filter(it => it.outgrown).map(it => ({ ...it, state: 'outgrown' }));
     const deleted = statuses.filter(it => it.deleted_in_pacs).map(it => ({ ...it, state: 'deleted' }));
-    const marked = [...statuses, ...deleted, ...lacking, ...outgrown].filter(status => status.state in texts);
+    const unconfirmed = statuses.filter(study => study.unconfirmed_since).map(study => ({ ...study, state: 'unconfirmed' }));
+    const marked = [...statuses, ...deleted, ...lacking, ...outgrown, ...unconfirmed].filter(status => status.state in texts);
     if (!marked.length) return banner.remove();
     const isInterrupted = marked.some(status => status.state === 'interrupted');
     Object.assign(banner.style, isInterrupted ? { background: '#c62828', color: '#fff' } : { background: '#ffd54a', color: '#000' });
-    banner.textContent = [...new Set(marked.map(it => texts[it.state]?.(`${it.objects_here}/${it.objects_total}`)))].join('\n');
+    banner.textContent = [...new Set(marked.map(it => texts[it.state]?.(`${it.objects_here}/${it.objects_total}`, it)))].join('\n');
     document.documentElement.append(banner);
   };
 }
@@ -172,7 +178,7 @@ export function watchStudies() {
     const isIncomplete = ['arriving', 'interrupted'].includes(study.state);
     if (isClosed) study.reason = status?.reason ?? study.reason;
     else if (answer?.status === 403) study.state = 'closed';
-    else if (status && !(isIncomplete && status.state === 'absent')) Object.assign(study, { deleted_in_pacs: false }, status, { stamp: study.stamp ?? status.stamp });
+    else if (status && !(isIncomplete && status.state === 'absent')) Object.assign(study, { deleted_in_pacs: false, unconfirmed_since: undefined }, status, { stamp: study.stamp ?? status.stamp });
     else if (study.stamp) study.state = isIncomplete ? 'interrupted' : 'unknown';
     study.isAsking = false;
     show();

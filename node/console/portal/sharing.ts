@@ -20,8 +20,9 @@ interface Link {
 }
 
 interface Accesses {
-  entries: { time: string; who: string; hospital: string | null; role: string | null; purpose: string | null; action: string }[];
+  entries: { time: string; who: string; hospital: string | null; role: string | null; purpose: string | null; grounds: string | null; action: string }[];
   truncated: boolean;
+  unconfirmed_hospitals: string[];
 }
 
 export class ExpertLinks {
@@ -98,13 +99,17 @@ function handOver({ url, qr_svg }: NewLink): Child[] {
 }
 
 export function accessLog(studyPath: string): HTMLElement {
-  const entry = ({ time, who, hospital, role, purpose, action }: Accesses['entries'][number]): HTMLElement => {
-    const details = joined([term('action', action), term('role', role), (who === 'staff' || who === 'hospital') && term('purpose', purpose)]);
+  const entry = ({ time, who, hospital, role, purpose, grounds, action }: Accesses['entries'][number]): HTMLElement => {
+    const details = joined([term('action', action), term('role', role), (who === 'staff' || who === 'hospital') && term('purpose', purpose), term('grounds', grounds)]);
     return el('li', '', el('strong', '', (who === 'hospital' && hospital) || term('who', who)), muted(joined([formatTime(time), details])));
   };
   const list = loaded(
     () => call<Accesses>('GET', `${studyPath}/accesses`),
-    ({ entries, truncated }) => [entries.length ? el('ul', '', ...entries.map(entry)) : muted(t('noAccesses')), truncated && el('p', 'note', t('accessesCut'))],
+    ({ entries, truncated, unconfirmed_hospitals }) => [
+      ...unconfirmed_hospitals.map(hospital => el('p', 'note', t('accessesUnconfirmed', { hospital }))),
+      entries.length ? el('ul', '', ...entries.map(entry)) : muted(t('noAccesses')),
+      truncated && el('p', 'note', t('accessesCut')),
+    ],
   );
   return card(el('h2', '', t('accesses')), muted(t('accessesHelp')), list);
 }

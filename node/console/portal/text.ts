@@ -118,6 +118,10 @@ const TEXT = {
   revoke: ['撤销链接', 'Revoke the link'],
   accessesHelp: ['如有您不了解的访问，请联系医院服务台。', "If you do not recognise an entry, ask at the hospital's desk."],
   noAccesses: ['暂无访问记录。', 'Nobody has accessed this examination.'],
+  accessesUnconfirmed: [
+    '{hospital}调阅过本次检查，目前无法确认该院的查看记录是否齐全。可稍后再看，或向该院查询。',
+    '{hospital} has retrieved this examination, and some of its views may be missing here. Look again later, or ask that hospital.',
+  ],
   accessesCut: ['仅显示最近的记录。完整记录请到医院服务台查询。', "Only the latest entries are shown. The hospital's desk has the rest."],
 
   consent: ['跨院调阅授权', 'Consent for other hospitals'],
@@ -225,6 +229,18 @@ const TERMS = {
     insurance: ['医保审核', 'Insurance'],
     'patient-access': ['患者查阅', 'Patient access'],
     legal: ['司法调取', 'Legal'],
+  },
+  grounds: {
+    'patient-consent': ['依据：您本人的授权', 'Under your own consent'],
+    'holder-consent': ['依据：您在本院登记的授权', 'Under your consent, recorded at this hospital'],
+    'separate-consent': ['依据：您的单独同意', 'Under your separate consent'],
+    encounter: ['依据：该院登记了您的就诊', 'That hospital recorded a visit of yours'],
+    contract: ['依据：医院间的协议', 'Under a contract between the hospitals'],
+    'break-glass': ['依据：紧急调阅', 'As emergency access'],
+    'own-house': ['依据：本院内部使用', "For the hospital's own use"],
+    'lawful-order': ['依据：依法调取', 'Under a lawful order'],
+    duty: ['依据：岗位职责', "As part of the user's duties"],
+    agreed: ['依据：联盟的调阅规则', "Under the federation's rules"],
   },
   consent: {
     pending: ['待生效', 'Pending'],

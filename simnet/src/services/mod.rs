@@ -12,6 +12,7 @@
 //! - `pool`, `shared_node`: hosted reading, and a county that reads on its township's node
 //! - `films`, `devices`: cloud films and DICOM devices, and what they must not open
 //! - `steps`, `merges`, `merge_checks`: the plan's script, its wrong merges, and that no access outlasts their undoing
+//! - `lease_checks`: that a refused copy closes within one lease, even if no recall arrives
 //! - `harvest`, `transfer_checks`: that a PACS's studies are indexed once, and that no queued transfer is lost
 //! - `index_keys`: a dealer that cheats, and that resharing keeps the key
 //! - `township`, `handover`: a second site of a node, and the steps that carry it to another
@@ -40,6 +41,7 @@ mod films;
 mod handover;
 mod harvest;
 mod index_keys;
+mod lease_checks;
 mod merge_checks;
 mod merges;
 mod operator;

@@ -278,6 +278,7 @@ impl Services {
             let recalled = recalled_study(&request);
             let reply = match recalled.and(this.world.plan.mutation) {
                 Some(Mutation::IgnoresCorrections) => SiteReply::Delivered,
+                _ if recalled.is_some() && this.script().late_links().next().is_some() => SiteReply::Delivered,
                 _ => this.site.answer(this.world.founding.identity(from).node, request.clone()).await,
             };
             if reply == SiteReply::Delivered {

@@ -43,6 +43,8 @@ pub(super) struct Progress {
     pub corrected_at: BTreeMap<Person, LedgerSize>,
     /// The studies whose recall a hospital has confirmed.
     pub recalled: BTreeSet<(Host, Examination)>,
+    /// When each opt-out was acknowledged.
+    pub opted_out_ms: BTreeMap<Person, u64>,
 }
 
 pub(super) async fn sleep_until(at_ms: u64) {
@@ -57,7 +59,7 @@ impl Services {
     pub(super) async fn run_script(&self) {
         self.note_unassessed().unwrap_or_else(|error| self.judge(&error));
         let watches = futures::future::join_all(self.script().merges().map(|merge| self.watch_merge(merge)));
-        futures::join!(self.activate_protocol(), self.run_pulse(), self.run_steps(), watches);
+        futures::join!(self.activate_protocol(), self.run_pulse(), self.run_steps(), watches, self.watch_leases());
     }
 
     fn note_unassessed(&self) -> Result<()> {
@@ -132,7 +134,9 @@ impl Services {
             Action::RemoveRow => self.change_row(person.patient(), true).await,
             Action::Grant => self.grant_at_desk(self.caller(), person, to).await,
             Action::OptOut => {
-                self.site.consent.consents.opt_out(&self.caller(), &self.named(person), None).await.map(drop)
+                self.site.consent.consents.opt_out(&self.caller(), &self.named(person), None).await?;
+                self.witness.progress().opted_out_ms.entry(person).or_insert(now_us() / 1000);
+                Ok(())
             }
             Action::Fetch => self.fetch_all(person).await,
             Action::Merge { into } => self.merge(person, into).await,
@@ -166,7 +170,8 @@ impl Services {
 
     /// The identifier that the person presents.
     pub(super) fn named(&self, person: Person) -> String {
-        let has_document = self.script().has_document(person) || self.is_villager(person.patient());
+        let awaits_link = self.script().late_links().any(|link| link.person == person && now_us() < link.at_ms * 1000);
+        let has_document = (self.script().has_document(person) && !awaits_link) || self.is_villager(person.patient());
         let identifier = if has_document { presented_id } else { local_id };
         identifier(person.patient()).reveal_command_form()
     }

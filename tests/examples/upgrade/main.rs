@@ -264,6 +264,7 @@ fn upgrade_hospitals(
     let (study, patient) = exchange(federation, 1, A, B);
     let date = today();
     store_cts_and_agree_on_review(federation, &date);
+    let mut unconfirmed = String::new();
     for (number, node) in (0..).zip([A, D, B, C]) {
         if node == C
             && let Some(next_protocol) = next_protocol
@@ -272,13 +273,17 @@ fn upgrade_hospitals(
         }
         upgrade_hospital(federation, node, current);
         let other = if node == C { A } else { C };
-        exchange(federation, 10 + number, node, other);
-        exchange(federation, 20 + number, other, node);
+        let (sent, _) = exchange(federation, 10 + number, node, other);
+        let (received, _) = exchange(federation, 20 + number, other, node);
         match node {
-            A => correct_what_an_old_node_fetched(federation, &study, &patient, &date),
+            A => {
+                open_copies_without_leases(federation, &sent, &received);
+                unconfirmed = received;
+                correct_what_an_old_node_fetched(federation, &study, &patient, &date);
+            }
             D => while_mixed(federation),
             B => await_recall(federation, &study),
-            _ => {}
+            _ => await_confirmation(federation, &unconfirmed),
         }
         assert_same_state(federation);
         println!("{} is upgraded, and exchanges images with {}", ALLIANCE[node].name, ALLIANCE[other].name);
@@ -312,6 +317,29 @@ fn correct_what_an_old_node_fetched(federation: &Federation, study: &str, patien
     let reviewer = Client::new_user(b, "wang", &["--role", "quality-reviewer"]);
     assert_assignment_opens_one_study(federation, &reviewer, date);
     println!("the old node no longer lists a corrected study, and still receives other messages");
+}
+
+fn is_unconfirmed_at_a(federation: &Federation, study: &str) -> bool {
+    let arrival = Client::anonymous(&federation.nodes[A]).get(&format!("/dicom-web/studies/{study}/arrival")).json();
+    assert_eq!(arrival["state"], "complete");
+    arrival["unconfirmed_since"].is_string()
+}
+
+/// Hospital A is upgraded, and C is not. At each, somebody other than the fetcher opens the other's study.
+fn open_copies_without_leases(federation: &Federation, at_c: &str, at_a: &str) {
+    for (node, study) in [(C, at_c), (A, at_a)] {
+        let opened = Client::anonymous(&federation.nodes[node]).get(&format!("/dicom-web/studies/{study}/metadata"));
+        assert_eq!(opened.status, 200, "{}", opened.text);
+    }
+    assert!(is_unconfirmed_at_a(federation, at_a));
+    println!("copies open without a lease, and the upgraded node says so");
+}
+
+fn await_confirmation(federation: &Federation, study: &str) {
+    wait_until("the upgraded holder to answer the report of the look", WORK_DEADLINE, || {
+        (!is_unconfirmed_at_a(federation, study)).then_some(())
+    });
+    println!("the upgraded holder has heard of the look, and confirms it");
 }
 
 fn await_recall(federation: &Federation, study: &str) {

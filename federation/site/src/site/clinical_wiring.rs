@@ -16,6 +16,7 @@ use crate::features::deidentified::Copies;
 use crate::features::deidentified::wire::COPY_CLOSED;
 use crate::features::follow_ups::{ADVISED, FollowUps};
 use crate::features::indicators::LocalCounts;
+use crate::features::leases::{Leases, LookReports};
 use crate::features::messages::{Inbox, Messages};
 use crate::features::orders::Orders;
 use crate::features::peer_review::{PeerReview, REPORT_SCORE, ScoreInbox};
@@ -176,6 +177,7 @@ impl ExchangeServices {
         let recalls = Arc::new(Recalls {
             started_ms: base.clock.wall().0,
             swept: Default::default(),
+            relinked: Default::default(),
             holder,
             messages: messages.clone(),
             audit: audit.clone(),
@@ -191,6 +193,7 @@ impl ExchangeServices {
         let committee = Committee::new(&consultations.figures, &quality.standards, &base.assignments);
         let inbox = Inbox {
             reconciliation: reconciliation.clone(),
+            leases: Leases::new(&disclosure.copies, &messages, LookReports::new(base, &messages, &users.audit)),
             config: base.config.clone(),
             handlers: vec![
                 (COPY_CLOSED, copies.clone()),

@@ -50,6 +50,7 @@ impl Site {
             codes: self.consent.codes.clone(),
             consents: self.consent.consents.clone(),
             history: self.history.clone(),
+            leases: self.exchange.inbox.leases.clone(),
             throttle,
             sessions: Default::default(),
         })

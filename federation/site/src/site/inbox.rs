@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
+use futures::TryFutureExt;
 use serde_bytes::ByteBuf;
 use tessera_consensus::kernel;
 use tessera_consensus::wire::v1::Role;
@@ -12,6 +13,7 @@ use tessera_federation::wire::v2::{Message, SiteReply, Topic};
 use tessera_storage::engine::Batch;
 
 use crate::features::former::is_namesake;
+use crate::features::leases::Leases;
 use crate::features::messages::{MessageHandler, RECEIVED_MESSAGES};
 use crate::features::reconciliation::Reconciliation;
 use crate::ledger::Ledger;
@@ -20,6 +22,7 @@ use crate::{Result, SiteConfig, lock};
 
 pub struct Inbox {
     pub reconciliation: Arc<Reconciliation>,
+    pub(crate) leases: Arc<Leases>,
     pub(crate) config: Arc<SiteConfig>,
     pub(crate) handlers: Vec<(Topic, Arc<dyn MessageHandler>)>,
     pub(crate) store: Arc<Store>,
@@ -55,6 +58,16 @@ impl Inbox {
         question: &Message,
         answer: impl Future<Output = Result<A>>,
     ) -> SiteReply {
+        self.answer_if_known(from, question, answer.map_ok(Some)).await
+    }
+
+    /// The same for a matter that another node of the site may know. Without an answer, the sender asks that next.
+    pub(crate) async fn answer_if_known<A: Format>(
+        &self,
+        from: NodeId,
+        question: &Message,
+        answer: impl Future<Output = Result<Option<A>>>,
+    ) -> SiteReply {
         let sender = kernel::node(self.ledger.state(), &from).ok().flatten();
         let is_member =
             sender.is_some_and(|it| it.is_active() && it.role != Role::Observer && it.represents(&question.from));
@@ -66,7 +79,8 @@ impl Inbox {
             return SiteReply::Refused { code: RefusalCode::BEHIND, reasons: Vec::new() };
         }
         match answer.await {
-            Ok(answer) => SiteReply::Answered(ByteBuf::from(answer.to_bytes())),
+            Ok(Some(answer)) => SiteReply::Answered(ByteBuf::from(answer.to_bytes())),
+            Ok(None) => SiteReply::Refused { code: RefusalCode::DENIED, reasons: Vec::new() },
             Err(error) => {
                 tracing::debug!(%error, "failed to answer another site's question");
                 SiteReply::Refused { code: RefusalCode::HOLDER_FAULT, reasons: Vec::new() }

@@ -59,6 +59,7 @@ use crate::features::examinations::Examinations;
 use crate::features::history::{History, LookupLog};
 use crate::features::identity::{Links, Reconciler};
 use crate::features::launch::Launches;
+use crate::features::leases::{LOOK, LOOKS_REPORTED, Leases, Renewals};
 use crate::features::liveness::CONTACTS;
 use crate::features::messages::Messages;
 use crate::features::monthly_report::MonthlyReports;
@@ -342,6 +343,7 @@ impl Site {
             supervisor.spawn("booking", &self.appointments(), Appointments::run);
             supervisor.spawn("de-identification", &self.exchange.copies, Copies::run);
             supervisor.spawn("recall", &self.exchange.recalls, Recalls::run);
+            supervisor.spawn("look report", &self.exchange.inbox.leases, Leases::run);
             supervisor.spawn("teaching", &self.exchange.teaching, Teaching::run);
             supervisor.spawn("message delivery", &self.exchange.messages, Messages::run);
             if !self.base.results.destinations().is_empty() {
@@ -446,6 +448,15 @@ impl Site {
             }
             SiteRequest::Deliver(it) if it.topic == STAFF_NAMES => {
                 self.exchange.inbox.answer(from, &it, async { self.staff_names().answer(&it) }).await
+            }
+            SiteRequest::Deliver(question) if question.topic == LOOK => {
+                let renewals =
+                    Renewals { holder: self.disclosure.holder.clone(), recalls: self.exchange.recalls.clone() };
+                self.exchange.inbox.answer_if_known(from, &question, Box::pin(renewals.answer(&question))).await
+            }
+            SiteRequest::Deliver(question) if question.topic == LOOKS_REPORTED => {
+                let inbox = &self.exchange.inbox;
+                inbox.answer(from, &question, async { inbox.leases.reports.answer(&question) }).await
             }
             SiteRequest::Deliver(it) if it.topic == CONTACTS => self.base.completeness.liveness.answer(),
             SiteRequest::Deliver(message) => {

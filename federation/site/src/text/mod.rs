@@ -131,6 +131,14 @@ impl Message {
         self.code.as_deref() == Some(code)
     }
 
+    /// The first parameter of the message with this code, which is this one or a part of it.
+    pub(crate) fn first_parameter_of(&self, code: &str) -> Option<&str> {
+        match self.has_code(code) {
+            true => self.parameters.first().map(Self::as_str),
+            false => self.parameters.iter().find_map(|part| part.first_parameter_of(code)),
+        }
+    }
+
     /// The English.
     pub fn as_str(&self) -> &str {
         &self.text

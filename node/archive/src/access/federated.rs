@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use tessera_api::history::{HistoryCall, HistoryDone};
 use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
-use tessera_consensus::SiteId;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Purpose;
 use tessera_site::Caller;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
@@ -15,6 +15,7 @@ use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::identity::Particulars;
 use tessera_site::features::validity::OnScreen;
+use tessera_site::internal::{LookKind, Opened};
 use tessera_site::text::Message;
 
 use super::RequestContext;
@@ -58,6 +59,23 @@ pub trait Federated: Send + Sync + 'static {
     /// Returns why a copy must not be shown now, or `None` if it may. Without a `purpose`, any purpose counts. Reads
     /// only the local replica.
     fn copy_closed(&self, copy: &CopyRecord, purpose: Option<Purpose>) -> anyhow::Result<Option<Closed>>;
+    /// Lets a copy's holder decide again if the user's lease has ended, and tells it of the look. `user` counts only
+    /// where nobody signs in.
+    #[doc(hidden)]
+    fn open_leased<'a>(
+        &'a self,
+        _copy: &'a CopyRecord,
+        _purpose: Option<Purpose>,
+        _user: &'a str,
+        _kind: LookKind,
+    ) -> BoxFuture<'a, anyhow::Result<Opened>> {
+        Box::pin(std::future::ready(Ok(Opened::Yes)))
+    }
+    /// Since when the holder has not confirmed the caller's access to a copy that they have open.
+    #[doc(hidden)]
+    fn unconfirmed_since(&self, _copy: &CopyRecord) -> Option<UnixMillis> {
+        None
+    }
     /// The de-identified copy with this UID at the caller's site, if there is one, or why it must not be shown.
     fn deidentified(&self, _study: &str) -> anyhow::Result<Option<Result<DeidentifiedCopy, Closed>>> {
         Ok(None)

@@ -9,22 +9,22 @@ use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_site::catalogue;
 use tessera_site::catalogue::copies::Closed;
 use tessera_site::features::audit::{Action, Concerning};
+use tessera_site::internal::{LookKind, Opened};
 use tessera_site::text::Message;
 
 use super::patient_match::lists_copy;
 use super::presence::{Extent, Presence};
 use super::{Access, AccessError, CopyUnavailable, RequestContext, StudyAccess};
 
+/// Copies of one study that a request tries. There is rarely more than one.
+const LEASE_ATTEMPTS: usize = 4;
+
 impl Access {
     /// Returns the proof that a study is complete here and may be shown. If it is not, and the request states patient,
     /// purpose and user, fetches it. That includes a closed or expired copy, on which the holder then decides again.
     /// An own study whose images are in the PACS is retrieved from there.
     pub async fn open(self: &Arc<Self>, study: &str, context: &RequestContext) -> Result<StudyAccess, AccessError> {
-        let mut proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        if self.pin(&proof).await? {
-            proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        }
-        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+        self.open_pinned(study, context, Extent::Complete, LookKind::View).await
     }
 
     /// Like [`Self::open`], but returns as soon as the holder has allowed the study. The proof may then be of an
@@ -34,13 +34,7 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let mut proof =
-            self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        if self.pin(&proof).await? {
-            proof =
-                self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
-        }
-        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+        self.open_pinned(study, context, Extent::Preview, LookKind::View).await
     }
 
     /// Like [`Self::open_listing`], for a copy that may be incomplete.
@@ -49,9 +43,54 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let proof =
-            self.find_or_fetch_preview(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
+        let proof = self.find_leased(study, context, Extent::Preview, LookKind::View).await?;
         self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+    }
+
+    async fn open_pinned(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+        extent: Extent,
+        kind: LookKind,
+    ) -> Result<StudyAccess, AccessError> {
+        let mut proof = self.find_leased(study, context, extent, kind).await?;
+        if self.pin(&proof).await? {
+            proof = self.find_leased(study, context, extent, kind).await?;
+        }
+        self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
+    }
+
+    /// Finds or fetches a study, and audits a refusal. A holder that refuses a lease closes that copy, so the search
+    /// starts again.
+    async fn find_leased(
+        self: &Arc<Self>,
+        study: &str,
+        context: &RequestContext,
+        extent: Extent,
+        kind: LookKind,
+    ) -> Result<StudyAccess, AccessError> {
+        let find = async {
+            for _ in 0..LEASE_ATTEMPTS {
+                let proof = match extent {
+                    Extent::Complete => self.find_or_fetch(study, context).await?,
+                    Extent::Preview => self.find_or_fetch_preview(study, context).await?,
+                };
+                if self.lease(&proof, &context.user, kind).await? == Opened::Yes {
+                    return Ok(proof);
+                }
+            }
+            Err(AccessError::CopyClosed(CopyUnavailable::Closed(Closed::Restricted)))
+        };
+        Box::pin(find).await.inspect_err(|error| self.refused(study, context, error))
+    }
+
+    /// Only a working copy needs a lease.
+    async fn lease(&self, proof: &StudyAccess, user: &str, kind: LookKind) -> Result<Opened, AccessError> {
+        let Some(copy) = proof.copy() else { return Ok(Opened::Yes) };
+        let user = if user.is_empty() { &self.claimed_user } else { user };
+        let opened = self.federated.open_leased(copy, proof.purpose(), user, kind).await;
+        opened.map_err(|error| AccessError::CopyClosed(CopyUnavailable::Unverifiable(format!("{error:#}"))))
     }
 
     /// Whether a viewer can open the study now, complete or not. It neither fetches nor audits.
@@ -68,7 +107,7 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let proof = self.open(study, context).await?;
+        let proof = self.open_pinned(study, context, Extent::Complete, LookKind::Export).await?;
         if self.is_deleted_in_pacs(&proof)? {
             let why =
                 "the study was deleted in the PACS and may be another patient's, so it can be viewed but not sent";
@@ -83,7 +122,7 @@ impl Access {
         study: &str,
         context: &RequestContext,
     ) -> Result<StudyAccess, AccessError> {
-        let proof = self.find_or_fetch(study, context).await.inspect_err(|it| self.refused(study, context, it))?;
+        let proof = self.find_leased(study, context, Extent::Complete, LookKind::View).await?;
         self.record_as(&context.user, Action::View, proof.concerning(), "".into()).await.map(|()| proof)
     }
 
@@ -111,12 +150,19 @@ impl Access {
         {
             return Ok(None);
         }
+        if self.lease(&proof, &context.user, LookKind::Report).await? == Opened::No {
+            self.refused(study, context, &AccessError::CopyClosed(CopyUnavailable::Closed(Closed::Restricted)));
+            return Ok(None);
+        }
         self.record_as(&context.user, Action::ReportRead, proof.concerning(), "".into()).await.map(|()| Some(proof))
     }
 
     /// A gateway calls this before it sends a study's objects as files.
     pub async fn record_export(&self, proof: &StudyAccess) -> Result<(), AccessError> {
         self.federated.admit_export(proof.study_uid()).await.map_err(AccessError::ExportRefused)?;
+        if self.lease(proof, "", LookKind::Export).await? == Opened::No {
+            return Err(AccessError::CopyClosed(CopyUnavailable::Closed(Closed::Restricted)));
+        }
         self.record(Action::Export, proof.concerning(), "DICOM objects".into()).await
     }
 

@@ -6,6 +6,7 @@
 //! Invariants:
 //! - A working copy is shown only while it is unexpired and not closed by the ledger. This also holds during
 //!   a transfer (DESIGN P5).
+//! - A working copy is opened only under its user's lease, which also tells its holder of the look.
 //! - An incomplete copy is opened only as a preview, whose lists are those of the complete study.
 //! - A request that names a patient is shown nothing of another patient.
 //! - A caller who has signed in sees only its own site's studies and copies.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Serialize;
+use tessera_base::time::rfc3339;
 use tessera_site::catalogue::copies::{self, Closed};
 use tessera_site::features::recalls::Cause;
 
@@ -34,6 +35,9 @@ pub struct ArrivalStatus {
     /// Images were added since the request's stamp.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     outgrown: bool,
+    /// The copy was opened without its holder's decision. This is the time of the last one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unconfirmed_since: Option<String>,
     /// Why it is closed.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<&'static str>,
@@ -51,6 +55,7 @@ impl ArrivalStatus {
             lacks_images: false,
             deleted_in_pacs: false,
             outgrown: false,
+            unconfirmed_since: None,
             reason: None,
             stamp: None,
         }
@@ -93,8 +98,15 @@ impl Access {
         let describe = move |access: &Self| {
             let (stamp, lacks_images) = (access.stamp(&proof)?, access.lacks_images(&proof)?);
             let deleted_in_pacs = access.is_deleted_in_pacs(&proof)?;
-            let complete =
-                ArrivalStatus { stamp, lacks_images, deleted_in_pacs, ..ArrivalStatus::of(ArrivalState::Complete) };
+            let unconfirmed_since = proof.copy().and_then(|copy| access.federated.unconfirmed_since(copy));
+            let unconfirmed_since = unconfirmed_since.map(|time| rfc3339(time.0));
+            let complete = ArrivalStatus {
+                stamp,
+                lacks_images,
+                deleted_in_pacs,
+                unconfirmed_since,
+                ..ArrivalStatus::of(ArrivalState::Complete)
+            };
             let Some(copy) = proof.incomplete() else { return Ok(complete) };
             let objects_here = copies::received(access.view(), &copy.id)?;
             Ok(ArrivalStatus { state, objects_here, objects_total: copy.study.objects, ..complete })

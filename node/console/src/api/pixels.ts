@@ -12,6 +12,7 @@ export interface Arrival {
   lacks_images?: boolean;
   deleted_in_pacs?: boolean;
   outgrown?: boolean;
+  unconfirmed_since?: string;
   reason?: string;
   stamp?: string;
 }

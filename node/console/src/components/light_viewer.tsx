@@ -8,7 +8,7 @@ import type { Schema } from '../api/client';
 import { type Outline, pixelsOf, statusOf } from '../api/pixels';
 import { type Watched, watchStudy } from '../api/study_watch';
 import { VIEWED_CHANNEL } from '../api/viewer_messages';
-import { formatDate, formatName } from '../format';
+import { formatDate, formatName, formatTime } from '../format';
 import { type TextKey, useText } from '../i18n';
 import { useSession } from '../session/state';
 import './light_viewer.css';
@@ -147,14 +147,16 @@ function Notices({ study, outline, arrival, error, isDated }: Watched & { study:
     arrival?.deleted_in_pacs && 'lightDeleted',
     arrival?.lacks_images && 'lightLacking',
     arrival?.outgrown && 'lightOutgrown',
+    arrival?.unconfirmed_since && 'lightUnconfirmed',
     !!error && 'lightUnchecked',
     !outline.series.some(it => it.images) && 'lightNoImages',
   ] as const;
-  const counts = { done: arrival?.objects_here ?? 0, total: arrival?.objects_total ?? 0 };
+  const since = arrival?.unconfirmed_since ? formatTime(arrival.unconfirmed_since) : '';
+  const values = { done: arrival?.objects_here ?? 0, total: arrival?.objects_total ?? 0, since };
   const others = outline.series.flatMap(it => it.others.map(({ kind }) => ({ kind, series: it.uid })));
   return (
     <>
-      {warnings.map(key => key && <p key={key} role="status" className={`light-notice ${key === 'lightInterrupted' ? 'broken' : ''}`}>{date}{t(key, counts)}</p>)}
+      {warnings.map(key => key && <p key={key} role="status" className={`light-notice ${key === 'lightInterrupted' ? 'broken' : ''}`}>{date}{t(key, values)}</p>)}
       {others.length > 0 && (
         <p className="light-others">
           {date}{t('lightOthers')}

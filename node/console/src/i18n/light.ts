@@ -15,6 +15,7 @@ export const LIGHT_TEXT = {
   lightArriving: ['Incomplete study: {done} of {total} files have arrived. The image that you turn to comes first.', '检查不完整：正在传输，已收到 {done}/{total} 个文件。翻到的图像会优先传输。'],
   lightInterrupted: ['Incomplete study: the transfer was interrupted at {done} of {total} files.', '检查不完整：传输已中断，已收到 {done}/{total} 个文件。'],
   lightDeleted: ['This study was deleted in the PACS and may have been refiled for another patient. Check before you use it.', '该检查已在 PACS 中删除，可能已改归其他患者，使用前请核实。'],
+  lightUnconfirmed: ['Its hospital has not confirmed access since {since}. This is the copy stored here.', '自 {since} 起未能向影像所在医院再次确认授权，当前显示本院副本。'],
   lightLacking: ['Incomplete study: some images have not been received.', '图像不完整：部分图像尚未收到，阅片时请注意。'],
   lightOutgrown: ['Images or reports were added. Go back, and open the study again to see all of them.', '该检查有新增图像或报告，请返回后重新调阅以查看全部内容。'],
   lightUnchecked: ['Cannot check whether this study has been corrected or withdrawn.', '暂时无法确认该检查是否已被更正或撤回。'],

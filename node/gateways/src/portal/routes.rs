@@ -15,6 +15,7 @@ use serde_json::json;
 use tessera_base::time::rfc3339;
 use tessera_services::film::{expert_link as expert_link_shown, publish};
 use tessera_site::features::film::{FilmError, LinkKind, NewGrant, Token, Visit};
+use tessera_site::internal::{read_accesses, unconfirmed_hospitals};
 
 use super::{Portal, PortalError, Result, shown};
 use crate::http::JpegQuery;
@@ -202,9 +203,11 @@ async fn media(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Respon
 
 async fn accesses(State(portal): Shared, Viewer(visit, _): Viewer) -> Result<Response> {
     let reader = portal.clone();
-    let (entries, truncated) = portal.workload.run(move || Ok(reader.service.accesses(&visit)?)).await?;
-    let entries = Vec::from_iter(entries.iter().map(shown::access));
-    Ok(Json(json!({"entries": entries, "truncated": truncated})).into_response())
+    let log = portal.workload.run(move || Ok(read_accesses(&reader.service, &visit)?)).await?;
+    let unconfirmed = unconfirmed_hospitals(&portal.service, &log).await;
+    let entries = Vec::from_iter(log.entries.iter().map(shown::access));
+    let shown = json!({"entries": entries, "truncated": log.is_truncated, "unconfirmed_hospitals": unconfirmed});
+    Ok(Json(shown).into_response())
 }
 
 /// Any JSON value is a valid body, as in release 0.2.

@@ -5,7 +5,8 @@ use tessera_base::roles::role_name;
 use tessera_base::time::rfc3339;
 use tessera_policy::{Grantee, PurposeScope, StudyScope};
 use tessera_site::features::consent::ConsentEntry;
-use tessera_site::features::film::{self, AccessEntry, GRANT_DAYS_MAX, GrantState, Recorded, Visit};
+use tessera_site::features::film::{self, GRANT_DAYS_MAX, GrantState, Recorded, Visit};
+use tessera_site::internal::LoggedAccess;
 use tessera_site::ledger::Ledger;
 
 use super::Result;
@@ -29,7 +30,7 @@ pub fn consent_session(portal: &film::Portal, visit: &Visit) -> Result<Value> {
     }))
 }
 
-pub fn access(entry: &AccessEntry) -> Value {
+pub fn access(LoggedAccess { entry, basis }: &LoggedAccess) -> Value {
     json!({
         "time": rfc3339(entry.time.0),
         "who": <&str>::from(entry.who),
@@ -37,6 +38,7 @@ pub fn access(entry: &AccessEntry) -> Value {
         "role": entry.role.map(role_name),
         "purpose": entry.purpose.map(|purpose| purpose.to_string()),
         "action": <&str>::from(entry.kind),
+        "grounds": basis.map(|basis| basis.to_string()),
     })
 }
 

@@ -11,7 +11,7 @@ use tessera_api::status::StatusDone;
 use tessera_api::transfers::{FetchCall, FetchDone};
 use tessera_archive::access::{Federated, RequestContext, Unsynced};
 use tessera_base::internal::spawn_blocking;
-use tessera_consensus::SiteId;
+use tessera_consensus::{SiteId, UnixMillis};
 use tessera_policy::Purpose;
 use tessera_site::catalogue::copies::{Authorisation, Closed, CopyRecord};
 use tessera_site::catalogue::{Catalogue, LocalPatient, StudyGuard, StudyRecord};
@@ -19,6 +19,7 @@ use tessera_site::features::audit::{Action, Concerning, PendingChange};
 use tessera_site::features::deidentified::DeidentifiedCopy;
 use tessera_site::features::identity::Particulars;
 use tessera_site::features::validity::{Ground, OnScreen, Viewer};
+use tessera_site::internal::{LookKind, Opened, Opening, leases};
 use tessera_site::text::Message;
 use tessera_site::{Caller, Site};
 
@@ -88,6 +89,24 @@ impl Federated for Federation {
             return Ok(self.site.disclosure.copies.why_closed_to_device(&self.operations.caller(), copy)?);
         }
         Ok(self.site.disclosure.copies.why_closed_to(&self.operations.caller(), copy, purpose)?)
+    }
+
+    fn open_leased<'a>(
+        &'a self,
+        copy: &'a CopyRecord,
+        purpose: Option<Purpose>,
+        user: &'a str,
+        kind: LookKind,
+    ) -> BoxFuture<'a, anyhow::Result<Opened>> {
+        let caller = if user.is_empty() { self.operations.caller() } else { self.operations.caller_named(user) };
+        Box::pin(async move {
+            let viewer = if self.is_device { Viewer::Device(&caller) } else { Viewer::User(&caller) };
+            Ok(leases(&self.site).open(&Opening { viewer, copy, purpose, kind }).await?)
+        })
+    }
+
+    fn unconfirmed_since(&self, copy: &CopyRecord) -> Option<UnixMillis> {
+        leases(&self.site).unconfirmed_since(&self.operations.caller(), &copy.id)
     }
 
     fn deidentified(&self, study: &str) -> anyhow::Result<Option<Result<DeidentifiedCopy, Closed>>> {

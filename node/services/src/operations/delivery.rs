@@ -54,7 +54,9 @@ impl Operations {
     pub(crate) fn delivery_queues(&self) -> anyhow::Result<Vec<DeliveryQueue>> {
         let all = self.site.base.deliveries.status()?.into_iter();
         let shown = all.filter(|it| it.waiting > 0 || it.expired > 0).map(|it| {
-            let is_harmless = it.name == "messages" && self.site.exchange.messages.only_await_departed()?;
+            // Nobody here can hasten the report of a look, which waits for as long as its holder is away or outdated.
+            let is_harmless =
+                it.name == "looks" || (it.name == "messages" && self.site.exchange.messages.only_await_departed()?);
             let mut queue = DeliveryQueue::from(it);
             queue.delay = queue.delay.filter(|_| !is_harmless);
             Ok(queue)

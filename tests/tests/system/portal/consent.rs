@@ -96,11 +96,17 @@ fn a_credential_grants_and_withdraws_consent_for_another_hospital() {
     let copy = || Client::anonymous(requester).get(&format!("/dicom-web/studies/{STUDY}/metadata")).status;
     assert_eq!(copy(), 200);
     let film = holder.ask(&["film", "issue", STUDY, "--sensitive-reason", "test"]);
-    let access = portal.open("session", &film).get(&format!("studies/{STUDY}/accesses")).json()["entries"][0].clone();
-    assert_eq!(
-        [&access["who"], &access["hospital"], &access["purpose"]],
-        ["hospital", "测试医院 (hospital-b)", "treatment"]
-    );
+    let visit = portal.open("session", &film);
+    let log = wait_until("the look to be reported", WORK_DEADLINE, || {
+        let log = visit.get(&format!("studies/{STUDY}/accesses")).json();
+        (log["unconfirmed_hospitals"] == json!([])).then_some(log)
+    });
+    for (access, action) in [(&log["entries"][0], "view"), (&log["entries"][1], "disclosure")] {
+        assert_eq!(
+            ["who", "hospital", "purpose", "grounds", "action"].map(|field| access[field].as_str().unwrap_or_default()),
+            ["hospital", "测试医院 (hospital-b)", "treatment", "patient-consent", action]
+        );
+    }
 
     assert_eq!(patient.send("DELETE", &format!("consents/{}", id(&granted)), None).json()["certified"], true);
     wait_until("the copy to close", WORK_DEADLINE, || (copy() != 200).then_some(()));

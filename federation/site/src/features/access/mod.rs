@@ -9,6 +9,7 @@ pub mod disclosure;
 pub mod encounters;
 pub mod history;
 pub mod identity;
+pub(crate) mod leases;
 pub mod messages;
 pub(crate) mod persons;
 pub mod policy;

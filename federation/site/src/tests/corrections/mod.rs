@@ -9,6 +9,7 @@ mod copies;
 mod deidentified;
 mod doubt;
 mod findings;
+mod leases;
 mod recognition;
 mod reconciled;
 mod records;

@@ -32,6 +32,8 @@ pub struct Network {
     pub(super) submitted: Mutex<Vec<Submission>>,
     /// Nodes that no other site reaches.
     pub cut_off: Mutex<BTreeSet<NodeId>>,
+    /// Nodes whose answers to other sites never arrive.
+    pub silent: Mutex<BTreeSet<NodeId>>,
     /// Nodes that answer no blinded lookup.
     pub not_evaluating: Mutex<BTreeSet<NodeId>>,
     /// Nodes that refuse the topics which release 0.2 lacks, as it does.
@@ -132,6 +134,9 @@ impl Peers for TestPeers {
                 code: RefusalCode::MALFORMED,
                 reasons: Vec::new(),
             })));
+        }
+        if lock(&self.network.silent).contains(&node) {
+            return Box::pin(future::pending());
         }
         Box::pin(async move { Ok(self.network.reach_holder(node)?.answer(self.node, request).await) })
     }

@@ -1,10 +1,12 @@
 //! Who viewed, exported or received one study, for its patient. An index finds the records; the chain stays the evidence.
 
+use std::cmp::Reverse;
+
 use tessera_consensus::{NodeId, SiteId, UnixMillis};
-use tessera_policy::{Purpose, Role};
+use tessera_policy::{BasisKind, Purpose, Role};
 
 use super::disclosures::REPORTS_ONLY;
-use super::{Action, Audit, Event, Lookup};
+use super::{Action, Audit, CopyLook, Disclosed, Event, Lookup};
 use crate::Result;
 use crate::catalogue::{self, StudyRecord};
 use crate::store::moving::Packer;
@@ -41,6 +43,47 @@ pub struct StudyAccessRecord {
     pub recipient: Option<(SiteId, Purpose)>,
 }
 
+/// An access with what the released record has no room for.
+pub(crate) struct Access {
+    pub record: StudyAccessRecord,
+    /// What allowed another site's access, if that is known.
+    pub basis: Option<BasisKind>,
+    /// It was a look at a working copy, for which nothing was sent.
+    pub is_of_copy: bool,
+}
+
+impl Access {
+    /// `disclosures` are the study's.
+    fn of(stored: Lookup, event: &Event, disclosures: &[Disclosed]) -> Self {
+        let look = CopyLook::of(&stored);
+        let mut record = StudyAccessRecord {
+            time: UnixMillis(stored.time_ms),
+            action: event.action,
+            recipient: recipient(&stored.user, event),
+            user: stored.user,
+            role: event.role,
+        };
+        let Some(look) = look else {
+            return Self { basis: basis_of_disclosure(&record, disclosures), record, is_of_copy: false };
+        };
+        let delay_ms = look.delay_s.unwrap_or(0).saturating_mul(1_000);
+        record.time = UnixMillis(record.time.0.saturating_sub(delay_ms));
+        record.recipient = site_of(&record.user).map(|site| (site, look.purpose));
+        Self { record, basis: look.basis, is_of_copy: true }
+    }
+}
+
+/// The audit record of a disclosure does not name it, so this takes its user's nearest in time.
+fn basis_of_disclosure(record: &StudyAccessRecord, disclosures: &[Disclosed]) -> Option<BasisKind> {
+    let (site, purpose) = record.recipient.as_ref()?;
+    let (user, _) = record.user.rsplit_once('@')?;
+    let users = disclosures.iter().filter(|disclosed| {
+        disclosed.requester == *site && disclosed.purpose == *purpose && disclosed.user.user().as_str() == user
+    });
+    let nearest = users.min_by_key(|disclosed| disclosed.requested.0.abs_diff(record.time.0))?;
+    nearest.grounds.as_ref().map(|grounds| grounds.kind())
+}
+
 pub(super) fn indexed(store: &Store, study: &str) -> Result<Index> {
     Ok(STUDY_ACCESSES.get(store, study)?.unwrap_or_default())
 }
@@ -69,10 +112,15 @@ pub(crate) fn index_with(store: &Store, event: &Event, number: u64) -> Result<Op
     Ok(Some((study, numbers)))
 }
 
-/// The holder records a disclosure's user as `NAME@SITE`, and ends its detail with the purpose.
+/// The holder records another site's user as `NAME@SITE`.
+fn site_of(user: &str) -> Option<SiteId> {
+    user.rsplit_once('@')?.1.parse().ok()
+}
+
+/// The detail of a disclosure ends with the purpose.
 fn recipient(user: &str, event: &Event) -> Option<(SiteId, Purpose)> {
-    let site = user.rsplit_once('@').filter(|_| is_sent(event))?.1;
-    Some((site.parse().ok()?, event.detail.rsplit_once(' ')?.1.parse().ok()?))
+    let site = site_of(user).filter(|_| is_sent(event))?;
+    Some((site, event.detail.rsplit_once(' ')?.1.parse().ok()?))
 }
 
 fn is_full(index: &Index) -> bool {
@@ -99,6 +147,11 @@ impl Audit {
     /// The accesses to one of this site's studies, newest first, and whether older ones may be missing. Blocks for the
     /// disk.
     pub fn accesses(&self, study: &StudyRecord) -> Result<(Vec<StudyAccessRecord>, bool)> {
+        let (accesses, is_cut) = self.accesses_with_grounds(study)?;
+        Ok((accesses.into_iter().map(|access| access.record).collect(), is_cut))
+    }
+
+    pub(crate) fn accesses_with_grounds(&self, study: &StudyRecord) -> Result<(Vec<Access>, bool)> {
         let (numbers, patient) = (indexed(&self.store, &study.description.study)?, self.of_study(study));
         let (inherited, is_cut) = INHERITED_ACCESSES.get(&self.store, &study.description.study)?.unwrap_or_default();
         let mut all = numbers.iter().map(|(number, _)| self.log.record(*number)).collect::<Result<Vec<_>>>()?;
@@ -110,6 +163,7 @@ impl Audit {
             all.splice(..0, others);
             all.sort_by_key(|it| it.time_ms);
         }
+        let disclosures = self.disclosures_of(&study.description.study, &patient)?;
         let mut records = Vec::new();
         for stored in all.into_iter().rev() {
             let event = stored.event(&self.config.default_site().id);
@@ -118,10 +172,12 @@ impl Audit {
             if stored.exports_all()
                 || stored.identifiers.first().is_some_and(|it| !it.kind().is_person_wide() && patient.contains(it))
             {
-                let (time, recipient) = (UnixMillis(stored.time_ms), recipient(&stored.user, &event));
-                let (action, role) = (event.action, event.role);
-                records.push(StudyAccessRecord { time, action, user: stored.user, role, recipient });
+                records.push(Access::of(stored, &event, &disclosures));
             }
+        }
+        // A look that was reported late has an earlier time than its place in the trail.
+        if records.iter().any(|access| access.is_of_copy) {
+            records.sort_by_key(|access| Reverse(access.record.time));
         }
         Ok((records, is_cut || is_full(&numbers)))
     }

@@ -248,6 +248,18 @@ impl Audit {
         Ok((found, false))
     }
 
+    /// The indexed disclosures of one study under these identifiers.
+    pub(super) fn disclosures_of(&self, study: &str, patient: &[Identifier]) -> Result<Vec<Disclosed>> {
+        let terms = patient.iter().cloned().map(Term::Patient).collect();
+        let mut found = Vec::new();
+        for entry in DISCLOSURE_INDEX.index(&self.store).entries(terms, 0) {
+            found.extend(
+                self.disclosures_at(entry? as NameHash)?.into_iter().filter(|disclosed| disclosed.study == study),
+            );
+        }
+        Ok(found)
+    }
+
     fn describe_disclosure(&self, request: RetrievalRequest) -> Result<Disclosed> {
         Ok(Disclosed {
             patient: self.disclosed_patient(&request)?,

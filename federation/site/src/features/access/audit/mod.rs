@@ -11,6 +11,7 @@ mod gaps;
 mod log_digest;
 mod log_index;
 mod log_staging;
+mod looks;
 mod lookup_log;
 mod pending;
 mod search;
@@ -26,8 +27,8 @@ use tessera_consensus::{Hash, UnixMillis};
 use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
-pub(crate) use accesses::INHERITED_ACCESSES;
 pub use accesses::StudyAccessRecord;
+pub(crate) use accesses::{Access, INHERITED_ACCESSES};
 #[cfg(test)]
 pub(crate) use disclosure_index::INHERITED_DISCLOSURES;
 pub(crate) use disclosures::{DISCLOSURE_GROUNDS, DISCLOSURES};
@@ -35,6 +36,7 @@ pub use disclosures::{Disclosed, Grounds};
 pub use error::LookupError;
 pub use event::{Action, Event};
 pub use gaps::AuditGap;
+pub(crate) use looks::CopyLook;
 #[cfg(test)]
 pub(crate) use lookup_log::Head;
 pub use lookup_log::{ChainCheck, Lookup, LookupLog, LookupReport, Occasion};

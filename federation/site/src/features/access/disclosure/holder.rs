@@ -20,7 +20,7 @@ use tessera_policy::{Action, Decision, Purpose, Reason, ReasonCode, UserAssertio
 use tessera_storage::engine::Batch;
 
 use super::authoriser::{ConsentCache, Need};
-use super::grounds::{named_assignment, named_case, named_consultation, names_encounter};
+use super::grounds::{in_consultation, named_assignment, named_case, named_consultation, names_encounter};
 use super::offers::break_glass_of;
 use super::watch_list::{Disclosed, WatchList};
 use super::{AccessRequest, Authoriser, Claim, HeldStudy, PinStage, Review, Verdict};
@@ -223,16 +223,32 @@ impl Holder {
         !is_review && named_consultation(&request.basis).is_none()
     }
 
-    /// Decides an earlier request now, as if its user had each of these positions. It asks no other node.
+    /// The request if its claim still holds, or else the same for another of its user's cases that has the study.
+    pub(crate) fn with_present_claim(&self, request: &RetrievalRequest) -> Result<Option<RetrievalRequest>> {
+        let mut candidates = vec![request.clone()];
+        if named_consultation(&request.basis).is_some() {
+            let cases = self.consultations.cases_of(&request.requester_site, request.user.user().as_str());
+            candidates
+                .extend(cases.into_iter().map(|id| RetrievalRequest { basis: in_consultation(id), ..request.clone() }));
+        }
+        for candidate in candidates {
+            if self.claim(&candidate)?.is_some() {
+                return Ok(Some(candidate));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Decides an earlier request now, as if its user had each of these positions.
     pub(crate) async fn decide_again(
         &self,
         request: &RetrievalRequest,
         study: &StudyRecord,
         positions: &[Position],
+        need: Need,
     ) -> Result<Vec<Decision>> {
         let Some((claim, _)) = self.claim(request)? else { return Ok(Vec::new()) };
-        let evidence =
-            self.authoriser.evidence(&self.authoriser.held(study)?, Need::Cached, &mut ConsentCache::new()).await?;
+        let evidence = self.authoriser.evidence(&self.authoriser.held(study)?, need, &mut ConsentCache::new()).await?;
         let decide = |&(role, title): &Position| {
             let user = UserAssertion::new(request.user.site().clone(), request.user.user().clone(), role, title);
             let (requester, claim) = (request.requester_site.clone(), claim.clone());

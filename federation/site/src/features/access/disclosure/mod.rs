@@ -19,6 +19,7 @@ mod export;
 mod grants;
 mod grounds;
 mod holder;
+mod leasing;
 mod offered_fetches;
 mod offers;
 mod on_screen;

@@ -24,6 +24,11 @@ pub(crate) struct PriorOf<'a> {
     pub is_automatic: bool,
 }
 
+/// The basis of a reader who has a case's prior by their assignment.
+pub(super) fn in_prior(case: ConsultationId) -> Basis {
+    Basis { encounter: Some(format!("{CHOSEN}{case}")), ..Basis::default() }
+}
+
 impl PriorOf<'_> {
     /// It names the case only if the fetch may rest on the assignment. An older holder ignores it.
     pub(super) fn basis(&self, rests_on_assignment: bool) -> Basis {

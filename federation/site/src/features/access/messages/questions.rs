@@ -17,16 +17,21 @@ pub enum Unanswered {
 }
 
 impl Messages {
-    pub(crate) async fn ask<A: Format>(
-        &self,
-        (from, to, topic): (SiteId, SiteId, Topic),
-        body: Vec<u8>,
-    ) -> Result<A, Unanswered> {
-        let message = Message { id: MessageId::from_bytes(self.runtime.random()), from, to, topic, body };
-        match self.send(message).await.ok().flatten() {
+    pub(crate) async fn ask<A: Format>(&self, lane: (SiteId, SiteId, Topic), body: Vec<u8>) -> Result<A, Unanswered> {
+        match self.reply_to(lane, body).await {
             Some(SiteReply::Answered(bytes)) => A::from_bytes(&bytes).map_err(|_| Unanswered::Unreachable),
             Some(SiteReply::Refused { code: RefusalCode::MALFORMED, .. }) => Err(Unanswered::OldRelease),
             _ => Err(Unanswered::Unreachable),
         }
+    }
+
+    /// The reply as it came; `None` if the site cannot be reached.
+    pub(crate) async fn reply_to(
+        &self,
+        (from, to, topic): (SiteId, SiteId, Topic),
+        body: Vec<u8>,
+    ) -> Option<SiteReply> {
+        let message = Message { id: MessageId::from_bytes(self.runtime.random()), from, to, topic, body };
+        self.send(message).await.ok().flatten()
     }
 }

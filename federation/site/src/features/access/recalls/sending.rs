@@ -10,7 +10,7 @@ use tessera_consensus::UnixMillis;
 use tessera_consensus::wire::encode;
 use tessera_federation::retrieve::wire::v1::SignedRequest;
 use tessera_federation::wire::v2::Topic;
-use tessera_policy::{Decision, Level, Title};
+use tessera_policy::{Decision, Level, ReasonCode, Title};
 use tessera_storage::engine::Batch;
 
 use crate::caller::CARE_ROLES;
@@ -18,7 +18,7 @@ use crate::catalogue::copies::Closed;
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, StudyRecord};
 use crate::features::audit::{Action, Audit, Concerning, DISCLOSURES};
-use crate::features::disclosure::{Disclosed, Holder, SIGNED_RECEIPTS, Watch};
+use crate::features::disclosure::{Disclosed, Holder, Need, SIGNED_RECEIPTS, Watch};
 use crate::features::messages::Messages;
 use crate::features::provenance::{Cause, Position, Recall};
 use crate::features::validity::Viewer;
@@ -50,6 +50,9 @@ pub struct Recalls {
     /// When this process started. The operator's rule file changes only with a restart.
     pub(crate) started_ms: u64,
     pub(crate) swept: std::sync::Mutex<Swept>,
+    /// The studies whose patient has gained an identifier since a recent disclosure. The requester cannot see a denial
+    /// under it, so these are decided again at every change of access.
+    pub(crate) relinked: std::sync::Mutex<BTreeSet<String>>,
 }
 
 /// The latest sweep.
@@ -59,6 +62,8 @@ pub(crate) struct Swept {
     /// Its restore and rules.
     basis: Vec<u8>,
     progress: Sweep,
+    /// The count of access changes at which the relinked studies were last due.
+    access: u64,
 }
 
 impl Recalls {
@@ -99,14 +104,19 @@ impl Recalls {
         let (mut swept, day) = (crate::lock(&self.swept).clone(), now_ms / DAY_MS);
         if swept.basis != basis || (swept.progress == Sweep::Done && !OLDER_DISCLOSURES_WATCHED.contains(store, &())?) {
             retry_on_error(self.watch_older(), "the disclosures of an earlier release")?;
-            swept = Swept { day, basis, progress: Sweep::Start };
+            swept = Swept { day, basis, progress: Sweep::Start, ..swept };
         }
-        let studies = if swept.progress == Sweep::Done && swept.day != day {
+        let mut studies = if swept.progress == Sweep::Done && swept.day != day {
             swept.day = day;
             self.holder.watched.studies_before(now_ms.saturating_sub(WATCHED_MS))?
         } else {
             self.holder.watched.next_studies(&mut swept.progress, SWEEP_PAGE)?
         };
+        let access = validity.changes.current().access;
+        if swept.access != access {
+            swept.access = access;
+            studies.extend(crate::lock(&self.relinked).iter().cloned());
+        }
         *crate::lock(&self.swept) = swept;
         Ok(studies.into_iter().map(Change::Study).collect())
     }
@@ -143,6 +153,7 @@ impl Recalls {
 
     pub(crate) async fn on_change(self: &Arc<Self>, change: Change) -> Result<()> {
         let Some(uid) = change.study() else { return Ok(()) };
+        crate::lock(&self.relinked).remove(uid);
         // Newest first, because a copy rests on its latest disclosure, and the link may fail after any message.
         for before in self.holder.watched.of(uid)?.into_iter().rev() {
             let is_erased = self.holder.registrations.has_erasure_decision(uid)?;
@@ -166,7 +177,10 @@ impl Recalls {
             let compare = move || this.corrections(&mut watch, &present).map(|causes| (watch, causes));
             let (mut watch, mut causes) = self.holder.runtime.offload(compare).await?;
             let is_open = watch.told.iter().chain(&causes).all(|(cause, _)| *cause == Cause::Unconfirmed);
-            if is_open && self.is_restricted(&mut watch, &study).await? {
+            if is_open
+                && (self.is_restricted(&mut watch, &study).await?
+                    || self.is_denied_under_new_identifier(&watch, &study).await?)
+            {
                 causes.push((Cause::Restricted, 0));
             }
             let only_for =
@@ -223,8 +237,43 @@ impl Recalls {
             return Ok(false);
         }
         (then.class, then.versions) = (class, policy.versions.clone());
-        let decided = self.holder.decide_again(request, study, &[(request.user.role(), request.user.title())]).await;
+        let position = (request.user.role(), request.user.title());
+        let decided = self.holder.decide_again(request, study, &[position], Need::Cached).await;
         Ok(!decided.is_ok_and(|all| all.iter().any(Decision::is_allowed)))
+    }
+
+    /// Whether the patient has gained an identifier since the disclosure, and now denies it.
+    async fn is_denied_under_new_identifier(&self, watch: &Watch, study: &StudyRecord) -> Result<bool> {
+        let Watch { then, request, at, .. } = watch;
+        if request.break_glass.is_some() || self.holder.now().since(*at) >= RULE_CHANGE_MS {
+            return Ok(false);
+        }
+        let linked = self.holder.validity.identities.resolve(study)?.linked;
+        if linked.iter().all(|identifier| then.patient.contains(identifier)) {
+            return Ok(false);
+        }
+        crate::lock(&self.relinked).insert(study.description.study.clone());
+        let position = (request.user.role(), request.user.title());
+        // Consents that cannot be read now are left to the lease, and to the next change of access.
+        let decisions = self.holder.decide_again(request, study, &[position], Need::Cached).await.unwrap_or_default();
+        Ok(decisions.iter().any(|decision| match decision {
+            Decision::Deny { reasons } => reasons.iter().any(|reason| reason.code == ReasonCode::PatientDenied),
+            Decision::Allow { .. } => false,
+        }))
+    }
+
+    /// Why a disclosure's copy must close for everybody, whether or not its recall was sent yet.
+    pub(crate) async fn cause_of_closure(
+        self: &Arc<Self>,
+        watch: &Watch,
+        study: &StudyRecord,
+    ) -> Result<Option<Cause>> {
+        let this = self.clone();
+        let mut present = watch.clone();
+        let study = study.clone();
+        let due = self.holder.runtime.offload(move || this.corrections(&mut present, &study)).await?;
+        let causes = watch.told.iter().chain(&due).map(|(cause, _)| *cause);
+        Ok(causes.filter(|cause| *cause != Cause::Unconfirmed).min())
     }
 
     /// The requester's users whom the operator's rule file refuses, unless the requester has been told.
@@ -237,7 +286,7 @@ impl Recalls {
         let roles = BTreeSet::from_iter(CARE_ROLES.into_iter().chain([watch.request.user.role()]));
         let all = Vec::from_iter(roles.into_iter().flat_map(|role| titles().map(move |title| (role, title))));
         let is_by_site = |it: &Decision| matches!(it, Decision::Deny { reasons } if reasons.iter().any(|it| it.level == Some(Level::Site)));
-        let decided = self.holder.decide_again(&watch.request, study, &all).await?;
+        let decided = self.holder.decide_again(&watch.request, study, &all, Need::Cached).await?;
         let refused = Vec::from_iter(all.into_iter().zip(decided).filter(|(_, it)| is_by_site(it)).map(|(it, _)| it));
         let (told, _) = std::mem::replace(&mut watch.refused, (refused.clone(), self.started_ms));
         Ok(if told == refused { Vec::new() } else { refused })

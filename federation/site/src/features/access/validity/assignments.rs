@@ -24,6 +24,8 @@ pub(crate) trait ReviewAssignments: Send + Sync {
 pub(crate) trait CaseAssignments: Send + Sync {
     /// At the holder: what the case says, if it backs the request.
     fn claim(&self, validity: &Validity, id: &ConsultationId, request: &RetrievalRequest) -> Result<Option<CaseClaim>>;
+    /// The cases that are assigned to a user, or that they may still read.
+    fn cases_of(&self, site: &SiteId, user: &str) -> Vec<ConsultationId>;
     /// Whether the caller may still see a copy. `with_earlier` admits earlier versions of a study that has grown.
     fn opens_copy(
         &self,

@@ -120,11 +120,13 @@ impl Validity {
         if !self.keys.last_year_in_ledger().is_ok_and(|last| facts.newest_key_year >= last) {
             return Some(Closed::NewYear);
         }
-        let mut own = facts.consents.iter().filter(|it| match &it.grantee {
+        let mut own = Vec::from_iter(facts.consents.iter().filter(|it| match &it.grantee {
             Grantee::AllTreatingSites => true,
             Grantee::Site(named) => site.is_none_or(|site| policy_site(site) == *named),
-        });
-        let by_patient = own.find_map(|&RelevantConsent { id, is_denial, recorded, revoked, .. }| {
+        }));
+        // A lifted denial still closes the copy, but one that is in force says why a new fetch is refused too.
+        own.sort_by_key(|consent| consent.is_denial && consent.revoked.is_some());
+        let by_patient = own.into_iter().find_map(|&RelevantConsent { id, is_denial, recorded, revoked, .. }| {
             if is_denial {
                 return (recorded.0 >= seen).then_some(Closed::Denied(id));
             }

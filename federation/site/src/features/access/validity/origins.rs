@@ -224,11 +224,21 @@ impl CopyOrigins {
             .map_or(Ok(false), |limit| self.lasts(limit, caller, copy))
     }
 
+    /// What the caller's access rests on, if the copy is limited to named users.
+    pub(crate) fn limit_of(
+        &self,
+        caller: &Caller,
+        fetcher: &Fetcher,
+        copy: &CopyId,
+        purpose: Purpose,
+    ) -> Result<Option<Limit>> {
+        Ok(self.viewers(copy, fetcher)?.get(&purpose).and_then(|users| users.get(&caller.user)).copied())
+    }
+
     /// Whether the caller fetched a copy by break-glass, or for an emergency's consultation.
     pub(super) fn is_for_emergency(&self, caller: &Caller, copy: &CopyId, purpose: Purpose) -> Result<bool> {
-        let viewers = self.viewers(copy, &self.fetchers.fetcher_at(&caller.site, copy, purpose)?)?;
-        match viewers.get(&purpose).and_then(|users| users.get(&caller.user)) {
-            Some(Limit::Consultation(id)) => self.consultations.is_emergency(id, self.cases.clock.now()),
+        match self.limit_of(caller, &self.fetchers.fetcher_at(&caller.site, copy, purpose)?, copy, purpose)? {
+            Some(Limit::Consultation(id)) => self.consultations.is_emergency(&id, self.cases.clock.now()),
             limit => Ok(matches!(limit, Some(Limit::Case(_)))),
         }
     }

@@ -5,7 +5,7 @@
 //!
 //! A session holds no rights. Every request, and every chunk of a download, reads its link and its study again.
 
-mod accesses;
+pub(crate) mod accesses;
 mod admission;
 mod archive;
 mod consents;
@@ -71,6 +71,7 @@ pub struct Portal {
     pub(crate) codes: Arc<Codes>,
     pub(crate) consents: Arc<Consents>,
     pub(crate) history: Arc<History>,
+    pub(crate) leases: Arc<crate::features::leases::Leases>,
     pub(crate) throttle: Throttle,
     pub(crate) sessions: sessions::Sessions,
 }

@@ -30,7 +30,15 @@ pub(super) fn samples() -> Vec<Sample> {
         Sample { world: World::with_shared_node, ..Sample::new("access: feeds and copies", feeds_and_copies) },
         Sample { settle: resend_and_reject, ..Sample::new("access: registration", registration) },
         Sample { at: B, ..Sample::new("access: an emergency", emergency) },
+        Sample { at: B, ..Sample::new("access: a look during an outage", unreported_look) },
     ]
+}
+
+fn unreported_look(scene: &mut Scene) -> Vec<Probe> {
+    scene[B].exchange.inbox.leases.reports.note_first_start().unwrap();
+    scene.fetch(&scene[B].physician(), PERSON).unwrap();
+    scene.without_holder(|| assert!(scene.lease_opens(&scene[B].signed_in("nurse", Role::Nurse))));
+    Vec::new()
 }
 
 fn decide(scene: &Scene, action: IdentityAction) -> crate::Result<()> {

@@ -16,6 +16,10 @@ impl CaseAssignments for CaseBook {
         self.backing(validity, id, request)
     }
 
+    fn cases_of(&self, site: &SiteId, user: &str) -> Vec<ConsultationId> {
+        self.assigned_ids(site, user)
+    }
+
     fn opens_copy(
         &self,
         id: &ConsultationId,

@@ -387,6 +387,10 @@ impl CaseBook {
         })
     }
 
+    pub(crate) fn assigned_ids(&self, site: &SiteId, user: &str) -> Vec<ConsultationId> {
+        lock(&self.active).loads.get(&expert_key(site, user)).into_iter().flatten().copied().collect()
+    }
+
     /// Whether this case, or another of the user's, gives the user access and `lists` what is wanted.
     pub(crate) fn assigns(
         &self,
