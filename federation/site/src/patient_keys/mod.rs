@@ -287,6 +287,15 @@ impl PatientKeys {
         self.years().filter_map(|year| self.cached(identifier, year).transpose()).collect()
     }
 
+    /// The keys that this node has without asking the core, stored or in memory.
+    pub(crate) fn at_hand(&self, identifier: &Identifier) -> Result<Vec<IdentifierKey>> {
+        let mut keys = self.all_cached(identifier)?;
+        let mut recent = lock(&self.recent).get(identifier, self.runtime.monotonic().0);
+        recent.retain(|key| keys.iter().all(|stored| stored.year() != key.year()));
+        keys.extend(recent);
+        Ok(keys)
+    }
+
     async fn of_years(
         &self,
         identifier: &Identifier,

@@ -97,6 +97,7 @@ impl RecognitionServices {
         });
         let checks = Arc::new(OrderChecks {
             is_abandoned: Arc::new(|| false),
+            consents: disclosure.validity.consents.clone(),
             policy: base.policy.clone(),
             completeness: base.completeness.clone(),
             config: base.config.clone(),
@@ -110,8 +111,11 @@ impl RecognitionServices {
             runtime: base.ports.runtime.clone(),
         });
 
-        let changes =
-            Arc::new(StudyChanges { published: book.published.clone(), validity: disclosure.validity.clone() });
+        let changes = Arc::new(StudyChanges {
+            published: book.published.clone(),
+            persons: lookups.persons.clone(),
+            validity: disclosure.validity.clone(),
+        });
         let alerts = Arc::new(Alerts {
             results: base.results.clone(),
             changes: changes.clone(),

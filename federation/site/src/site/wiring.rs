@@ -342,6 +342,7 @@ impl ConsentServices {
             last_redemption: Default::default(),
         });
         let consents = Arc::new(Consents {
+            catalogue: base.catalogue.clone(),
             audit: audit.clone(),
             config: base.config.clone(),
             records: records.clone(),

@@ -4,7 +4,9 @@ mod examinations;
 mod follow_ups;
 mod outcomes;
 
+use futures::FutureExt;
 use tessera_clinical::Grade;
+use tessera_clinical::recognition::Obstacle;
 use tessera_federation::DisclosureId;
 use tessera_federation::wire::Format;
 use tessera_federation::wire::v1::Manifest;
@@ -101,6 +103,41 @@ fn each_situation_has_its_state_and_candidates() {
         assert_eq!((check.state(), found.as_deref()), (state, reasons), "{name}: {:?}", check.gaps);
         assert_eq!(check.prompt.is_some(), state == Recognisable, "{name}");
     }
+}
+
+#[test]
+fn an_opt_out_ends_the_prompts_of_the_hospitals_that_it_names_and_leaves_the_history() {
+    let world = World::with_assessed_study();
+    let id = patient(1).reveal_command_form();
+    let earlier = prompt(&world, B);
+    let (consents, desk) = (&world[A].consent.consents, world[A].caller());
+    let opted_out = world.while_committing(consents.opt_out(&desk, &id, Some(world[B].site_id()))).unwrap();
+    assert!(world[B].recognition.decisions.offered(&earlier).unwrap().is_empty());
+
+    let refused = check(&world, B, "CT-CHEST");
+    assert!(refused.prompt.is_none());
+    assert_eq!((refused.state(), &refused.candidates[0].obstacles[..]), (CheckState::None, &[Obstacle::NotShared][..]));
+    assert!(check(&world, C, "CT-CHEST").prompt.is_some());
+    let history = ok(world[B].history.of(&world[B].caller(), &id));
+    let is_described = |uid: &str| {
+        let mut assessed = history.studies.iter().filter(|entry| entry.assessed.is_some());
+        assessed.any(|entry| entry.study.as_ref().is_some_and(|study| study.study_uid.as_str() == uid))
+    };
+    assert!(is_described(EXAMINED));
+
+    world.revoke(A, opted_out.denial.consent, None).unwrap();
+    assert!(check(&world, B, "CT-CHEST").prompt.is_some());
+}
+
+#[test]
+fn an_opt_out_that_waits_for_the_core_already_prevents_a_prompt() {
+    let world = World::with_assessed_study();
+    let id = patient(1).reveal_command_form();
+    let desk = world[B].caller();
+    assert!(world[B].consent.consents.opt_out(&desk, &id, None).now_or_never().is_none());
+    let refused = check(&world, B, "CT-CHEST");
+    assert!(refused.prompt.is_none());
+    assert_eq!(refused.candidates[0].obstacles, [Obstacle::NotShared]);
 }
 
 fn erase(world: &World) {

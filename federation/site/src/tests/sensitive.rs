@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use tessera_policy::VisibilityClass::{self, ExistenceOnly, Hidden, Open};
-use tessera_policy::{Purpose, SensitiveMark, Uid};
+use tessera_policy::{Purpose, Role, SensitiveMark, Uid};
 
-use super::harness::{A, B, REGULATOR, STUDY, World, error_code, image, image_of, ok, patient, ready, treatment_at_b};
+use super::harness::{
+    A, B, C, REGULATOR, STUDY, World, error_code, image, image_of, ok, patient, ready, treatment_at_b,
+};
+use crate::Caller;
 use crate::catalogue::Description;
-use crate::features::consent::GrantScope;
+use crate::features::consent::{GrantScope, Revoked};
 use crate::features::disclosure::{Claim, FetchStudy};
 use crate::features::sensitivity::{Class, Rule};
 use crate::patient_keys::Priority;
@@ -171,6 +174,30 @@ fn a_holder_describes_a_concealed_study_only_to_whom_the_patient_allows() {
     let (named, caller) = (GrantScope { study: Uid::parse(STUDY).ok(), ..treatment_at_b() }, world[A].caller());
     world.while_committing(world[A].consent.consents.record_form(&caller, &id, named, "F-1")).expect("recorded");
     assert_eq!(offered(&world), 1);
+}
+
+#[test]
+fn a_consent_that_names_a_concealed_study_is_listed_only_to_its_parties() {
+    let world = World::with_study();
+    let id = patient(1).reveal_command_form();
+    let general = world.grant(A, &patient(1));
+    let scope = GrantScope { study: Uid::parse(STUDY).ok(), ..treatment_at_b() };
+    let caller = world[A].caller();
+    let recording = world[A].consent.consents.record_form(&caller, &id, scope, "F-1");
+    let named = world.while_committing(recording).expect("recorded").consent;
+    // The grantee's denial names the study too, and overrides a part of the general consent.
+    let withdrawn = world.revoke(B, named, Some(&patient(1)));
+    assert!(matches!(withdrawn, Ok(Revoked::ByDenial { .. })), "{withdrawn:?}");
+    let list = |at: usize, role| ok(world[at].consent.consents.list(&world[at].signed_in("desk", role), &id));
+    for (visibility, at_third_site) in [(Open, 3), (ExistenceOnly, 1), (Hidden, 1)] {
+        set(&world, visibility);
+        settle(&world);
+        assert_eq!([A, B, C].map(|at| list(at, Role::Registrar).len()), [3, 3, at_third_site], "{visibility}");
+    }
+    let entry = list(C, Role::Registrar).remove(0);
+    assert_eq!((entry.details.consent, entry.overridden_by), (general, None));
+    let own = Caller::operator(world[C].site_id(), "consent:1", Role::Patient);
+    assert_eq!(ok(world[C].consent.consents.list(&own, &id)).len(), 3, "the patient sees every consent");
 }
 
 /// The studies on all pages, and whether the list is truncated.

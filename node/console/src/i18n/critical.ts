@@ -17,6 +17,10 @@ export const CRITICAL_TEXT = {
   directMore: ['More critical findings are waiting', '还有其他危急值待确认'],
   directNoneOpen: ['All have been answered.', '均已确认。'],
   directNoStudy: ['No study has been matched. Check the patient.', '尚未对应到检查，请核对患者。'],
+  directWithheld: [
+    'The study is sensitive. Only the author, those who answered and senior doctors can read this finding.',
+    '该检查为敏感检查，危急值内容仅上报人、接报人和上级医师可见。',
+  ],
   directInDoubt: ['The identity of this study is under review. Check the patient.', '该检查的患者身份待核实，请核对患者。'],
   directUnchecked: ['No senior has checked it yet. Do not wait for that.', '尚未经上级医师复核，请先行处置。'],
   directAgree: ['Check: agree', '复核同意'],

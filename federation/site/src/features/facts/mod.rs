@@ -7,4 +7,5 @@ pub(crate) mod encounter_book;
 pub(crate) mod pacs;
 pub(crate) mod patients;
 pub(crate) mod provenance;
+pub(crate) mod visibility;
 pub(crate) mod work_items;

@@ -103,7 +103,7 @@ impl ImageExport {
             Category::Withdrawn
         } else if self.identities.is_under_review(&study)? {
             Category::Doubtful
-        } else if class != Class::default() {
+        } else if !class.is_ordinary() {
             Category::Sensitive
         } else {
             Category::Ordinary

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tessera_clinical::Day;
-use tessera_policy::{Role, Title};
+use tessera_policy::{Role, SensitiveMark, Title, VisibilityClass};
 
 use super::results::{His, connect, deliver};
 use super::{REPORT, Scene, record, scan};
@@ -12,6 +12,8 @@ use crate::features::consultation::findings::{DirectFinding, FindingStep, NewFin
 use crate::features::device_figures::DeviceCounts;
 use crate::features::orders::{OrderChange, OrderDetails, OrderRequest};
 use crate::features::results::{Destination, ResultKind};
+use crate::features::sensitivity::Class;
+use crate::store::Paging;
 use crate::tests::harness::{A, B, EXAMINED, ok, ready};
 use crate::{Caller, DAY_MS};
 
@@ -77,6 +79,32 @@ fn a_finding_without_a_case_rings_until_a_doctor_is_told_and_again_if_a_senior_d
     let it = service.findings.current(&it.id).unwrap().unwrap();
     assert!(scene.answers(&author, &it, FindingStep::Phoned { to: "值班医生".into(), at: scene.now() }));
     assert_eq!((scene.alarm_of(&doctor), texts()), (0, 0));
+}
+
+#[test]
+fn a_finding_on_a_sensitive_study_rings_in_full_and_then_stays_with_its_parties() {
+    let marked = Class { marks: [SensitiveMark::Hiv].into(), ..Class::default() };
+    let hidden = Class { visibility: VisibilityClass::Hidden, ..Class::default() };
+    for (class, for_others) in [(Class::default(), Some("气胸")), (marked, Some("")), (hidden, None)] {
+        let scene = Scene::new();
+        let author = scene.account(A, "technologist", Role::Technologist, None);
+        let doctor = scene.account(A, "doctor", Role::Physician, None);
+        let senior = scene.account(A, "senior", Role::Radiologist, Some(Title::Chief));
+        let nurse = scene.account(A, "nurse", Role::Nurse, None);
+        ok(scene[A].access.sensitivity.set_override(&scene[A].caller(), EXAMINED, Some(class), "the patient asked"));
+        let text_for = |user: &Caller| {
+            let page = scene[A].exchange.consultations.findings.page(user, true, Paging::new(None, 10)).unwrap();
+            page.items.into_iter().next().map(|finding| finding.text)
+        };
+        let finding = scene.raise_finding(&author);
+        assert_eq!((scene.alarm_of(&nurse), text_for(&nurse).as_deref()), (1, Some("气胸")));
+
+        assert!(scene.answers(&doctor, &finding, FindingStep::Acknowledge));
+        assert_eq!(text_for(&nurse).as_deref(), for_others);
+        for party in [&author, &doctor, &senior] {
+            assert_eq!(text_for(party).as_deref(), Some("气胸"), "{}", party.user);
+        }
+    }
 }
 
 #[test]

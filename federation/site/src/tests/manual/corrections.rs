@@ -100,7 +100,7 @@ pub(in crate::tests) static DERIVED: [Grid; 2] = [
             ("Study in an archive", &[Ends, Ends, Ends, Stays, Stays, Stays, Stays]),
             ("Request for a reading", &[Ends, Ends, Ends, Stays, Stays, Stays, Stays]),
             ("Order", &[Stays, Stays, Stays, Stays, Stays, Stays, Idle]),
-            ("Recognition offer", &[Ends, Ends, Stays, Stays, Stays, Stays, Stays]),
+            ("Recognition offer", &[Ends, Ends, Stays, Stays, Ends, Stays, Stays]),
             ("Acceptance and evidence", &[Alerted, Alerted, Kept, Kept, Kept, Kept, Kept]),
             ("Expert's access", &[Ends, Ends, Ends, Stays, Ends, Ends, Ends]),
             ("Peer review", &[Ends, Ends, Ends, Stays, Ends, Ends, Ends]),

@@ -55,6 +55,7 @@ export function FindingCard({ finding, onStart }: { finding: Finding; onStart: (
   const description = (
     <div className="stack tight">
       <p className="written">{hasEvent(finding, 'withdrawn') ? <del>{finding.text}</del> : finding.text}</p>
+      {!finding.text && <p className="muted">{t('directWithheld')}</p>}
       <p>{joined(finding.examination, finding.accession, finding.by.replace(/@(hl7|token)$/, ''), formatTime(finding.raised))}</p>
       {(!finding.study_uid || finding.identity_in_doubt) && <strong>{t(finding.study_uid ? 'directInDoubt' : 'directNoStudy')}</strong>}
       {finding.events.map((it, at) => <p key={at} className="written">{eventOf(it)}</p>)}

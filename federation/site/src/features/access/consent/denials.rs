@@ -10,10 +10,11 @@ use tessera_policy::{ConsentId, ConsentTerms, Grantee, Purpose, Uid};
 
 use super::records::CONSENTS;
 use super::terms::{includes, is_denial, overlap};
-use super::{ConsentError, Consents, RevokeConsent};
+use super::{ConsentError, ConsentRecords, Consents, RevokeConsent};
 use crate::features::audit::Occasion;
 use crate::features::persons::Person;
 use crate::features::provenance::BlockingDenial;
+use crate::features::visibility::SiteView;
 use crate::ledger::Ledger;
 use crate::{Caller, Result};
 
@@ -48,6 +49,15 @@ pub(crate) fn blocking_denials(
         terms.covers_requester(&site, purpose) && terms.purposes().covers(purpose) && terms.studies().covers(study)
     };
     in_force(ledger, person, now).filter(|denial| blocks(&denial.details.terms)).map(BlockingDenial::of).collect()
+}
+
+impl ConsentRecords {
+    /// How a site sees a person's records under the denials in force, including those that still wait here.
+    pub(crate) fn view_from(&self, site: &SiteId, person: &Person, now: UnixMillis) -> Result<SiteView> {
+        let pending = self.pending_denials_under(&person.identifiers)?;
+        let recorded = in_force(&self.ledger, person, now).map(|denial| &denial.details);
+        Ok(SiteView::new(site, recorded.chain(&pending).map(|denial| &denial.terms)))
+    }
 }
 
 impl Consents {

@@ -1,11 +1,13 @@
 //! Lists a patient's consents, each with what it does now.
+//!
+//! A consent that names a study reveals its UID and its holder, so it is listed only to those who may learn of both.
 
 use tessera_consensus::SiteId;
 use tessera_consensus::kernel::Rejection;
 use tessera_federation::history::FoundConsent;
 use tessera_federation::wire::v1::{ConsentDetails, EvidenceProof};
 use tessera_federation::{policy_site, policy_time};
-use tessera_policy::{Grantee, PurposeScope};
+use tessera_policy::{Grantee, PurposeScope, Role, StudyScope, Uid};
 
 use super::records::{PendingConsent, PendingState};
 use super::terms::is_denial;
@@ -13,7 +15,8 @@ use super::{Consents, RevocationTimes};
 use crate::features::audit::Occasion;
 use crate::features::persons::Person;
 use crate::features::provenance::BlockingDenial;
-use crate::{Caller, Result};
+use crate::features::visibility::{Audience, Extent, SiteView};
+use crate::{Caller, Result, catalogue};
 
 #[derive(Debug)]
 pub struct ConsentEntry {
@@ -64,20 +67,67 @@ impl Consents {
         let found = &person.found.consents;
         self.pruned.restore(found.iter().filter_map(|consent| consent.revoked).collect()).await?;
         let confirmed = self.codes.would_confirm(&person.identifiers, found)?;
-        let mut entries = Vec::new();
+        let view = self.records.view_from(&caller.site, &person, self.clock.now())?;
+        let mut listed = Vec::new();
         for consent in found {
-            entries.push(self.entry(&person, consent, confirmed.contains(&consent.details.consent)).await?);
+            if self.may_list(caller, &view, &person, &consent.details)? {
+                listed.push(consent);
+            }
+        }
+        let mut entries = Vec::new();
+        for consent in &listed {
+            entries.push(self.entry(&person, consent, &listed, confirmed.contains(&consent.details.consent)).await?);
         }
         let mut pending = self.records.all_pending()?;
         pending.retain(|it| {
             person.identifiers.contains(&it.identifier) && !person.consents_under.contains_key(&it.details.consent)
         });
         pending.sort_by_key(|it| it.details.recorded_at);
-        entries.extend(pending.into_iter().map(pending_entry));
+        for consent in pending {
+            if self.may_list(caller, &view, &person, &consent.details)? {
+                entries.push(pending_entry(consent));
+            }
+        }
         Ok(entries)
     }
 
-    async fn entry(&self, person: &Person, found: &FoundConsent, is_confirmed: bool) -> Result<ConsentEntry> {
+    fn may_list(&self, caller: &Caller, view: &SiteView, person: &Person, consent: &ConsentDetails) -> Result<bool> {
+        let StudyScope::Studies(studies) = consent.terms.studies() else { return Ok(true) };
+        for study in studies {
+            let audience = if self.is_party(caller, consent, study)? { Audience::Party } else { Audience::Enquirer };
+            let records = person.found.current().into_iter().map(|found| &found.details);
+            if view.extent_of_named(audience, study, records) != Extent::Described {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether the caller is the patient, or acts for the study's holder or for a site that the consent names.
+    fn is_party(&self, caller: &Caller, consent: &ConsentDetails, study: &Uid) -> Result<bool> {
+        let own = catalogue::study(self.catalogue.view(), study.as_str())?;
+        if caller.role == Role::Patient
+            || own.is_some_and(|own| own.fetched_from.is_none() && caller.may_see(&own.site))
+        {
+            return Ok(true);
+        }
+        let custodian = self.ledger.acting_site(&consent.author)?;
+        let is_named = |site: &SiteId| {
+            *site == consent.author
+                || *site == custodian
+                || *consent.terms.grantee() == Grantee::Site(policy_site(site))
+                || matches!(&consent.proof, EvidenceProof::Code { site: issuer, .. } if issuer == site)
+        };
+        Ok(self.config.sites.iter().any(|site| caller.may_see(site.id.as_str()) && is_named(&site.id)))
+    }
+
+    async fn entry(
+        &self,
+        person: &Person,
+        found: &FoundConsent,
+        listed: &[&FoundConsent],
+        is_confirmed: bool,
+    ) -> Result<ConsentEntry> {
         let (details, denies) = (found.details.clone(), is_denial(&found.details.terms));
         let times = match (found.revoked, denies) {
             (Some(index), false) => self.deadlines.times(&details.consent, index).await?,
@@ -89,7 +139,7 @@ impl Consents {
         if under.map_or(Ok(false), |under| self.input.voids_grants(under))? {
             return Ok(ConsentEntry { details, state: ConsentState::Void, overridden_by: None, times });
         }
-        let overridden_by = self.overriding_denial(found, &person.found.consents).map(BlockingDenial::of);
+        let overridden_by = self.overriding_denial(found, listed).map(BlockingDenial::of);
         Ok(ConsentEntry { details, state: self.state(found, is_confirmed)?, overridden_by, times })
     }
 
@@ -121,7 +171,7 @@ impl Consents {
         is_for_another.then(|| Effect::Authorises(author.clone())).into_iter().chain(by_code).collect()
     }
 
-    fn overriding_denial<'a>(&self, grant: &FoundConsent, all: &'a [FoundConsent]) -> Option<&'a FoundConsent> {
+    fn overriding_denial<'a>(&self, grant: &FoundConsent, all: &[&'a FoundConsent]) -> Option<&'a FoundConsent> {
         let now = policy_time(self.clock.now());
         let is_in_force = |of: &FoundConsent| of.revoked.is_none() && !of.details.terms.is_expired(now);
         let terms = &grant.details.terms;
@@ -133,7 +183,7 @@ impl Consents {
             let covers = |purpose: &_| denial.purposes().covers(*purpose) && denial.covers_requester(site, *purpose);
             is_denial(denial) && is_in_force(other) && purposes.iter().any(covers)
         };
-        all.iter().find(overrides).filter(|_| !is_denial(terms) && is_in_force(grant))
+        all.iter().copied().find(overrides).filter(|_| !is_denial(terms) && is_in_force(grant))
     }
 }
 

@@ -53,6 +53,7 @@ pub(crate) use unmerge::{Period, Watermark};
 pub(crate) use {grant::Awaited, recorder::revocation_draft, records::PendingState};
 
 use crate::SiteConfig;
+use crate::catalogue::Catalogue;
 use crate::clock::Clock;
 use crate::features::audit::Audit;
 use crate::features::patients::PatientInput;
@@ -75,6 +76,7 @@ pub struct Consents {
     pub(crate) persons: Arc<Persons>,
     pub(crate) keys: Arc<PatientKeys>,
     pub(crate) commands: Arc<Commands>,
+    pub(crate) catalogue: Arc<Catalogue>,
     pub(crate) store: Arc<Store>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) pruned: Arc<PrunedEntries>,

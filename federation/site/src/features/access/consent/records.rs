@@ -108,7 +108,7 @@ struct LocalRevocation {
 
 pub struct ConsentRecords {
     store: Arc<Store>,
-    ledger: Arc<Ledger>,
+    pub(super) ledger: Arc<Ledger>,
     size_at_start: LedgerSize,
     updating: Mutex<()>,
     pub(super) denied: Mutex<DeniedPatients>,

@@ -15,7 +15,7 @@ use tessera_federation::wire::Format;
 use tessera_federation::wire::v2::{
     DirectLookup, Emergency, OFFERED_MAX, OFFERED_TEXT_CHARS_MAX, OfferedStudy, SiteReply,
 };
-use tessera_policy::{Action, BreakGlass, Decision, Defect, Purpose, ReasonCode, Role, VisibilityClass};
+use tessera_policy::{Action, BreakGlass, Decision, Defect, Purpose, ReasonCode, Role};
 use tessera_storage::engine::Batch;
 
 use super::authoriser::ConsentCache;
@@ -26,6 +26,7 @@ use crate::clock::Clock;
 use crate::features::audit::{self, Audit, Concerning};
 use crate::features::emergencies::{Answer, Case, Cases};
 use crate::features::registration::modalities;
+use crate::features::visibility::{Audience, Extent};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::store::{Cursor, Store};
@@ -234,17 +235,18 @@ impl Offers {
         }
         let (mut offered, mut withheld, mut cache) = (Vec::new(), 0, ConsentCache::new());
         for study in &studies {
-            let visibility = authoriser.classifier.visibility(study)?;
-            if lookup.emergency.is_none() && visibility == VisibilityClass::Open {
+            let extent = authoriser.classifier.classify(study)?.class.extent_for(Audience::Enquirer);
+            // The requester's history describes it already.
+            if lookup.emergency.is_none() && extent == Extent::Described {
                 continue;
             }
             let evidence = async { authoriser.evidence(&authoriser.held(study)?, request.need(), &mut cache).await };
             let evidence = match evidence.await {
                 Ok(evidence) => evidence,
                 // An error must not reveal a hidden study, nor keep the other studies from an emergency.
-                Err(error) if visibility == VisibilityClass::Hidden || lookup.emergency.is_some() => {
+                Err(error) if extent == Extent::Nothing || lookup.emergency.is_some() => {
                     tracing::warn!(%error, "a direct lookup leaves out a study whose consents cannot be read");
-                    withheld += u32::from(visibility != VisibilityClass::Hidden);
+                    withheld += u32::from(extent != Extent::Nothing);
                     continue;
                 }
                 Err(error) => return Err(error),
@@ -254,12 +256,13 @@ impl Offers {
                 Decision::Allow { .. } if offered.len() < OFFERED_MAX => offered.push(self.offer(study)?),
                 Decision::Allow { .. } => withheld += 1,
                 Decision::Deny { reasons } if reasons.iter().any(|reason| is_secret(reason.code)) => {}
-                _ => withheld += u32::from(evidence.facts.visibility != VisibilityClass::Hidden),
+                _ => withheld += u32::from(extent != Extent::Nothing),
             }
         }
         for study in authoriser.identities.disputed_under(&identifiers)? {
-            let is_secret = authoriser.classifier.visibility(&study)? == VisibilityClass::Hidden
-                || authoriser.registrations.is_retracted(&study.description.study)?;
+            let extent = authoriser.classifier.classify(&study)?.class.extent_for(Audience::Enquirer);
+            let is_secret =
+                extent == Extent::Nothing || authoriser.registrations.is_retracted(&study.description.study)?;
             withheld += u32::from(study.site == lookup.holder.as_str() && !is_secret);
         }
         Ok((offered, withheld))

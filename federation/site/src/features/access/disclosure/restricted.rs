@@ -11,6 +11,7 @@ use super::wire::offer_cursor;
 use super::{DisclosureError, FetchStudy, Question, Retrieval};
 use crate::features::audit::{Action, Event};
 use crate::features::persons::Person;
+use crate::features::visibility::SiteView;
 use crate::store::{Cursor, Page, Paging};
 use crate::{Caller, Result, message};
 
@@ -30,6 +31,10 @@ fn cut_at(offered: &[OfferedStudy]) -> Option<Cursor> {
 }
 
 impl Retrieval {
+    pub(crate) fn view_from(&self, site: &SiteId, person: &Person) -> Result<SiteView> {
+        self.copies.validity.consents.view_from(site, person, self.clock.now())
+    }
+
     /// Asks one holder for the patient's studies that the ledger does not describe, and that the caller may see.
     /// It returns the newest [`OFFERED_MAX`].
     pub async fn restricted_studies(

@@ -24,6 +24,7 @@ use crate::features::patients::{Hint, Identities, PatientInput};
 use crate::features::persons::{Gap, Person, Persons};
 use crate::features::policy::Policy;
 use crate::features::registration::Registrations;
+use crate::features::visibility::{Audience, Extent, SiteView};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, Result, SiteConfig};
@@ -140,11 +141,11 @@ impl History {
 
     fn assemble(&self, caller: &Caller, patient: Identifier, person: &Person) -> Result<PatientHistory> {
         let unregistered = self.unregistered_copies(person)?;
-        let listed = person.found.current().into_iter().filter(|it| it.details.visibility != VisibilityClass::Hidden);
+        let view = self.copies.validity.consents.view_from(&caller.site, person, self.clock.now())?;
         let mut studies = Vec::new();
-        for study in listed {
+        for study in person.found.current() {
             if !self.is_disowned(person, study)? {
-                studies.push(self.entry(caller, person, study)?);
+                studies.extend(self.entry(caller, &view, person, study)?);
             }
         }
         self.add_concealed(caller, person, &unregistered, &mut studies)?;
@@ -162,7 +163,10 @@ impl History {
         // An erasure may have hidden a study, so a clinician is not told of it.
         let is_told = |gap: &&Gap| !caller.is_confined || !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
         let names = studies.iter().filter_map(|entry| Some(entry.description.as_ref()?.patient_name.as_str()));
-        let omitted = self.prompts.omitted(&person.found.studies)?;
+        // A decision names its study and the examination.
+        let mut described = person.found.studies.clone();
+        described.retain(|study| view.extent(Audience::Enquirer, &study.details) == Extent::Described);
+        let omitted = self.prompts.omitted(&described)?;
         Ok(PatientHistory {
             ledger_size: self.ledger.replica().size().0,
             as_of: self.ledger.certified_at(),
@@ -181,16 +185,16 @@ impl History {
                 .in_force(&caller.site)
                 .is_ok_and(|it| it.has_encounter_access([&caller.site; 2])),
             encounter: self.encounters.find(caller, &self.input.aliases(&patient)?),
-            decisions: self.decisions(caller, person)?,
+            decisions: self.decisions(caller, person, &described)?,
             patient,
             studies,
         })
     }
 
     /// After a merge is undone or a row is removed, a prompt is still indexed under both patients.
-    fn decisions(&self, caller: &Caller, person: &Person) -> Result<Vec<RecordedDecision>> {
+    fn decisions(&self, caller: &Caller, person: &Person, studies: &[FoundStudy]) -> Result<Vec<RecordedDecision>> {
         let mut own = Vec::new();
-        for decision in self.prompts.decisions(caller, &person.identifiers, &person.found.studies)? {
+        for decision in self.prompts.decisions(caller, &person.identifiers, studies)? {
             let aliases = decision.prompt.as_ref().map(|it| self.input.aliases(&it.patient)).transpose()?;
             if aliases.is_none_or(|all| all.iter().any(|it| person.identifiers.contains(it))) {
                 own.push(decision);
@@ -209,8 +213,25 @@ impl History {
             && self.registrations.is_awaited(shown.study_uid.as_str())?)
     }
 
-    fn entry(&self, caller: &Caller, person: &Person, found: &FoundStudy) -> Result<HistoryEntry> {
+    /// `None` if the caller may not learn of the study.
+    fn entry(
+        &self,
+        caller: &Caller,
+        view: &SiteView,
+        person: &Person,
+        found: &FoundStudy,
+    ) -> Result<Option<HistoryEntry>> {
         let (site, record) = (found.details.site.clone(), found.details.record);
+        let is_own =
+            self.config.is_own(&site) && self.ledger.moved_away(&site)?.is_none() && caller.may_see(site.as_str());
+        let audience = if is_own { Audience::Party } else { Audience::Enquirer };
+        let (study, assessed, visibility) = match view.extent(audience, &found.details) {
+            Extent::Nothing => return Ok(None),
+            Extent::Existence => (None, None, VisibilityClass::ExistenceOnly),
+            Extent::Described => {
+                (found.details.shown.clone(), self.prompts.assessment(found)?, found.details.visibility)
+            }
+        };
         let under = person.studies_under.get(&(site.clone(), record));
         // A node makes the links of all its sites in the name of the first.
         let is_linked_by_other =
@@ -221,23 +242,21 @@ impl History {
         let reached_by = under.and_then(|under| {
             Some(LinkPath { under: under.clone(), sites: person.linked_by.get(under)?.iter().map(named).collect() })
         });
-        Ok(HistoryEntry {
-            assessed: self.prompts.assessment(found)?,
-            is_own: self.config.is_own(&site)
-                && self.ledger.moved_away(&site)?.is_none()
-                && caller.may_see(site.as_str()),
+        Ok(Some(HistoryEntry {
+            assessed,
+            is_own,
             site,
             record,
             revision: found.details.revision,
             is_certified: found.place.certified,
-            study: found.details.shown.clone(),
-            class: Class { visibility: found.details.visibility, ..Class::default() },
+            study,
+            class: Class { visibility, ..Class::default() },
             reached_by,
             has_copy: false,
             incomplete_copy: None,
             collides: false,
             description: None,
-        })
+        }))
     }
 
     /// Adds what this archive has under the study's UID.

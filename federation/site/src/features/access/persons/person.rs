@@ -224,6 +224,18 @@ impl Persons {
         self.collect(node, patient, Occasion::History, Use::Background).await
     }
 
+    /// Reads the consents under an earlier lookup's identifiers, with the keys that this node still has.
+    /// It is not logged, so its answer may only withhold something. It may block.
+    pub(crate) fn reread_consents(&self, identifiers: &[Identifier]) -> Result<Person> {
+        let mut person = Person::default();
+        for identifier in identifiers {
+            let keys = self.keys.at_hand(identifier)?;
+            let found = history::consents(self.ledger.replica(), &keys)?;
+            person.add(identifier.clone(), keys, found);
+        }
+        Ok(person)
+    }
+
     /// Whether other sites may register studies under this identifier.
     pub(crate) fn is_shared(&self, it: &Identifier) -> bool {
         it.kind().is_person_wide()

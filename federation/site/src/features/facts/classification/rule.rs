@@ -16,6 +16,11 @@ pub struct Class {
     pub marks: BTreeSet<SensitiveMark>,
 }
 
+impl Class {
+    /// What is assumed of a study whose class is unknown.
+    pub(crate) const HIDDEN: Self = Self { visibility: VisibilityClass::Hidden, marks: BTreeSet::new() };
+}
+
 impl Default for Class {
     fn default() -> Self {
         Self { visibility: VisibilityClass::Open, marks: BTreeSet::new() }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use strum::VariantArray;
-use tessera_policy::VisibilityClass;
 
 use super::record::{CASES, EXAMINATIONS, Examination, Outcome, case_term};
 use super::{Clinician, Examinations};
@@ -67,8 +66,7 @@ impl Examinations {
         // The worker may not have seen a move or an erasure yet.
         let is_shown = examination.origin.as_ref().map(|it| it.patient.reveal_command_form()) == patient
             && !self.assessor.registrations.has_erasure_decision(uid)?
-            && class.visibility == VisibilityClass::Open
-            && class.marks.is_empty();
+            && class.is_ordinary();
         let (outcome, is_exempt) = (examination.outcome.measure(), examination.outcome == Outcome::Exempt);
         let reason = self.reason_for(examination, &study)?;
         Ok(is_shown.then_some(Case { study, patient, outcome, is_exempt, reason, clinician }))

@@ -88,8 +88,7 @@ impl FollowUps {
     }
 
     pub(super) fn is_sensitive(&self, study: &StudyRecord) -> Result<bool> {
-        let class = self.assessor.classifier.classify(study)?.class;
-        Ok(class.visibility != VisibilityClass::Open || !class.marks.is_empty())
+        Ok(!self.assessor.classifier.classify(study)?.class.is_ordinary())
     }
 
     /// The study whose report has the advice. `None` after a move or an erasure that the worker has yet to see.

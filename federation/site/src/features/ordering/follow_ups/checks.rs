@@ -8,9 +8,9 @@ use tessera_clinical::follow_up::Window;
 use tessera_clinical::priors::Coverage;
 use tessera_clinical::recognition::Assessed;
 use tessera_consensus::{SiteId, UnixMillis};
-use tessera_federation::history::{Cause, FoundConsent};
-use tessera_federation::{machine, policy_site, policy_time};
-use tessera_policy::{ConsentDecision, Purpose, ReleaseState};
+use tessera_federation::history::Cause;
+use tessera_federation::{machine, policy_time};
+use tessera_policy::{ConsentDecision, ReleaseState};
 
 use super::record::{Check, number_of};
 use super::{FollowUp, FollowUps, Lack, Performed};
@@ -19,6 +19,7 @@ use crate::features::audit::{Action, Event};
 use crate::features::orders::BOOKED_STUDIES;
 use crate::features::persons::{Awaited, Gap, Person};
 use crate::features::recognition::is_temporary;
+use crate::features::visibility::{Audience, Extent, SiteView};
 use crate::retry::retry_on_error;
 use crate::text::Message;
 use crate::{Caller, DAY_MS, Result};
@@ -144,15 +145,20 @@ impl FollowUps {
             check.lacks.insert(Lack::InDoubt);
             return Ok(Some((check, None)));
         }
-        let is_restricted =
-            person.found.current().iter().any(|of| of.details.shown.is_none() && of.details.site != it.site);
+        let view_from = |site: &SiteId| SiteView::new(site, denials.iter().map(|denial| &denial.details.terms));
+        let view = view_from(&it.site);
+        let is_restricted = person
+            .found
+            .current()
+            .iter()
+            .any(|found| view.extent(Audience::Enquirer, &found.details) == Extent::Existence);
         let has_gap = person.gaps.iter().any(|gap| !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased));
         let is_linked = person.identifiers.iter().any(|it| self.persons.is_shared(it));
         check.lacks.extend((is_restricted || has_gap).then_some(Lack::Incomplete));
         check.lacks.extend((!is_linked).then_some(Lack::Unlinked));
 
-        let covering = self.covering((it, window), self.candidates(it, person, &denials)?, &mut check)?;
-        let may_tell = |site: &SiteId| !denials.iter().any(|denial| keeps_from(denial, site));
+        let covering = self.covering((it, window), self.candidates(it, person, &view)?, &mut check)?;
+        let may_tell = |site: &SiteId| !view_from(site).refuses_any();
         let is_ordinary = !self.is_sensitive(&source)?;
         let first =
             covering.first().filter(|first| !first.is_late).map(|first| (first.site.clone(), first.study.clone()));
@@ -163,7 +169,7 @@ impl FollowUps {
         Ok(Some((check, exempted)))
     }
 
-    fn candidates(&self, it: &FollowUp, person: &Person, denials: &[&FoundConsent]) -> Result<Vec<Candidate>> {
+    fn candidates(&self, it: &FollowUp, person: &Person, view: &SiteView) -> Result<Vec<Candidate>> {
         let (mut all, identities) = (Vec::new(), &self.assessor.identities);
         for study in identities.studies_under(&person.identifiers)? {
             if study.site == it.site.as_str() && !self.is_withdrawn(&study)? {
@@ -187,9 +193,7 @@ impl FollowUps {
                 modalities: shown.modalities.iter().map(|it| it.as_str().to_owned()).collect(),
                 assessed: self.assessor.published.assessment(&found.place.tag, &found.details.salt)?,
                 is_doubtful: found.details.is_in_doubt() || shown.state == ReleaseState::Receiving,
-                is_private: denials.iter().any(|denial| {
-                    keeps_from(denial, &it.site) && denial.details.terms.studies().covers(&shown.study_uid)
-                }),
+                is_private: view.extent(Audience::Bystander, &found.details) != Extent::Described,
             });
         }
         all.retain(|other| other.study != it.study);
@@ -241,9 +245,4 @@ impl FollowUps {
 fn resembles(catalogue: &Catalogue, done: &Item, advised: &Item) -> bool {
     let coverage = |it: &Item| Coverage::of(catalogue, std::slice::from_ref(&it.code), "", "");
     done.modality == advised.modality && coverage(done).overlaps(&coverage(advised)) != Some(false)
-}
-
-fn keeps_from(denial: &FoundConsent, site: &SiteId) -> bool {
-    let terms = &denial.details.terms;
-    terms.covers_requester(&policy_site(site), Purpose::Treatment) && terms.purposes().covers(Purpose::Treatment)
 }

@@ -9,6 +9,7 @@ use super::{AlertKind, PriorStudy, Prompt};
 use crate::Result;
 use crate::catalogue::copies::Closed;
 use crate::features::assessment::Published;
+use crate::features::persons::Persons;
 use crate::features::validity::{Ground, Validity, Viewer};
 
 /// A change, with the assessment that is the cause.
@@ -16,17 +17,23 @@ pub(super) type Change = (AlertKind, Option<Assessed>);
 
 pub struct StudyChanges {
     pub(crate) published: Arc<Published>,
+    pub(crate) persons: Arc<Persons>,
     pub(crate) validity: Arc<Validity>,
 }
 
 impl StudyChanges {
-    /// The prompt's candidates that are still as they were offered.
+    /// The prompt's candidates that are still as they were offered, and that the patient has not refused since.
     pub fn unchanged(&self, prompt: &Prompt) -> Result<Vec<PriorStudy>> {
         let mut unchanged = Vec::new();
         for study in prompt.candidates.iter().filter(|_| !prompt.is_outdated) {
             if self.of(prompt, study, (&study.tag, Some(&study.salt)))?.is_empty() {
                 unchanged.push(study.clone());
             }
+        }
+        if !unchanged.is_empty() {
+            let person = self.persons.reread_consents(&prompt.identifiers)?;
+            let view = self.validity.consents.view_from(&prompt.site, &person, self.validity.clock.now())?;
+            unchanged.retain(|study| view.may_offer(&study.uid));
         }
         Ok(unchanged)
     }

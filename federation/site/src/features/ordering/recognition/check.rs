@@ -14,7 +14,7 @@ use tessera_federation::history::{Cause, FoundStudy};
 use tessera_federation::wire::v1::StudyShown;
 use tessera_federation::wire::v2::PromptStep;
 use tessera_federation::{RecognitionId, RecordId};
-use tessera_policy::{Identifier, VisibilityClass};
+use tessera_policy::Identifier;
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::groups::OrderingSite;
@@ -22,10 +22,12 @@ use super::{NewestStudy, OrderedItem, PriorStudy, Prompt, PromptBook, Recognitio
 use crate::clock::Clock;
 use crate::features::assessment::{Mappings, Standards};
 use crate::features::completeness::{Completeness, IncompleteSite};
+use crate::features::consent::ConsentRecords;
 use crate::features::history::{Gap, Person, Persons};
 use crate::features::identity::PatientInput;
 use crate::features::persons::Awaited;
 use crate::features::policy::Policy;
+use crate::features::visibility::{Audience, Extent, SiteView};
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::{Caller, DAY_MS, Result, SiteConfig, SiteError};
@@ -151,6 +153,7 @@ pub struct OrderChecks {
     pub(crate) book: Arc<PromptBook>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) persons: Arc<Persons>,
+    pub(crate) consents: Arc<ConsentRecords>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) clock: Arc<Clock>,
@@ -328,18 +331,19 @@ impl OrderChecks {
             let this = self.clone();
             let (site, mapped_to) = (caller.site.clone(), self.input.person_wide(&patient)?);
             let judge = move || {
-                let newest = this.newest(&person, &Vec::from_iter(items.iter().map(|it| it.code.clone())))?;
+                let view = this.view_from(&site, &person)?;
+                let newest = this.newest(&view, &person, &Vec::from_iter(items.iter().map(|it| it.code.clone())))?;
                 let describe = |found: &FoundStudy, shown: &StudyShown| this.prior_study(found, shown);
                 let site = OrderingSite::now(&this.policy, &site)?;
-                let judged = this.judge((&site, this.standards.today()?), &items, &person, &mapped_to, describe);
-                judged.map(|candidates| (person, candidates, newest))
+                let judged = this.judge((&site, this.standards.today()?), &items, &view, &person, &mapped_to, describe);
+                judged.map(|candidates| (person, view, candidates, newest))
             };
             self.runtime.offload(judge).await
         };
         let gap = match self.runtime.timeout(wait, look_up).await {
-            Some(Ok((person, candidates, newest))) => {
+            Some(Ok((person, view, candidates, newest))) => {
                 (part.withdrawn, part.newest) = (self.with_withdrawn_report(&person, &candidates)?, newest);
-                (check.gaps, check.candidates) = (self.gaps(caller, &person)?, candidates);
+                (check.gaps, check.candidates) = (self.gaps(&view, &person)?, candidates);
                 let Some(ordered) = ordered else {
                     check.candidates.iter_mut().for_each(|it| it.obstacles.push(Obstacle::OrderUnclear));
                     return Ok(());
@@ -365,6 +369,10 @@ impl OrderChecks {
             check.prompt = self.recent_prompt(caller, &self.input.aliases(&patient)?, &ordered, earlier)?;
         }
         Ok(())
+    }
+
+    pub(super) fn view_from(&self, site: &SiteId, person: &Person) -> Result<SiteView> {
+        self.consents.view_from(site, person, self.clock.now())
     }
 
     fn backlogs(&self, ordered: &[Item]) -> Result<Backlogs> {
@@ -398,6 +406,7 @@ impl OrderChecks {
         &self,
         (ordering, today): (&OrderingSite<'_>, Day),
         ordered: &[Item],
+        view: &SiteView,
         person: &Person,
         mapped_to: &[Identifier],
         describe: impl Fn(&FoundStudy, &StudyShown) -> Result<PriorStudy>,
@@ -406,7 +415,7 @@ impl OrderChecks {
         let scheme = Scheme { catalogue: &catalogue.value, accreditation: &accreditation.value, today };
         let mut candidates = Vec::new();
         for found @ FoundStudy { details, .. } in person.found.current() {
-            let Some(shown) = &details.shown else { continue };
+            let Some(shown) = view.described(Audience::Enquirer, details) else { continue };
             let study = describe(found, shown)?;
             let (site, region) = (details.site.as_str(), shown.body_region.as_str());
             let is_own = details.site == *ordering.id;
@@ -432,6 +441,10 @@ impl OrderChecks {
                 judged.obstacles.retain(|it| !matches!(it, Obstacle::NotAssessed | Obstacle::QualityNotChecked));
                 judged.obstacles.insert(0, Obstacle::Incomplete);
             }
+            let is_refused = view.extent(Audience::Bystander, details) != Extent::Described;
+            if is_refused && !judged.obstacles.contains(&Obstacle::NotShared) {
+                judged.obstacles.push(Obstacle::NotShared);
+            }
             if !is_own && self.ledger.has_departed(&details.site)? {
                 judged.obstacles.retain(|it| *it == Obstacle::IdentityInDoubt || !it.is_uncertainty());
                 judged.obstacles.insert(0, Obstacle::HolderLeft);
@@ -455,13 +468,12 @@ impl OrderChecks {
         self.clock.freshness_ms().is_some_and(|age| age <= STALE_MS.min(self.ledger.domain().freshness_limit_ms))
     }
 
-    pub(super) fn gaps(&self, caller: &Caller, person: &Person) -> Result<Vec<CheckGap>> {
+    pub(super) fn gaps(&self, view: &SiteView, person: &Person) -> Result<Vec<CheckGap>> {
         // An erasure may have hidden a study, and what was erased cannot be recognised anyway.
         let is_told = |gap: &&Gap| !matches!(gap, Gap::Record(it) if it.cause == Cause::Erased);
         let mut gaps: Vec<_> = person.gaps.iter().filter(is_told).cloned().map(CheckGap::History).collect();
         let restricted = person.found.current().into_iter().map(|found| &found.details);
-        let restricted =
-            restricted.filter(|it| it.visibility == VisibilityClass::ExistenceOnly && it.site != caller.site);
+        let restricted = restricted.filter(|record| view.extent(Audience::Enquirer, record) == Extent::Existence);
         gaps.extend(
             std::collections::BTreeSet::from_iter(restricted.map(|it| it.site.clone()))
                 .into_iter()

@@ -10,14 +10,15 @@ use serde::{Deserialize, Serialize};
 use tessera_clinical::Day;
 use tessera_consensus::{LedgerIndex, SiteId, UnixMillis};
 use tessera_federation::history::{Cause, FoundStudy, Problem, Unread};
+use tessera_federation::policy_time;
 use tessera_federation::wire::v1::{StudyDetails, StudyShown};
-use tessera_federation::{policy_site, policy_time};
-use tessera_policy::{ConsentDecision, ConsentTerms, Purpose, StudyScope, Uid};
+use tessera_policy::{ConsentDecision, Uid};
 
 use super::groups::OrderingSite;
 use super::{Candidate, CheckGap, OrderChecks, PriorStudy};
+use crate::Result;
 use crate::features::persons::{Awaited, Gap, Person};
-use crate::{Caller, Result};
+use crate::features::visibility::SiteView;
 
 /// An examination that has been performed, as if it were being ordered.
 pub(crate) struct PastOrder {
@@ -89,19 +90,18 @@ impl OrderChecks {
         watched.add_corrections(&self.ledger, &person, &BTreeSet::from_iter(gone.iter().map(|it| &it.details.site)))?;
         watched.tags.extend(present.iter().filter(|it| it.details.shown.is_none()).map(|it| it.place.tag));
         person.found.studies = standing;
-        let denials = self.denials_then(order, &person)?;
-        if denials.iter().any(|it| *it.studies() == StudyScope::All) {
+        let view = self.view_then(order, &person)?;
+        if view.refuses_all() {
             return Ok(Existed::Unknown);
         }
-        let gaps = self.gaps(&Caller::anonymous(order.site.clone()), &person)?;
+        let gaps = self.gaps(&view, &person)?;
         let (mut is_unknown, mut offered) = (gaps.iter().any(|it| !matches!(it, CheckGap::Stale)), Vec::new());
         for code in &order.items {
             for Candidate { study, obstacles } in self.candidates_then(order, code, &person)? {
                 let is_it = |it: &&FoundStudy| it.details.site == study.site && uid(&it.details) == Some(&study.uid);
                 let Some(now) = present.iter().find(is_it) else { continue };
                 watched.tags.insert(now.place.tag);
-                let is_denied = denials.iter().any(|it| it.studies().covers(&study.uid));
-                match obstacles.is_empty() && !now.details.is_in_doubt() && !is_denied {
+                match obstacles.is_empty() && !now.details.is_in_doubt() && view.may_offer(&study.uid) {
                     true => offered.push(code.clone()),
                     false => is_unknown = true,
                 }
@@ -132,21 +132,19 @@ impl OrderChecks {
         Ok(studies)
     }
 
-    /// The denials that kept the ordering site from opening studies for treatment.
-    fn denials_then<'a>(&self, order: &PastOrder, person: &'a Person) -> Result<Vec<&'a ConsentTerms>> {
+    /// The ordering site's view under the denials that were in force then.
+    fn view_then(&self, order: &PastOrder, person: &Person) -> Result<SiteView> {
         let mut denials = Vec::new();
         for it in &person.found.consents {
             let terms = &it.details.terms;
             if terms.decision() == ConsentDecision::Deny
-                && terms.covers_requester(&policy_site(&order.site), Purpose::Treatment)
-                && terms.purposes().covers(Purpose::Treatment)
                 && !terms.is_expired(policy_time(order.before))
                 && self.stood(order, it.place.index, it.revoked)?
             {
                 denials.push(terms);
             }
         }
-        Ok(denials)
+        Ok(SiteView::new(&order.site, denials))
     }
 
     /// The studies that were recognisable for an item, or might have been.
@@ -157,7 +155,9 @@ impl OrderChecks {
         };
         let item = Vec::from_iter(self.standards.catalogue()?.value.item(code).cloned());
         let site = OrderingSite::at(&self.policy, &order.site, order.before)?;
-        let mut candidates = self.judge((&site, order.day), &item, person, &[], describe)?;
+        // A refused study stays a candidate here, because it makes the answer unknown.
+        let view = SiteView::new(&order.site, []);
+        let mut candidates = self.judge((&site, order.day), &item, &view, person, &[], describe)?;
         candidates.retain(|it| it.obstacles.iter().all(|it| it.is_uncertainty()));
         Ok(candidates)
     }

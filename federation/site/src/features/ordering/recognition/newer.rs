@@ -8,10 +8,10 @@ use std::time::Duration;
 use tessera_clinical::Day;
 use tessera_clinical::priors::{Coverage, share_modality};
 use tessera_federation::history::FoundStudy;
-use tessera_policy::VisibilityClass;
 
 use super::{OrderChecks, PriorStudy, Prompt};
 use crate::features::history::Person;
+use crate::features::visibility::{Audience, SiteView};
 use crate::{Caller, Result};
 
 /// A stored prompt opens without the core, so it waits less long than a check.
@@ -64,19 +64,19 @@ impl OrderChecks {
             self.persons.log.durable(logged).await?;
             self.book.published.restore(&person.found.studies).await?;
             let (this, ordered) = (self.clone(), [prompt.item.code.clone()]);
-            self.runtime.offload(move || this.newest(&person, &ordered)).await
+            let view = self.view_from(&caller.site, &person)?;
+            self.runtime.offload(move || this.newest(&view, &person, &ordered)).await
         };
         self.runtime.timeout(LOOKUP_WAIT, look_up).await.and_then(Result::ok).unwrap_or_default()
     }
 
     /// Among the open studies of any site, modality and quality that show the region of these items.
-    pub(super) fn newest(&self, person: &Person, ordered: &[String]) -> Result<NewestStudy> {
+    pub(super) fn newest(&self, view: &SiteView, person: &Person, ordered: &[String]) -> Result<NewestStudy> {
         let (catalogue, tomorrow) = (self.standards.catalogue()?, self.standards.today()?.plus(1));
         let (region, mut newest) = (Coverage::of(&catalogue.value, ordered, "", ""), None::<PriorStudy>);
         let (mut possible, mut repeated, mut of_region) = (None::<Day>, None::<Day>, Vec::<PriorStudy>::new());
         for found @ FoundStudy { details, .. } in person.found.current() {
-            let is_open = details.visibility == VisibilityClass::Open;
-            let Some(shown) = details.shown.as_ref().filter(|_| is_open) else { continue };
+            let Some(shown) = view.described(Audience::Enquirer, details) else { continue };
             let date = shown.study_date.and_then(|it| Day::parse(&it.to_string())).filter(|it| *it <= tomorrow);
             if date.is_none() || date < newest.as_ref().and_then(|it| it.date) {
                 continue;

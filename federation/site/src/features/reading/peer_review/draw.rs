@@ -10,7 +10,7 @@ use tessera_clinical::Day;
 use tessera_consensus::SiteId;
 use tessera_federation::AssignmentId;
 use tessera_federation::wire::v2::{AssignmentTerms, ReviewMessage};
-use tessera_policy::{Purpose, UserId, VisibilityClass};
+use tessera_policy::{Purpose, UserId};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::assignments::UNCONFIRMED_REVIEWS;
@@ -106,8 +106,7 @@ impl PeerReview {
             return Ok(false);
         }
         let (uid, class) = (&study.description.study, self.classifier.classify(study)?.class);
-        Ok(class.visibility == VisibilityClass::Open
-            && class.marks.is_empty()
+        Ok(class.is_ordinary()
             && self.registrations.certified(uid)?.is_some()
             && !catalogue::declared::is_incomplete(self.catalogue.view(), uid)?
             && !holds::is_paused(self.catalogue.view(), uid)?

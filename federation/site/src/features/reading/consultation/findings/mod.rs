@@ -3,6 +3,7 @@
 //! The alarm starts in the finding's own write, and waits for neither a study nor a senior. Whatever corrects a finding
 //! starts it again, because the doctor may have acted already.
 
+mod listing;
 mod record;
 mod steps;
 mod watch;
@@ -11,11 +12,10 @@ use std::sync::{Arc, Mutex};
 
 use event_listener::Event;
 use tessera_consensus::SiteId;
-use tessera_consensus::wire::encode;
 use tessera_federation::ConsultationId;
 use tessera_storage::engine::{Batch, Ticket};
 
-use self::record::{DIRECT_FINDINGS, LISTS, Stage, Term, listed};
+use self::record::{DIRECT_FINDINGS, Stage, Term, listed};
 pub use self::record::{DirectFinding, FindingChange, FindingEntry};
 pub use self::steps::{FindingStep, NewFinding};
 use super::result_queue::ResultKind;
@@ -26,8 +26,8 @@ use crate::features::assessment::Standards;
 use crate::features::audit::Audit;
 use crate::features::orders::{Orders, note_for_referrer};
 use crate::ports::Runtime;
+use crate::store::Store;
 use crate::store::wakeups::{Audience, Topic};
-use crate::store::{Page, Paging, Store};
 use crate::{Caller, Result, lock};
 
 pub struct DirectFindings {
@@ -50,12 +50,6 @@ pub(super) fn of_study(store: &Store, study: &str) -> Result<Vec<DirectFinding>>
 }
 
 impl DirectFindings {
-    /// The site's open findings, or all of them, the newest first. The caller audits the list. It may block.
-    pub fn page(&self, caller: &Caller, is_all: bool, paging: Paging) -> Result<Page<DirectFinding>> {
-        let term = if is_all { Term::Site(&caller.site) } else { Term::Open(&caller.site) };
-        DIRECT_FINDINGS.page(&self.store, (&LISTS, vec![encode(&term)]), paging, |it| self.current(&it.id))
-    }
-
     /// Waits for a change that is being written, whose notice a queue may have already.
     pub fn contains(&self, id: &ConsultationId) -> Result<bool> {
         let _updating = lock(&self.updating);

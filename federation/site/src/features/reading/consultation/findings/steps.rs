@@ -134,7 +134,7 @@ impl DirectFindings {
     }
 
     /// By the account's title or the roster's.
-    fn is_senior(&self, caller: &Caller) -> bool {
+    pub(super) fn is_senior(&self, caller: &Caller) -> bool {
         let roster = self.standards.roster(&caller.site).ok();
         let rostered = roster.as_ref().and_then(|it| it.value.expert(&caller.user)).map(|it| it.title);
         let own = self.cases.person(caller, &caller.site).ok().and_then(|it| it.title);

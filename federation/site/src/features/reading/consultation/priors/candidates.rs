@@ -14,8 +14,8 @@ use crate::catalogue::NOT_IMAGES;
 use crate::catalogue::{self, StudyRecord};
 use crate::features::consultation::wire::{Source, Study};
 use crate::features::history::Person;
-use crate::features::sensitivity::Class;
 use crate::features::validity::Ground;
+use crate::features::visibility::{Audience, SiteView};
 
 pub(super) struct Candidate {
     pub study: Study,
@@ -76,7 +76,7 @@ pub(super) fn rank(main: &Study, study: &Study) -> impl Ord + use<> {
 
 impl Priors {
     pub(super) fn is_ordinary(&self, study: &StudyRecord) -> Result<bool> {
-        Ok(self.cases.holder.authoriser.classifier.classify(study)?.class == Class::default())
+        Ok(self.cases.holder.authoriser.classifier.classify(study)?.class.is_ordinary())
     }
 
     fn coverage(&self, catalogue: &Catalogue, study: &StudyRecord) -> Result<Coverage> {
@@ -101,8 +101,9 @@ impl Priors {
         for study in &own {
             all.extend(self.own_candidate(&main, study)?);
         }
+        let view = self.retrieval.view_from(&record.site.parse()?, person)?;
         for found in person.found.current().into_iter().filter(|it| it.details.site.as_str() != record.site) {
-            let candidate = self.outside_candidate(&main, person, found, &identifiers[0])?;
+            let candidate = self.outside_candidate(&main, &view, person, found, &identifiers[0])?;
             // A study that was passed on has one UID at several sites.
             let is_new = |it: &Candidate| {
                 it.study.uid != listed.uid
@@ -130,12 +131,15 @@ impl Priors {
     fn outside_candidate(
         &self,
         main: &Main<'_>,
+        view: &SiteView,
         person: &Person,
         found: &FoundStudy,
         patient: &Identifier,
     ) -> Result<Option<Candidate>> {
         let (cases, details) = (&self.cases, &found.details);
-        let Some(shown) = details.shown.as_ref().filter(|_| !details.is_in_doubt()) else { return Ok(None) };
+        let Some(shown) = view.described(Audience::Enquirer, details).filter(|_| !details.is_in_doubt()) else {
+            return Ok(None);
+        };
         let sibling = catalogue::study(cases.catalogue.view(), shown.study_uid.as_str())?;
         let sibling = sibling.filter(|it| it.site == details.site.as_str());
         if !self.retrieval.is_linked_by_parties(person, &details.site, details.record)?

@@ -35,6 +35,7 @@ use crate::features::history::Occasion;
 use crate::features::laboratory::Laboratory;
 use crate::features::messages::Messages;
 use crate::features::orders::Referral;
+use crate::features::visibility::Audience;
 use crate::ledger::Ledger;
 use crate::ports::Runtime;
 use crate::retry::retry_on_error;
@@ -343,8 +344,9 @@ impl Requests {
         grounds: &mut OutsideGrounds,
     ) -> Result<Option<Study>> {
         let person = self.retrieval.persons.look_up(caller, patient, Occasion::History).await?;
+        let view = self.retrieval.view_from(&caller.site, &person)?;
         let elsewhere = person.found.current().into_iter().filter(|it| it.details.site.as_str() != main.site);
-        let mut shown = elsewhere.filter_map(|it| Some((it, it.details.shown.as_ref()?)));
+        let mut shown = elsewhere.filter_map(|it| Some((it, view.described(Audience::Enquirer, &it.details)?)));
         let Some((found, it)) = shown.find(|(_, it)| it.study_uid == *uid) else { return Ok(None) };
         if found.details.is_in_doubt() {
             return Err(ConsultationError::PriorInDoubt.into());

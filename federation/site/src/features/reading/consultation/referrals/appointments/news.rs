@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use tessera_federation::ConsultationId;
-use tessera_policy::{Role, VisibilityClass};
+use tessera_policy::Role;
 use tessera_storage::engine::Batch;
 
 use super::super::wire::Referral;
@@ -104,8 +104,7 @@ impl Referrals {
     fn news_of(&self, study: &StudyRecord) -> Result<Vec<News>> {
         let (uid, assessor, cases) = (study.description.study.as_str(), &self.assessor, &self.cases);
         let (class, mut news) = (assessor.classifier.classify(study)?.class, Vec::new());
-        if class.visibility != VisibilityClass::Open
-            || !class.marks.is_empty()
+        if !class.is_ordinary()
             || assessor.registrations.has_erasure_decision(uid)?
             || assessor.identities.is_under_review(study)?
         {
