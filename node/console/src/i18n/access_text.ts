@@ -84,6 +84,13 @@ export const ACCESS_TEXT = {
       + '外院列表中仍会显示这些检查；如需隐藏，请在“敏感检查”中设为“对外隐藏”。'
       + '患者如在外院用过其他证件，请用该证件号再登记一次。',
   ],
+  optOutPatient: ['Patient: {name}', '患者：{name}'],
+  optOutUnnamed: [
+    'This hospital has no study under this number, so no name can be shown. Check the number against the patient’s document.',
+    '本院没有该号码下的检查，无法显示姓名。请对照患者证件核对号码。',
+  ],
+  denialLifted: ['Opt-out lifted', '禁止已解除'],
+  coversImagesOf: ['For the images of {site}', '适用于{site}的影像'],
   excludedSite: ['Hospital that must not see the images', '禁止调阅的医院'],
   allOtherSites: ['All other hospitals', '所有外院'],
   excludedHelp: ['Leave it empty for all other hospitals.', '不选择则禁止所有外院调阅。'],

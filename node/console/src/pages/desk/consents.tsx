@@ -23,6 +23,11 @@ const COLOURS: Record<string, string> = { 'in-force': 'green', unverified: 'blue
 
 const hasEnded = (consent: Consent) => ['revoked', 'expired', 'rejected'].includes(consent.state_code ?? '');
 
+const isLifted = (consent: Consent) => consent.decision === 'deny' && consent.state_code === 'revoked';
+
+/** A hospital that records a consent for another thereby opens its own images. */
+const opensAuthorsImages = (consent: Consent) => consent.state_code === 'in-force' && consent.recorded_by !== consent.to_site;
+
 export function Consents() {
   const [search, setSearch] = useState<Search>();
   return (
@@ -102,7 +107,8 @@ function PatientConsents({ search }: { search: Search }) {
             columns={[
               ['state', row => (
                 <>
-                  <Tag color={COLOURS[row.state_code ?? '']}>{term('consentState', row.state_code ?? '', row.state)}</Tag>
+                  <Tag color={COLOURS[row.state_code ?? '']}>{isLifted(row) ? t('denialLifted') : term('consentState', row.state_code ?? '', row.state)}</Tag>
+                  {opensAuthorsImages(row) && <p className="muted note">{t('coversImagesOf', { site: nameOf(row.recorded_by) })}</p>}
                   {row.effective_at_latest && <p className="muted note">{t('deadline', { time: formatTime(row.effective_at_latest) })}</p>}
                 </>
               )],
