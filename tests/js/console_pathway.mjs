@@ -79,13 +79,33 @@ async function giveContrast(page, accession) {
   await see(page, '碘克沙醇 60 毫升');
 }
 
+/** The registrar answers the open question, and cannot change the doctor's answers. */
+async function addAtDesk(page, accession) {
+  await go(page, '检查前筛查');
+  await search(page, accession);
+  await button(row(page, accession), '筛查').click();
+  await button(page, '填写筛查').click();
+  await see(question(page, '肾小球滤过率'), '如需修改请联系医护人员');
+  await question(page, '既往对比剂不良反应').getByRole('radio', { name: '无', exact: true, disabled: true }).waitFor({ state: 'attached' });
+  await tick(question(page, '传染病'), '无');
+  await screenshot(page, shots, 'pathway-desk');
+  await button(dialog(page), '保存').click();
+  for (const text of ['传染病: 无', ...WARNINGS]) await see(page, text);
+}
+
 async function booking() {
   const township = await signIn('doctor');
   await book(township);
   await answer(township);
   await see(township, '预约成功');
   const sheet = await printed(township, '检查预约单', [ITEM, `${DAY} 09:30`, '禁食四小时']);
-  await giveContrast(await signIn('technologist'), sheet.match(/\d{12}/)[0]);
+  const [accession] = sheet.match(/\d{12}/);
+  const technologist = await signIn('technologist');
+  await giveContrast(technologist, accession);
+  await addAtDesk(await signIn('registrar'), accession);
+  await button(technologist, '填写记录').click();
+  await see(dialog(technologist), /登记员补充.*测试登记员/);
+  await screenshot(technologist, shots, 'pathway-versions');
   await township.reload();
   for (const text of ['患者有对比剂不良反应记录', '碘克沙醇 60 毫升']) await see(township, text);
   await driver.capture(township, 'pathway-referral');

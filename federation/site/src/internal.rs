@@ -5,6 +5,8 @@ use std::sync::Arc;
 use crate::Site;
 pub use crate::features::film::accesses::{AccessLog, LoggedAccess, read_accesses, unconfirmed_hospitals};
 pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
+pub use crate::features::orders::authorship::{Answer, Author, Limit, Save};
+pub use crate::features::screening::versions::{Versions, order_versions, referral_versions};
 pub use crate::idleness::{Busy, Idleness};
 use crate::supervisor::Supervisor;
 pub use crate::text::checkout::read_from_checkout;

@@ -41,6 +41,8 @@ pub mod images;
 pub mod index_keys;
 pub mod insurance;
 pub mod intake;
+#[doc(hidden)]
+pub mod internal;
 pub mod laboratory;
 pub mod ledger;
 pub mod lists;
@@ -78,6 +80,7 @@ pub mod results;
 pub mod retention;
 pub mod safety;
 pub mod screening;
+mod screening_versions;
 pub mod security;
 pub mod sensitivity;
 pub mod setup;

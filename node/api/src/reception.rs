@@ -69,7 +69,7 @@ pub struct NewBooking {
     pub date: String,
     /// `routine` (default), `urgent` or `emergency`.
     pub urgency: String,
-    /// Required.
+    /// Required. For a registrar it is empty, and stays so, if another hospital has booked the examination.
     pub history: String,
     /// Required: the ordering doctor's user name.
     pub clinician: String,

@@ -25,6 +25,8 @@ operations! {
         async fn order_screening(id: String) -> ScreeningSheet;
 
         /// Replace an order's answers.
+        /// A registrar only adds to a clinician's answers. One that is null stays, and a weaker one or another eGFR is
+        /// refused with `order.invalid` and its field.
         #[http(Put "/screenings/{id}/answers", Consents)]
         async fn answer_order_screening(id: String, body: ScreeningAnswers) -> ScreeningSheet;
 
@@ -89,7 +91,7 @@ pub struct ScreeningAnswers {
     pub egfr: Option<u16>,
     /// The null fields whose question was asked, and that nobody could answer.
     pub unknown: Vec<String>,
-    /// At most 500 characters.
+    /// At most 500 characters in a change. A registrar reads and replaces only the part that registrars wrote.
     pub note: String,
     /// In a change: the version that it replaces.
     pub version: u64,
@@ -106,7 +108,7 @@ pub struct ContrastDose {
     pub millilitres: f64,
     /// `mild`, `moderate` or `severe`; null for none.
     pub reaction: Option<String>,
-    /// At most 500 characters.
+    /// At most 500 characters. Empty for a registrar.
     pub note: String,
     /// In a change: the version that it replaces.
     pub version: u64,
@@ -161,6 +163,7 @@ pub struct ScreeningSheet {
     pub referred: Vec<ScreeningEntry>,
     pub given: Option<ContrastRecord>,
     pub history: Vec<ContrastRecord>,
+    /// Empty for a registrar.
     pub kidney: Vec<LabResult>,
     /// The fields of the answers that this examination needs.
     pub questions: Vec<String>,

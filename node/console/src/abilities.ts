@@ -4,6 +4,7 @@ import type { TextKey } from './i18n';
 import { useSession } from './session/state';
 
 const TREATING_ROLES = ['physician', 'radiologist'];
+const CARE_ROLES = [...TREATING_ROLES, 'technologist', 'nurse'];
 const SECURITY_ROLES = ['administrator', 'security-officer'];
 
 export function useAbilities() {
@@ -13,7 +14,8 @@ export function useAbilities() {
     permission === 'security' && !is_level_3 ? user.roles.some(role => SECURITY_ROLES.includes(role)) : permissions.includes(permission);
   /** An encounter can name this user as its clinician. */
   const isTreating = may('encounters') && user.roles.some(role => TREATING_ROLES.includes(role));
-  return { may, isTreating };
+  const isClinician = user.roles.some(role => CARE_ROLES.includes(role));
+  return { may, isTreating, isClinician };
 }
 
 /** Says where a setting is made. A shared node's Set-up page has no portal, backups or HIS. */

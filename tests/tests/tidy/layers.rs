@@ -1,7 +1,7 @@
 //! The site's features import downwards only, and form no cycle. `features/mod.rs` lists the layers, and a feature's
 //! folder gives its own.
 //!
-//! Tests are left out. So are the wiring and `SiteError`, which name every feature.
+//! Tests are left out. So are the wiring, `internal` and `SiteError`, which may name every feature.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use crate::cycles::{Imports, first_cycle, named_after};
 use crate::tree::Tree;
 
 const SITE: &str = "federation/site/src/";
-const ABOVE_ALL: [&str; 4] = ["lib", "site", "error", "tests"];
+const ABOVE_ALL: [&str; 5] = ["lib", "site", "error", "internal", "tests"];
 
 fn layers(tree: &Tree) -> Vec<&str> {
     let list = tree.files[&format!("{SITE}features/mod.rs")].lines();

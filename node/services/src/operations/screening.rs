@@ -1,6 +1,7 @@
 //! Screening before an examination, and contrast records.
 
 use tessera_api::Result;
+use tessera_api::internal::{ScreeningLimit, ScreeningVersion, ScreeningVersions, ScreeningVersionsApi};
 use tessera_api::screening::{
     ContrastDose, ContrastRecord, ContrastReview, PatientScreening, ScreenedPatient, ScreeningAnswers, ScreeningApi,
     ScreeningEntry, ScreeningList, ScreeningSearch, ScreeningSheet, SiteScreening,
@@ -12,6 +13,7 @@ use tessera_policy::Identifier;
 use tessera_site::Caller;
 use tessera_site::features::orders::{Answered, Exposure, OrderId};
 use tessera_site::features::screening::Sheet;
+use tessera_site::internal::{Answer, Author, Limit, Save, Versions, order_versions, referral_versions};
 
 use super::patient_details::details_shown;
 use super::policy::site_named;
@@ -28,6 +30,16 @@ fn parsed(it: ScreeningAnswers) -> Result<(Answers, u64)> {
     let unknown =
         unknown.iter().map(|it| parse_field::<Question>("unknown", it)).collect::<std::result::Result<_, _>>()?;
     Ok((Answers { severity, infection, pregnancy, implants, reaction, egfr, note, unknown }, version))
+}
+
+fn limit_shown(limit: Limit) -> ScreeningLimit {
+    let name = |choice: Answer| match choice {
+        Answer::Unknown => "unknown".to_owned(),
+        Answer::Severity(severity) => severity.to_string(),
+        Answer::Flag(flag) => flag.to_string(),
+        Answer::Egfr(egfr) => egfr.to_string(),
+    };
+    ScreeningLimit { question: limit.question.to_string(), choices: limit.choices.into_iter().map(name).collect() }
 }
 
 impl ScreeningApi for Operations {
@@ -94,7 +106,32 @@ impl ScreeningApi for Operations {
     }
 }
 
+impl ScreeningVersionsApi for Operations {
+    async fn order_screening_versions(&self, id: String, body: ScreenedPatient) -> Result<ScreeningVersions> {
+        let order = order_id(&id)?;
+        let patient = self.screened(&body.patient)?;
+        let versions = self.answer(order_versions(&self.site.screening(), &self.caller(), order, &patient).await)?;
+        Ok(self.screening_versions(versions))
+    }
+
+    async fn referral_screening_versions(&self, id: String) -> Result<ScreeningVersions> {
+        let versions = self.answer(referral_versions(&self.site.screening(), &self.caller(), &id).await)?;
+        Ok(self.screening_versions(versions))
+    }
+}
+
 impl Operations {
+    fn screening_versions(&self, versions: Versions) -> ScreeningVersions {
+        let shown = |save: Save| ScreeningVersion {
+            is_addition: save.author == Author::Desk,
+            entry: self.screening_entry(save.answered),
+        };
+        ScreeningVersions {
+            items: versions.saves.into_iter().map(shown).collect(),
+            limits: versions.limits.into_iter().map(limit_shown).collect(),
+        }
+    }
+
     fn screened(&self, typed: &str) -> Result<Identifier> {
         self.answer(self.site.identity.input.parse(&self.patient(typed)))
     }

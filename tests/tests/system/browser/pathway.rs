@@ -26,9 +26,10 @@ const BOOKED: Study = Study { days_ago: 30, description: "胸部CT增强", ..che
 const REPEATED: Study = Study { days_ago: 1, ..chest("2.25.753") };
 
 /// The node, the user name, the role, the title and the full name.
-const ACCOUNTS: [(usize, &str, &str, &str, &str); 4] = [
+const ACCOUNTS: [(usize, &str, &str, &str, &str); 5] = [
     (TOWNSHIP, "doctor", "physician", "attending", "测试乡医"),
     (COUNTY, "technologist", "technologist", "none", "测试技师"),
+    (COUNTY, "registrar", "registrar", "none", "测试登记员"),
     (COUNTY, "senior", "radiologist", "associate-chief", "测试副主任"),
     (COUNTY, "clinician", "physician", "attending", "测试主治"),
 ];

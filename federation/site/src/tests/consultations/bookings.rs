@@ -325,6 +325,35 @@ fn a_resident_id_selects_the_patient_unless_the_names_differ() {
 }
 
 #[test]
+fn a_registrar_neither_reads_nor_changes_the_history_of_a_booked_examination() {
+    let world = Alliance::with_slots();
+    world.book_slot(21, "09:00");
+    let reception = &world[B].feeds.reception;
+    let registrar = world[B].signed_in("desk", Role::Registrar);
+    let listed = |user: &Caller| ok(reception.list(user)).0.remove(0).order.details.clone();
+    let booked = listed(&world.party(B));
+    assert!(!booked.reason.is_empty());
+    assert_eq!(listed(&registrar).reason, "");
+
+    let correct = |history: &str| {
+        let patient = StatedPatient { name: "王芳".into(), resident_id: NUMBER.into(), ..StatedPatient::default() };
+        let new = NewBooking {
+            patient,
+            item: ITEM.into(),
+            date: DAY.into(),
+            history: history.into(),
+            clinician: world.party(B).user,
+            ..NewBooking::default()
+        };
+        ready(reception.register(&registrar, Some(&booked.accession), new))
+    };
+    assert_eq!(error_code(correct("体检")), Some("order.booked"));
+    assert_eq!(correct("").unwrap().order.details.reason, "");
+    assert_eq!(listed(&world.party(B)).reason, booked.reason);
+    assert_eq!(ok(reception.cancel(&registrar, &booked.accession)).order.details.reason, "");
+}
+
+#[test]
 fn screening_follows_the_slot_and_ends_with_a_cancellation() {
     let world = Alliance::with_slots();
     let mut offered = timetable(20);

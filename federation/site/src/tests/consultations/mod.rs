@@ -33,6 +33,7 @@ mod restores;
 mod results;
 mod routing;
 pub(super) mod screening;
+mod screening_authors;
 mod siblings;
 pub(super) mod signatures;
 mod workload;

@@ -15,7 +15,7 @@ fn doctor(node: &Node) -> Caller {
     node.signed_in("doctor", Role::Radiologist)
 }
 
-fn person(id: &str) -> PatientRecord {
+pub(super) fn person(id: &str) -> PatientRecord {
     PatientRecord { issuer: "HOSPITAL-B".into(), patient_id: id.into(), ..PatientRecord::default() }
 }
 

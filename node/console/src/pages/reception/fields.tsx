@@ -15,7 +15,8 @@ const NUMBERS = ['resident_id', 'birth_date', 'patient_phone', 'phone'] as const
 
 export const bodyOf = (values: Values): Values => ({ ...values, ...Object.fromEntries(NUMBERS.map(name => [name, halfWidth(values[name] ?? '')])) });
 
-export function BookingFields() {
+/** A registrar does not get the history of an examination that another hospital has booked. */
+export function BookingFields({ isHistoryHidden }: { isHistoryHidden?: boolean }) {
   const { t, options } = useText();
   const { nameOf } = useNames();
   const form = Form.useFormInstance<Values>();
@@ -46,7 +47,7 @@ export function BookingFields() {
         <Field name="date" label="studyDate" extra={t('bookingToday')}><Input type="date" /></Field>
         <PhoneField />
       </div>
-      <TextField name="history" label="bookingHistory" charsMax={2000} required />
+      {isHistoryHidden ? <p className="muted form-note">{t('bookingHistoryHidden')}</p> : <TextField name="history" label="bookingHistory" charsMax={2000} required />}
     </>
   );
 }

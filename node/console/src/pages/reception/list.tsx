@@ -95,7 +95,7 @@ function Correction({ of, onSaved, onClose }: { of: Booking; onSaved: () => void
   return (
     <FormDialog<Values> title={`${t('bookingCorrect')} · ${of.accession}`} width={800} submit="save" action={save} initial={initial} onCancel={onClose}>
       <p className="muted form-note">{t('bookingCorrectHelp')}</p>
-      <BookingFields />
+      <BookingFields isHistoryHidden={!of.form.history} />
     </FormDialog>
   );
 }

@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useAbilities } from '../../abilities';
 import { api, call, type Schema } from '../../api/client';
 import { useSites } from '../../api/sites';
-import { Notice } from '../../components/feedback';
+import { Loaded, Notice } from '../../components/feedback';
 import { Dialog, Field, FormDialog, TextField } from '../../components/form';
 import { Results } from '../../components/laboratory';
 import { NumberInput } from '../../components/number_input';
@@ -13,6 +13,7 @@ import { useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import { PatientLabel, plainId, usePersonText } from '../patients/person';
 import { ContrastForm, ContrastLine, NOTE_CHARS_MAX, type Sheet, useRefresh } from './contrast';
+import { useVersions } from './versions';
 
 type Answers = Schema['ScreeningAnswers'];
 
@@ -38,8 +39,8 @@ const answerTo = (answers: Answers, question: (typeof QUESTIONS)[number]) => ans
 const questionsOf = (of: Sheet, answers: Answers) => QUESTIONS.filter(it => of.questions.includes(it) || answerTo(answers, it) !== null);
 
 export function SheetView({ of, performer }: Omit<DialogProps, 'onClose'>) {
-  const [{ t, term, terms }, { may }] = [useText(), useAbilities()];
-  const [opened, setOpened] = useState<'answers' | 'contrast' | 'consent'>();
+  const [{ t, term, terms }, { may, isClinician }] = [useText(), useAbilities()];
+  const [opened, setOpened] = useState<'answers' | 'contrast' | 'consent' | 'versions'>();
   const dialog = { of, performer, onClose: () => setOpened(undefined) };
   return (
     <section className="stack tight" aria-label={`${t('screening')} · ${of.examination}`}>
@@ -53,13 +54,16 @@ export function SheetView({ of, performer }: Omit<DialogProps, 'onClose'>) {
       {of.referred.map((it, index) => <Entry key={index} of={of} entry={it} label={t('screeningReferred')} />)}
       {!!of.kidney.length && <Results results={of.kidney} title="labKidney" />}
       {of.given && <div><strong>{t('contrastGiven')}</strong><ContrastLine of={of.given} patient={of.patient} /></div>}
+      {!isClinician && <p className="muted small">{t('screeningNotesHidden')}</p>}
       {of.questions.includes('reaction') && <p className="muted small">{t('screeningScope')}</p>}
       <div className="row">
         {of.may_answer && <Button type={of.gaps.length ? 'primary' : 'default'} onClick={() => setOpened('answers')}>{t('screeningEdit')}</Button>}
         {of.state && may('consultations') && <Button onClick={() => setOpened('contrast')}>{t('contrastRecord')}</Button>}
         <Button onClick={() => setOpened('consent')}>{t('screeningConsent')}</Button>
+        {isClinician && of.answered && <Button onClick={() => setOpened('versions')}>{t('screeningVersions')}</Button>}
       </div>
-      {opened === 'answers' && <AnswersForm {...dialog} />}
+      {opened === 'answers' && (isClinician ? <AnswersForm {...dialog} limits={[]} /> : <DeskForm {...dialog} />)}
+      {opened === 'versions' && <Versions {...dialog} />}
       {opened === 'contrast' && <ContrastForm {...dialog} />}
       {opened === 'consent' && <ConsentSheet {...dialog} />}
     </section>
@@ -77,12 +81,48 @@ function Entry({ of, entry: { answers, by, site_name, time }, label }: { of: She
   );
 }
 
-function AnswersForm({ of: latest, onClose }: DialogProps) {
+function Versions({ of, onClose }: DialogProps) {
+  const { t } = useText();
+  const query = useVersions(of);
+  return (
+    <Dialog title={t('screeningVersions')} width={760} onClose={onClose}>
+      <div className="stack">
+        <Loaded query={query}>
+          {({ items }) => items.map(version => <Entry key={version.answers.version} of={of} entry={version} label={version.is_addition ? t('screeningAdded') : undefined} />)}
+        </Loaded>
+      </div>
+    </Dialog>
+  );
+}
+
+/** A registrar's form opens once it is known which answers are a clinician's. */
+function DeskForm({ of: latest, onClose }: DialogProps) {
+  const { t } = useText();
+  const [of] = useState(latest);
+  const query = useVersions(of);
+  if (query.data) return <AnswersForm of={of} onClose={onClose} limits={query.data.limits} />;
+  return query.error && <Dialog title={t('screening')} onClose={onClose}><Loaded query={query}>{() => null}</Loaded></Dialog>;
+}
+
+function AnswersForm({ of: latest, limits, onClose }: DialogProps & { limits: Schema['ScreeningLimit'][] }) {
   const [{ t, term }, refresh] = [useText(), useRefresh()];
+  const { isClinician } = useAbilities();
   // The version that the form shows, whatever is read later.
   const [of] = useState(latest);
+  const allowed = (question: string) => limits.find(limit => limit.question === question)?.choices;
   const choices = (question: string) =>
-    [...(question === 'severity' ? ['stable', 'serious', 'critical'] : [false, true]), 'unknown'].map(value => ({ value, label: term('screeningAnswer', String(value)) }));
+    [...(question === 'severity' ? ['stable', 'serious', 'critical'] : [false, true]), 'unknown'].map(value => ({
+      value,
+      label: term('screeningAnswer', String(value)),
+      disabled: allowed(question)?.includes(String(value)) === false,
+    }));
+
+  function help(question: string) {
+    const open = allowed(question);
+    if (open) return t(open.length > 1 ? 'screeningRaiseOnly' : 'screeningLocked');
+    return question === 'egfr' && t('screeningEgfrHelp');
+  }
+
   const before = answersOf(of);
   const initial: Answers = { ...before, ...Object.fromEntries(QUESTIONS.filter(it => it !== 'egfr').map(it => [it, answerTo(before, it)])) };
 
@@ -98,17 +138,18 @@ function AnswersForm({ of: latest, onClose }: DialogProps) {
     <FormDialog<Answers> title={`${t('screening')} · ${of.examination}`} submit="save" action={save} initial={initial} onCancel={onClose}>
       <div className="form-note"><PatientLabel of={of} /></div>
       {questionsOf(of, before).map(name => (
-        <Field key={name} name={name} caption={term('screeningQuestion', name)} extra={name === 'egfr' && t('screeningEgfrHelp')}>
-          {name === 'egfr' ? <NumberInput min={0} max={300} precision={3} /> : <Radio.Group name={name} options={choices(name)} />}
+        <Field key={name} name={name} caption={term('screeningQuestion', name)} extra={help(name)}>
+          {name === 'egfr' ? <NumberInput min={0} max={300} precision={3} disabled={!!allowed(name)} /> : <Radio.Group name={name} options={choices(name)} />}
         </Field>
       ))}
-      <TextField name="note" label="screeningNote" charsMax={NOTE_CHARS_MAX} />
+      <TextField name="note" label="screeningNote" extra={!isClinician && t('screeningDeskNote')} charsMax={NOTE_CHARS_MAX} />
     </FormDialog>
   );
 }
 
 function ConsentSheet({ of, performer, onClose }: DialogProps) {
   const [{ t, term, terms }, { inFull }, { nameOf }, { site }] = [useText(), usePersonText(), useSites(), useSession().session.user];
+  const { isClinician } = useAbilities();
   const answers = answersOf(of);
   const rows = [
     [t('patient'), `${inFull(of.person)} · ${plainId(of.patient)}`],
@@ -124,6 +165,7 @@ function ConsentSheet({ of, performer, onClose }: DialogProps) {
       <section className="slip quarterly stack">
         <h2>{nameOf(site)} · {t('screeningConsentTitle')}</h2>
         <table><tbody>{rows.filter(([, value]) => value).map(([label, value]) => <tr key={label}><th scope="row">{label}</th><td>{value}</td></tr>)}</tbody></table>
+        {!isClinician && <p>{t('screeningNotesHidden')}</p>}
         {of.questions.map(it => term('screeningRisk', it, '')).filter(Boolean).map(it => <p key={it}>{it}</p>)}
         <p><strong>{t('screeningConsentText')}</strong></p>
         {(['screeningSignPatient', 'screeningSignStaff', 'screeningSignDate'] as const).map(it => <p key={it}>{t(it)} {BLANK}</p>)}

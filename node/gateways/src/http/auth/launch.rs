@@ -59,7 +59,9 @@ fn api_subjects<'a>(method: &str, path: &[&'a str], body: &'a Value) -> Vec<Subj
         ("POST", ["patients", "history"] | ["reports", "search"] | ["recognition", "checks"]) => named_in(body),
         ("POST", ["fetches" | "encounters"] | ["patients", "history", "changes"]) => named_in(body),
         ("POST", ["consents"]) => named_in(&body["terms"]),
-        ("POST", ["screenings", "patient"]) | ("PUT", ["screenings", _, "answers"]) => named_in(body),
+        ("POST", ["screenings", "patient"] | ["screenings", _, "versions"]) | ("PUT", ["screenings", _, "answers"]) => {
+            named_in(body)
+        }
         // It answers only for this site's own studies, whose patient is known here.
         ("GET", &["laboratory", "studies", study]) if is_uid(study) => {
             vec![Subject::Study(study)]

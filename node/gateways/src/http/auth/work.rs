@@ -24,7 +24,9 @@ fn of_api(method: &str, path: &[&str]) -> Work {
         | ("POST", ["consultations" | "own-readings"] | ["consultations", "search" | "next" | "material"]) => {
             Work::Viewing
         }
-        ("POST", ["screenings", _]) | ("GET" | "PUT", ["screenings", ..]) => Work::Viewing,
+        ("POST", ["screenings", _] | ["screenings", _, "versions"]) | ("GET" | "PUT", ["screenings", ..]) => {
+            Work::Viewing
+        }
         ("GET", ["critical-findings"]) | ("POST", ["patients", "history", "changes"]) => Work::Viewing,
         (_, ["break-glass" | "critical-findings", ..]) => Work::Emergency,
         ("POST", ["consultations", _, "meeting"]) => Work::Other,

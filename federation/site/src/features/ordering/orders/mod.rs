@@ -7,6 +7,7 @@
 mod accessions;
 mod answered;
 mod audience;
+pub(crate) mod authorship;
 mod book;
 mod booked;
 mod captures;

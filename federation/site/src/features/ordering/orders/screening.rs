@@ -4,6 +4,7 @@
 //! separated later, it warns for each of them, as uncertain, until somebody says whose it is. So it does for both
 //! patients if its study moves.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use tessera_policy::{Identifier, Role};
 use tessera_storage::engine::{Batch, Ticket};
 
 use super::accessions::has_accession;
+use super::authorship::{Author, Layers, Save, keep_save};
 use super::{Order, OrderError, Orders, worklist_accession};
 use crate::catalogue::feed::{Change, Follower};
 use crate::catalogue::{self, LocalPatient, StudyRecord, corrections};
@@ -95,7 +97,12 @@ static BY_STUDY: Ordered<ContrastRecord> = Ordered {
 };
 
 tables! {
-    /// Order: its screening answers, and the patient who gave them.
+    /// Order: clinicians' earlier screening answers, and those that registrars added.
+    ORDER_ANSWER_SAVES: Table<OrderId, Vec<Save>> {
+        number: 711, scope: Node, key: By(|id| id.to_vec()), format: Frozen, indexes: [],
+        owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
+    }
+    /// Order: a clinician's newest screening answers, and the patient who gave them.
     ORDER_ANSWERS: Table<OrderId, (Identifier, Answered)> {
         number: 720, scope: Node, key: By(|it| it.to_vec()), format: Frozen, indexes: [],
         owner: Order, restore: Backup, correction: Kept, deletion: With(|order: &Order| [order.id]),
@@ -229,18 +236,57 @@ impl Orders {
         Ok(Answered { answers, site: caller.site.clone(), by: self.author(caller)?, changed })
     }
 
-    /// Answers do not follow an order to another person.
-    pub(crate) fn answers_of(&self, order: &Order, person: &PersonIds) -> Result<Option<Answered>> {
-        let stored = ORDER_ANSWERS.get(&self.book.store, &order.id)?;
-        Ok(stored.filter(|it| it.0 == order.patient || person.certain.contains(&it.0)).map(|it| it.1))
+    fn clinical_save(&self, id: &OrderId) -> Result<Option<Save>> {
+        let stored = ORDER_ANSWERS.get(&self.book.store, id)?;
+        Ok(stored.map(|(patient, answered)| Save { answered, author: Author::Clinician, patient }))
     }
 
-    pub(crate) fn put_answers(&self, caller: &Caller, id: OrderId, answers: Answers, known: u64) -> Result<Ticket> {
-        let (_updating, mut batch) = (self.book.lock(), Batch::new());
+    /// The newest first. Answers do not follow an order to another person.
+    pub(crate) fn saves_of(&self, order: &Order, person: &PersonIds) -> Result<Vec<Save>> {
+        let mut saves = ORDER_ANSWER_SAVES.get(&self.book.store, &order.id)?.unwrap_or_default();
+        saves.extend(self.clinical_save(&order.id)?);
+        saves.retain(|save| save.patient == order.patient || person.certain.contains(&save.patient));
+        saves.sort_by_key(|save| Reverse(save.answered.changed));
+        Ok(saves)
+    }
+
+    pub(crate) fn layers_of(&self, order: &Order, person: &PersonIds, referred: Option<&Answered>) -> Result<Layers> {
+        Ok(Layers::new(&self.saves_of(order, person)?, referred))
+    }
+
+    /// `referred` are the answers of the order's newest referral.
+    pub(crate) fn put_answers(
+        &self,
+        caller: &Caller,
+        id: OrderId,
+        answers: Answers,
+        known: u64,
+        referred: Option<&Answered>,
+    ) -> Result<Ticket> {
+        let _updating = self.book.lock();
+        let store = &self.book.store;
+        let mut batch = Batch::new();
         let order = self.own_order(&caller.site, id)?;
-        let before = self.answers_of(&order, &self.person_ids([&order.patient])?)?;
-        let answered = self.new_answers(caller, answers, before.as_ref(), known)?;
-        ORDER_ANSWERS.put(&self.book.store, &mut batch, &id, &(order.patient.clone(), answered));
+        let layers = self.layers_of(&order, &self.person_ids([&order.patient])?, referred)?;
+        let kept = match Author::of(caller) {
+            Author::Clinician => {
+                let answered = self.new_answers(caller, answers, layers.combined().as_ref(), known)?;
+                let replaced = self.clinical_save(&id)?;
+                ORDER_ANSWERS.put(store, &mut batch, &id, &(order.patient.clone(), answered));
+                replaced
+            }
+            Author::Desk => {
+                let added = layers.added_by(answers);
+                let answered = self.new_answers(caller, added, layers.additions().as_ref(), known)?;
+                layers.check_added(&answered.answers)?;
+                Some(Save { answered, author: Author::Desk, patient: order.patient.clone() })
+            }
+        };
+        if let Some(kept) = kept {
+            let mut saves = ORDER_ANSWER_SAVES.get(store, &id)?.unwrap_or_default();
+            keep_save(&mut saves, kept);
+            ORDER_ANSWER_SAVES.put(store, &mut batch, &id, &saves);
+        }
         let about = Concerning::Local(caller.site.clone(), order.patient.clone());
         self.audit.stage(&mut batch, caller, Action::OrderChanged, &about, "screening answers")?;
         self.book.store.submit(batch)

@@ -3,6 +3,7 @@
 //! Warnings are derived at each use, and block nothing. A recorded reaction warns even where screening is turned off.
 
 mod sheet;
+pub(crate) mod versions;
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -15,7 +16,9 @@ use tessera_storage::engine::Batch;
 pub use self::sheet::Sheet;
 use crate::features::audit::{Action, Concerning};
 use crate::features::consultation::referrals::Referrals;
+use crate::features::consultation::referrals::wire::Referral;
 use crate::features::laboratory::Laboratory;
+use crate::features::orders::authorship::Author;
 use crate::features::orders::{Exposure, Order, OrderError, OrderId, OrderState, Orders};
 use crate::store::moving::moves;
 use crate::store::{Store, tables};
@@ -76,11 +79,29 @@ impl Screening {
         self.orders.audit.record_listed(caller, AUDIT_DETAIL, about).await
     }
 
+    async fn audit_referral(&self, caller: &Caller, referral: &Referral) -> Result<()> {
+        self.orders.audit.record_listed(caller, AUDIT_DETAIL, vec![referral.subject()]).await
+    }
+
+    /// One of the caller's site's orders, which must be the patient's if one is named.
+    fn order_of(&self, caller: &Caller, id: OrderId, patient: Option<&Identifier>) -> Result<Arc<Order>> {
+        let order = self.orders.own_order(&caller.site, id)?;
+        if patient.is_some_and(|named| *named != order.patient)
+            && !self.orders.person_ids(patient)?.certain.contains(&order.patient)
+        {
+            return Err(OrderError::OtherPatient.into());
+        }
+        Ok(order)
+    }
+
     async fn sheets(&self, caller: &Caller, orders: Vec<(OrderId, Arc<Order>)>) -> Result<Vec<Sheet>> {
         let (this, patients) = (self.clone(), Vec::from_iter(orders.iter().map(|it| it.1.patient.clone())));
         self.audit(caller, patients).await?;
-        let read =
-            move || orders.iter().take(LISTED_MAX).map(|it| this.order_sheet(it.0, &it.1)).collect::<Result<Vec<_>>>();
+        let user = caller.clone();
+        let read = move || {
+            let listed = orders.iter().take(LISTED_MAX);
+            listed.map(|(id, order)| this.order_sheet(&user, *id, order)).collect::<Result<Vec<_>>>()
+        };
         self.orders.runtime.offload(read).await
     }
 
@@ -123,7 +144,10 @@ impl Screening {
 
     /// The contrast that this site gave a patient, and the reactions that came with referrals; newest first.
     pub async fn history(&self, caller: &Caller, patient: &Identifier) -> Result<Vec<Exposure>> {
-        let all = self.exposures(&caller.site, &mut self.orders.person_ids([patient])?)?.0;
+        let mut all = self.exposures(&caller.site, &mut self.orders.person_ids([patient])?)?.0;
+        if Author::of(caller) == Author::Desk {
+            all.iter_mut().for_each(|exposure| exposure.dose.note.clear());
+        }
         if !all.is_empty() {
             self.audit(caller, vec![patient.clone()]).await?;
         }
@@ -133,16 +157,18 @@ impl Screening {
     pub async fn of_order(&self, caller: &Caller, id: OrderId) -> Result<Sheet> {
         let order = self.orders.own_order(&caller.site, id)?;
         self.audit(caller, vec![order.patient.clone()]).await?;
-        self.order_sheet(id, &order)
+        self.order_sheet(caller, id, &order)
     }
 
     pub async fn of_referral(&self, caller: &Caller, id: &str) -> Result<Sheet> {
         let (referral, side, answered) = self.referrals.find_answers(caller, id)?;
-        self.orders.audit.record_listed(caller, AUDIT_DETAIL, vec![referral.subject()]).await?;
+        self.audit_referral(caller, &referral).await?;
         self.referral_sheet(&referral, side, answered)
     }
 
     /// `known` is the version that the caller saw, or 0, so that nobody overwrites a colleague's entry unseen.
+    ///
+    /// A registrar only adds to a clinician's answers: one that is left out stays, and a weaker one is refused.
     pub async fn answer_order(
         &self,
         caller: &Caller,
@@ -151,13 +177,9 @@ impl Screening {
         answers: Answers,
         known: u64,
     ) -> Result<()> {
-        let order = self.orders.own_order(&caller.site, id)?;
-        if patient.is_some_and(|it| *it != order.patient)
-            && !self.orders.person_ids(patient)?.certain.contains(&order.patient)
-        {
-            return Err(OrderError::OtherPatient.into());
-        }
-        self.orders.audit.durable(self.orders.put_answers(caller, id, answers, known)?).await
+        let order = self.order_of(caller, id, patient)?;
+        let (_, referred) = self.referred_answers(&order)?;
+        self.orders.audit.durable(self.orders.put_answers(caller, id, answers, known, referred.first())?).await
     }
 
     pub async fn answer_referral(&self, caller: &Caller, id: &str, answers: Answers, known: u64) -> Result<()> {

@@ -15,8 +15,9 @@ use super::Screening;
 use crate::features::consultation::referrals::wire::{Event, Kind, Referral};
 use crate::features::consultation::referrals::{Referred, Side, State};
 use crate::features::laboratory::{LabResult, names_contrast};
+use crate::features::orders::authorship::{Author, Layers};
 use crate::features::orders::{Answered, Exposure, Order, OrderId, OrderState, PersonIds};
-use crate::{DAY_MS, Result};
+use crate::{Caller, DAY_MS, Result};
 
 /// A referral that nobody has closed says nothing about an order that is placed this much later.
 const REFERRED_MS: u64 = 120 * DAY_MS;
@@ -46,7 +47,38 @@ pub struct Sheet {
     pub warnings: Vec<Warning>,
 }
 
+impl Sheet {
+    /// Leaves the answers, the warnings and the desk's own note.
+    fn remove_clinical_notes(&mut self, layers: &Layers) {
+        if let Some(answered) = &mut self.answered {
+            answered.answers.note = layers.desk_note();
+        }
+        self.referred.iter_mut().for_each(|referred| referred.answers.note.clear());
+        self.history.iter_mut().chain(&mut self.given).for_each(|exposure| exposure.dose.note.clear());
+        self.kidney.clear();
+    }
+}
+
+/// The answers of the referrals with which an order's patient came, newest first.
+fn brought_answers(order: &Order, referrals: &[Referred]) -> Vec<Answered> {
+    let brought = referrals.iter().filter(|Referred { referral, is_uncertain, .. }| {
+        let was_open = referral.is_open() || referral.changed() > order.placed;
+        let is_recent = order.placed.since(referral.letter().at) < REFERRED_MS;
+        !*is_uncertain && referral.letter().to == order.site && was_open && is_recent
+    });
+    let mut referred = Vec::from_iter(brought.filter_map(|brought| brought.answered.clone()));
+    referred.sort_by_key(|answered| Reverse(answered.changed));
+    referred
+}
+
 impl Screening {
+    /// An order's person, and the answers of their referrals.
+    pub(super) fn referred_answers(&self, order: &Order) -> Result<(PersonIds, Vec<Answered>)> {
+        let mut person = self.orders.person_ids([&order.patient])?;
+        let referrals = self.referrals.screenings_of(&order.site, &mut person)?;
+        Ok((person, brought_answers(order, &referrals)))
+    }
+
     /// A person's contrast history, and the referrals that add to it.
     pub(super) fn exposures(&self, site: &SiteId, person: &mut PersonIds) -> Result<(Vec<Exposure>, Vec<Referred>)> {
         let referred = self.referrals.screenings_of(site, person)?;
@@ -87,11 +119,11 @@ impl Screening {
         Ok(facts)
     }
 
-    fn judged(&self, mut sheet: Sheet, mut facts: Facts, is_waiting: bool) -> Result<Sheet> {
+    fn judged(&self, mut sheet: Sheet, mut facts: Facts, layers: &Layers, is_waiting: bool) -> Result<Sheet> {
         let (today, settings) = (self.orders.standards.today()?, self.orders.standards.settings()?);
         let born = sheet.details.birth_date().and_then(|it| Day::parse(&it.reveal().to_string()));
         let answered = sheet.answered.as_ref().or(sheet.referred.first());
-        let days = answered.filter(|_| is_waiting).map_or(0, |it| today.since(settings.value.day_at(it.changed.0)));
+        let days = layers.oldest().filter(|_| is_waiting).map_or(0, |at| today.since(settings.value.day_at(at.0)));
         let mut answers = answered.map(|it| it.answers.clone()).unwrap_or_default();
         facts.examination.clone_from(&sheet.examination);
         facts.is_routine = sheet.urgency == Urgency::Routine;
@@ -100,7 +132,8 @@ impl Screening {
         let reactions = sheet.history.iter().filter(|it| it.dose.reaction.is_some() && it.order != sheet.id);
         let first_known = reactions.map(|it| it.changed).min();
         facts.has_recorded_reaction = first_known.is_some();
-        facts.is_reaction_newer = first_known.zip(answered).is_some_and(|(known, it)| known > it.changed);
+        let asked = layers.entered(Question::Reaction);
+        facts.is_reaction_newer = first_known.zip(asked).is_some_and(|(known, asked)| known > asked);
         if facts.is_reaction_newer && is_waiting && sheet.order.is_some() {
             // The denial was true when it was made, and the question is open again.
             answers.reaction = answers.reaction.filter(|it| *it);
@@ -121,16 +154,11 @@ impl Screening {
         if facts.has_contrast { self.laboratory.newest_kidney_results(site, patient) } else { Ok(Vec::new()) }
     }
 
-    pub(super) fn order_sheet(&self, id: OrderId, order: &Order) -> Result<Sheet> {
+    pub(super) fn order_sheet(&self, caller: &Caller, id: OrderId, order: &Order) -> Result<Sheet> {
         let (site, details, mut person) = (&order.site, &order.details, self.orders.person_ids([&order.patient])?);
         let (history, referrals) = self.exposures(site, &mut person)?;
-        let brought = referrals.iter().filter(|Referred { referral, is_uncertain, .. }| {
-            let was_open = referral.is_open() || referral.changed() > order.placed;
-            let is_recent = order.placed.since(referral.letter().at) < REFERRED_MS;
-            !*is_uncertain && referral.letter().to == *site && was_open && is_recent
-        });
-        let mut referred = Vec::from_iter(brought.filter_map(|it| it.answered.clone()));
-        referred.sort_by_key(|it| Reverse(it.changed));
+        let referred = brought_answers(order, &referrals);
+        let layers = self.orders.layers_of(order, &person, referred.first())?;
         let (code, text) = (details.procedure_code.as_str(), details.procedure_text.as_str());
         let facts = self.examination(site, &[code, text], &details.modality)?;
         let given = self.orders.contrast_record(&id)?.filter(|it| !it.patients.is_empty()).map(|it| {
@@ -147,7 +175,7 @@ impl Screening {
             order: Some((details.accession.clone(), order.state)),
             may_answer: true,
             awaits_upgrade: false,
-            answered: self.orders.answers_of(order, &person)?,
+            answered: layers.combined(),
             referred,
             given,
             history,
@@ -156,7 +184,11 @@ impl Screening {
             gaps: Vec::new(),
             warnings: Vec::new(),
         };
-        self.judged(sheet, facts, order.state == OrderState::Scheduled)
+        let mut sheet = self.judged(sheet, facts, &layers, order.state == OrderState::Scheduled)?;
+        if Author::of(caller) == Author::Desk {
+            sheet.remove_clinical_notes(&layers);
+        }
+        Ok(sheet)
     }
 
     pub(super) fn referral_sheet(&self, referral: &Referral, side: Side, answered: Option<Answered>) -> Result<Sheet> {
@@ -176,6 +208,7 @@ impl Screening {
         facts.modalities.retain(|it| !it.is_empty() || letter.kind == Kind::Examination);
         let mut history = self.exposures(site, &mut person)?.0;
         history.iter_mut().for_each(|it| it.is_uncertain |= is_uncertain);
+        let layers = Layers::of_referral(answered.clone());
         let awaits_upgrade = !self.referrals.carries_screening(referral)?;
         let sheet = Sheet {
             id: *referral.id().as_bytes(),
@@ -196,6 +229,6 @@ impl Screening {
             gaps: Vec::new(),
             warnings: Vec::new(),
         };
-        self.judged(sheet, facts, referral.is_open())
+        self.judged(sheet, facts, &layers, referral.is_open())
     }
 }

@@ -198,6 +198,9 @@ fn screening(scene: &mut Scene) -> Vec<Probe> {
     ok(service.set_enabled(&scene[A].caller(), None, true));
     ok(service.answer_referral(&doctor, &id, Default::default(), 0));
     ok(service.answer_order(&doctor, order, None, Default::default(), 0));
+    // A second save keeps the first.
+    ok(service.answer_referral(&doctor, &id, Default::default(), 0));
+    ok(service.answer_order(&doctor, order, None, Default::default(), 0));
     ok(service.record_contrast(&doctor, order, consultations::screening::dose(), 0));
     scene.settle_cases();
     Vec::new()

@@ -16,6 +16,7 @@ use tessera_storage::engine::Batch;
 use self::patient::ID_PREFIX;
 pub use self::patient::StatedPatient;
 pub(crate) use self::referred::{BOOKING_USER, Placement, Referred, Visit};
+use super::authorship::Author;
 use super::book::List;
 use super::contacts::{ORDER_CONTACTS, checked_phone, priority_of};
 use super::service::is_open;
@@ -88,6 +89,32 @@ fn about(order: &Order) -> Concerning {
     Concerning::Local(order.site.clone(), order.patient.clone())
 }
 
+/// A booked examination's history is the text of a doctor's referral, which the desk neither reads nor changes.
+fn hides_history(caller: &Caller, order: &Order) -> bool {
+    order.is_referred() && Author::of(caller) == Author::Desk
+}
+
+/// An order's reason: the history, after any estimated age.
+fn reason(caller: &Caller, new: &NewBooking, before: Option<&Order>) -> Result<String> {
+    if let Some(before) = before.filter(|order| hides_history(caller, order)) {
+        if !new.history.trim().is_empty() {
+            return Err(OrderError::Booked.into());
+        }
+        return Ok(before.details.reason.clone());
+    }
+    let age = new.patient.estimated_age().map(|years| format!("估计年龄{years}岁。")).unwrap_or_default();
+    Ok(format!("{age}{}", one_line("history", &new.history, HISTORY_CHARS_MAX - age.chars().count())?))
+}
+
+impl Booking {
+    fn shown_to(mut self, caller: &Caller) -> Self {
+        if hides_history(caller, &self.order) {
+            Arc::make_mut(&mut self.order).details.reason.clear();
+        }
+        self
+    }
+}
+
 impl Reception {
     /// The site's registrations: those that wait first, and then the newest. Also whether there are more.
     pub async fn list(self: &Arc<Self>, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
@@ -95,7 +122,7 @@ impl Reception {
         let (listed, has_more) = self.orders.runtime.offload(move || this.bookings(&user)).await?;
         let patients = Vec::from_iter(listed.iter().map(|it| about(&it.order)));
         self.orders.audit.record_listed(caller, "orders", patients).await?;
-        Ok((listed, has_more))
+        Ok((listed.into_iter().map(|booking| booking.shown_to(caller)).collect(), has_more))
     }
 
     fn bookings(&self, caller: &Caller) -> Result<(Vec<Booking>, bool)> {
@@ -159,7 +186,7 @@ impl Reception {
         Err(OrderError::TooMany.into())
     }
 
-    /// An order's details without its patient.
+    /// An order's details without its patient and its reason.
     fn examination(&self, caller: &Caller, new: &NewBooking, accession: &str) -> Result<OrderDetails> {
         let (standards, encounters) = (&self.orders.standards, &self.orders.encounters);
         let (items, today) = (standards.catalogue()?, standards.today()?);
@@ -171,7 +198,6 @@ impl Reception {
         let clinician = clinician.ok_or(OrderError::Invalid("clinician"))?.user;
         let name = encounters.accounts.display_name(&clinician)?.filter(|it| !it.is_empty());
         let physician = String::from_iter(name.as_ref().unwrap_or(&clinician).chars().take(NAME_CHARS_MAX));
-        let age = new.patient.estimated_age().map(|it| format!("估计年龄{it}岁。")).unwrap_or_default();
         Ok(OrderDetails {
             accession: accession.to_owned(),
             procedure_code: item.code.clone(),
@@ -180,7 +206,6 @@ impl Reception {
             modality: item.modality.clone(),
             scheduled_date: day.compact(),
             priority: priority_of(new.urgency.unwrap_or(Urgency::Routine)).into(),
-            reason: format!("{age}{}", one_line("history", &new.history, HISTORY_CHARS_MAX - age.chars().count())?),
             referring_physician: physician.clone(),
             requesting_physician: physician,
             clinician,
@@ -216,7 +241,9 @@ impl Reception {
             phone: checked_phone("phone", &new.contacts.phone)?,
         };
         let patient = self.identify(caller, &new.patient, before.as_deref(), &accession)?;
-        let details = OrderDetails { patient: patient.record.clone(), ..self.examination(caller, &new, &accession)? };
+        let examination = self.examination(caller, &new, &accession)?;
+        let reason = reason(caller, &new, before.as_deref())?;
+        let details = OrderDetails { patient: patient.record.clone(), reason, ..examination };
         before.iter().try_for_each(|it| referred::require_same_slot(it, &details))?;
         self.refuse_duplicate(caller, &details, patient.number.as_ref())?;
         // First, since the order check looks the patient up under the number.
@@ -242,7 +269,7 @@ impl Reception {
             orders.book.put(vec![order], batch)?
         };
         orders.input.bring_forward(&patient.local);
-        let booking = self.find(caller, &accession);
+        let booking = self.find(caller, &accession).map(|booking| booking.shown_to(caller));
         orders.audit.durable(ticket).await.and(booking)
     }
 
@@ -257,6 +284,6 @@ impl Reception {
             orders.book.put(vec![orders.closed(order, OrderState::Cancelled)], batch)?
         };
         orders.audit.durable(ticket).await?;
-        self.find(caller, accession)
+        Ok(self.find(caller, accession)?.shown_to(caller))
     }
 }

@@ -21,6 +21,7 @@ use crate::features::audit::Action;
 use crate::features::consultation::cases::grounds::assertion;
 use crate::features::consultation::{CaseWriter, ConsultationError, invalid};
 use crate::features::deletions::{Item, was_deleted};
+use crate::features::orders::authorship::{Author, Save, keep_save};
 use crate::features::orders::{Answered, ContrastRecord, Exposure, PersonIds};
 use crate::store::tables;
 use crate::{Caller, Result, lock};
@@ -39,6 +40,11 @@ struct Shared {
 }
 
 tables! {
+    /// Referral: the screening answers that later ones replaced at this node.
+    REFERRAL_ANSWER_SAVES: Table<ConsultationId, Vec<Save>> {
+        number: 712, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
+        owner: Referral, restore: Backup, correction: Kept, deletion: With(|referral: &Referral| [referral.id()]),
+    }
     /// Referral: its screening answers, and the patient's contrast reactions at both hospitals.
     REFERRAL_SCREENINGS: Table<ConsultationId, Shared> {
         number: 722, scope: Node, key: By(|id| id.as_bytes().into()), format: Frozen, indexes: [],
@@ -82,6 +88,10 @@ pub(crate) struct Referred {
     pub is_uncertain: bool,
 }
 
+fn save_of(referral: &Referral, answered: Answered) -> Save {
+    Save { answered, author: Author::Clinician, patient: referral.letter().enclosure.patient.id.clone() }
+}
+
 impl CaseWriter {
     /// For a restored party.
     pub(crate) fn resend_screening(&self, batch: &mut Batch, referral: &Referral) -> Result<()> {
@@ -99,6 +109,25 @@ impl CaseWriter {
 impl Referrals {
     pub(super) fn forget_screening(&self, batch: &mut Batch, id: &ConsultationId) {
         REFERRAL_SCREENINGS.delete(&self.cases.store, batch, id);
+        REFERRAL_ANSWER_SAVES.delete(&self.cases.store, batch, id);
+    }
+
+    /// The present answers that the caller may see, and then the earlier ones.
+    pub(crate) fn saves_of(&self, referral: &Referral, present: Option<Answered>) -> Result<Vec<Save>> {
+        let Some(present) = present else { return Ok(Vec::new()) };
+        let mut saves = REFERRAL_ANSWER_SAVES.get(&self.cases.store, &referral.id())?.unwrap_or_default();
+        saves.push(save_of(referral, present));
+        saves.reverse();
+        Ok(saves)
+    }
+
+    /// Hold the lock.
+    fn keep_replaced(&self, batch: &mut Batch, referral: &Referral, replaced: Option<Answered>) -> Result<()> {
+        let Some(replaced) = replaced else { return Ok(()) };
+        let mut saves = REFERRAL_ANSWER_SAVES.get(&self.cases.store, &referral.id())?.unwrap_or_default();
+        keep_save(&mut saves, save_of(referral, replaced));
+        REFERRAL_ANSWER_SAVES.put(&self.cases.store, batch, &referral.id(), &saves);
+        Ok(())
     }
 
     fn shared(&self, referral: ConsultationId) -> Result<Shared> {
@@ -183,6 +212,7 @@ impl Referrals {
         }
         self.cases.messages.require_room(&caller.site, &referral.letter().to)?;
         let answered = self.cases.laboratory.orders.new_answers(caller, answers, before.as_ref(), known)?;
+        self.keep_replaced(&mut batch, &referral, before)?;
         let answered = Some(self.tagged("answers", referral.letter(), answered));
         self.cases.audit.stage(&mut batch, caller, Action::Consultation, &referral.subject(), "screening answers")?;
         self.commit_shared(batch, &referral, &Shared { answered, ..self.shared(referral.id())? })
@@ -301,7 +331,10 @@ impl Referrals {
                 && (it.value.site == message.from || self.is_authentic("answers", letter, it))
                 && shared.answered.as_ref().is_none_or(|known| known.value.changed < it.value.changed)
         });
-        shared.answered = answered.or(shared.answered);
+        if let Some(answered) = answered {
+            let replaced = shared.answered.replace(answered);
+            self.keep_replaced(&mut batch, &referral, replaced.map(|tagged| tagged.value))?;
+        }
         for it in sent.reports {
             if it.value.1.site == message.from || self.is_authentic("reaction", letter, &it) {
                 shared.merge(it);

@@ -1,0 +1,44 @@
+//! Who entered which screening answers, and which of them a registrar cannot change.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::operation::operations;
+use crate::screening::{ScreenedPatient, ScreeningEntry};
+
+operations! {
+    /// The saved versions of screening answers.
+    pub trait ScreeningVersionsApi {
+        /// Read the saved versions of an order's answers or, as a registrar, which answers are a clinician's.
+        #[http(Post "/screenings/{id}/versions", Consents)]
+        async fn order_screening_versions(id: String, body: ScreenedPatient) -> ScreeningVersions;
+
+        /// Read the versions of a referral's answers that this node has had.
+        #[http(Get "/patient-referrals/{id}/screening/versions", Readings)]
+        async fn referral_screening_versions(id: String) -> ScreeningVersions;
+    }
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScreeningVersions {
+    /// Newest first, with the present one. Empty for a registrar.
+    pub items: Vec<ScreeningVersion>,
+    /// Empty for a clinician.
+    pub limits: Vec<ScreeningLimit>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScreeningVersion {
+    #[serde(flatten)]
+    pub entry: ScreeningEntry,
+    /// A registrar saved it, and it has only what they added.
+    pub is_addition: bool,
+}
+
+/// A question that a clinician has answered.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub struct ScreeningLimit {
+    pub question: String,
+    /// The clinician's answer, and then the graver ones that a registrar may choose, such as `false` and `true`.
+    pub choices: Vec<String>,
+}
