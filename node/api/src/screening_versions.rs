@@ -29,7 +29,6 @@ pub struct ScreeningVersions {
 
 #[derive(Serialize, Deserialize, ToSchema)]
 pub struct ScreeningVersion {
-    #[serde(flatten)]
     pub entry: ScreeningEntry,
     /// A registrar saved it, and it has only what they added.
     pub is_addition: bool,

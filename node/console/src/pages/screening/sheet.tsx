@@ -88,7 +88,7 @@ function Versions({ of, onClose }: DialogProps) {
     <Dialog title={t('screeningVersions')} width={760} onClose={onClose}>
       <div className="stack">
         <Loaded query={query}>
-          {({ items }) => items.map(version => <Entry key={version.answers.version} of={of} entry={version} label={version.is_addition ? t('screeningAdded') : undefined} />)}
+          {({ items }) => items.map(({ entry, is_addition }) => <Entry key={entry.answers.version} of={of} entry={entry} label={is_addition ? t('screeningAdded') : undefined} />)}
         </Loaded>
       </div>
     </Dialog>
