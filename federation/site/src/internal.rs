@@ -8,6 +8,7 @@ pub use crate::features::leases::{LEASE_MS, Leases, LookKind, Opened, Opening};
 pub use crate::features::orders::authorship::{Answer, Author, Limit, Save};
 pub use crate::features::screening::versions::{Versions, order_versions, referral_versions};
 pub use crate::idleness::{Busy, Idleness};
+pub use crate::site::look_wiring::{HospitalDay, LookReview, Looks, UserDay, looks};
 use crate::supervisor::Supervisor;
 pub use crate::text::checkout::read_from_checkout;
 

@@ -114,6 +114,7 @@ pub(super) fn audit(base: &Base, identity: &IdentityServices, lookups: &LookupSe
         store: base.store.clone(),
         runtime: base.ports.runtime.clone(),
         recent: Default::default(),
+        past_volumes: Default::default(),
     })
 }
 
@@ -204,6 +205,7 @@ impl AccessServices {
         };
         let encounters = Encounters {
             book: base.encounters.clone(),
+            looks: disclosure.retrieval.persons.gate.looks.clone(),
             accounts: users.accounts.clone(),
             policy: base.policy.clone(),
             input: identity.input.clone(),

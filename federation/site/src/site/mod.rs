@@ -11,6 +11,7 @@ mod film_wiring;
 mod groups;
 mod handover_wiring;
 pub(crate) mod inbox;
+pub(crate) mod look_wiring;
 mod media_wiring;
 mod restriction_wiring;
 mod tally_wiring;

@@ -16,6 +16,7 @@ use crate::features::encounters::EncounterBook;
 use crate::features::governance::Documents;
 use crate::features::history::{LookupLog, Persons, UnreadableRecords};
 use crate::features::identity::{CrosswalkLoader, Identities, IdentityReview, Links, PatientInput, Reconciler};
+use crate::features::look_book::LookBook;
 use crate::features::peer_review::Assignments;
 use crate::features::policy::{LookupGate, Policy};
 use crate::features::registration::{Erasure, Registrar, Registrations, RestoreCheck};
@@ -282,7 +283,14 @@ impl LookupServices {
             unwritten: Default::default(),
         });
         let unreadable = Arc::new(UnreadableRecords::default());
+        let looks = Arc::new(LookBook {
+            encounters: base.encounters.clone(),
+            store: base.store.clone(),
+            clock: base.clock.clone(),
+            updating: Default::default(),
+        });
         let gate = LookupGate {
+            looks,
             policy: base.policy.clone(),
             encounters: base.encounters.clone(),
             input: identity.input.clone(),

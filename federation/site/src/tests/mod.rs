@@ -41,6 +41,7 @@ mod launches;
 mod level_3;
 mod limits;
 mod links;
+mod looks;
 mod lookup_budget;
 mod lookup_log;
 mod manual;

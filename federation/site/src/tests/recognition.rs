@@ -31,7 +31,7 @@ fn prompt(world: &World, at: usize) -> Prompt {
 }
 
 /// Leaves a copy of the prompt's first study, as a fetch would.
-fn fetch(world: &World, at: usize, prompt: &Prompt) {
+pub(super) fn fetch(world: &World, at: usize, prompt: &Prompt) {
     let (node, study, now_ms) = (&world[at], &prompt.candidates[0], world.now().0);
     let stored = world[A].registration.registrations.manifest(study.record, study.revision).unwrap().unwrap();
     node.base

@@ -4,6 +4,7 @@
 pub(crate) mod classification;
 pub(crate) mod emergencies;
 pub(crate) mod encounter_book;
+pub(crate) mod look_book;
 pub(crate) mod pacs;
 pub(crate) mod patients;
 pub(crate) mod provenance;

@@ -5,6 +5,7 @@ pub mod handover;
 pub mod harvest;
 pub mod image_export;
 pub mod joining;
+pub(crate) mod looks;
 pub mod pinned_evidence;
 pub mod reconciliation;
 pub mod restrictions;

@@ -25,6 +25,7 @@ const STAYING: &[(&str, &str)] = &[
          RETURNED_DISCLOSURES STAGED_AUDIT_RECORDS STUDY_ACCESSES VIEWED_PATIENTS \
          VIEWED_PATIENTS_NOTED AUDIT_FLAGS FORGETTING_SINCE",
     ),
+    ("they serve this node's review for a few weeks", "ATTENDANCES OPEN_LOOKS"),
     (
         "the export waits until they are settled",
         "CARRIED_DENIALS FORMER_FEDERATIONS PENDING_REGISTRATIONS PENDING_UNLINKS",

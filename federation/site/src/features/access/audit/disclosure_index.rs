@@ -1,10 +1,11 @@
 //! Stores disclosures with an index by patient, user and site, and lists them newest first.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Serialize;
-use tessera_consensus::{NodeId, SiteId};
+use tessera_consensus::{NodeId, SiteId, UnixMillis};
 use tessera_federation::DisclosureId;
 use tessera_federation::retrieve::wire::v1::{Challenge, RetrievalRequest, SignedRequest};
 use tessera_policy::Identifier;
@@ -107,6 +108,25 @@ impl Audit {
                 }
             }
             packer.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Visits a holder's disclosures that were requested in a period, by the requester's clock.
+    pub(super) fn for_each_disclosure(
+        &self,
+        holder: &SiteId,
+        period: Range<UnixMillis>,
+        mut visit: impl FnMut(Disclosed),
+    ) -> Result<()> {
+        let first_before = |time: UnixMillis| Entry::from(!time.0.saturating_sub(1)) << NameHash::BITS;
+        let terms = vec![Term::Site(holder.clone())];
+        for entry in DISCLOSURE_INDEX.index(&self.store).entries(terms, first_before(period.end)) {
+            let entry = entry?;
+            if entry >= first_before(period.start) {
+                break;
+            }
+            self.disclosures_at(entry as NameHash)?.into_iter().for_each(&mut visit);
         }
         Ok(())
     }

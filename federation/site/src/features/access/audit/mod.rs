@@ -18,6 +18,7 @@ mod search;
 mod subjects;
 mod unnamed;
 mod unwritten;
+mod volumes;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -95,6 +96,7 @@ pub struct Audit {
     pub(crate) runtime: Arc<dyn Runtime>,
     /// The patient and time of each recent access.
     pub(crate) recent: Mutex<BTreeMap<Hash, (Hash, UnixMillis)>>,
+    pub(crate) past_volumes: volumes::PastVolumes,
 }
 
 impl Audit {

@@ -76,9 +76,11 @@ impl Retrieval {
         purpose: Purpose,
         after: Option<Cursor>,
     ) -> Result<Vec<OfferedStudy>> {
-        let encounter = self.encounters.find(caller, &self.input.aliases(&self.input.parse(patient)?)?);
+        let typed = self.input.parse(patient)?;
+        let encounter = self.encounters.find(caller, &self.input.aliases(&typed)?);
         let (user, patient) = (caller.assertion()?, self.direct.identifiers(patient).await?);
         self.direct.node_of(&caller.site, &holder)?;
+        self.persons.gate.looks.note_look(caller, &typed, &patient);
         let event = (Event::by(caller, Action::DirectLookup), message!("at {holder} for {purpose}"));
         self.persons.log.append_event(caller, event, patient.clone()).await?;
         let has_encounter = encounter.is_some_and(|encounter| encounter.notice.is_some());

@@ -161,6 +161,9 @@ impl Retrieval {
             return Err(DisclosureError::NotCaughtUp.into());
         }
         let (typed, purpose) = (self.input.parse(&request.patient)?, request.purpose);
+        if prior.is_some() {
+            self.persons.gate.looks.note_attendance(&caller.site, &typed);
+        }
         let person = self.persons.look_up(caller, &typed, Occasion::Fetch).await?;
         let study = match self.find(caller, &person, request) {
             Err(error @ SiteError::Disclosure(DisclosureError::StudyNotFound(_))) => {

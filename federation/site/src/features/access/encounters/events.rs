@@ -142,7 +142,7 @@ impl Encounters {
             self.record_event(program, &visit, event, sent)?;
         }
         if later.as_ref().is_none_or(|it| !it.is_empty()) {
-            self.book.note_visit(&visit.patient, visit.is_inpatient)?;
+            self.note_visit(program, &visit)?;
         }
         let Some(later) = later else { return Ok(false) };
         for newer in later.into_iter().filter(|it| it.clinician.is_some()) {

@@ -12,6 +12,7 @@ use crate::features::consent::validity_start;
 use crate::features::encounter_book::{
     Encounter, EncounterBook, EncounterError, EncounterId, REFERENCE_CHARS_MAX, is_clinician,
 };
+use crate::features::look_book::LookBook;
 use crate::features::patients::PatientInput;
 use crate::features::policy::Policy;
 use crate::ports::Runtime;
@@ -38,6 +39,7 @@ pub struct OpenEncounter {
 #[derive(Clone)]
 pub struct Encounters {
     pub(crate) book: Arc<EncounterBook>,
+    pub(crate) looks: Arc<LookBook>,
     pub(crate) accounts: Arc<Accounts>,
     pub(crate) policy: Arc<Policy>,
     pub(crate) input: Arc<PatientInput>,
@@ -85,6 +87,11 @@ impl Encounters {
             opened_by: caller.user.clone(),
             notice: request.is_notice_given.then_some(now),
         };
+        if new.is_reported() {
+            self.looks.note_attendance(&new.site, &new.patient);
+        } else {
+            self.looks.note_look(caller, &new.patient, &aliases);
+        }
         let (encounter, ticket) = self.book.put(new, &aliases, |batch, encounter| {
             let notice = if encounter.notice.is_some() { "patient notified" } else { "no patient notice" };
             let notice = match reference.trim_end() {
@@ -228,6 +235,10 @@ impl Encounters {
         let clinician = self.clinician_for(program, clinician)?;
         if is_signed_in_clinician(program) {
             return work(clinician).await;
+        }
+        // The work itself refuses an invalid identifier.
+        if let Ok(ordered_for) = self.input.parse(patient) {
+            self.looks.note_attendance(&clinician.site, &ordered_for);
         }
         let (about, detail) = (Concerning::Patient(patient.to_owned()), message!("for {}'s order", clinician.user));
         self.audit.record_around(program, (Action::ActedForClinician, about, detail), work(clinician)).await

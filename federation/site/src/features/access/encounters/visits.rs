@@ -20,6 +20,12 @@ pub struct Visit {
 }
 
 impl Encounters {
+    /// Also a visit that opens no encounter starts retention periods, and is a reason to look at its patient.
+    pub(super) fn note_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
+        self.looks.note_attendance(&program.site, &visit.patient);
+        self.book.note_visit(&visit.patient, visit.is_inpatient)
+    }
+
     /// Without a visit number, only the program's own encounters are certain to be meant.
     fn of_visit(&self, program: &Caller, visit: &Visit) -> Result<Vec<Encounter>> {
         let is_meant = |it: &Encounter| match visit.reference.trim() {
@@ -33,7 +39,7 @@ impl Encounters {
     /// Opens or renews the encounter of the clinician in charge, and closes those that the program opened for others.
     /// It does the latter even if it fails because the clinician was removed or has no account.
     pub async fn continue_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
-        self.book.note_visit(&visit.patient, visit.is_inpatient)?;
+        self.note_visit(program, visit)?;
         self.input.bring_forward(&visit.patient);
         let clinician = visit.clinician.as_ref().ok_or(EncounterError::ClinicianRequired)?;
         let mut is_notice_given = visit.is_notice_given;
@@ -66,7 +72,7 @@ impl Encounters {
     }
 
     pub async fn end_visit(&self, program: &Caller, visit: &Visit) -> Result<()> {
-        self.book.note_visit(&visit.patient, visit.is_inpatient)?;
+        self.note_visit(program, visit)?;
         for open in self.of_visit(program, visit)? {
             self.remove(program, &open, open.id.to_string(), false).await?;
         }

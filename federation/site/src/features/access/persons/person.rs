@@ -268,6 +268,11 @@ impl Persons {
         if let Some(remaining_ms) = self.gate.encounters.remaining_ms(&aliases) {
             self.keys.keep(&person.identifiers, remaining_ms);
         }
+        // The other lookups are for consents and cases. The site's own studies are open to its users anyway.
+        let is_look = used_for != Use::Other || occasion == Occasion::Fetch;
+        if is_look && person.found.current().iter().any(|study| study.details.site != caller.site) {
+            self.gate.looks.note_look(caller, typed, &person.identifiers);
+        }
         let logged = self.log.submit_lookup(caller, occasion, &person.identifiers, person.found.current().len())?;
         Ok((person, logged))
     }

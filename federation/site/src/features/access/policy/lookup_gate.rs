@@ -15,6 +15,7 @@ use super::{Policy, PolicyError};
 use crate::clock::Clock;
 use crate::features::audit::{Action, Event, LookupLog};
 use crate::features::encounter_book::EncounterBook;
+use crate::features::look_book::LookBook;
 use crate::features::patients::PatientInput;
 use crate::ledger::Ledger;
 use crate::text::Message;
@@ -23,6 +24,7 @@ use crate::{Caller, Result};
 pub struct LookupGate {
     pub(crate) policy: Arc<Policy>,
     pub(crate) encounters: Arc<EncounterBook>,
+    pub(crate) looks: Arc<LookBook>,
     pub(crate) input: Arc<PatientInput>,
     pub(crate) log: Arc<LookupLog>,
     pub(crate) ledger: Arc<Ledger>,

@@ -113,6 +113,7 @@ impl Launches {
             let encounter = OpenEncounter { patient: typed, clinician, is_notice_given: true, hours: None, reference };
             self.encounters.open(&program, encounter).await?;
         }
+        self.encounters.looks.note_attendance(&launch.doctor.site, &launch.patient);
         let detail = message!("launch link for {}", launch.doctor.user);
         audit.log_access(&program, Action::ActedForClinician, about(&launch), detail).await?;
         let code = hex::encode(runtime.random::<32>());

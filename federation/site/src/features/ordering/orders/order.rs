@@ -164,6 +164,10 @@ impl Order {
         self.study_uid.is_empty()
     }
 
+    pub(crate) fn is_placed_by(&self, user: &str) -> bool {
+        self.placed_by.to_lowercase() == user.to_lowercase()
+    }
+
     /// Whether it is the tombstone of a change without a procedure. No other has this state.
     pub(super) fn is_early_change(&self) -> bool {
         self.is_tombstone() && self.state == OrderState::Performed

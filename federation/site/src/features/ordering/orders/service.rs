@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use tessera_clinical::Day;
 use tessera_consensus::SiteId;
+use tessera_policy::Identifier;
 
 use super::book::List;
 use super::plan::Plan;
@@ -143,6 +144,13 @@ impl Orders {
     /// The time zone in which orders and reports must state their times.
     pub fn utc_offset_hours(&self) -> Result<i8> {
         Ok(self.standards.settings()?.value.utc_offset_hours)
+    }
+
+    /// A patient's unexpired orders at a site, closed ones too.
+    pub(crate) fn of_patient_at(&self, site: &SiteId, aliases: &[Identifier]) -> Vec<Arc<Order>> {
+        let mut orders = self.book.of_patient(aliases);
+        orders.retain(|order| order.site == *site);
+        orders
     }
 
     pub fn open_count(&self) -> usize {

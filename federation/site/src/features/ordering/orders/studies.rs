@@ -64,7 +64,7 @@ pub(super) fn day_of(study: &StudyRecord) -> Option<Day> {
 
 impl Orders {
     /// The site's own studies of a patient, under this ID and under those that were merged with it.
-    pub(super) fn studies_of(&self, site: &SiteId, aliases: &[Identifier]) -> Result<Vec<StudyRecord>> {
+    pub(crate) fn studies_of(&self, site: &SiteId, aliases: &[Identifier]) -> Result<Vec<StudyRecord>> {
         let mut studies = self.input.identities.studies_under(aliases)?;
         studies.retain(|study| study.site == site.as_str());
         Ok(studies)

@@ -96,6 +96,7 @@ impl Priors {
             (None, searched) => searched.clone().flatten().or(of_prior),
         };
         let Some(patient) = patient else { return Ok(CaseHistory::Unknown) };
+        self.retrieval.persons.gate.looks.note_attendance(&caller.site, &self.retrieval.input.parse(&patient)?);
         let (mut history, main) = (self.history.of(caller, &patient).await?, case.state.study());
         // The case's own study may not be registered yet, which is no gap to somebody who has the case.
         let is_listed = history.studies.iter().filter_map(|it| it.study.as_ref()).any(|it| it.study_uid == main.uid);

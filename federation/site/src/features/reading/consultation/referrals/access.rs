@@ -6,6 +6,7 @@ use tessera_federation::retrieve::wire::v1::RetrievalRequest;
 use tessera_federation::{ConsultationId, ledger_site};
 use tessera_policy::{Identifier, Purpose, Uid, VisibilityClass};
 
+use super::watch::BY_PATIENT;
 use super::wire::{Enclosure, Letter, Patient, Referral};
 use super::{REFERRALS, is_doctor};
 use crate::Result;
@@ -14,6 +15,7 @@ use crate::catalogue::{self, StudyRecord};
 use crate::features::consultation::CaseBook;
 use crate::features::consultation::wire::Agreement;
 use crate::features::disclosure::CaseClaim;
+use crate::features::patients::patient_term;
 use crate::features::validity::{Ground, Validity, Viewer};
 
 impl Patient {
@@ -66,6 +68,12 @@ impl Enclosure {
 impl CaseBook {
     pub fn referral(&self, id: &ConsultationId) -> Result<Option<Referral>> {
         REFERRALS.get(&self.store, id)
+    }
+
+    /// The referrals that name one of these identifiers.
+    pub(crate) fn referrals_of(&self, identifiers: &[Identifier]) -> Result<Vec<Referral>> {
+        let terms = identifiers.iter().map(patient_term).collect();
+        REFERRALS.ordered(&self.store, &BY_PATIENT, terms, None)?.map(|found| Ok(found?.1)).collect()
     }
 
     /// It blocks.
