@@ -1,3 +1,4 @@
-//! Items for Tessera's other crates. They are no part of the API, and may change at any time.
+//! What the node's other crates need of this one. It is no part of the public interface, and may change at any time.
 
+pub use crate::looks::{AccessReview, LookApi, SelfDeclaredAccess, UnusualVolume};
 pub use crate::screening_versions::{ScreeningLimit, ScreeningVersion, ScreeningVersions, ScreeningVersionsApi};

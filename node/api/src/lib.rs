@@ -46,6 +46,7 @@ pub mod internal;
 pub mod laboratory;
 pub mod ledger;
 pub mod lists;
+mod looks;
 pub mod marks;
 pub mod meetings;
 pub mod membership;

@@ -96,6 +96,42 @@ fn an_encounter_opens_a_study_to_its_clinician_once_the_federation_approves() {
     assert_eq!((can_view(&li, STUDY), fetch(&li)), (false, 403));
 }
 
+#[test]
+fn a_doctor_who_opens_thirty_strangers_alerts_both_hospitals() {
+    let federation = Federation::found(&PAIR, &[]);
+    let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
+    let stranger = |number| {
+        json!({"StudyInstanceUID": format!("2.25.{number}"), "PatientID": format!("P{number}"),
+            "IssuerOfPatientID": "SITEA", "PatientName": format!("测试^{number}"), "Modality": "CT"})
+    };
+    let samples = objects(&federation.scratch.folder("strangers"), &Vec::from_iter((1..=30).map(stranger)));
+    holder.send(&Vec::from_iter(samples.iter().map(|sample| &sample.file)));
+    let proposed = requester.run(&["policy", "set", "--encounter-access", "true"]).success();
+    federation.settle();
+    holder.run(&["policy", "approve", proposed.stdout.split_whitespace().last().expect("an ID")]).success();
+    federation.settle();
+
+    let snooper = physician(requester, "li");
+    for number in 1..=30 {
+        let patient = format!("hospital:SITEA/P{number}");
+        snooper.post("/api/v1/encounters", &json!({"patient": patient, "notice_given": true}));
+        let request = json!({"study": format!("2.25.{number}"), "patient": patient, "purpose": "treatment"});
+        assert_eq!(snooper.post("/api/v1/fetches", &request).status, 204);
+    }
+    let review = |node: &Node| {
+        Client::new_user(node, "officer", &["--role", "privacy-officer"]).get("/api/v1/access-reviews").json()
+    };
+    let user = &review(requester)["users"][0];
+    let patients = user["patients"].as_array().map(Vec::len);
+    assert_eq!(json!([user["user"], patients, user["is_alerted"]]), json!(["li", 30, true]));
+    let hospital = &review(holder)["hospitals"][0];
+    assert_eq!(json!([hospital["requester"], hospital["patients"]]), json!(["hospital-b", 30]));
+    for (node, code) in [(requester, "access.self_declared"), (holder, "access.unusual_volume")] {
+        node.run(&["doctor"]);
+        node.await_status(code, |status| status["findings"].to_string().contains(code));
+    }
+}
+
 fn a_rules_file_reads_the_same_however_it_was_saved_and_applies_without_a_restart(federation: &Federation) {
     let (holder, requester) = (&federation.nodes[A], &federation.nodes[B]);
     federation.allow(A, B, PATIENT);

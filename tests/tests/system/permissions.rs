@@ -127,7 +127,7 @@ const API: &[(&str, &str)] = &[
          GET /research/projects/{id}/studies, GET /research/projects/{id}/manifest, \
          POST /research/projects/{id}/acknowledgement, POST /research/safe-private-projects",
     ),
-    (AUDIT, "GET /flagged-uses"),
+    (AUDIT, "GET /flagged-uses, GET /access-reviews"),
     ("privacy-officer", "GET /research/applications/{id}/texts, POST /research/applications/{id}/texts"),
     ("privacy-officer", "GET /research/applications, POST /research/applications/{id}/decision"),
     ("regulator administrator", "GET /oversight/reports, POST /oversight/reports"),

@@ -175,4 +175,17 @@ export const ACCESS_TEXT = {
   unjustified: ['Unjustified', '不合理'],
   reviewNote: ['Note', '复核意见'],
   saveReview: ['Save the review', '提交复核'],
+  selfDeclared: ['Self-declared access', '无就诊依据的调阅'],
+  selfDeclaredHelp: [
+    'In the last 14 days, these users looked at patients who have no visit, order, case or referral here. A patient leaves the list once such a record arrives.',
+    '近 14 天内，以下用户调阅的患者在本院没有就诊、申请单、会诊或转诊记录。有了相应记录后，该患者会自动移出列表。',
+  ],
+  unusuallyMany: ['Unusually many', '人数异常'],
+  patientsLookedAt: ['Patients: {count}', '{count} 名患者'],
+  unusualVolumes: ['Unusual access by other hospitals', '外院异常调阅'],
+  unusualVolumesHelp: [
+    'These hospitals opened far more of your patients than usual. Find the users under Disclosures on the Audit page, and ask that hospital.',
+    '以下医院调阅本院患者的人数明显多于平时。请在“审计”页面的“对外提供记录”中查出调阅人，并向对方医院核实。',
+  ],
+  volumeAgainstUsual: ['{count} patients; at most {usual} a day in the two weeks before', '{count} 名患者，此前两周每天最多 {usual} 名'],
 } satisfies Record<string, Entry>;

@@ -46,6 +46,8 @@ export const HOME_TEXT = {
   taskMapping: ['Map to a catalogue item', '对照检查项目'],
   taskCopy: ['Check a de-identified series', '审核去标识化影像'],
   taskCapture: ['File under its patient', '图文资料待归档'],
+  taskSelfDeclared: ['Check self-declared access', '核查无就诊依据的调阅'],
+  taskUnusualVolume: ['Check unusual access by another hospital', '核查外院异常调阅'],
   taskReview: ['Review an emergency access', '复核紧急调阅'],
   taskExport: ['Decide on an export', '审批批量导出'],
   taskPlan: ['Review a deletion plan', '审核销毁计划'],

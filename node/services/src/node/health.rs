@@ -114,6 +114,7 @@ impl Node {
         probes.extend([
             first_start,
             self.profile_probe(),
+            self.look_probe(),
             port_probe(&self.config),
             network_probe(&self.config, others),
         ]);

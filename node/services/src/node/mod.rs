@@ -22,6 +22,7 @@ mod health;
 mod insurance;
 mod intake;
 mod lists;
+mod looks;
 mod lost_tail;
 mod membership;
 mod merges;

@@ -11,6 +11,7 @@ import { formatDate, formatMinute, formatModalities, formatName } from '../../fo
 import { shownId, type TextKey, useText } from '../../i18n';
 import { useSession } from '../../session/state';
 import type { Case } from './case';
+import { SelfDeclared } from './self_declared';
 
 const QUEUE = 'reviews';
 const UNREVIEWED_MAX = 100;
@@ -70,6 +71,7 @@ export function Reviews() {
           ['actions', row => !row.review && <Button type="primary" size="small" onClick={() => setReviewing(row)}>{t('review')}</Button>],
         ]}
       />
+      <SelfDeclared />
       {reviewing && <ReviewDialog shown={reviewing} onReviewed={reviewed} onClose={() => setReviewing(undefined)} />}
     </>
   );

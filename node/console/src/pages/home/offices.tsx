@@ -10,6 +10,7 @@ import { useSession } from '../../session/state';
 import { useStatus } from '../admin/findings';
 import { Proposals } from '../admin/members';
 import { ReviewDialog, useUnreviewed } from '../break_glass/reviews';
+import { useAccessReview } from '../break_glass/self_declared';
 import { siteArea } from '../oversight/figures';
 import { Proposal } from '../policies/page';
 import { Application, stageOf, useApplications } from '../research/approval';
@@ -28,6 +29,22 @@ function useEmergencies(): Work {
     open: { dialog: close => <ReviewDialog shown={it} onReviewed={close} onClose={close} /> },
   }));
   return { query, tasks, isCut: hasMore(query.data) };
+}
+
+function useUnusualAccess(): Work {
+  const { t } = useText();
+  const query = useAccessReview();
+  const { users = [], hospitals = [] } = query.data ?? {};
+  const common = { rank: 'urgent', verb: 'view', open: { route: 'reviews' } } as const;
+  const ofUsers = users.filter(row => row.is_alerted).map((row): Task => ({
+    ...common, id: `user/${row.day}/${row.user}`, title: t('taskSelfDeclared'), subject: <Person login={row.user} />,
+    detail: joined(row.day, t('patientsLookedAt', { count: row.patients.length })),
+  }));
+  const ofHospitals = hospitals.map((row): Task => ({
+    ...common, id: `hospital/${row.day}/${row.requester}`, title: t('taskUnusualVolume'), subject: row.requester_name,
+    detail: joined(row.day, t('volumeAgainstUsual', { count: row.patients, usual: row.usual_patients })),
+  }));
+  return { query, tasks: [...ofUsers, ...ofHospitals] };
 }
 
 function useExportWork(): Work {
@@ -142,6 +159,7 @@ function useOversight(): Work {
 
 export const OFFICES: Source[] = [
   counted('reviews', useEmergencies),
+  { page: 'reviews', useWork: useUnusualAccess },
   counted('bulk-exports', useExportWork),
   counted('research-approval', useApplicationWork),
   counted('research', useResearchRecalls),
