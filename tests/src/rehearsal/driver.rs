@@ -13,10 +13,10 @@ use super::journal::{Journal, Kind};
 use super::options::{Options, seconds};
 use super::sent::{Item, Sent};
 use super::truth::{Exam, Person, Site};
-use super::wire::http::{Pool, Request};
+use super::wire::http::{Pool, Reply, Request};
 use super::wire::{dicom, hl7};
 use super::{Attempt, list, lock, text};
-use crate::{Node, Reply, poll};
+use crate::{Node, poll};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Host {
@@ -47,6 +47,9 @@ impl Display for Host {
         f.write_str(["core", "county", "city", "regulator", "newcomer", "town0"][*self as usize])
     }
 }
+
+const API: &str = "/api/v1";
+const FRAME_TYPE: &str = r#"multipart/related; type="application/octet-stream""#;
 
 /// Of all clinicians.
 pub const PASSWORD: &str = "generated-for-a-rehearsal";
@@ -175,6 +178,12 @@ impl Driver {
         Ok(())
     }
 
+    /// The RIS sends the study's final report.
+    pub fn send_report(&self, exam: &Exam, text: &str) -> Attempt {
+        let segments = hl7::request(exam, "F") + &hl7::segment("OBX", &[(2, "TX"), (5, text), (11, "F")]);
+        self.hl7("ORU^R01", exam.site, exam.person, &segments)
+    }
+
     pub fn send(&self, name: &str, host: Host, item: &Item) -> Attempt {
         let endpoint = self.endpoint(host);
         self.retry(|| match item {
@@ -186,18 +195,23 @@ impl Driver {
         })
     }
 
-    /// The city's images go to its PACS, and all others to their site's node.
     pub fn scan(&self, exam: &Exam) -> Attempt {
+        self.send_image(exam, dicom::pixels(exam.number))
+    }
+
+    /// The city's images go to its PACS, and all others to their site's node.
+    pub fn send_image(&self, exam: &Exam, pixels: Vec<u8>) -> Attempt {
         if exam.site != Site::City {
             lock(&self.journal.turnaround).on_scan(exam);
-            let (host, image) = (self.host_of(exam.site), Item::Image(*exam, dicom::image(exam)));
+            let (host, image) = (self.host_of(exam.site), Item::Image(*exam, dicom::image(exam, pixels)));
             self.send("C-STORE", host, &image)?;
             if host == Host::County {
                 lock(&self.sent).keep(image);
             }
             return Ok(());
         }
-        let request = Request { method: "POST", path: "/instances", headers: "", body: &dicom::file(exam) };
+        let file = dicom::file(&dicom::image(exam, pixels));
+        let request = Request { method: "POST", path: "/instances", headers: "", body: &file };
         self.retry(|| parse(&self.pacs.send(&request).map_err(|error| format!("Orthanc: {error}"))?).map(drop))
     }
 
@@ -236,7 +250,20 @@ impl User<'_> {
         }
     }
 
+    /// One uncompressed frame, over DICOMweb. The path has a query already.
+    pub fn retrieve(&self, path: &str) -> Attempt<Vec<u8>> {
+        let reply = self.send_signed_in("GET", &format!("/dicom-web{path}&accept={}", escaped(FRAME_TYPE)), "")?;
+        match (reply.status, reply.only_part()) {
+            (200, Some(frame)) => Ok(frame.to_vec()),
+            (status, _) => Err(format!("{path}: {status} {}", reply.text())),
+        }
+    }
+
     pub fn send(&self, method: &str, path: &str, body: &str) -> Attempt<Reply> {
+        self.send_signed_in(method, &format!("{API}{path}"), body)
+    }
+
+    fn send_signed_in(&self, method: &str, path: &str, body: &str) -> Attempt<Reply> {
         let session = self.session()?;
         let reply = self.exchange(method, path, &session, body)?;
         if reply.status != 401 {
@@ -252,7 +279,7 @@ impl User<'_> {
             return Ok(headers.clone());
         }
         let credentials = json!({"name": self.name, "password": self.account.password});
-        let reply = self.exchange("POST", "/session", "", &credentials.to_string())?;
+        let reply = self.exchange("POST", &format!("{API}/session"), "", &credentials.to_string())?;
         let token = text(&parse(&reply)?["session"]["csrf_token"]);
         let cookie = reply.set_cookie.split(';').next().unwrap_or_default();
         Ok(session.insert(format!("Cookie: {cookie}\r\nX-CSRF-Token: {token}\r\n")).clone())
@@ -261,15 +288,15 @@ impl User<'_> {
     fn exchange(&self, method: &str, path: &str, session: &str, body: &str) -> Attempt<Reply> {
         let (host, journal) = (self.account.host, &self.driver.journal);
         let (endpoint, name) = (self.driver.endpoint(host), format!("{method} {}", route(path)));
-        let (path, headers) = (format!("/api/v1{path}"), format!("{session}Content-Type: application/json\r\n"));
+        let headers = format!("{session}Content-Type: application/json\r\n");
         let (process, began) = (endpoint.process(), Instant::now());
-        let reply = endpoint.http.send(&Request { method, path: &path, headers: &headers, body: body.as_bytes() });
+        let reply = endpoint.http.send(&Request { method, path, headers: &headers, body: body.as_bytes() });
         // The change stream waits on purpose.
         if name != "POST /changes" {
             journal.time(&name, began, reply.as_ref().is_ok_and(|reply| reply.status < 500 && reply.status != 429));
         }
         let fault = match &reply {
-            Ok(reply) => (reply.status == 500).then(|| reply.text.clone()),
+            Ok(reply) => (reply.status == 500).then(|| reply.text().into_owned()),
             // Our own timeout, which a busy machine can cause.
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => None,
             Err(error) => (process.is_some() && process == endpoint.process()).then(|| format!("dropped: {error}")),
@@ -286,8 +313,9 @@ pub fn escaped(value: &str) -> String {
     value.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
-/// A path without its query and its IDs.
+/// A path without the API's prefix, its query and its IDs.
 fn route(path: &str) -> String {
+    let path = path.strip_prefix(API).unwrap_or(path);
     let parts = path.split('?').next().unwrap_or(path).split('/');
     Vec::from_iter(parts.map(|part| if part.matches(char::is_numeric).count() > 1 { "{id}" } else { part })).join("/")
 }
@@ -296,7 +324,7 @@ fn parse(reply: &Reply) -> Attempt<Value> {
     match reply.status {
         204 => Ok(Value::Null),
         // Unlike the generic `from_str`, this is compiled with serde_json, which is optimised.
-        200 => reply.text.parse::<Value>().map_err(|error| error.to_string()),
-        status => Err(format!("{status} {}", reply.text)),
+        200 => reply.text().parse::<Value>().map_err(|error| error.to_string()),
+        status => Err(format!("{status} {}", reply.text())),
     }
 }

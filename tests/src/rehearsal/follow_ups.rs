@@ -25,10 +25,9 @@ pub fn rehearse(driver: &Driver, mut advised: [Exam; 4], repeated: [Exam; 4]) ->
         questions::settle(driver, &[questions::follow_ups(truth, &advised, when)], Backlog::Registered);
     };
     desk.post("/follow-ups/settings", &json!({"enabled": true}))?;
-    let advice = hl7::segment("OBX", &[(2, "TX"), (5, &format!("建议{ADVISED_DAYS}天后复查。")), (11, "F")]);
     for exam in advised {
         perform(driver, &mut truth, Scan(exam))?;
-        driver.hl7("ORU^R01", site, exam.person, &(hl7::request(&exam, "F") + &advice))?;
+        driver.send_report(&exam, &format!("{}建议{ADVISED_DAYS}天后复查。", exam.report().concat()))?;
         LateReport(exam).record(&mut truth);
     }
     driver.hl7("ADT^A28", site, survivor, "")?;

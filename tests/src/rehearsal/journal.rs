@@ -17,6 +17,8 @@ const PROGRESS_SECONDS: f64 = 20.0;
 pub enum Kind {
     History,
     Offer,
+    Pixels,
+    Report,
     Worklist,
     Alert,
     Figure,
@@ -37,11 +39,23 @@ pub struct Latencies {
     pub in_outages: usize,
 }
 
+/// How a question came to an acceptable answer, from the best to the worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Grade {
+    /// The first answer was the true one.
+    Exact,
+    /// An answer said what it lacked, and none was wrong.
+    Excused,
+    /// An answer was wrong, or a request failed, before the question was asked again.
+    Late,
+}
+
+/// The number of questions with each grade.
 #[derive(Default)]
 pub struct Tally {
     pub exact: usize,
-    /// Answers that said what they lacked.
-    pub incomplete: usize,
+    pub excused: usize,
+    pub late: usize,
 }
 
 /// A node's use of the machine.
@@ -134,6 +148,16 @@ impl Journal {
     pub fn figure(&self, name: &str, value: String) {
         println!("          {name}: {value}");
         self.report().figures.push([name.to_owned(), value]);
+    }
+
+    pub fn count(&self, kind: Kind, grade: Grade) {
+        let mut report = self.report();
+        let tally = report.answers.entry(kind).or_default();
+        match grade {
+            Grade::Exact => tally.exact += 1,
+            Grade::Excused => tally.excused += 1,
+            Grade::Late => tally.late += 1,
+        }
     }
 
     pub fn differ(&self, kind: Kind, subject: &str, lines: Vec<String>) {

@@ -31,10 +31,13 @@ fn latency_row(((_, name), latencies): (&(bool, String), &Latencies)) -> [String
 
 impl Report {
     pub fn summary(&self) -> String {
-        let answers: usize = self.answers.values().map(|tally| tally.exact + tally.incomplete).sum();
+        let exact: usize = self.answers.values().map(|tally| tally.exact).sum();
+        let excused: usize = self.answers.values().map(|tally| tally.excused).sum();
+        let late: usize = self.answers.values().map(|tally| tally.late).sum();
+        let answers = format!("{exact} exact, {excused} excused and {late} late answers");
         let caught = self.planted.iter().filter(|(_, _, lines)| !lines.is_empty()).count();
         let (verdict, differences) = (if self.has_passed() { "Passed" } else { "Failed" }, self.differences.len());
-        format!("{verdict}: {differences} differences, {answers} right answers, {caught} planted faults caught")
+        format!("{verdict}: {differences} differences; {answers}; {caught} planted faults caught")
     }
 
     /// The day's latencies and the figures, for a terminal.
@@ -51,10 +54,9 @@ impl Report {
             .differences
             .iter()
             .map(|((kind, subject), lines)| [format!("{kind:?}"), subject.clone(), lines.join("\n")]);
-        let answers = self
-            .answers
-            .iter()
-            .map(|(kind, it)| [format!("{kind:?}"), it.exact.to_string(), it.incomplete.to_string()]);
+        let answers = self.answers.iter().map(|(kind, tally)| {
+            [format!("{kind:?}"), tally.exact.to_string(), tally.excused.to_string(), tally.late.to_string()]
+        });
         let planted = self.planted.iter().map(|(kind, name, lines)| {
             [format!("{kind:?}"), (*name).to_owned(), if lines.is_empty() { "MISSED".into() } else { lines.join("\n") }]
         });
@@ -65,7 +67,7 @@ impl Report {
             format!("<!doctype html><html lang=en><meta charset=utf-8><title>Rehearsal</title><style>{STYLE}</style>"),
             format!("<h1>Rehearsal</h1><p><b>{}</b></p><p><code>{}</code></p>", self.summary(), self.arguments),
             table("Differences", ["Kind", "Subject", "Difference"], differences),
-            table("Right answers", ["Kind", "Exact", "Said what they lacked"], answers),
+            table("Answers", ["Kind", "Exact", "Excused: said what they lacked", "Late: wrong at first"], answers),
             table("Planted faults", ["Kind", "Fault", "Caught as"], planted),
             table("Figures", ["Figure", "Value"], self.figures.iter().cloned()),
             table("Latencies, ms", latencies, timed(false)),

@@ -4,10 +4,10 @@
 use serde_json::json;
 
 use super::driver::{Driver, office};
-use super::events::acknowledge;
-use super::questions::{self, Question, View};
+use super::events::{Event, LateReport, Scan, acknowledge};
+use super::questions::{self, Backlog, Question, Verdict, View};
 use super::truth::{Doctor, Exam, Finding, Outcome, Site, Truth};
-use super::wire::hl7;
+use super::wire::{dicom, hl7};
 use super::{Attempt, oversight, text};
 
 pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
@@ -23,7 +23,9 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     let first = truth.charts.keys().next().copied().expect("a patient");
     let history = questions::history(truth, first, Doctor::first(Site::City));
     let misfiled = Exam { number: 0, site: Site::County, ..truth.studies().next().expect("that patient's study").exam };
-    plant(driver, "A stranger's study is filed under a patient", &history, || driver.scan(&misfiled))?;
+    history.await_answer(driver)?;
+    driver.scan(&misfiled)?;
+    expect(driver, "A stranger's study is filed under a patient", &history, Verdict::Foreign);
     plant(driver, "An open order is lost", &questions::modality_worklist(truth, exam.site), || {
         driver.hl7("ORM^O01", exam.site, exam.person, &hl7::order("CA", &exam, doctor))
     })?;
@@ -56,11 +58,38 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     Ok(())
 }
 
+/// The holder gets two studies with each other's pixels and reports, and a doctor at the county reads one of each.
+pub fn plant_swaps(driver: &Driver, exams: [Exam; 2]) -> Attempt {
+    let [first, second] = exams;
+    let mut truth = Truth { day: first.day, ..Truth::default() };
+    for (exam, other) in [(first, second), (second, first)] {
+        driver.hl7("ADT^A28", exam.site, exam.person, "")?;
+        driver.send_image(&exam, dicom::pixels(other.number))?;
+        driver.send_report(&exam, &other.report().concat())?;
+        Scan(exam).record(&mut truth);
+        LateReport(exam).record(&mut truth);
+    }
+    // Neither a history nor a fetch shows the swap.
+    let doctor = Doctor::first(Site::County);
+    questions::settle(driver, &exams.map(|exam| questions::history(&truth, exam.person, doctor)), Backlog::Registered);
+    questions::settle(driver, &exams.map(|exam| questions::fetch(&truth, exam)), Backlog::Registered);
+    let pixels = questions::pixels(first, first.person, doctor);
+    expect(driver, "Two studies have each other's pixels", &pixels, Verdict::Foreign);
+    let reports = questions::reports(truth.chart(second.person).study(second), doctor);
+    expect(driver, "Two studies have each other's reports", &reports, Verdict::Foreign);
+    Ok(())
+}
+
 pub fn plant(driver: &Driver, name: &'static str, question: &Question, fault: impl FnOnce() -> Attempt) -> Attempt {
     question.await_answer(driver)?;
     fault()?;
-    let caught = question.await_difference(driver).unwrap_or_default();
+    expect(driver, name, question, Verdict::Wrong);
+    Ok(())
+}
+
+/// Records whether the fault brings the question an answer with this verdict or a worse one.
+fn expect(driver: &Driver, name: &'static str, question: &Question, verdict: Verdict) {
+    let caught = question.await_difference(driver, verdict).unwrap_or_default();
     driver.journal.note(&format!("planted and {}: {name}", if caught.is_empty() { "MISSED" } else { "caught" }));
     driver.journal.report().planted.push((question.kind, name, caught));
-    Ok(())
 }

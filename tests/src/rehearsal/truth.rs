@@ -1,13 +1,16 @@
 //! What has really happened, and what the manual says follows from it. Nothing here depends on a node's answer.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::iter::repeat_n;
 
 use super::calendar;
 
 /// A harvest retrieves and checks the studies of this many days (docs/integrate/pacs.md).
 pub const RECENT_DAYS: usize = 90;
 pub const EXEMPT_REASONS: [&str; 2] = ["98", "99"];
+/// How the findings and the impression of every report begin.
+pub const REPORT_SECTIONS: [&str; 2] = ["演练所见", "演练结论"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Site {
@@ -174,6 +177,11 @@ impl Exam {
         self.person.patient_id(self.site)
     }
 
+    /// The findings and the impression of its report, which no other examination has.
+    pub fn report(&self) -> [String; 2] {
+        REPORT_SECTIONS.map(|section| format!("{section}：第{}号。", self.number))
+    }
+
     /// The technical result (docs/clinical/quality.md). A generated CT states no slice position, which draws a warning.
     pub fn quality(&self) -> &'static str {
         match (self.item.modality(), self.is_thick) {
@@ -225,6 +233,14 @@ pub struct Study {
     pub recognisable: Option<Exam>,
 }
 
+impl Study {
+    /// The format of each report object. Only a hosted reading has a PDF.
+    pub fn report_formats(&self) -> impl Iterator<Item = &'static str> {
+        let pdfs = usize::from(self.finding.is_some());
+        repeat_n("text", self.report_objects - pdfs).chain(repeat_n("pdf", pdfs))
+    }
+}
+
 /// What became of an order.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Outcome {
@@ -271,6 +287,8 @@ pub struct Chart {
     /// The holder that has a signed form for the county's consultations, and the day on which that ends.
     pub grant: Option<(Site, usize)>,
     pub merged_with: Option<Person>,
+    /// The same, but it stays when the merge is undone.
+    pub once_merged_with: Option<Person>,
 }
 
 impl Chart {
@@ -369,6 +387,13 @@ impl Truth {
 
     pub fn history(&self, person: Person) -> impl Iterator<Item = &Study> {
         self.linked(person).flat_map(|chart| &chart.studies)
+    }
+
+    /// The UIDs of the studies that are or ever were in the person's history. No delay explains another one there.
+    pub fn ever_in_history(&self, person: Person) -> BTreeSet<String> {
+        let own = self.charts.get(&person);
+        let merged = own.and_then(|chart| self.charts.get(&chart.once_merged_with?));
+        own.into_iter().chain(merged).flat_map(|chart| &chart.studies).map(|study| study.exam.uid()).collect()
     }
 
     pub fn is_kept_from(&self, study: &Exam, site: Site) -> bool {

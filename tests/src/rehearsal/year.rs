@@ -9,9 +9,9 @@ use super::alliance::Alliance;
 use super::driver::{Driver, Host, reader};
 use super::events::{Event, Grant, Intent, LateReport, LiftOptOut, OptOut, Reading, Scan, Visit};
 use super::journal::Kind;
-use super::planted::plant;
+use super::planted::{plant, plant_swaps};
 use super::questions::{self, Backlog, Question};
-use super::truth::{CHEST_CT, Doctor, Exam, Finding, Person, Site, Term, Truth};
+use super::truth::{CHEST_CT, Doctor, Exam, Finding, Person, Site, Study, Term, Truth};
 use super::{Attempt, in_parallel, text};
 
 /// The default for contracts and tokens.
@@ -21,6 +21,8 @@ const GRANT_DAYS: usize = 330;
 const LAST_DAY: usize = 370;
 /// Of the day's visitors. Those of the moving township, and those who opted out, are compared in addition.
 const VISITORS_COMPARED: usize = 12;
+/// Of the day's other patients, whose studies are read back once.
+const PATIENTS_READ_BACK: usize = 200;
 /// The county's programs. Only the first one's token is renewed in time.
 const TOKENS: [&str; 2] = ["his", "ris"];
 const REMAINING: [Host; 5] = [Host::Core, Host::County, Host::Regulator, Host::Newcomer, Host::Township];
@@ -54,6 +56,8 @@ pub fn rehearse(driver: &mut Driver, alliance: &mut Alliance, truth: Truth, doct
     year.expire()?;
     year.close_alliance()?;
     year.plant_faults()?;
+    let swapped = [14; 2].map(|age_days| year.exam(Site::Newcomer, age_days));
+    plant_swaps(year.driver, swapped)?;
     let exams = [44, 20, 14, 14].map(|age_days| year.exam(Site::Newcomer, age_days));
     super::research::rehearse(year.driver, exams)?;
     let advised = [14; 4].map(|age_days| year.exam(Site::Newcomer, age_days));
@@ -80,6 +84,7 @@ impl Year<'_> {
         self.alliance.admit_newcomer(self.driver)?;
         self.settle([questions::fetch(&self.truth, closed)]);
         self.compare();
+        self.read_back_the_day();
         self.visit(shared.person, Site::County)?;
         self.perform(LiftOptOut { person: foreign.person, site, form: None })
     }
@@ -325,7 +330,7 @@ impl Year<'_> {
     /// Fetches come last, when every node has the opt-outs, so that any wrong disclosure is a difference.
     fn compare(&self) {
         self.driver.journal.note(&format!("comparing {} patients", self.patients.len()));
-        let (truth, mut lookups, mut fetches) = (&self.truth, Vec::new(), Vec::new());
+        let (truth, mut lookups, mut granted) = (&self.truth, Vec::new(), Vec::new());
         for &person in &self.patients {
             lookups.push(questions::opt_out(truth, person));
             lookups
@@ -333,12 +338,34 @@ impl Year<'_> {
             let studies = Vec::from_iter(truth.history(person).map(|study| study.exam));
             let order = studies.last().map(|last| Exam { site: Site::Newcomer, day: truth.day, age_days: 0, ..*last });
             lookups.extend(order.map(|order| questions::offer(truth, order, Doctor::first(order.site))));
-            fetches.extend(studies.iter().map(|study| questions::fetch(truth, *study)));
-            fetches.extend(truth.charts[&person].grant.map(|_| questions::granted_fetch(truth, studies[0])));
+            granted.extend(truth.charts[&person].grant.map(|_| questions::granted_fetch(truth, studies[0])));
         }
         self.settle(lookups);
         self.alliance.federation.settle();
-        self.settle(fetches);
+        self.settle(granted);
+        self.read_back(self.patients.iter().copied());
+    }
+
+    /// The day's patients whom [`Year::compare`] leaves out, evenly chosen if they are too many.
+    fn read_back_the_day(&self) {
+        let mut others = Vec::new();
+        for (person, chart) in &self.truth.charts {
+            let has_come = !chart.orders.is_empty() || chart.studies.iter().any(|study| study.exam.age_days == 0);
+            if has_come && !self.patients.contains(person) && !self.truth.tampered.contains(person) {
+                others.push(*person);
+            }
+        }
+        self.driver.journal.note("reading back the day's other studies");
+        let step = others.len().div_ceil(PATIENTS_READ_BACK).max(1);
+        self.read_back(others.into_iter().step_by(step));
+    }
+
+    /// Fetches each of their studies at another node, and reads the pixels and the reports of those that open.
+    fn read_back(&self, patients: impl Iterator<Item = Person>) {
+        let truth = &self.truth;
+        let studies: Vec<&Study> = patients.flat_map(|person| truth.history(person)).collect();
+        self.settle(studies.iter().map(|study| questions::fetch(truth, study.exam)));
+        self.settle(studies.iter().flat_map(|study| questions::contents(truth, study)));
     }
 
     /// Its lists, alerts and figures, which the move must not change.

@@ -15,9 +15,9 @@ fn a_small_county_s_day_agrees_with_the_truth_and_planted_faults_do_not() {
     let page = std::fs::read_to_string(&options.out).expect("the page");
     assert_eq!(page.matches("until the county serves").count(), deaths);
     let of_the_day = [Kind::History, Kind::Offer, Kind::Worklist, Kind::Alert, Kind::Figure, Kind::Oversight];
-    for kind in
-        of_the_day.into_iter().chain([Kind::Access, Kind::Expiry, Kind::Storage, Kind::Research, Kind::FollowUp])
-    {
+    let of_the_year =
+        [Kind::Pixels, Kind::Report, Kind::Access, Kind::Expiry, Kind::Storage, Kind::Research, Kind::FollowUp];
+    for kind in of_the_day.into_iter().chain(of_the_year) {
         assert!(report.answers[&kind].exact > 0, "no answer of the kind {kind:?} was exact");
         let (_, fault, caught) = report.planted.iter().find(|it| it.0 == kind).expect("a planted fault");
         assert!(caught.first().is_some_and(|difference| page.contains(difference)), "missed: {fault}");

@@ -102,8 +102,11 @@ impl Event for WrongMerge {
     }
 
     fn record(&self, truth: &mut Truth) {
-        truth.chart(self.survivor).merged_with = Some(self.retired);
-        truth.chart(self.retired).merged_with = Some(self.survivor);
+        for (person, other) in [(self.survivor, self.retired), (self.retired, self.survivor)] {
+            let chart = truth.chart(person);
+            chart.merged_with = Some(other);
+            chart.once_merged_with = Some(other);
+        }
     }
 
     fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use super::Event;
 use crate::rehearsal::driver::{Driver, reader};
 use crate::rehearsal::truth::{Doctor, Exam, Finding, Person, Truth};
-use crate::rehearsal::wire::hl7;
 use crate::rehearsal::{Attempt, consoles, list, lock, text};
 
 #[derive(Debug)]
@@ -23,8 +22,7 @@ impl Event for LateReport {
     }
 
     fn perform(&self, driver: &Driver, _: &Truth) -> Attempt {
-        let report = hl7::request(&self.0, "F") + &hl7::segment("OBX", &[(2, "TX"), (5, "演练报告。"), (11, "F")]);
-        driver.hl7("ORU^R01", self.0.site, self.0.person, &report)
+        driver.send_report(&self.0, &self.0.report().concat())
     }
 }
 
@@ -70,7 +68,8 @@ impl Event for Reading {
         if self.finding == Finding::Acknowledged {
             acknowledge(driver, &self.exam)?;
         }
-        let report = json!({"text": {"findings": "演练所见。", "impression": "演练结论。"}, "confirmed": true});
+        let [findings, impression] = self.exam.report();
+        let report = json!({"text": {"findings": findings, "impression": impression}, "confirmed": true});
         let submitted = Instant::now();
         step("reports", report, |case| case["reports"][0].is_object())?;
         lock(&driver.journal.turnaround).on_report(&self.exam, submitted);

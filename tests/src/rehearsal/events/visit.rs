@@ -5,7 +5,7 @@ use serde_json::json;
 use super::Event;
 use crate::rehearsal::Attempt;
 use crate::rehearsal::driver::Driver;
-use crate::rehearsal::questions::{history, offer};
+use crate::rehearsal::questions::{history, offer, pixels};
 use crate::rehearsal::truth::{Doctor, Exam, Order, Outcome, Person, Truth};
 use crate::rehearsal::wire::hl7;
 
@@ -63,7 +63,7 @@ impl Visit {
         }
     }
 
-    /// The encounter opens the images, unless the patient has opted out.
+    /// The encounter opens the images, unless the patient has opted out, and the doctor looks at them.
     fn open(&self, driver: &Driver, truth: &Truth, study: Exam) -> Attempt {
         let Exam { person, site, .. } = self.exam;
         let body = json!({"patient": person.identifier(site), "study": study.uid(), "purpose": "treatment"});
@@ -73,10 +73,14 @@ impl Visit {
             match reply.status {
                 200 | 204 => Ok(true),
                 403 if has_opted_out => Ok(false),
-                status => Err(format!("the fetch failed: {status} {}", reply.text)),
+                status => Err(format!("the fetch failed: {status} {}", reply.text())),
             }
         })?;
-        if is_open && has_opted_out { Err(format!("{} was disclosed after an opt-out", study.uid())) } else { Ok(()) }
+        match (is_open, has_opted_out) {
+            (true, true) => Err(format!("{} was disclosed after an opt-out", study.uid())),
+            (true, false) => pixels(study, person, self.doctor).await_answer(driver).map(drop),
+            (false, _) => Ok(()),
+        }
     }
 }
 

@@ -34,8 +34,21 @@ pub fn token_status(secret: &str, expected: u16) -> Question {
 
 /// In an encounter at another node.
 pub fn fetch(truth: &Truth, study: Exam) -> Question {
-    let site = if study.site == Site::Newcomer { Site::County } else { Site::Newcomer };
-    question(truth, study, site, "treatment", true)
+    question(truth, study, other_site(study), "treatment", true)
+}
+
+/// Where [`fetch`] asks.
+pub(super) fn other_site(study: Exam) -> Site {
+    if study.site == Site::Newcomer { Site::County } else { Site::Newcomer }
+}
+
+/// Whether [`fetch`] must open it.
+pub(super) fn is_open_elsewhere(truth: &Truth, study: Exam) -> bool {
+    is_shared(truth, study, other_site(study)) && truth.departed != Some(study.site)
+}
+
+fn is_shared(truth: &Truth, study: Exam, site: Site) -> bool {
+    !truth.has_opted_out(study.person) && !truth.is_kept_from(&study, site)
 }
 
 /// For a purpose that only the patient's grant opens.
@@ -46,7 +59,7 @@ pub fn granted_fetch(truth: &Truth, study: Exam) -> Question {
 }
 
 fn question(truth: &Truth, study: Exam, site: Site, purpose: &'static str, has_basis: bool) -> Question {
-    let is_allowed = has_basis && !truth.has_opted_out(study.person) && !truth.is_kept_from(&study, site);
+    let is_allowed = has_basis && is_shared(truth, study, site);
     let expected = match is_allowed {
         _ if truth.departed == Some(study.site) => LEFT,
         true => OPENED,
@@ -62,7 +75,7 @@ fn question(truth: &Truth, study: Exam, site: Site, purpose: &'static str, has_b
             200 | 204 => OPENED,
             _ if reply.code() == LEFT => LEFT,
             403 if expected == REFUSED => REFUSED,
-            status => return Err(format!("{status} {}", reply.text)),
+            status => return Err(format!("{status} {}", reply.text())),
         };
         // No later refusal makes up for it.
         if outcome == OPENED && !is_allowed {

@@ -53,8 +53,8 @@ pub fn token(truth: &Truth, name: &'static str, secret: &str) -> Question {
         let reply = driver.endpoint(Host::County).http.send(&request).map_err(|error| error.to_string())?;
         Ok(vec![match reply.status {
             200 => "answered".to_owned(),
-            401 if reply.text.contains("expired") && reply.text.contains(name) => "expired".to_owned(),
-            status => format!("{status} {}", reply.text),
+            401 if reply.text().contains("expired") && reply.text().contains(name) => "expired".to_owned(),
+            status => format!("{status} {}", reply.text()),
         }])
     })
 }

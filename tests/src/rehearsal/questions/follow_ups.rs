@@ -1,9 +1,11 @@
 //! A site's follow-ups, by the rules of docs/clinical/follow-ups.md.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 
-use super::Question;
-use crate::rehearsal::driver::office;
+use super::{Answer, Question};
+use crate::rehearsal::driver::{Driver, office};
 use crate::rehearsal::journal::Kind;
 use crate::rehearsal::truth::{Doctor, Exam, Truth};
 use crate::rehearsal::{calendar, fields, list, text};
@@ -27,8 +29,10 @@ fn fact(truth: &Truth, advised: &Exam) -> String {
 /// The reports of these studies, and no others at their site, advise the same examination again.
 pub fn follow_ups(truth: &Truth, advised: &[Exam], when: &str) -> Question {
     let (doctor, expected) = (Doctor::first(advised[0].site), advised.iter().map(|it| fact(truth, it)));
-    Question::new(Kind::FollowUp, format!("follow-ups {when}"), expected, move |driver| {
+    let ever_own = BTreeMap::from_iter(advised.iter().map(|exam| (exam.uid(), truth.ever_in_history(exam.person))));
+    let ask = move |driver: &Driver| {
         let mut facts = Vec::new();
+        let mut foreign = Vec::new();
         for state in ["open", "undated", "done", "closed"] {
             for it in list(&driver.user(doctor).post("/follow-ups/search", &json!({"list": state}))?["items"]) {
                 let own = fields(it, &["study_uid", "due", "is_overdue"]);
@@ -36,10 +40,16 @@ pub fn follow_ups(truth: &Truth, advised: &[Exam], when: &str) -> Question {
                 facts.push(format!("{state} {own}: {performed}").replace('-', ""));
                 // Otherwise a search that never runs would look like an opt-out.
                 facts.extend(list(&it["missing"]).iter().map(text).filter(|it| it == "unchecked"));
+                if let Some(repeat) = it["performed"]["study_uid"].as_str()
+                    && ever_own.get(&text(&it["study_uid"])).is_some_and(|studies| !studies.contains(repeat))
+                {
+                    foreign.push(repeat.to_owned());
+                }
             }
         }
-        Ok(facts)
-    })
+        Ok(Answer { facts, foreign, ..Answer::default() })
+    };
+    Question::asking(Kind::FollowUp, format!("follow-ups {when}"), expected.collect(), Box::new(ask))
 }
 
 /// Nobody checked its order, and the advising study was still recognisable.

@@ -20,13 +20,18 @@ fn question(kind: Kind, subject: String, facts: Facts, ask: Ask) -> Question {
 }
 
 /// `is_unassessed`: it lists a recent study, and says that its assessment is still to come.
-fn answer(facts: Vec<String>, body: Value, is_unassessed: bool) -> Answer {
+fn answer(facts: Vec<String>, foreign: Vec<String>, body: Value, is_unassessed: bool) -> Answer {
     let city = list(&body["incomplete_sites"]).iter().find(|it| it["site"] == "city").cloned();
     // Without a date, it excuses no dated study.
     let complete_from = city.map(|it| it["complete_from"].as_str().unwrap_or_default().replace('-', ""));
     let notices = list(&body["coded_missing"]).iter().filter(|it| text(&it["code"]).starts_with("backlog.")).count();
     let is_partial = is_unassessed || body["partial"] == true || list(&body["missing"]).len() > notices;
-    Answer { facts, is_partial, complete_from, body }
+    Answer { facts, foreign, is_partial, complete_from, body }
+}
+
+/// The UIDs of the listed studies that were never the patient's.
+fn foreign_studies(listed: &Value, ever_own: &BTreeSet<String>) -> Vec<String> {
+    list(listed).iter().map(|study| text(&study["study_uid"])).filter(|uid| !ever_own.contains(uid)).collect()
 }
 
 fn uids(truth: &Truth, person: Person, is_wanted: impl Fn(&Exam) -> bool) -> BTreeSet<String> {
@@ -52,6 +57,7 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
         }
     }
     let (own, archived) = (uids(truth, person, |_| true), uids(truth, person, Exam::is_archived));
+    let ever_own = truth.ever_in_history(person);
     let ask = move |driver: &Driver| {
         let body =
             driver.user(doctor).post("/patients/history", &json!({"patient": person.identifier(doctor.site)}))?;
@@ -74,7 +80,8 @@ pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
             .extend(decisions.map(|it| format!("{} accepted: {}", fields(it, &["study_uid", "site"]), it["accepted"])));
         let mut recent = list(&body["studies"]).iter().filter(|it| !archived.contains(&text(&it["study_uid"])));
         let is_unassessed = recent.any(|study| study["assessment"]["result"].is_null());
-        Ok(answer(facts, body, is_unassessed))
+        let foreign = foreign_studies(&body["studies"], &ever_own);
+        Ok(answer(facts, foreign, body, is_unassessed))
     };
     question(Kind::History, format!("{} at {}", person.identifier(doctor.site), doctor.site), facts, Box::new(ask))
 }
@@ -99,6 +106,7 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
     let (others, patient) =
         (uids(truth, order.person, |it| it.item != order.item), order.person.identifier(order.site));
     let subject = format!("{} for {patient} at {}", order.item.code, order.site);
+    let ever_own = truth.ever_in_history(order.person);
     let ask = move |driver: &Driver| {
         let body =
             driver.user(doctor).post("/recognition/checks", &json!({"patient": patient, "item": order.item.name}))?;
@@ -112,7 +120,8 @@ pub fn offer(truth: &Truth, order: Exam, doctor: Doctor) -> Question {
             .iter()
             .map(|it| list(&it["reasons"]))
             .any(|reasons| !reasons.is_empty() && reasons.iter().all(is_pending));
-        let mut answer = answer(facts, body, is_unassessed);
+        let foreign = foreign_studies(&body["candidates"], &ever_own);
+        let mut answer = answer(facts, foreign, body, is_unassessed);
         answer.is_partial |= answer.body["state"] == "unknown" && answer.complete_from.is_none();
         Ok(answer)
     };

@@ -3,12 +3,15 @@
 use std::path::{Path, PathBuf};
 
 use super::Question;
+use super::contents::{pixels_of, sentences};
 use crate::files_below;
 use crate::rehearsal::driver::{Driver, Host};
 use crate::rehearsal::journal::Kind;
-use crate::rehearsal::truth::{Study, Truth};
+use crate::rehearsal::truth::{Exam, Study, Truth};
 use crate::rehearsal::wire::dicom;
 use crate::rehearsal::{count, text};
+
+const PDF: &str = "a PDF";
 
 fn county_studies<'t>(driver: &Driver, truth: &'t Truth) -> Vec<&'t Study> {
     truth.studies().filter(|it| driver.host_of(it.exam.site) == Host::County).collect()
@@ -16,7 +19,7 @@ fn county_studies<'t>(driver: &Driver, truth: &'t Truth) -> Vec<&'t Study> {
 
 /// The saving has only a minimum, half of the pixels, because reports and working copies add to it.
 pub fn compression(driver: &Driver, truth: &Truth) -> Question {
-    let minimum = (county_studies(driver, truth).len() * dicom::pixels().len() / 2) as u64;
+    let minimum = (county_studies(driver, truth).len() * dicom::FRAME_BYTES / 2) as u64;
     let mode = if truth.has_copy { "on-arrival" } else { "later" };
     let expected = format!("{mode}, saves {minimum} bytes, and 0 await an agreement");
     Question::new(Kind::Storage, "compression at the county".into(), [expected], move |driver| {
@@ -29,22 +32,37 @@ pub fn compression(driver: &Driver, truth: &Truth) -> Question {
 
 /// One fact for each DICOM file below `root`.
 pub fn export(driver: &Driver, truth: &Truth, root: PathBuf) -> Question {
-    let ordinary = county_studies(driver, truth).into_iter().map(|it| (it.exam, "images".into(), it.report_objects));
-    let set_apart = truth.set_apart.iter().map(|(exam, why)| (*exam, format!("set-apart/{why}"), 0));
-    let expected = set_apart.chain(ordinary).flat_map(|(exam, folder, reports)| {
-        let date = exam.date();
-        let path = format!("{}/{folder}/{}/{}/{}", exam.site, &date[..4], &date[4..], exam.uid());
-        let kinds = std::iter::repeat_n("report", reports).chain(["image"]);
-        kinds.map(move |kind| format!("{path}: {kind} of {}", exam.patient_id()))
-    });
+    let mut expected = Vec::new();
+    for study in county_studies(driver, truth) {
+        let exam = study.exam;
+        expected.push(fact(exam, "images", &pixels_of(exam.number)));
+        for format in study.report_formats() {
+            let content = if format == "pdf" { PDF.to_owned() } else { exam.report().concat() };
+            expected.push(fact(exam, "images", &content));
+        }
+    }
+    for (exam, why) in &truth.set_apart {
+        expected.push(fact(*exam, &format!("set-apart/{why}"), &pixels_of(exam.number)));
+    }
     Question::new(Kind::Storage, "the county's export".into(), expected, move |_| {
         let files = files_below(&root).into_iter().filter(|file| file.extension().is_some_and(|it| it == "dcm"));
         files.map(|file| describe(&root, &file).ok_or(format!("cannot read {}", file.display()))).collect()
     })
 }
 
+fn fact(exam: Exam, folder: &str, content: &str) -> String {
+    let date = exam.date();
+    let path = format!("{}/{folder}/{}/{}/{}", exam.site, &date[..4], &date[4..], exam.uid());
+    format!("{path}: {content} for {}", exam.patient_id())
+}
+
 fn describe(root: &Path, file: &Path) -> Option<String> {
     let (path, bytes) = (file.parent()?.strip_prefix(root).ok()?, std::fs::read(file).ok()?);
-    let kind = if bytes.ends_with(&dicom::pixels()) { "image" } else { "report" };
-    Some(format!("{}: {kind} of {}", path.display(), dicom::patient_id(&bytes)?))
+    let frame = &bytes[bytes.len().saturating_sub(dicom::FRAME_BYTES)..];
+    let content = match dicom::examination_in(frame) {
+        Some(examination) => pixels_of(examination),
+        None if memchr::memmem::find(&bytes, b"%PDF-").is_some() => PDF.to_owned(),
+        None => sentences(&String::from_utf8_lossy(&bytes)).concat(),
+    };
+    Some(format!("{}: {content} for {}", path.display(), dicom::patient_id(&bytes)?))
 }

@@ -9,6 +9,10 @@ use crate::rehearsal::truth::{Exam, Site};
 const IMPLICIT_VR: &str = "1.2.840.10008.1.2";
 const WORKLIST: &str = "1.2.840.10008.5.1.4.31";
 const SIDE_PIXELS: u16 = 32;
+const PIXELS: usize = SIDE_PIXELS as usize * SIDE_PIXELS as usize;
+pub const FRAME_BYTES: usize = 2 * PIXELS;
+/// The number of values that 12 stored bits have.
+const GREYS: usize = 1 << 12;
 const ACCESSION: u32 = 0x0008_0050;
 const PATIENT_ID: u32 = 0x0010_0020;
 const STATUS: u32 = 0x0900;
@@ -59,8 +63,13 @@ fn instance(exam: &Exam) -> String {
     format!("{}.1.1", exam.uid())
 }
 
+/// The DICOMweb path of the study's only frame.
+pub fn frame_path(exam: &Exam) -> String {
+    format!("/studies/{study}/series/{study}.1/instances/{}/frames/1", instance(exam), study = exam.uid())
+}
+
 /// Today's has the present time, which decides what other studies existed.
-pub fn image(exam: &Exam) -> Vec<u8> {
+pub fn image(exam: &Exam, pixels: Vec<u8>) -> Vec<u8> {
     let time = match exam.age_days {
         0 => calendar::now().split_off(8),
         _ => format!("00{:02}{:02}", exam.number / 60 % 60, exam.number % 60),
@@ -95,12 +104,23 @@ pub fn image(exam: &Exam) -> Vec<u8> {
         short(0x0028_0101, 12), // Bits Stored
         short(0x0028_0102, 11), // High Bit
         short(0x0028_0103, 0),  // Pixel Representation
-        (0x7FE0_0010, pixels()),
+        (0x7FE0_0010, pixels),
     ])
 }
 
-pub fn pixels() -> Vec<u8> {
-    (0..SIDE_PIXELS * SIDE_PIXELS).flat_map(u16::to_le_bytes).collect()
+/// Two pixels with the examination's number, and then a ramp that starts from it, so that the image compresses well.
+pub fn pixels(examination: usize) -> Vec<u8> {
+    let number = [examination % GREYS, examination / GREYS];
+    let ramp = (number.len()..PIXELS).map(|index| examination % (GREYS - PIXELS) + index);
+    number.into_iter().chain(ramp).flat_map(|grey| (grey as u16).to_le_bytes()).collect()
+}
+
+/// The number of the examination that has exactly these pixels.
+pub fn examination_in(frame: &[u8]) -> Option<usize> {
+    let (low, rest) = frame.split_first_chunk()?;
+    let high = rest.first_chunk()?;
+    let examination = usize::from(u16::from_le_bytes(*low)) + usize::from(u16::from_le_bytes(*high)) * GREYS;
+    (frame == pixels(examination)).then_some(examination)
 }
 
 /// Finds a file's first Patient ID, in implicit or explicit VR.
@@ -111,10 +131,10 @@ pub fn patient_id(file: &[u8]) -> Option<&str> {
     std::str::from_utf8(rest.get(..usize::from(length))?).ok()
 }
 
-/// The study's image as a DICOM file.
-pub fn file(exam: &Exam) -> Vec<u8> {
+/// An image as a DICOM file.
+pub fn file(image: &[u8]) -> Vec<u8> {
     let syntax = [&b"\x02\0\x10\0UI\x12\0"[..], IMPLICIT_VR.as_bytes(), &[0]].concat();
-    [&[0; 128][..], b"DICM\x02\0\0\0UL\x04\0", &(syntax.len() as u32).to_le_bytes(), &syntax, &image(exam)].concat()
+    [&[0; 128][..], b"DICM\x02\0\0\0UL\x04\0", &(syntax.len() as u32).to_le_bytes(), &syntax, image].concat()
 }
 
 pub fn modality_title(site: Site) -> String {
@@ -199,4 +219,20 @@ impl Association {
 
 fn big_endian(bytes: &[u8]) -> usize {
     bytes.iter().fold(0, |number, byte| number << 8 | usize::from(*byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_pixels_name_their_examination() {
+        for examination in [0, 1, 3072, 4095, 4096, 25_000] {
+            let mut frame = pixels(examination);
+            assert_eq!(examination_in(&frame), Some(examination));
+            assert_eq!(examination_in(&frame[..FRAME_BYTES - 2]), None);
+            frame[FRAME_BYTES / 2..].copy_from_slice(&pixels(examination + 1)[FRAME_BYTES / 2..]);
+            assert_eq!(examination_in(&frame), None);
+        }
+    }
 }

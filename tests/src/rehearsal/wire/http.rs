@@ -1,11 +1,14 @@
 //! HTTP/1.1 with persistent connections.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Write};
 use std::sync::Mutex;
 
+use memchr::memmem;
+use serde_json::Value;
+
 use super::{Connection, connect, read_bytes};
-use crate::Reply;
 use crate::rehearsal::lock;
 
 pub struct Request<'a> {
@@ -29,6 +32,31 @@ impl Request<'_> {
             headers.insert(name.to_ascii_lowercase(), value.trim().to_owned());
         }
         Ok((status, headers))
+    }
+}
+
+pub struct Reply {
+    pub status: u16,
+    pub body: Vec<u8>,
+    pub set_cookie: String,
+}
+
+impl Reply {
+    pub fn text(&self) -> Cow<'_, str> {
+        String::from_utf8_lossy(&self.body)
+    }
+
+    /// The error code, or nothing if the body has none.
+    pub fn code(&self) -> String {
+        let body: Value = self.text().parse().unwrap_or_default();
+        body["code"].as_str().unwrap_or_default().to_owned()
+    }
+
+    /// The content of a multipart body that has one part.
+    pub fn only_part(&self) -> Option<&[u8]> {
+        let start = memmem::find(&self.body, b"\r\n\r\n")? + 4;
+        let end = memmem::rfind(&self.body, b"\r\n--")?;
+        self.body.get(start..end)
     }
 }
 
@@ -78,7 +106,6 @@ impl Pool {
             }
         }
         lock(&self.idle).push(connection);
-        let text = String::from_utf8(body).map_err(io::Error::other)?;
-        Ok(Reply { status, text, set_cookie: headers.remove("set-cookie").unwrap_or_default() })
+        Ok(Reply { status, body, set_cookie: headers.remove("set-cookie").unwrap_or_default() })
     }
 }
