@@ -402,12 +402,13 @@ impl Truth {
 
     /// Why a study cannot stand for an order of its item (docs/clinical/recognition.md).
     pub fn obstacles(&self, study: &Exam, order: &Exam) -> Vec<&'static str> {
+        let is_refused = study.site != order.site && self.has_opted_out(order.person);
         let rules = [
             ("expired", study.age_on(order.day) > study.item.validity_days),
             ("own-site", study.site == order.site),
             ("quality-failed", study.quality() == "fail"),
             ("holder-left", self.departed == Some(study.site)),
-            ("not-shared", self.is_kept_from(study, order.site)),
+            ("not-shared", is_refused || self.is_kept_from(study, order.site)),
         ];
         rules.into_iter().filter_map(|(reason, applies)| applies.then_some(reason)).collect()
     }

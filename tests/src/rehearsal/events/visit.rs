@@ -9,9 +9,6 @@ use crate::rehearsal::questions::{history, offer, pixels};
 use crate::rehearsal::truth::{Doctor, Exam, Order, Outcome, Person, Truth};
 use crate::rehearsal::wire::hl7;
 
-/// The reason for a repeat: "The images are not available".
-const UNAVAILABLE: &str = "98";
-
 /// A study without an order or a check: an earlier one, or today's.
 #[derive(Debug)]
 pub struct Scan(pub Exam);
@@ -55,7 +52,6 @@ impl Visit {
     fn outcome(&self, truth: &Truth) -> Outcome {
         match (truth.offer(&self.exam), self.intent) {
             (None, _) | (_, Intent::Examine) => Outcome::Performed,
-            (_, Intent::Accept) if truth.has_opted_out(self.exam.person) => Outcome::Repeated(UNAVAILABLE),
             (Some(study), Intent::Accept) => Outcome::Accepted(study),
             (Some(study), Intent::AcceptAndExamine) => Outcome::AcceptedAndPerformed(study),
             (_, Intent::Repeat(reason)) => Outcome::Repeated(reason),
