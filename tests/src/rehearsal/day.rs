@@ -145,7 +145,7 @@ impl Day<'_> {
         questions::settle(driver, &questions::histories(&self.truth, [plan.first[0].person()]), Backlog::Registered);
         journal.note(&format!("comparing everything for {} patients", self.truth.charts.len()));
         let everybody = self.truth.charts.iter().flat_map(|(person, chart)| match chart.orders.len() {
-            0 => vec![questions::history(&self.truth, *person, Doctor::first(Site::County))],
+            0 => vec![questions::history(&self.truth, *person, Doctor::comparing(Site::County))],
             _ => questions::histories(&self.truth, [*person]),
         });
         questions::settle(driver, &Vec::from_iter(everybody), Backlog::Registered);
@@ -161,7 +161,14 @@ impl Day<'_> {
         }
         oversight::inspect(driver, self.alliance, &mut self.truth)?;
         questions::settle(driver, &[questions::critical_tally(&self.truth)], Backlog::Registered);
-        planted::plant_faults(driver, &mut self.truth)
+        let sites = Site::all(options.townships);
+        questions::settle(
+            driver,
+            &Vec::from_iter(sites.into_iter().map(questions::flagged_users)),
+            Backlog::Registered,
+        );
+        planted::plant_faults(driver, &mut self.truth)?;
+        planted::plant_snooper(driver, &self.truth)
     }
 
     fn county_visits(&self) -> usize {
@@ -194,7 +201,7 @@ impl Day<'_> {
             self.perform_all(&plan.first);
         } else {
             let began = Instant::now();
-            questions::history(&self.truth, plan.first[0].person(), Doctor::first(Site::County))
+            questions::history(&self.truth, plan.first[0].person(), Doctor::comparing(Site::County))
                 .await_backlog_notice(driver)?;
             self.perform_all(&plan.first);
             let waiting = backlog::size(&self.truth).saturating_sub(driver.retry(|| backlog::registered(driver))?);

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::driver::{Driver, office};
 use super::events::{Event, LateReport, Scan, acknowledge};
 use super::questions::{self, Backlog, Question, Verdict, View};
-use super::truth::{Doctor, Exam, Finding, Outcome, Site, Truth};
+use super::truth::{Doctor, Exam, Finding, Outcome, Person, Site, Truth};
 use super::wire::{dicom, hl7};
 use super::{Attempt, oversight, text};
 
@@ -21,7 +21,7 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
         oversight::open_emergency(driver, exam.person).map(drop)
     })?;
     let first = truth.charts.keys().next().copied().expect("a patient");
-    let history = questions::history(truth, first, Doctor::first(Site::City));
+    let history = questions::history(truth, first, Doctor::comparing(Site::City));
     let misfiled = Exam { number: 0, site: Site::County, ..truth.studies().next().expect("that patient's study").exam };
     history.await_answer(driver)?;
     driver.scan(&misfiled)?;
@@ -56,6 +56,24 @@ pub fn plant_faults(driver: &Driver, truth: &mut Truth) -> Attempt {
     truth.chart(critical.person).study(critical).finding = Some(Finding::Acknowledged);
     truth.chart(exam.person).orders.iter_mut().for_each(|order| order.outcome = Outcome::Repeated("01"));
     Ok(())
+}
+
+/// A doctor of the city declares encounters with people who have never been there, and reads their histories.
+pub fn plant_snooper(driver: &Driver, truth: &Truth) -> Attempt {
+    const STRANGERS: usize = 10;
+    let is_stranger = |person: &&Person| {
+        let sites = Vec::from_iter(truth.history(**person).map(|study| study.exam.site));
+        !person.is_namesake && !sites.is_empty() && !sites.contains(&Site::City)
+    };
+    let snooper = driver.user(Doctor::snooping(Site::City));
+    plant(driver, "A doctor looks at ten strangers", &questions::flagged_users(Site::City), || {
+        for person in truth.charts.keys().filter(is_stranger).take(STRANGERS) {
+            let patient = person.identifier(Site::City);
+            driver.retry(|| snooper.post("/encounters", &json!({"patient": patient, "notice_given": true})))?;
+            driver.retry(|| snooper.post("/patients/history", &json!({"patient": patient})))?;
+        }
+        Ok(())
+    })
 }
 
 /// The holder gets two studies with each other's pixels and reports, and a doctor at the county reads one of each.

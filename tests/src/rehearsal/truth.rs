@@ -60,6 +60,16 @@ impl Doctor {
     pub fn first(site: Site) -> Doctor {
         Doctor { site, number: 0 }
     }
+
+    /// Reads histories for the comparisons. Its looks have no reason, so it must not be a doctor who treats patients.
+    pub fn comparing(site: Site) -> Doctor {
+        Doctor { site, number: 1_000 }
+    }
+
+    /// Looks at strangers, as a planted fault.
+    pub fn snooping(site: Site) -> Doctor {
+        Doctor { site, number: 1_001 }
+    }
 }
 
 impl fmt::Display for Doctor {

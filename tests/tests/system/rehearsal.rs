@@ -12,6 +12,7 @@ fn a_small_county_s_day_agrees_with_the_truth_and_planted_faults_do_not() {
     let options = Options { seed, deaths, out: scratch.path().join("rehearsal.html"), ..Options::small() };
     let report = rehearse(&options);
     assert!(report.differences.is_empty(), "{:#?}", report.differences);
+    assert!(report.has_passed(), "a planted fault was missed: {:#?}", report.planted);
     let page = std::fs::read_to_string(&options.out).expect("the page");
     assert_eq!(page.matches("until the county serves").count(), deaths);
     let of_the_day = [Kind::History, Kind::Offer, Kind::Worklist, Kind::Alert, Kind::Figure, Kind::Oversight];

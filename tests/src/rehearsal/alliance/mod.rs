@@ -96,7 +96,8 @@ impl Alliance {
         let password = printed.lines().find_map(|line| line.strip_prefix("password: ")).expect("a password");
         let client = Client::anonymous(self.node(host)).signed_in(&name, password);
         accounts.insert(name, Account::new(host, password));
-        let doctors = doctors.iter().filter(|doctor| doctor.site.to_string() == site);
+        let observers = [Doctor::comparing(Site::County), Doctor::comparing(Site::City), Doctor::snooping(Site::City)];
+        let doctors = doctors.iter().chain(&observers).filter(|doctor| doctor.site.to_string() == site);
         let readers = (0..options.townships).filter(|_| site == Site::County.to_string());
         let readers = readers.map(|number| (reader(Site::Township(number)), "radiologist"));
         let doctors = doctors.map(Doctor::to_string).chain((host == Host::Core).then(|| CORE_DOCTOR.to_owned()));

@@ -5,9 +5,9 @@ use serde_json::json;
 use super::Question;
 use crate::rehearsal::driver::{Host, office};
 use crate::rehearsal::journal::Kind;
-use crate::rehearsal::list;
 use crate::rehearsal::truth::{Doctor, Exam, Person, Site, Truth};
 use crate::rehearsal::wire::http::Request;
+use crate::rehearsal::{list, text};
 
 const OPENED: &str = "opened";
 const REFUSED: &str = "refused";
@@ -19,6 +19,16 @@ pub fn opt_out(truth: &Truth, person: Person) -> Question {
     Question::new(Kind::Access, format!("opt-out of {patient}"), expected, move |driver| {
         let consents = driver.user(office(Site::County)).post("/consents/search", &json!({"patient": patient}))?;
         Ok(vec![list(&consents).iter().any(|it| it["state_code"] == "denial").to_string()])
+    })
+}
+
+/// The users of a site about whom its privacy officer is alerted. Those who work normally must not be among them.
+pub fn flagged_users(site: Site) -> Question {
+    Question::new(Kind::Access, format!("users flagged at {site}"), [], move |driver| {
+        let review = driver.user(office(site)).get("/access-reviews")?;
+        let alerted = list(&review["users"]).iter().filter(|row| row["is_alerted"] == true);
+        let users = alerted.map(|row| text(&row["user"]));
+        Ok(users.filter(|user| *user != Doctor::comparing(site).to_string()).collect())
     })
 }
 

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-pub use access::{fetch, granted_fetch, opt_out, token_status};
+pub use access::{fetch, flagged_users, granted_fetch, opt_out, token_status};
 pub use contents::{contents, pixels, reports};
 pub use expiries::{expiries, token};
 pub use figures::{critical_tally, figures, quality_figures, reading_figures, recognition_figures};

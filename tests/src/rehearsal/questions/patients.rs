@@ -42,7 +42,7 @@ fn uids(truth: &Truth, person: Person, is_wanted: impl Fn(&Exam) -> bool) -> BTr
 pub fn histories(truth: &Truth, persons: impl IntoIterator<Item = Person>) -> Vec<Question> {
     let pairs = persons.into_iter().flat_map(|person| [(person, Site::County), (person, Site::City)]);
     let pairs = pairs.filter(|(person, site)| !person.is_namesake || *site == Site::County);
-    pairs.map(|(person, site)| history(truth, person, Doctor::first(site))).collect()
+    pairs.map(|(person, site)| history(truth, person, Doctor::comparing(site))).collect()
 }
 
 pub fn history(truth: &Truth, person: Person, doctor: Doctor) -> Question {
